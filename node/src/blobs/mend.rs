@@ -333,6 +333,7 @@ impl Blob {
 
     /// The file, at its whole length.
     fn writable(&self) -> io::Result<File> {
+        self.detach_from_original()?;
         let file = File::options().read(true).write(true).open(self.folder.join(FILE))?;
         if file.metadata()?.len() < self.len() {
             file.set_len(self.len())?;

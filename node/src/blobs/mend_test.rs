@@ -276,3 +276,18 @@ fn that_more_is_damaged_than_is_noted_is_known_after_a_restart() {
         assert_eq!(blobs(dir.path(), 8).get(&id(1)).unwrap().knows_a_part(), is_cut, "{text}");
     }
 }
+
+#[test]
+fn a_repair_keeps_a_change_to_the_original_of_an_imported_file() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_, blob, _) = copies(dir.path(), false);
+    let original = dir.path().join("original");
+    fs::hard_link(blob.folder().join(FILE), &original).unwrap();
+    mark_imported(blob.folder()).unwrap();
+    assert!(read(&blob).unwrap() == data(1));
+
+    fs::write(&original, "edited by its owner").unwrap();
+    assert!(read(&blob).unwrap() == data(1));
+    assert!(on_disk(&blob) == data(1));
+    assert_eq!(fs::read_to_string(original).unwrap(), "edited by its owner");
+}

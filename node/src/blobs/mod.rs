@@ -8,6 +8,7 @@ mod bits;
 mod blob;
 mod checked;
 mod described;
+mod imported;
 mod manifest;
 mod mend;
 mod misnamed;
@@ -22,6 +23,7 @@ mod walk;
 
 pub(crate) use arrived::Arrived;
 pub(crate) use blob::{AtHand, Blob, Reading, not_arrived};
+pub(crate) use imported::mark_imported;
 pub(crate) use manifest::{MANIFEST_VERSION, Manifest};
 pub(crate) use manifest::{format_hash, parse_hash};
 pub(crate) use mend::{Damage, Piece, Supply};

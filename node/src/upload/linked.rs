@@ -5,7 +5,7 @@
 
 use super::{resume, writer::Writer};
 use crate::{
-    blobs::{FILE, LEAVES, tree},
+    blobs::{FILE, LEAVES, mark_imported, tree},
     disk::{self, Writing},
     incoming::{Incoming, LINKED},
     link::remove,
@@ -28,6 +28,7 @@ impl Writer {
             remove(&path)?;
             disk::sync_folder(incoming.folder())?;
             if let Some(writer) = open_whole(incoming, &link)? {
+                mark_imported(incoming.folder())?;
                 fs::hard_link(&link, &path)?;
                 disk::sync_folder(incoming.folder())?;
                 return Ok(Some(writer));
