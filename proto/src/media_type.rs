@@ -4,10 +4,13 @@
 pub const UNKNOWN: &str = "application/octet-stream";
 
 /// Endings that laboratories give another meaning than the general list has, or that it lacks.
-const OWN: [(&str, &[&str]); 3] = [
+const OWN: [(&str, &[&str]); 5] = [
     ("image/tiff", &["svs", "btf", "scn", "bif", "ndpi"]),
     ("text/plain", &["bed", "fa", "fasta", "fastq", "fq", "gff", "gff3", "gtf", "sam", "vcf"]),
     ("application/geo+json", &["geojson"]),
+    // Not registered with IANA.
+    ("application/x-bam", &["bam"]),
+    ("application/cram", &["cram"]),
 ];
 
 /// The media type that the ending of a file's name tells, in any letter case.
@@ -37,7 +40,7 @@ mod tests {
             ("notes.txt", "text/plain"),
             ("packed.zip", "application/zip"),
             ("table.xlsx", "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet"),
-            ("reads.bam", UNKNOWN),
+            ("reads.bam", "application/x-bam"),
             ("README", UNKNOWN),
             ("odd.", UNKNOWN),
         ] {
