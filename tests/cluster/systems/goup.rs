@@ -108,6 +108,14 @@ async fn what_partners_drop_off_is_found_and_worked_on_by_itself() {
     })
     .await;
     assert!(letter.contains("table.csv") && letter.contains("import"), "{letter}");
+
+    // The next batch reports its own failure, and does not repeat the earlier one.
+    drop_off("other.csv", "2502", b"no slide either").await;
+    let reports = |name: &str| {
+        mail.told().iter().filter(|email| email.contains("ops@lab.example") && email.contains(name)).count()
+    };
+    eventually("the second failure is reported", || async { (reports("other.csv") > 0).then_some(()) }).await;
+    assert_eq!(reports("table.csv"), 1);
 }
 
 /// The operator's check refuses a file: its sender, who sees nothing here, is told why.
