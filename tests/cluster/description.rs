@@ -75,7 +75,10 @@ async fn no_route_is_kept_quiet() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let routes: BTreeSet<_> = SOURCES.iter().flat_map(|folder| routes(&root.join(folder))).collect();
     assert!(routes.len() > 40, "{routes:?}");
-    for route in routes.iter().filter(|route| !route.starts_with("/internal/") && !PAGES.contains(&route.as_str())) {
+    // OpenStack specifies the Swift API.
+    for route in routes.iter().filter(|route| {
+        !route.starts_with("/internal/") && !route.starts_with("/swift/") && !PAGES.contains(&route.as_str())
+    }) {
         assert!(paths.iter().any(|path| is_at(path, route)), "{route} is served and not described");
     }
 }

@@ -77,7 +77,7 @@ pub(super) fn page_of(space: &str, prefix: &str) -> String {
 }
 
 /// A text as one part of a path.
-fn encoded(text: &str) -> String {
+pub(super) fn encoded(text: &str) -> String {
     text.bytes().fold(String::new(), |mut path, byte| {
         match byte.is_ascii_alphanumeric() || b"-_~".contains(&byte) {
             true => path.push(char::from(byte)),

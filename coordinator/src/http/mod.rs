@@ -40,6 +40,7 @@ mod registration;
 mod runs;
 mod schedules;
 mod spaces;
+mod swift;
 mod teams;
 mod terms;
 mod tokens;
@@ -285,7 +286,9 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, console: Router) -> Rout
     let open = open.merge(openapi::routes(app.auth.is_on()));
     let former = Arc::clone(app);
     let elsewhere = move |method: Method, uri: Uri| former::lead(Arc::clone(&former), method, uri);
-    assemble((&app.auth, &app.tls), metrics, Arc::new(move || asked.ready()), users, servers, open, elsewhere)
+    let api =
+        assemble((&app.auth, &app.tls), metrics, Arc::new(move || asked.ready()), users, servers, open, elsewhere);
+    swift::routes(api.clone(), Arc::clone(&app.group)).merge(api)
 }
 
 /// Answers of the API are true for the moment only.

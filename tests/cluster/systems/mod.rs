@@ -4,6 +4,7 @@ mod envinorma;
 mod goup;
 mod hsdemo;
 mod node_choice;
+mod swift;
 
 use crate::harness::{Cluster, loopback};
 use microtome_proto::token::{Claims, Role, Signer, now_s};

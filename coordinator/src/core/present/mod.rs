@@ -18,6 +18,7 @@ mod work;
 pub use cluster::Overview;
 pub use page::PresentError;
 pub use people::UnusedAccounts;
+pub use spaces::files_cursor_after;
 
 use super::{
     observed::{Observed, Timing},

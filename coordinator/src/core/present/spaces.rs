@@ -135,3 +135,8 @@ impl Scene<'_> {
         }
     }
 }
+
+/// Returns the cursor that continues a list of files after a key, or after all keys in a folder.
+pub fn files_cursor_after(name: &str, is_folder: bool) -> String {
+    page::to_hex(&if is_folder { [name.as_bytes(), &[0xff]].concat() } else { keys::text(name) })
+}
