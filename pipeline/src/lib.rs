@@ -20,7 +20,7 @@ pub use proxy::{Allowed, Proxy};
 pub use sandbox::{
     Control, Ended, Limit, Mount, Sandbox, SandboxError, Settings, Task,
     confine::{CONFINE, confine},
-    names::names_inside,
+    names::{names_inside, paths_inside},
     relay::{API_PORT, PROXY_PORT},
 };
 pub use skeleton::new_package;

@@ -140,3 +140,5 @@ pub const LOGIN_FAILURES_PER_NAME_MAX: u32 = 10;
 pub const LOGIN_FAILURES_PER_ADDRESS_MAX: u32 = 100;
 /// Logins that wait for their password to be checked; it is checked for two at a time.
 pub const LOGINS_WAITING_MAX: usize = 64;
+/// Maximum number of files in the input folder of a run.
+pub const INPUT_FOLDER_FILES_MAX: usize = 500_000;

@@ -63,6 +63,9 @@ pub struct Manifest {
     /// How many inputs it takes.
     #[serde(default, skip_serializing_if = "is_default")]
     pub inputs: Inputs,
+    /// Whether a run takes all files under a key prefix, as a tree at `/inputs/folder`, instead of single inputs.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub input_folder: bool,
     /// The interface that it was written for, where that is not Microtome's own: `1` for packages made for Pirus.
     #[serde(default, deserialize_with = "text_or_number", skip_serializing_if = "Option::is_none")]
     pub api: Option<String>,
@@ -292,6 +295,9 @@ impl Manifest {
         if self.split.is_some() && (self.merge.is_empty() || self.inputs != Inputs::default()) {
             return Err("'split' needs 'merge', and a single input".to_owned());
         }
+        if self.input_folder && (self.split.is_some() || self.inputs != Inputs::default()) {
+            return Err("'input_folder' cannot be combined with 'inputs' or 'split': remove one of them".to_owned());
+        }
         let Resources { time_s, cpu_s, memory_mb, processes, files, disk_mb } = self.resources;
         if [time_s, cpu_s, memory_mb, processes.into(), files.into(), disk_mb].contains(&0) {
             return Err("'resources': each must be at least 1".to_owned());
@@ -385,7 +391,7 @@ pub struct Installed {
 
 /// Whether the result of an installation has keys that coordinators before [`RECOVERY`](crate::protocol::RECOVERY) reject.
 pub fn has_new_keys(result: &serde_json::Value) -> bool {
-    let new = ["api", "paths", "network", "secrets", "icon", "documents"];
+    let new = ["api", "paths", "network", "secrets", "icon", "documents", "input_folder"];
     result.get("manifest").is_some_and(|manifest| new.iter().any(|key| manifest.get(key).is_some()))
 }
 
@@ -427,6 +433,7 @@ mod tests {
             (Manifest { command: vec![], ..manifest("") }, "'command'"),
             (Manifest { kind: Kind::Container, ..manifest("") }, "'image'"),
             (manifest("split = 'tiles'"), "'merge'"),
+            (manifest("input_folder = true\n[inputs]\nmax = 3"), "'input_folder'"),
             (manifest("[inputs]\nmin = 3"), "'inputs'"),
             (manifest("[inputs]\nmax = 0"), "'min' is 1"),
             (manifest("[paths]\ninputs = '/proc'"), "'inputs'"),
@@ -458,7 +465,7 @@ mod tests {
             assert_eq!((manifest.api.as_deref(), manifest.check()), (Some(api), Ok(())));
         }
         let text = serde_json::to_string(&manifest("")).unwrap();
-        let new = ["api", "paths", "network", "secrets", "icon", "documents"];
+        let new = ["api", "paths", "network", "secrets", "icon", "documents", "input_folder"];
         assert!(!new.iter().any(|key| text.contains(key)), "nodes of 0.6.0 read this: {text}");
         let result = |manifest: Manifest| serde_json::json!({ "manifest": manifest, "form": {} });
         assert!(!has_new_keys(&result(manifest(""))) && has_new_keys(&result(manifest("api = 1"))));

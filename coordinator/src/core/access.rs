@@ -238,6 +238,10 @@ impl Principal {
         if run.inputs.is_empty() {
             return Ok(Rights::default());
         }
+        if let Some(folder) = &run.manner.input_folder {
+            let rights = self.rights_in(view, &folder.space)?;
+            return Ok(Rights { read: rights.read, change: rights.manage, delete: false });
+        }
         let mut all = Rights::ALL;
         for input in &run.inputs {
             let rights = match view.get_record::<Materials>(input)? {

@@ -3,6 +3,7 @@
 use super::{
     access::Principal,
     command::NewBatch,
+    input_folder::{FolderScan, folder_required},
     keys,
     tables::{Deeds, InSpace, Keys, Manner, MaterialRecord, Materials, Runs},
     view::{Typed, View, ViewError},
@@ -10,7 +11,7 @@ use super::{
 use microtome_proto::{
     MaterialId, RunId,
     batch::CreateBatch,
-    limits::{BATCH_INPUTS_MAX, BATCH_LEN_MAX},
+    limits::{BATCH_INPUTS_MAX, BATCH_LEN_MAX, INPUT_FOLDER_FILES_MAX},
     material::Owner,
     pipeline::Inputs,
     run::RunState,
@@ -34,6 +35,7 @@ pub fn deed(pipeline: &str, parameters: &serde_json::Value, manner: &Manner, inp
         inputs,
     ];
     told.extend(manner.to.iter().map(|to| serde_json::json!(to)));
+    told.extend(manner.input_folder.iter().map(|folder| serde_json::json!(folder)));
     blake3::hash(serde_json::Value::from(told).to_string().as_bytes()).to_hex().to_string()
 }
 
@@ -108,6 +110,8 @@ pub struct Selection {
     passed: usize,
     /// What is still to be looked through.
     places: Vec<Files>,
+    /// Set if the pipeline takes a folder.
+    folder: Option<FolderScan>,
 }
 
 impl Selection {
@@ -119,11 +123,13 @@ impl Selection {
         let mut prefixes: Vec<String> = vec![wanted.prefix.nfd().collect(), wanted.prefix.nfc().collect()];
         prefixes.dedup();
         let mut places = Vec::new();
+        let folder = manner.input_folder.is_some().then(FolderScan::default);
+        let wanted = CreateBatch { together: wanted.together || folder.is_some(), ..wanted };
         if wanted.space.is_some() {
-            places.extend(wanted.prefix.is_empty().then_some(Files::WithoutKey { after: None }));
+            places.extend((wanted.prefix.is_empty() && folder.is_none()).then_some(Files::WithoutKey { after: None }));
             places.extend(prefixes.into_iter().map(|prefix| Files::UnderKeys { prefix, after: None }));
         }
-        Self { asker, wanted, manner, inputs, asked, passed: 0, places }
+        Self { asker, wanted, manner, inputs, asked, passed: 0, places, folder }
     }
 
     /// Looks at some more files of the space; whether there may be others.
@@ -132,6 +138,10 @@ impl Selection {
     /// Where the state cannot be read.
     pub fn step(&mut self, view: &dyn View) -> Result<bool, ViewError> {
         if let (Some(space), Some(mut files)) = (self.wanted.space.clone(), self.places.pop()) {
+            // The node fetches every file of a folder, so rights on some of them are not enough.
+            if self.folder.is_some() && !self.asker.rights_in(view, &space)?.read {
+                return Ok(false);
+            }
             let found = files.next(view, &space)?;
             let is_last = found.len() < STEP;
             for id in found {
@@ -139,26 +149,34 @@ impl Selection {
                     continue;
                 };
                 if !self.wanted.inputs.contains(&id) && self.takes(view, &id, &record)? {
-                    self.wanted.inputs.push(id);
+                    match &mut self.folder {
+                        Some(folder) => folder.add(id, record.size),
+                        None => self.wanted.inputs.push(id),
+                    }
                 }
                 // One more than there may be tells that there are too many.
                 if self.wanted.inputs.len() > BATCH_INPUTS_MAX {
                     return Ok(false);
                 }
             }
-            if !is_last {
+            if !is_last && self.folder_files() <= INPUT_FOLDER_FILES_MAX {
                 self.places.push(files);
             }
             if !self.places.is_empty() {
                 return Ok(true);
             }
         }
+        if let (Some(scan), Some(space)) = (&self.folder, &self.wanted.space) {
+            let (folder, largest) = scan.finish(space, &self.wanted.prefix);
+            self.manner.input_folder = Some(Box::new(folder));
+            self.wanted.inputs = Vec::from_iter(largest);
+        }
         let CreateBatch { pipeline, parameters, inputs, together, force, .. } = &mut self.wanted;
         if *together && !*force && !inputs.is_empty() {
             // One run over the same files as the last time.
             inputs.sort_unstable();
             if doer(view, &deed(pipeline, parameters, &self.manner, inputs))?.is_some() {
-                self.passed = inputs.len();
+                self.passed = self.folder.as_ref().map_or(inputs.len(), FolderScan::files);
                 inputs.clear();
             }
         }
@@ -186,11 +204,21 @@ impl Selection {
         Ok(!is_done)
     }
 
+    fn folder_files(&self) -> usize {
+        self.folder.as_ref().map_or(0, FolderScan::files)
+    }
+
     /// The batch, or a sentence that tells why there is none. Of new files those that are too many are for the next one.
     ///
     /// # Errors
     /// That sentence.
     pub fn batch(mut self, owner: Option<Owner>) -> Result<NewBatch, String> {
+        if self.folder.is_some() && self.wanted.space.is_none() {
+            return Err(folder_required(&self.wanted.pipeline));
+        }
+        if self.folder_files() > INPUT_FOLDER_FILES_MAX {
+            return Err(format!("the folder has more than {INPUT_FOLDER_FILES_MAX} files: use a longer 'prefix'"));
+        }
         let CreateBatch { inputs, force, together, space, .. } = &mut self.wanted;
         let count = inputs.len();
         if count == 0 && self.passed > 0 {
@@ -201,7 +229,10 @@ impl Selection {
             return Err("there is no material to work on".to_owned());
         }
         if count > BATCH_INPUTS_MAX && (*force || *together) {
-            return Err(format!("there are more than {BATCH_INPUTS_MAX} files: tell by 'prefix' which of them"));
+            return Err(format!(
+                "there are more than {BATCH_INPUTS_MAX} files: use a longer 'prefix', or a pipeline with \
+                 'input_folder = true'"
+            ));
         }
         inputs.truncate(BATCH_INPUTS_MAX);
         let runs = if *together { 1 } else { inputs.len() };

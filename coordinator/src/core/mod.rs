@@ -21,6 +21,7 @@ pub mod departure;
 mod draft;
 pub mod form;
 pub mod founding;
+pub mod input_folder;
 pub mod joins;
 pub mod keys;
 pub mod observed;

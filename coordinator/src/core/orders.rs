@@ -127,7 +127,8 @@ fn run_order(view: &dyn View, run: RunId, record: RunRecord) -> Result<Order, Vi
     };
     let share = record.part_of().map(|(_, share)| share);
     let held = record.state == RunState::Paused;
-    let particulars = Particulars { package, databases: record.manner.databases, share, parts, held };
+    let input_folder = record.manner.input_folder;
+    let particulars = Particulars { package, databases: record.manner.databases, share, parts, held, input_folder };
     let RunRecord { attempt, pipeline, inputs, parameters, .. } = record;
     Ok(Order::Run { run, attempt, pipeline, inputs, parameters, particulars })
 }

@@ -115,6 +115,10 @@ impl Chosen {
     ) -> Result<Result<Manner, String>, ViewError> {
         let parts_max = if self.is_partable() { parts.unwrap_or(RUN_PARTS_MAX) } else { 0 };
         let mut manner = Manner { parts_max: if parts_max > 1 { parts_max } else { 0 }, ..Manner::default() };
+        if matches!(self, Self::Installed(_, installed) if installed.manifest.input_folder) {
+            // The batch fills it in when it selects its files.
+            manner.input_folder = Some(Box::default());
+        }
         let Self::Installed(id, installed) = self else { return Ok(Ok(manner)) };
         manner.package = Some(id.clone());
         let chosen = properties(&installed.form).filter(|(_, property)| property[ENUM_FROM] == DATABASES);

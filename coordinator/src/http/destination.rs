@@ -76,7 +76,7 @@ impl App {
         made: &CreateMaterial,
     ) -> Result<Terms, Problem> {
         let (id, run) = run;
-        let input = match run.inputs.first() {
+        let input = match run.inputs.first().filter(|_| run.manner.input_folder.is_none()) {
             Some(input) => self.books(|view| view.get_record::<Materials>(input))?,
             None => None,
         };

@@ -10,6 +10,7 @@ use crate::{
     core::{
         access::{Principal, Rights},
         command::{Actor, Command, Outcome, Work},
+        input_folder::folder_required,
         pipelines::{Chosen, choose},
         tables::{Manner, Requests, Runs, WaitingRuns},
         view::Typed as _,
@@ -80,6 +81,9 @@ pub(super) async fn create(
         app.check_waiting(1)?;
     }
     let (pipeline, manner) = app.pipeline(&wanted.pipeline, &wanted.inputs, &wanted.parameters, wanted.parts)?;
+    if manner.input_folder.is_some() {
+        return Err(Problem::new(Code::BadRun, folder_required(&pipeline)));
+    }
     let command = Command::CreateRun {
         request,
         name: wanted.name.unwrap_or_else(|| pipeline.clone()),

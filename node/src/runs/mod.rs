@@ -10,6 +10,7 @@ mod attempt;
 pub(crate) mod documents;
 mod grants;
 mod input;
+mod input_folder;
 mod logs;
 mod made;
 mod notice;

@@ -6,6 +6,7 @@ use super::{
     attempt::{Broken, COMPUTING_SHARE},
     grants,
     input::Input,
+    input_folder::{self, FOLDER_NAME},
     made::{Made, MadeFile, beside},
     progress::Handle,
 };
@@ -78,6 +79,10 @@ pub(super) async fn carry_out(
         databases.push((file.key.clone(), Input::get(node, &file.material, folder, handle).await?));
     }
 
+    let (inputs, tree) = match &job.particulars.input_folder {
+        Some(source) => (Vec::new(), Some(input_folder::build(node, source, folder, handle).await?)),
+        None => (inputs, None),
+    };
     let inputs = Arc::new(inputs);
     let api = Api::serve(Arc::clone(&inputs), folder, handle).map_err(machine)?;
     let proxy = match manifest.network.is_empty() {
@@ -94,7 +99,7 @@ pub(super) async fn carry_out(
     let task = Task {
         package: package.as_ref(),
         command: if merges { &package.manifest.merge } else { &package.manifest.command },
-        inputs: mounts(&inputs, &parts),
+        inputs: mounts(&inputs, &parts).into_iter().chain(tree).collect(),
         databases: databases.iter().map(|(key, file)| mount(key, file)).collect(),
         work: &work,
         run_json: told(job, &parameters, &manifest.paths, &inputs, &parts),
@@ -245,11 +250,15 @@ fn told(job: &Job, parameters: &Value, at: &Paths, inputs: &[Input], parts: &Par
     databases.dedup();
     let databases: Vec<_> =
         databases.into_iter().map(|name| json!({ "name": name, "path": format!("{}/{name}", at.databases) })).collect();
+    let folder = job.particulars.input_folder.as_ref().map(|folder| {
+        json!({ "space": folder.space, "prefix": folder.prefix, "path": format!("{}/{FOLDER_NAME}", at.inputs) })
+    });
     let told = json!({
         "run": job.run,
         "pipeline": job.pipeline,
         "parameters": parameters,
         "inputs": inputs,
+        "folder": folder,
         "databases": databases,
         "share": job.particulars.share,
         "parts": parts,

@@ -16,7 +16,7 @@ pub fn names_inside<'a>(wanted: impl IntoIterator<Item = &'a str>) -> Vec<String
 }
 
 /// The same for files in folders: `genes/index` stays one.
-pub(super) fn paths_inside<'a>(wanted: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+pub fn paths_inside<'a>(wanted: impl IntoIterator<Item = &'a str>) -> Vec<String> {
     let mut taken = HashSet::new();
     let path = |wanted: &str| {
         let mut parts: Vec<String> = wanted.split('/').filter(|part| !part.is_empty()).map(safe).collect();

@@ -28,7 +28,7 @@ mod registration;
 mod upload;
 
 pub use heartbeat::{Heartbeat, HeartbeatAnswer, Incoming, Read, RevokedTokens, RunBeat, Uses};
-pub use orders::{DatabaseFile, Order, Package, Particulars, ReplicaReport, RunReport};
+pub use orders::{DatabaseFile, InputFolder, Order, Package, Particulars, ReplicaReport, RunReport};
 pub use readers::{ASKED_BY, Located, Reader};
 pub use registration::{Counting, Held, Inventory, NodeIdentity, Register, Registered, Settled};
 pub use upload::{Belonging, Reserve, SIZE_DEFERRED};

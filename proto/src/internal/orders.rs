@@ -119,6 +119,25 @@ pub struct Particulars {
     /// Whether it begins halted.
     #[serde(skip_serializing_if = "Not::not")]
     pub held: bool,
+    /// The folder that the program gets instead of single inputs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub input_folder: Option<Box<InputFolder>>,
+}
+
+/// All files of a space under a key prefix, as the input of one run.
+///
+/// The node lists the files itself, so that records and orders stay small. The run's only listed input is the largest
+/// file, which decides where the run is placed and where its outputs are stored.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InputFolder {
+    /// The space.
+    pub space: String,
+    /// The key prefix; empty for the whole space.
+    pub prefix: String,
+    /// Number of files when the run was submitted.
+    pub files: usize,
+    /// Hash of their material ids. A batch skips a folder that is unchanged since its last run.
+    pub digest: String,
 }
 
 impl Particulars {

@@ -1,6 +1,7 @@
 //! Analyses as their users have them: pipelines of their own, many slides at once, and word of how it went.
 
 mod batches;
+mod input_folder;
 mod packages;
 mod programs;
 mod schedules;

@@ -4,7 +4,7 @@ use super::is_default;
 use crate::core::{keys, view::Table};
 use microtome_proto::{
     BatchId, Generation, MaterialId, NodeId, PipelineId, RunId, Timestamp,
-    internal::DatabaseFile,
+    internal::{DatabaseFile, InputFolder},
     material::Owner,
     run::{Destination, Output, RunState, Share, Tails},
 };
@@ -39,6 +39,9 @@ pub struct Manner {
     /// Where the files that it makes go; none where they lie beside what they were made of.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub to: Option<Destination>,
+    /// Set if the pipeline takes a folder.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub input_folder: Option<Box<InputFolder>>,
 }
 
 /// What a run has to do with others that share a slide.

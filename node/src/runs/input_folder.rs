@@ -1,0 +1,101 @@
+//! Builds the input folder of a run: the files under a key prefix, as a tree of hard links.
+
+use super::{attempt::Broken, input::Input, progress::Handle};
+use crate::{Node, tasks::blocking};
+use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
+use microtome_pipeline::{Mount, paths_inside};
+use microtome_proto::{
+    MaterialId,
+    internal::InputFolder,
+    limits::{INPUT_FOLDER_FILES_MAX, PAGE_ITEMS_MAX},
+    space::FilesQuery,
+};
+use std::{
+    fs,
+    io::{self, ErrorKind},
+    path::Path,
+};
+
+/// Name of the tree in the program's inputs.
+pub(super) const FOLDER_NAME: &str = "folder";
+const CONCURRENT_FETCHES: usize = 8;
+
+/// Builds the tree in the attempt's folder. Files without a replica on this node are downloaded.
+pub(super) async fn build(
+    node: &Node,
+    folder: &InputFolder,
+    attempt_folder: &Path,
+    handle: &Handle,
+) -> Result<Mount, Broken> {
+    let files = handle.unless_stopped(list(node, folder).boxed()).await.ok_or(Broken::Stopped)??;
+    let paths = paths_inside(files.iter().map(|(key, _)| relative_key(key, &folder.prefix)));
+    let root = attempt_folder.join(FOLDER_NAME);
+    let total = files.len();
+    let numbered = stream::iter(files.into_iter().zip(paths).enumerate()).map(Ok);
+    let linking = numbered.try_for_each_concurrent(CONCURRENT_FETCHES, |(index, ((key, id), path))| {
+        let target = root.join(path);
+        async move {
+            let input = Input::get(node, &id, attempt_folder, handle).await?;
+            handle.begin(&format!("preparing file {} of {total}", index + 1));
+            blocking(move || link(input.path(), &target)).await.map_err(|error| match error.kind() {
+                ErrorKind::AlreadyExists | ErrorKind::NotADirectory => {
+                    Broken::failed(format!("a file and a folder have the same name in '{key}': delete one of them"))
+                }
+                _ => Broken::Refused(format!("cannot add '{key}' to the input folder: {error}")),
+            })
+        }
+    });
+    handle.unless_stopped(linking.boxed()).await.ok_or(Broken::Stopped)??;
+    handle.begin("running");
+    Ok(Mount { from: root, name: FOLDER_NAME.to_owned() })
+}
+
+/// Returns the key and the material of every file that the folder has now.
+async fn list(node: &Node, folder: &InputFolder) -> Result<Vec<(String, MaterialId)>, Broken> {
+    let InputFolder { space, prefix, files: submitted, .. } = folder;
+    let mut query = FilesQuery { prefix: Some(prefix.clone()), limit: Some(PAGE_ITEMS_MAX), ..FilesQuery::default() };
+    let mut files = Vec::new();
+    loop {
+        let page = node.cluster.files(space, &query).await;
+        let page = page.map_err(|error| Broken::Refused(format!("cannot list '{prefix}' in '{space}': {error}")))?;
+        files.extend(page.items.into_iter().map(|file| (file.key, file.material)));
+        if files.len() > INPUT_FOLDER_FILES_MAX {
+            return Err(Broken::failed(format!("'{prefix}' has grown to over {INPUT_FOLDER_FILES_MAX} files")));
+        }
+        query.cursor = page.next_cursor;
+        if query.cursor.is_none() {
+            break;
+        }
+    }
+    if files.len() < *submitted {
+        let left = files.len();
+        return Err(Broken::failed(format!("only {left} of the {submitted} files in '{prefix}' are left")));
+    }
+    Ok(files)
+}
+
+/// Removes the prefix's folders from a key. Counts slashes, because the two may differ in Unicode normalisation.
+fn relative_key<'a>(key: &'a str, prefix: &str) -> &'a str {
+    key.splitn(prefix.matches('/').count() + 1, '/').last().unwrap_or(key)
+}
+
+fn link(file: &Path, target: &Path) -> io::Result<()> {
+    target.parent().map_or(Ok(()), fs::create_dir_all)?;
+    match fs::hard_link(file, target) {
+        // Some file systems have no hard links.
+        Err(error) if error.kind() != ErrorKind::AlreadyExists => fs::copy(file, target).map(drop),
+        linked => linked,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn paths_start_after_the_last_slash_of_the_prefix() {
+        for (prefix, path) in [("", "runs/M1/a.bcl"), ("runs/M1/", "a.bcl"), ("runs/M", "M1/a.bcl")] {
+            assert_eq!(relative_key("runs/M1/a.bcl", prefix), path);
+        }
+    }
+}
