@@ -1,4 +1,4 @@
-//! How the program ends when something failed: its exit status, and the error for people or, with `--json`, for programs.
+//! Exit statuses and error reporting, as text or, with `--json`, as JSON.
 
 use crate::{config::ConfigError, terminal};
 use microtome_client::ClientError;
@@ -6,15 +6,14 @@ use microtome_proto::{Code, Problem};
 use serde::Serialize;
 use std::process::ExitCode;
 
-/// What `microtome help` says of it.
-pub(crate) const HELP: &str = "\
-Exit status: 0 done, 1 failed, 2 wrong usage or configuration, 3 not found, 4 refused, 5 no server reached, 6 partly done.
-With --json, errors are JSON too: the last line of standard error.";
+/// Footer of `microtome help`.
+pub(crate) const HELP: &str = "Exit status: 0 success, 1 failure, 2 invalid usage or configuration, 3 not found, 4 rejected, 5 no server \
+     reachable, 6 partial success.\nWith --json, the error is printed as JSON on the last line of standard error.";
 
-/// Most names in a summary.
+/// Maximum number of names in a summary.
 const NAMES_MAX: usize = 10;
 
-/// The kinds of failure that scripts can tell apart. The numbers never change.
+/// Kinds of failure that scripts can distinguish. The numbers are stable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ExitStatus {
     Failed = 1,
@@ -25,27 +24,27 @@ pub(crate) enum ExitStatus {
     PartlyDone = 6,
 }
 
-/// An argument or a combination of them is wrong.
+/// An invalid argument or combination of arguments.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(crate) struct WrongUsage(pub(crate) String);
 
-/// What the user named does not exist.
+/// The resource that the user named does not exist.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(crate) struct NotFound(pub(crate) String);
 
-/// This program refuses what may be a mistake.
+/// The command rejected a request that looks like a mistake.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(crate) struct Refused(pub(crate) String);
 
-/// The user has ended it.
+/// The user interrupted the command.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(crate) struct Interrupted(pub(crate) String);
 
-/// Of several things, some or all were not done.
+/// Some or all items of a multi-item command failed.
 #[derive(Debug, thiserror::Error)]
 #[error("{text}")]
 pub(crate) struct NotAllDone {
@@ -53,7 +52,7 @@ pub(crate) struct NotAllDone {
     pub(crate) status: ExitStatus,
 }
 
-/// Counts several things that are done one after the other. A failure is reported at once, and the rest goes on.
+/// Counts the outcomes of a multi-item command. Failures are reported immediately and do not stop the command.
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
     done: usize,
@@ -62,7 +61,7 @@ pub(crate) struct Tally {
 }
 
 impl Tally {
-    /// Counts one of them. An error where going on is of no use.
+    /// Records one outcome. Returns an error if the command was interrupted or its output was closed.
     pub(crate) fn count(&mut self, name: &str, outcome: anyhow::Result<()>) -> anyhow::Result<()> {
         match outcome {
             Ok(()) => self.done += 1,
@@ -77,17 +76,17 @@ impl Tally {
         Ok(())
     }
 
-    /// How many were counted.
+    /// Number of recorded outcomes.
     pub(crate) fn counted(&self) -> usize {
         self.done + self.failed.len()
     }
 
-    /// Whether no server answered the last one: nor would one answer the next.
+    /// Whether the last failure was an unreachable cluster, in which case the next item would fail too.
     pub(crate) fn is_cut_off(&self) -> bool {
         self.statuses.last() == Some(&ExitStatus::Unreachable)
     }
 
-    /// An error that sums up, where not all of `total` are done: 'stored', say.
+    /// Returns a summary error if any item failed. `done` is the verb for the summary, such as "stored".
     pub(crate) fn finish(self, total: usize, done: &str) -> anyhow::Result<()> {
         let Some(first) = self.statuses.first().copied() else { return Ok(()) };
         let names = self.failed.iter().take(NAMES_MAX).cloned().collect::<Vec<_>>().join(", ");
@@ -106,12 +105,12 @@ impl Tally {
     }
 }
 
-/// An error as programs read it: the members of `application/problem+json`, and two more.
+/// A JSON error: the fields of `application/problem+json` plus two more.
 #[derive(Debug, Serialize)]
 struct Report<'a> {
     #[serde(flatten)]
     problem: Members<'a>,
-    /// The whole error as people read it.
+    /// The full human-readable error.
     message: &'a str,
     exit_status: u8,
 }
@@ -128,7 +127,7 @@ struct Members<'a> {
 }
 
 impl ExitStatus {
-    /// The kind of an error, by the most telling of its causes.
+    /// Classifies an error by the first cause in its chain that has a specific status.
     pub(crate) fn of(error: &anyhow::Error) -> Self {
         error.chain().find_map(Self::of_cause).unwrap_or(Self::Failed)
     }
@@ -150,7 +149,7 @@ impl ExitStatus {
             ClientError::Problem(problem) => Some(Self::of_problem(problem)),
             ClientError::Address(_) => Some(Self::WrongUsage),
             ClientError::Unreachable { .. } | ClientError::Untrusted { .. } => Some(Self::Unreachable),
-            // Of an upload that stopped, too: other files go to other nodes.
+            // Includes stopped uploads, because other files may go to other nodes.
             _ => None,
         }
     }
@@ -164,33 +163,33 @@ impl ExitStatus {
         }
     }
 
-    /// For errors that no server has answered: the nearest HTTP status, a code, a title and a way out.
+    /// Returns the closest HTTP status, a code, a title and a remedy for errors that did not come from a server.
     const fn members(self) -> (u16, &'static str, &'static str, &'static str) {
         match self {
             Self::Failed => {
-                (500, "failed", "The command failed", "The detail says what failed; correct that and repeat it.")
+                (500, "failed", "The command failed", "Fix the problem described in 'detail' and try again.")
             }
             Self::WrongUsage => (
                 400,
                 "wrong_usage",
-                "The command or the configuration is wrong",
-                "'microtome help COMMAND' shows what it takes.",
+                "Invalid usage or configuration",
+                "Run 'microtome help COMMAND' for usage.",
             ),
             Self::NotFound => {
-                (404, "not_found", "There is no such thing", "Check the name; the detail says what lists them.")
+                (404, "not_found", "Not found", "Check the name. See 'detail' for how to list valid names.")
             }
-            Self::Refused => (403, "refused", "It was refused", "The detail says why."),
+            Self::Refused => (403, "refused", "The request was rejected", "See 'detail' for the reason."),
             Self::Unreachable => (
                 503,
                 "unreachable",
-                "No server was reached",
-                "Start one, or name one that runs with --server or MICROTOME_SERVER.",
+                "No server is reachable",
+                "Start a server, or specify a running one with --server or MICROTOME_SERVER.",
             ),
             Self::PartlyDone => (
                 207,
                 "partly_done",
-                "Some of it was done",
-                "Repeat the command for what the errors before this one name.",
+                "The command partly succeeded",
+                "Repeat the command for the items named in the preceding errors.",
             ),
         }
     }
@@ -202,7 +201,7 @@ impl From<ExitStatus> for ExitCode {
     }
 }
 
-/// An error and its causes in one line, each said once: some errors have the text of their cause in their own.
+/// Formats an error and its causes on one line. Skips causes whose text an outer error already includes.
 pub(crate) fn describe(error: &anyhow::Error) -> String {
     let mut text = String::new();
     for cause in error.chain().map(ToString::to_string) {
@@ -215,7 +214,7 @@ pub(crate) fn describe(error: &anyhow::Error) -> String {
     text
 }
 
-/// Prints the error and answers with the exit status.
+/// Prints the error and returns its exit status.
 pub(crate) fn report(error: &anyhow::Error) -> ExitStatus {
     let (status, message) = (ExitStatus::of(error), describe(error));
     if !terminal::is_json() {
@@ -230,7 +229,7 @@ pub(crate) fn report(error: &anyhow::Error) -> ExitStatus {
     status
 }
 
-/// The same for a command line that was not understood.
+/// Like [`report`], for command-line parsing errors.
 pub(crate) fn report_usage(error: &clap::Error) -> ExitStatus {
     let text = error.render().to_string();
     let first = text.split("\n\n").next().unwrap_or_default();
@@ -286,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_of_the_operating_system_is_told_once() {
+    fn an_os_error_is_printed_once() {
         let missing = || io::Error::from_raw_os_error(2);
         let error = ClientError::Io { doing: "read a.svs".to_owned(), source: missing() };
         let text = describe(&anyhow::Error::new(error).context("a.svs"));
@@ -296,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn several_things_are_summed_up() {
+    fn outcomes_of_several_items_are_summarised() {
         let failure = || Err(refused(Code::NotFound));
         let sum = |outcomes: Vec<anyhow::Result<()>>| {
             let (mut tally, total) = (Tally::default(), outcomes.len() + 1);

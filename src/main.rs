@@ -1,4 +1,4 @@
-//! The one program: servers, clients and the demonstration.
+//! The `microtome` binary: servers, client commands and the demo.
 
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
@@ -12,7 +12,7 @@ use clap::Parser as _;
 use std::{process::ExitCode, time::Duration};
 
 fn main() -> ExitCode {
-    // Before there are threads: what is bounded here all that follows inherits.
+    // Must run before any thread starts, so that everything after it inherits the sandbox.
     if std::env::args_os().nth(1).is_some_and(|command| command == microtome_pipeline::CONFINE) {
         return failed(&anyhow::Error::new(microtome_pipeline::confine()).context("cannot confine a program"));
     }
@@ -28,10 +28,10 @@ fn main() -> ExitCode {
     }
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
-        Err(error) => return failed(&anyhow::Error::new(error).context("cannot start its threads")),
+        Err(error) => return failed(&anyhow::Error::new(error).context("cannot start the async runtime")),
     };
     let outcome = runtime.block_on(commands::run(program));
-    // A read that hangs on a dead network disk must not keep the program from ending.
+    // A read that hangs on a dead network disk must not block the exit.
     runtime.shutdown_timeout(Duration::from_secs(1));
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
@@ -40,7 +40,7 @@ fn main() -> ExitCode {
 }
 
 fn failed(error: &anyhow::Error) -> ExitCode {
-    // Who reads our output ('head', say) had enough of it: that is no failure.
+    // A closed pipe, as with `| head`, is not a failure.
     if error.chain().any(|cause| cause.is::<terminal::Closed>()) {
         return ExitCode::SUCCESS;
     }

@@ -1,5 +1,4 @@
-//! Progress on standard error: a bar with rate and time left where a person sits in front of it, a plain line every few
-//! seconds elsewhere.
+//! Progress on standard error: a bar with rate and ETA on a terminal, otherwise a plain line every few seconds.
 
 use crate::terminal::{self, note, size};
 use indicatif::{HumanDuration, ProgressBar, ProgressDrawTarget, ProgressStyle};
@@ -20,22 +19,22 @@ const FILES: &str =
     "{prefix:.bold} {wide_bar:.cyan/dim} {binary_bytes}/{binary_total_bytes} {msg} {binary_bytes_per_sec} {eta}";
 const FRACTION: &str = "{prefix:.bold} {wide_bar:.cyan/dim} {percent:>3} % {msg}";
 
-/// Something that takes a while.
+/// Progress of one long-running operation.
 pub(crate) struct Progress {
     bar: ProgressBar,
     name: String,
     bytes: bool,
-    /// When the last plain line was written; none where there is a bar.
+    /// When the last plain line was written. `None` if a bar is shown.
     written: Option<Mutex<Instant>>,
 }
 
 impl Progress {
-    /// Bytes that move.
+    /// Progress measured in bytes.
     pub(crate) fn of_bytes(name: &str, total: u64) -> Self {
         Self::new(name, total, BYTES, true)
     }
 
-    /// Something of which only the fraction done is known.
+    /// Progress measured as a fraction.
     pub(crate) fn of_fraction(name: &str) -> Self {
         Self::new(name, STEPS, FRACTION, false)
     }
@@ -51,14 +50,14 @@ impl Progress {
         Self { bar, name: name.to_owned(), bytes, written }
     }
 
-    /// It is more than was thought.
+    /// Raises the total.
     pub(crate) fn grow(&self, total: u64) {
         self.bar.set_length(total);
     }
 
-    /// So much is done, in bytes or steps.
+    /// Sets the position, in bytes or steps.
     pub(crate) fn set(&self, position: u64) {
-        // What an earlier try had done does not count as this one's speed.
+        // Bytes from an earlier attempt must not count towards the rate.
         if self.bar.position() == 0 && position > 0 {
             self.bar.set_position(position);
             self.bar.reset_eta();
@@ -68,7 +67,7 @@ impl Progress {
         self.line();
     }
 
-    /// The fraction `done`, 0 to 1, and what is being done.
+    /// Sets the completed fraction (0 to 1) and the message.
     pub(crate) fn set_fraction(&self, done: f64, what: &str) {
         if self.bar.message() != what {
             self.bar.set_message(what.to_owned());
@@ -77,7 +76,6 @@ impl Progress {
         self.line();
     }
 
-    /// How much is done, in hundredths.
     pub(crate) fn percent(&self) -> u64 {
         let total = self.bar.length().unwrap_or(0);
         self.bar.position().saturating_mul(100).checked_div(total).unwrap_or(100)
@@ -112,7 +110,7 @@ impl Drop for Progress {
     }
 }
 
-/// Progress over many files, of which several move at the same time.
+/// Combined progress of many files, several of which are transferred concurrently.
 pub(crate) struct Total {
     progress: Progress,
     sums: Mutex<Sums>,
@@ -120,21 +118,21 @@ pub(crate) struct Total {
 
 #[derive(Debug, Default)]
 struct Sums {
-    /// It is known how much is to come.
+    /// Whether the totals are known in advance.
     is_known: bool,
     files: u64,
     files_done: u64,
     bytes: u64,
     bytes_done: u64,
-    /// Bytes of files that needed nothing to be done.
+    /// Total size of skipped files.
     skipped: u64,
 }
 
-/// One file's share of it. Clones are the same share.
+/// One file's part of the combined progress. Clones share their state.
 #[derive(Clone)]
 pub(crate) struct Share {
     total: Arc<Total>,
-    /// Its length, and how much of it is done.
+    /// File size and completed bytes.
     bytes: Arc<Mutex<(u64, u64)>>,
 }
 
@@ -143,14 +141,14 @@ impl Total {
         Self { progress: Progress::new(name, 0, FILES, true), sums: Mutex::default() }
     }
 
-    /// So many files and bytes are to come.
+    /// Sets the expected number of files and bytes.
     pub(crate) fn expect(&self, files: u64, bytes: u64) {
         self.change(|sums| {
             (sums.is_known, sums.files, sums.bytes) = (true, files, bytes.saturating_sub(sums.skipped));
         });
     }
 
-    /// A file of this length begins.
+    /// Starts tracking a file of the given size.
     pub(crate) fn begin(self: &Arc<Self>, bytes: u64) -> Share {
         self.change(|sums| {
             if !sums.is_known {
@@ -161,17 +159,17 @@ impl Total {
         Share { total: Arc::clone(self), bytes: Arc::new(Mutex::new((bytes, 0))) }
     }
 
-    /// How many files there are, as far as that is known.
+    /// Number of files known so far.
     pub(crate) fn files(&self) -> usize {
         self.sums.lock().unwrap_or_else(PoisonError::into_inner).files as usize
     }
 
-    /// For people.
+    /// Returns a summary such as "2 of 3 files".
     pub(crate) fn describe(&self) -> String {
         self.sums.lock().unwrap_or_else(PoisonError::into_inner).describe()
     }
 
-    /// Does something that prints, without the bar in the way.
+    /// Hides the bar while `print` runs.
     pub(crate) fn suspend<T>(&self, act: impl FnOnce() -> T) -> T {
         self.progress.bar.suspend(act)
     }
@@ -192,22 +190,21 @@ impl Sums {
 }
 
 impl Share {
-    /// So many of its bytes are done.
+    /// Sets the number of completed bytes.
     pub(crate) fn set(&self, done: u64) {
         self.update(|bytes| bytes.1 = done.min(bytes.0), false);
     }
 
-    /// Its length is another one.
+    /// Updates the file size.
     pub(crate) fn resize(&self, size: u64) {
         self.update(|bytes| bytes.0 = size, false);
     }
 
-    /// All of it is done.
     pub(crate) fn finish(&self) {
         self.update(|bytes| bytes.1 = bytes.0, true);
     }
 
-    /// Nothing needs to be done: its bytes do not count.
+    /// Marks the file as skipped and removes its bytes from the total.
     pub(crate) fn skip(&self) {
         let mut skipped = 0;
         self.update(|bytes| (skipped, *bytes) = (bytes.0, (0, 0)), true);

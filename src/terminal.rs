@@ -1,5 +1,4 @@
-//! What the program says: results on standard output, as tables for people or as JSON for programs, and messages on
-//! standard error.
+//! Output. Results go to standard output as tables or JSON, and messages go to standard error.
 
 use bytesize::ByteSize;
 use comfy_table::{Cell, CellAlignment, Color, ContentArrangement, Table, presets};
@@ -11,18 +10,18 @@ use std::{
     sync::atomic::{AtomicBool, Ordering},
 };
 
-/// Whether programs read what is written to standard error, too.
+/// Whether messages on standard error are JSON too.
 static JSON: AtomicBool = AtomicBool::new(false);
 
-/// Nobody reads standard output any more.
+/// The reader closed standard output.
 #[derive(Debug, thiserror::Error)]
-#[error("nobody reads the output any more")]
+#[error("standard output was closed")]
 pub(crate) struct Closed;
 
 /// Standard output.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Terminal {
-    /// Whether programs read it.
+    /// Whether to print JSON.
     pub(crate) json: bool,
 }
 
@@ -33,17 +32,17 @@ impl Terminal {
         writeln!(out, "{text}").and_then(|()| out.flush()).map_err(output_failed)
     }
 
-    /// Prints a value as JSON of several lines.
+    /// Pretty-prints a value as JSON.
     pub(crate) fn document(&self, value: &impl Serialize) -> anyhow::Result<()> {
         self.line(&serde_json::to_string_pretty(value)?)
     }
 
-    /// Prints a value as JSON in one line: one of several results.
+    /// Prints a value as one line of JSON, for commands with several results.
     pub(crate) fn record(&self, value: &impl Serialize) -> anyhow::Result<()> {
         self.line(&serde_json::to_string(value)?)
     }
 
-    /// Prints a table; numbers in the columns `right` stand flush right.
+    /// Prints a table. The columns listed in `right` are right-aligned.
     pub(crate) fn table(&self, header: &[&str], rows: Vec<Vec<Cell>>, right: &[usize]) -> anyhow::Result<()> {
         let mut table = Table::new();
         table.load_preset(presets::NOTHING).set_header(header.iter().map(|text| Cell::new(text).fg(Color::DarkGrey)));
@@ -62,7 +61,7 @@ impl Terminal {
         self.line(&lines.join("\n"))
     }
 
-    /// Prints names and values, one pair a line.
+    /// Prints one name and value per line.
     pub(crate) fn pairs(&self, pairs: &[(&str, String)]) -> anyhow::Result<()> {
         let width = pairs.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
         let lines: Vec<_> = pairs.iter().map(|(name, value)| format!(" {name:width$}  {value}")).collect();
@@ -70,7 +69,7 @@ impl Terminal {
     }
 }
 
-/// What a failure to write to standard output means.
+/// Converts an error from writing to standard output. A broken pipe becomes [`OutputClosed`].
 pub(crate) fn output_failed(error: io::Error) -> anyhow::Error {
     if error.kind() == io::ErrorKind::BrokenPipe {
         return Closed.into();
@@ -78,7 +77,7 @@ pub(crate) fn output_failed(error: io::Error) -> anyhow::Error {
     anyhow::Error::new(error).context("cannot write to standard output")
 }
 
-/// From now on each line on standard error is JSON.
+/// Switches standard error to JSON lines.
 pub(crate) fn use_json() {
     JSON.store(true, Ordering::Relaxed);
 }
@@ -92,7 +91,7 @@ pub(crate) fn note(text: &str) {
     if is_json() {
         return error_record(&serde_json::json!({ "note": text }));
     }
-    // Where even this cannot be written, nobody is there to be told.
+    // There is nowhere left to report a failure of this write.
     let _ = writeln!(io::stderr().lock(), "microtome: {text}");
 }
 
@@ -101,12 +100,12 @@ pub(crate) fn error_record(value: &impl Serialize) {
     let _ = writeln!(io::stderr().lock(), "{}", serde_json::to_string(value).unwrap_or_default());
 }
 
-/// A size for people.
+/// Formats a size in IEC units.
 pub(crate) fn size(bytes: u64) -> String {
     ByteSize(bytes).display().iec().to_string()
 }
 
-/// A time for people, to the second.
+/// Formats a timestamp with a precision of one second.
 pub(crate) fn time(time: Timestamp) -> String {
     let text = time.to_string();
     match text.get(..19) {
@@ -115,14 +114,14 @@ pub(crate) fn time(time: Timestamp) -> String {
     }
 }
 
-/// A span of time as it can be given to a command, in the largest unit that tells it.
+/// Formats a duration in command-line syntax, using the largest unit that divides it evenly.
 pub(crate) fn span(seconds: u64) -> String {
     let units = [(86_400, "d"), (3_600, "h"), (60, "m")];
     let (unit, name) = units.into_iter().find(|(unit, _)| seconds.is_multiple_of(*unit)).unwrap_or((1, "s"));
     format!("{}{name}", seconds / unit)
 }
 
-/// A state as the API names it, coloured by how well it is.
+/// Returns a cell with the API name of a state, coloured by health.
 pub(crate) fn state(value: &impl Serialize) -> Cell {
     let name = name_of(value);
     let color = match name.as_str() {
@@ -138,7 +137,7 @@ pub(crate) fn state(value: &impl Serialize) -> Cell {
     }
 }
 
-/// What the API calls a state.
+/// Returns the API name of a state.
 pub(crate) fn name_of(value: &impl Serialize) -> String {
     match serde_json::to_value(value) {
         Ok(serde_json::Value::String(name)) => name,
@@ -151,7 +150,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_read_as_people_write_them() {
+    fn values_are_formatted_for_humans() {
         assert_eq!(size(1536), "1.5 KiB");
         assert_eq!(time(Timestamp::from_millis(1_700_000_000_123)), "2023-11-14 22:13:20Z");
         assert_eq!([90, 120, 7_200, 604_800].map(span), ["90s", "2m", "2h", "7d"]);

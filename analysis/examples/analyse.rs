@@ -1,10 +1,10 @@
-//! An analysis on its own, and how fast it is.
+//! Runs one analysis without a cluster and reports its speed.
 //!
 //! ```sh
 //! cargo run --release -p microtome-analysis --example analyse -- nuclei SLIDE FOLDER [--shares 3]
 //! ```
-//! Writes the files into the folder and tells the result. With several shares each is measured by itself, one after the
-//! other, as several machines would do it at once.
+//! Writes the output files to the folder and prints the result. With `--shares`, the shards that several machines
+//! would process in parallel are processed one after the other.
 #![allow(clippy::print_stdout)]
 
 use microtome_analysis::{Analysis, Part, Share};
@@ -29,7 +29,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     for index in 0..count {
         let part = analysis.measure(&slide, Share { index, count }, &mut |_| ControlFlow::Continue(()))?;
         let bytes = part.to_bytes();
-        println!("share {index} of {count}: {:.2} s so far, {} kB", start.elapsed().as_secs_f64(), bytes.len() / 1000);
+        println!("shard {index} of {count}: {:.2} s so far, {} kB", start.elapsed().as_secs_f64(), bytes.len() / 1000);
         parts.push(Part::from_bytes(&bytes)?);
     }
     let measured = start.elapsed().as_secs_f64();
@@ -37,7 +37,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let pixels: u64 = slide.levels().iter().take(1).map(|level| level.width * level.height).sum();
     println!("{:#}", made.result);
     println!(
-        "{:.0} million pixels in {measured:.2} s, {:.0} million a second; concluded in {:.2} s",
+        "{:.0} million pixels in {measured:.2} s, {:.0} million a second; merged in {:.2} s",
         pixels as f64 / 1e6,
         pixels as f64 / 1e6 / measured,
         start.elapsed().as_secs_f64() - measured

@@ -1,5 +1,5 @@
-//! A grid over the slide, and counts for each of its cells. What blocks count is added up, so that cells may lie across
-//! blocks, and no order matters.
+//! A grid over the slide with counters per cell. Counts from blocks are summed, so cells may span blocks and the order
+//! does not matter.
 
 use crate::{
     AnalysisError,
@@ -9,28 +9,26 @@ use crate::{
 use microtome_slide::Slide;
 use std::ops::Range;
 
-/// Cells are about so wide, in µm: a few nuclei.
+/// Approximate cell width in µm, which is a few nuclei.
 const CELL_UM: f64 = 32.0;
-/// Most cells across and down: of larger slides cells are larger.
+/// Maximum number of cells per side. Larger slides get larger cells.
 const SIDE_MAX: u64 = 1024;
-/// A line of a table stands for a square of so many cells a side: about a quarter of a millimetre.
+/// Side, in cells, of the square that one table row covers: about a quarter of a millimetre.
 pub(crate) const LINE_CELLS: u32 = 8;
-/// Most that is believed of a count in a block, so that sums have room.
+/// Largest count accepted from a block, so that sums cannot overflow.
 const COUNT_MAX: u64 = 1 << 44;
 
-/// The grid. Cells begin at the slide's upper left corner; the last ones may reach beyond its edges.
+/// Cells start at the slide's top left corner. The last ones may extend beyond its edges.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Grid {
     /// Side of a cell in pixels of level 0: a power of two.
     pub(crate) side: u64,
-    /// Cells across.
     pub(crate) columns: u32,
-    /// Cells down.
     pub(crate) rows: u32,
 }
 
 impl Grid {
-    /// The grid that all analyses have in common, so that lines of their tables stand for the same places.
+    /// Creates the grid that all analyses share, so that their table rows cover the same regions.
     pub(crate) fn new(slide: &Slide) -> Self {
         let (width, height) = crate::part::size(slide);
         let (mut side, mut um) = (1, pixel_um(slide) * std::f64::consts::SQRT_2);
@@ -56,7 +54,7 @@ pub(crate) struct Counts<const N: usize> {
 }
 
 impl<const N: usize> Counts<N> {
-    /// No counts yet, for the cells that have something of a rectangle of level 0.
+    /// Creates zeroed counts for the cells that overlap a level-0 rectangle.
     pub(crate) fn over(grid: Grid, x: Range<u64>, y: Range<u64>) -> Self {
         let cells = |pixels: Range<u64>, most: u32| {
             let cell = |at: u64| u32::try_from(at).unwrap_or(u32::MAX).min(most);
@@ -67,24 +65,23 @@ impl<const N: usize> Counts<N> {
         Self { grid, columns, rows, cells }
     }
 
-    /// No counts yet, for the whole grid.
+    /// Creates zeroed counts for the whole grid.
     pub(crate) fn whole(grid: Grid) -> Self {
         Self { grid, columns: 0..grid.columns, rows: 0..grid.rows, cells: vec![[0; N]; grid.len()] }
     }
 
-    /// The counts of the cell that holds a pixel of level 0, which lies in the rectangle.
+    /// Returns the counts of the cell that contains a level-0 pixel. The pixel must be inside the rectangle.
     pub(crate) fn at(&mut self, x: u64, y: u64) -> &mut [u64; N] {
         let (column, row) = (x / self.grid.side, y / self.grid.side);
         let (left, top) = (u64::from(self.columns.start), u64::from(self.rows.start));
         &mut self.cells[(row - top) as usize * self.columns.len() + (column - left) as usize]
     }
 
-    /// The counts of a cell.
     pub(crate) fn cell(&self, column: u32, row: u32) -> &[u64; N] {
         &self.cells[(row - self.rows.start) as usize * self.columns.len() + (column - self.columns.start) as usize]
     }
 
-    /// All of them, row by row.
+    /// All cells in row-major order.
     pub(crate) fn cells(&self) -> &[[u64; N]] {
         &self.cells
     }
@@ -94,12 +91,12 @@ impl<const N: usize> Counts<N> {
         self.cells.iter().fold([0; N], sum)
     }
 
-    /// Sums over the cells that a line of a table stands for.
+    /// Sums over the cells of a table row.
     pub(crate) fn line(&self, line: &Line) -> [u64; N] {
         line.cells().fold([0; N], |sums, (column, row)| sum(sums, self.cell(column, row)))
     }
 
-    /// What blocks found, for the whole slide.
+    /// Sums the serialised counts of all blocks.
     pub(crate) fn joined<'a>(grid: Grid, found: impl Iterator<Item = &'a [u8]>) -> Result<Self, AnalysisError> {
         let mut counts = Self::whole(grid);
         for found in found {
@@ -108,7 +105,7 @@ impl<const N: usize> Counts<N> {
         Ok(counts)
     }
 
-    /// As few bytes as may be; none where there is nothing.
+    /// Serialises the non-zero cells. The result is empty if there are none.
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
         let mut empty = 0;
@@ -128,7 +125,7 @@ impl<const N: usize> Counts<N> {
         bytes
     }
 
-    /// Adds what [`to_bytes`](Self::to_bytes) wrote, for counts of the whole grid.
+    /// Adds the output of [`to_bytes`](Self::to_bytes). `self` must cover the whole grid.
     fn add(&mut self, mut found: Unpack<'_>) -> Result<(), AnalysisError> {
         if found.is_done() {
             return Ok(());
@@ -160,7 +157,7 @@ fn sum<const N: usize>(sums: [u64; N], more: &[u64; N]) -> [u64; N] {
     std::array::from_fn(|index| sums[index].saturating_add(more[index]))
 }
 
-/// What a line of a table stands for, in pixels of level 0.
+/// The region that one table row covers, in level-0 pixels.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Line {
     pub(crate) x: Range<u64>,
@@ -170,7 +167,7 @@ pub(crate) struct Line {
 }
 
 impl Line {
-    /// How many pixels it has, of those that are so many pixels of level 0 wide.
+    /// Area of the region, in pixels that are `scale` level-0 pixels wide.
     pub(crate) fn pixels(&self, scale: u64) -> f64 {
         ((self.x.end - self.x.start) * (self.y.end - self.y.start)) as f64 / (scale * scale) as f64
     }
@@ -181,7 +178,7 @@ impl Line {
     }
 }
 
-/// The lines of a slide's tables, row by row.
+/// Returns the regions of a slide's table rows, in row-major order.
 pub(crate) fn lines(slide: &Slide) -> impl Iterator<Item = Line> {
     let grid = Grid::new(slide);
     let (width, height) = crate::part::size(slide);
@@ -207,7 +204,7 @@ mod tests {
     const GRID: Grid = Grid { side: 64, columns: 20, rows: 10 };
 
     #[test]
-    fn counts_of_blocks_add_up_where_cells_lie_across_them() {
+    fn counts_add_up_in_cells_that_span_blocks() {
         let mut left = Counts::<2>::over(GRID, 0..100, 0..300);
         let mut right = Counts::<2>::over(GRID, 100..1280, 0..300);
         left.at(99, 250)[0] += 3;
@@ -220,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn counts_that_nobody_can_have_written_are_refused() {
+    fn malformed_counts_are_rejected() {
         let refused = |bytes: &[u8]| Counts::<1>::joined(GRID, [bytes].into_iter()).is_err();
         assert!(!refused(&[0, 2, 0, 1, 1, 9]));
         for bytes in [

@@ -1,26 +1,26 @@
-//! From colours to stains: optical density, and how much of it is haematoxylin and how much eosin.
+//! Colour deconvolution: converts pixels to optical densities of haematoxylin and eosin.
 //!
-//! A. C. Ruifrok and D. A. Johnston, "Quantification of histochemical staining by color deconvolution", Anal. Quant. Cytol.
-//! Histol. 23 (2001) 291–299: what a stain takes of red, green and blue light adds up as optical density, the negative
-//! decimal logarithm of the share that passes, so that the amounts of stains with known vectors follow from a pixel.
+//! A. C. Ruifrok and D. A. Johnston, "Quantification of histochemical staining by color deconvolution", Anal. Quant.
+//! Cytol. Histol. 23 (2001) 291–299. Optical density, the negative decimal logarithm of the transmittance, is additive
+//! in each channel. The amounts of stains with known vectors can therefore be computed from a pixel.
 
-/// How much of red, green and blue haematoxylin takes (Ruifrok and Johnston).
+/// RGB absorption vector of haematoxylin (Ruifrok and Johnston).
 const HAEMATOXYLIN: [f64; 3] = [0.650, 0.704, 0.286];
-/// The same for eosin (Ruifrok and Johnston).
+/// RGB absorption vector of eosin (Ruifrok and Johnston).
 const EOSIN: [f64; 3] = [0.072, 0.990, 0.105];
-/// What is neither: their third vector, which is that of diaminobenzidine. So brown and yellow shades, which eosin has, too,
-/// are not taken for haematoxylin.
+/// The residual: their vector for diaminobenzidine. It keeps brown and yellow shades, which eosin also has, from being
+/// counted as haematoxylin.
 const REST: [f64; 3] = [0.268, 0.570, 0.776];
 
-/// Amounts are whole numbers of this share of an optical density.
+/// Stain amounts are integer multiples of this optical density.
 pub(crate) const UNIT: f64 = 1.0 / 256.0;
 
-/// Tables that give the amounts of both stains in a pixel.
+/// Lookup tables for the amounts of both stains in a pixel.
 ///
-/// Whole numbers, and no function of the system's library in them: they are the same on every machine.
+/// They hold integers and are computed without the system's maths library, so they are identical on every machine.
 #[derive(Debug)]
 pub(crate) struct Stains {
-    /// For each channel and each sample, what it adds to haematoxylin and to eosin.
+    /// Contribution to haematoxylin and eosin, by channel and sample value.
     tables: [[[i32; 2]; 256]; 3],
 }
 
@@ -35,12 +35,12 @@ impl Stains {
         Self { tables: [table(0), table(1), table(2)] }
     }
 
-    /// What a sample of red (0), green or blue adds to haematoxylin and eosin.
+    /// Contribution of a red (0), green (1) or blue (2) sample to haematoxylin and eosin.
     pub(crate) fn share(&self, channel: usize, sample: usize) -> [i32; 2] {
         self.tables[channel][sample]
     }
 
-    /// Haematoxylin and eosin in a pixel, in [`UNIT`]s; below 0 where its colour is of neither.
+    /// Returns the haematoxylin and eosin of a pixel, in [`UNIT`]s. They can be negative for other colours.
     pub(crate) fn of(&self, [red, green, blue]: [u8; 3]) -> [i32; 2] {
         let [reds, greens, blues] = &self.tables;
         let (red, green, blue) = (reds[usize::from(red)], greens[usize::from(green)], blues[usize::from(blue)]);
@@ -48,7 +48,7 @@ impl Stains {
     }
 }
 
-/// The optical density of a sample. White is 255; black, which would have no end, counts as 1.
+/// Returns the optical density of a sample, where 255 is white. 0 is treated as 1 to keep the result finite.
 pub(crate) fn density(sample: usize) -> f64 {
     let (mut value, mut halvings) = (sample.max(1) as f64, 0.0);
     while value < 255.0 / std::f64::consts::SQRT_2 {
@@ -61,8 +61,8 @@ pub(crate) fn density(sample: usize) -> f64 {
     (halvings * std::f64::consts::LN_2 - 2.0 * x * series) / std::f64::consts::LN_10
 }
 
-/// What each channel's density adds to the amounts of haematoxylin and eosin: two columns of the inverse of the matrix
-/// whose rows are the three vectors, each of length 1.
+/// Returns the weight of each channel's density for haematoxylin and eosin. These are two columns of the inverse of the
+/// matrix whose rows are the three normalised stain vectors.
 fn shares() -> [[f64; 3]; 2] {
     let cross =
         |a: [f64; 3], b: [f64; 3]| [a[1] * b[2] - a[2] * b[1], a[2] * b[0] - a[0] * b[2], a[0] * b[1] - a[1] * b[0]];
@@ -86,9 +86,9 @@ mod tests {
         assert_eq!(density(0), density(1));
     }
 
-    /// Light through known amounts of both stains gives these amounts again.
+    /// Deconvolving a mixture of known amounts recovers these amounts.
     #[test]
-    fn stains_that_were_mixed_are_told_apart() {
+    fn mixed_stains_are_separated() {
         let stains = Stains::new();
         let length = |vector: [f64; 3]| vector.iter().map(|part| part * part).sum::<f64>().sqrt();
         for (haematoxylin, eosin) in [(0.0, 0.0), (0.5, 0.0), (0.0, 0.5), (0.3, 0.4), (0.9, 0.2)] {

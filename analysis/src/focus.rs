@@ -1,9 +1,9 @@
-//! `focus`: where a slide is sharp, and where it is blurred.
+//! `focus`: finds the sharp and the blurred regions of a slide.
 //!
-//! Brenner's gradient, the squared difference of pixels that lie close together, falls with blur, but also where a stain is
-//! pale. So it is held against the same of pixels that lie four times as far apart: where all is blurred, brightness changes
-//! evenly over such short ways and is 1/16 of it; where things have edges, most of the change is there at once. What a
-//! tissue is stained with, and how strongly, counts in both.
+//! Brenner's gradient, the squared difference of nearby pixels, falls with blur but also with pale staining. It is
+//! therefore divided by the same measure at four times the distance. In a blurred region brightness changes linearly
+//! over such distances, and the ratio is 1/16. At sharp edges most of the change happens within one pixel. The type and
+//! strength of the stain cancel out.
 
 use crate::{
     Analysis, AnalysisError, Made, Part, Share,
@@ -18,22 +18,22 @@ use microtome_slide::{Slide, SlideError};
 use serde_json::json;
 use std::{ops::ControlFlow, path::Path};
 
-/// Size of a pixel in µm: what lies one apart is what an objective of 20× still tells apart.
+/// Pixel size in µm, which is about the resolution of a 20× objective.
 const PIXEL_UM: f64 = 0.5;
-/// How far apart the pixels are that the nearest ones are held against.
+/// Pixel distance of the reference gradient.
 const FAR: usize = 4;
-/// Below this a cell is blurred. On sharp fields of real slides 95 of 100 cells are above 0.8. After a blur of 0.75 µm
-/// (standard deviation) half of them are below 0.55, and 95 of 100 below 0.75.
+/// A cell below this sharpness is blurred. In sharp fields of real slides, 95 % of cells are above 0.8. After a blur
+/// with a standard deviation of 0.75 µm, half are below 0.55 and 95 % below 0.75.
 const BLURRED_BELOW: f64 = 0.6;
-/// The mean squared difference of far pixels that a cell has at least, where anything can be said: more than a camera's
-/// noise on bare glass.
+/// Minimum mean squared difference at the far distance for a cell to be measurable. It exceeds the camera noise on bare
+/// glass.
 const CONTRAST_MIN: f64 = 40.0;
-/// The share of a cell that is tissue where anything can be said.
+/// Minimum tissue fraction for a cell to be measurable.
 const TISSUE_MIN: f64 = 0.25;
-/// Tissue is looked for at one of so many pixels across and down.
+/// Sampling step for tissue, in pixels.
 const TISSUE_STEP: u32 = 8;
 
-// What is counted in a cell.
+// Indices of the counters in a cell.
 const TISSUE: usize = 0;
 const NEAR_SQUARES: usize = 1;
 const FAR_SQUARES: usize = 2;
@@ -60,7 +60,7 @@ impl Look<COUNTS> for Differences {
             let Some(tile) = survey.tile(column, block.row)? else { continue };
             let across = view.pixels(column..column + 1, view.width);
             survey.count_tissue(&mut counts, across.clone(), down.clone(), TISSUE_STEP);
-            // The last pixels of a tile have none that lie far enough to the right or below.
+            // Skip the last pixels of a tile, which have no far neighbour to the right or below.
             let (level, stride) = (Level::new(), tile.width as usize * 3);
             let inner = across.start..across.end.saturating_sub(FAR as u32).max(across.start);
             for (y, rows) in down.clone().zip(tile.data.windows(stride * (FAR + 1)).step_by(stride)) {
@@ -79,8 +79,8 @@ impl Look<COUNTS> for Differences {
     }
 }
 
-/// Sums of squared differences between `len` samples from `from` on and those one pixel to the right and below, and those
-/// [`FAR`] pixels to the right and below.
+/// Returns the sums of squared differences to the right and lower neighbours at distances 1 and [`FAR`], for `len`
+/// samples starting at `from`.
 #[inline(always)]
 fn differences(rows: &[u8], stride: usize, from: usize, len: usize) -> [u32; 2] {
     let samples = |right: usize, down: usize| &rows[from + right * 3 + down * stride..][..len];
@@ -95,7 +95,7 @@ fn differences(rows: &[u8], stride: usize, from: usize, len: usize) -> [u32; 2] 
     [sum(samples(1, 0), samples(0, 1)), sum(samples(FAR, 0), samples(0, FAR))]
 }
 
-/// How sharp a cell is: about 0 where all is blurred, 1 and more where it is sharp; nothing where that cannot be said.
+/// Returns about 0 for a blurred cell, 1 or more for a sharp one, and `None` if the cell is not measurable.
 fn sharpness(cell: &[u64; COUNTS], pixels: u64) -> Option<f64> {
     let [tissue, near, far, samples] = cell.map(|count| count as f64);
     let tells = tissue >= TISSUE_MIN * pixels as f64 && samples > 0.0 && far >= CONTRAST_MIN * samples;
@@ -107,7 +107,7 @@ fn median(mut values: Vec<f64>) -> Option<f64> {
     values.get(values.len() / 2).copied()
 }
 
-/// See [`Analysis::conclude`].
+/// See [`Analysis::merge`].
 pub(crate) fn conclude(slide: &Slide, parts: Vec<Part>, folder: &Path) -> Result<Made, AnalysisError> {
     let view = View::new(slide, PIXEL_UM);
     let counts = survey::join::<COUNTS>(Analysis::Focus, slide, &view, parts)?;
@@ -115,7 +115,7 @@ pub(crate) fn conclude(slide: &Slide, parts: Vec<Part>, folder: &Path) -> Result
     let pixels = (grid.side / view.scale).pow(2);
     let single: Vec<Option<f64>> = counts.cells().iter().map(|cell| sharpness(cell, pixels)).collect();
     let at = |column: u32, row: u32| single[row as usize * grid.columns as usize + column as usize];
-    // The median of a cell and those around it: no fold, hair or speck of dust makes a place sharp or blurred.
+    // A 3 × 3 median, so that a fold, hair or speck of dust does not decide a cell's class.
     let around = |column: u32, row: u32| {
         let near = |at: u32, most: u32| at.saturating_sub(1)..(at + 2).min(most);
         at(column, row)?;
@@ -138,7 +138,7 @@ pub(crate) fn conclude(slide: &Slide, parts: Vec<Part>, folder: &Path) -> Result
         [Some(tissue.min(1.0)), median(line.cells().filter_map(|(column, row)| at(column, row)).collect())]
     });
 
-    // Of the tissue where anything can be said.
+    // Fractions are relative to the measurable tissue.
     let (mut told, mut blurred) = (0, 0);
     for (column, row) in (0..grid.rows).flat_map(|row| (0..grid.columns).map(move |column| (column, row))) {
         if let Some(sharpness) = around(column, row) {

@@ -1,14 +1,14 @@
-//! What is found on slides: tissue, stains, sharpness, nuclei.
+//! The built-in slide analyses: tissue, stains, sharpness and nuclei.
 //!
-//! Pure functions of a slide: nothing here knows networks, runs or anything else of this project but the slide reader.
+//! They are pure functions of a slide. Within the project, this crate depends only on the slide reader.
 //!
-//! Several machines that hold the same slide can share the work. A slide is cut into blocks in a fixed order; [`measure`]
-//! looks at a [`Share`] of them and returns a [`Part`], what it found in each; [`conclude`] takes all parts and writes the
-//! files. What is found in a block hangs on the slide alone, and in one piece it is no other way, so the result is the
-//! same to the byte however the work was shared.
+//! Several machines that hold the same slide can split the work. The slide is divided into blocks in a fixed order.
+//! [`measure`] processes one [`SlideShard`] of them and returns a [`PartialResult`]. [`merge`] combines all partial
+//! results and writes the files. A block's result depends only on the slide, and unsplit runs take the same path, so
+//! the output is byte-identical for any number of shards.
 //!
 //! [`measure`]: Analysis::measure
-//! [`conclude`]: Analysis::conclude
+//! [`merge`]: Analysis::merge
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
 mod cells;
@@ -48,10 +48,10 @@ pub enum Analysis {
     Nuclei,
 }
 
-/// Why there is no result.
+/// Why an analysis failed.
 #[derive(Debug, thiserror::Error)]
 pub enum AnalysisError {
-    /// The caller said to stop.
+    /// The caller cancelled the analysis.
     #[error("stopped")]
     Stopped,
     /// The slide cannot be read.
@@ -60,16 +60,16 @@ pub enum AnalysisError {
     /// The files cannot be written.
     #[error("the outputs cannot be written: {0}")]
     Write(#[from] io::Error),
-    /// The parts are not those of this analysis of this slide, or not all of them.
-    #[error("the parts do not fit together: {0}")]
+    /// The partial results are incomplete, or belong to another analysis or slide.
+    #[error("the partial results cannot be merged: {0}")]
     Parts(String),
 }
 
 impl Analysis {
-    /// All there are.
+    /// All analyses.
     pub const ALL: &[Self] = &[Self::Tissue, Self::Stain, Self::Focus, Self::Nuclei];
 
-    /// The analysis of that name.
+    /// Looks up an analysis by name.
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|analysis| analysis.name() == name)
     }
@@ -84,21 +84,21 @@ impl Analysis {
         }
     }
 
-    /// What it does while it measures, for whoever waits.
+    /// Label for progress displays.
     pub const fn label(self) -> &'static str {
         match self {
             Self::Tissue => "finding tissue",
-            Self::Stain => "telling the stains apart",
+            Self::Stain => "separating the stains",
             Self::Focus => "measuring sharpness",
             Self::Nuclei => "counting nuclei",
         }
     }
 
-    /// Looks at a share of the slide, on as many threads as there are processors. `step` is told the progress, 0 to 1,
-    /// some dozen times a second, and may end the work.
+    /// Measures one shard of the slide, with one thread per processor. `step` receives the progress (0 to 1) a few
+    /// dozen times per second and can cancel the analysis.
     ///
     /// # Errors
-    /// `Slide` where the slide cannot be read, `Stopped` where `step` said so, `Parts` where there is no such share.
+    /// `Slide` if the slide cannot be read, `Stopped` if `step` cancelled, `Parts` if the shard is invalid.
     pub fn measure(
         self,
         slide: &Slide,
@@ -113,11 +113,11 @@ impl Analysis {
         }
     }
 
-    /// Joins what was measured, all parts in any order, and writes the result into `folder`: a picture to be laid over the
-    /// slide, a summary and a table. Takes seconds at most; reads none of the slide's pixels.
+    /// Merges all partial results, given in any order, and writes an overlay image, a summary and a table to `folder`.
+    /// Takes a few seconds at most and reads no pixels from the slide.
     ///
     /// # Errors
-    /// `Parts` where one is missing, came twice or is of something else; `Write` where the files cannot be written.
+    /// `Parts` if a partial result is missing, duplicated or mismatched, `Write` if the files cannot be written.
     pub fn conclude(self, slide: &Slide, parts: Vec<Part>, folder: &Path) -> Result<Made, AnalysisError> {
         match self {
             Self::Tissue => tissue::conclude(slide, parts, folder),

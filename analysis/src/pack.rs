@@ -1,8 +1,8 @@
-//! Numbers as bytes, small ones short: seven bits a byte, the lowest first, as LEB128 has it.
+//! LEB128 variable-length integers: seven bits per byte, least significant first.
 
 use crate::AnalysisError;
 
-/// Writes a number at the end of `out`.
+/// Appends a number to `out`.
 pub(crate) fn put(out: &mut Vec<u8>, mut number: u64) {
     while number >= 0x80 {
         out.push(number as u8 | 0x80);
@@ -11,12 +11,12 @@ pub(crate) fn put(out: &mut Vec<u8>, mut number: u64) {
     out.push(number as u8);
 }
 
-/// Reads what [`put`] wrote. The bytes come from another machine and may be anything.
+/// Reads the output of [`put`]. The bytes come from another machine and are untrusted.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Unpack<'a>(pub(crate) &'a [u8]);
 
 impl<'a> Unpack<'a> {
-    /// The next number, which is at most `most`.
+    /// Reads a number and checks that it is at most `max`.
     pub(crate) fn number(&mut self, most: u64) -> Result<u64, AnalysisError> {
         let mut number = 0_u64;
         for shift in (0..64).step_by(7) {
@@ -33,30 +33,30 @@ impl<'a> Unpack<'a> {
         Err(damaged())
     }
 
-    /// The same for numbers of 32 bits.
+    /// Reads a 32-bit number and checks that it is at most `max`.
     pub(crate) fn short(&mut self, most: u32) -> Result<u32, AnalysisError> {
         u32::try_from(self.number(most.into())?).map_err(|_| damaged())
     }
 
-    /// The next `len` bytes.
+    /// Reads `len` bytes.
     pub(crate) fn bytes(&mut self, len: usize) -> Result<&'a [u8], AnalysisError> {
         let (bytes, rest) = self.0.split_at_checked(len).ok_or_else(damaged)?;
         self.0 = rest;
         Ok(bytes)
     }
 
-    /// Whether all was read.
+    /// Whether all bytes have been read.
     pub(crate) fn is_done(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Refuses bytes behind the last that belong there.
+    /// Fails if there are trailing bytes.
     pub(crate) fn end(&self) -> Result<(), AnalysisError> {
         if self.is_done() { Ok(()) } else { Err(damaged()) }
     }
 }
 
-/// What is said of bytes that nobody can have written.
+/// The error for malformed input.
 pub(crate) fn damaged() -> AnalysisError {
     AnalysisError::Parts("one of them is damaged".to_owned())
 }
@@ -66,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_come_back_and_small_ones_are_short() {
+    fn numbers_round_trip_and_small_ones_are_short() {
         let numbers = [0, 1, 127, 128, 300, u64::from(u32::MAX), u64::MAX - 1, u64::MAX];
         let mut bytes = Vec::new();
         numbers.iter().for_each(|&number| put(&mut bytes, number));
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_number_is_refused() {
+    fn malformed_numbers_are_rejected() {
         for bytes in
             [&[][..], &[0x80], &[0xff; 10], &[0xff; 40], &[0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 2]]
         {

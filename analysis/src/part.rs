@@ -1,4 +1,4 @@
-//! What was found in a share of a slide's blocks, as it travels from machine to machine.
+//! The result of one shard, and its serialisation for other machines.
 
 use crate::{
     Analysis, AnalysisError,
@@ -7,30 +7,30 @@ use crate::{
 use microtome_slide::Slide;
 
 const MAGIC: &[u8] = b"microtome part";
-/// To be raised with every change of what is measured or of how it is written: parts of different programs would make a
-/// result that neither of them would have come to.
+/// Increment this whenever a measurement or the format changes. Merging results of different versions would give an
+/// output that neither version produces.
 const VERSION: u8 = 1;
 
-/// What [`Analysis::measure`] found in its share of a slide.
+/// The result of [`Analysis::measure`] for one shard.
 ///
-/// It has counts for each cell of a grid of at most 1024 × 1024, or a mask of at most 4096 × 4096 pixels, and never single
-/// things: a few megabytes at most, whatever the slide's size.
+/// It holds per-cell counts for a grid of at most 1024 × 1024, or a mask of at most 4096 × 4096 pixels, never
+/// individual objects. It is therefore a few megabytes at most, for any slide size.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Part {
     analysis: Analysis,
     /// The slide's size in pixels of level 0.
     width: u64,
     height: u64,
-    /// How many blocks the whole slide has, and which of them these are.
+    /// Number of blocks in the whole slide. `first` and `count` are this shard's range.
     blocks: u32,
     first: u32,
     count: u32,
-    /// What was found in each, behind its length.
+    /// The length-prefixed result of each block.
     findings: Vec<u8>,
 }
 
 impl Part {
-    /// What was found in blocks from `first` on, of a slide of `blocks`.
+    /// Collects the results of consecutive blocks, starting at `first` of `blocks`.
     pub(crate) fn new(analysis: Analysis, slide: &Slide, blocks: usize, first: usize, found: &[Vec<u8>]) -> Self {
         let (width, height) = size(slide);
         let mut findings = Vec::with_capacity(found.iter().map(|found| found.len() + 5).sum());
@@ -49,7 +49,7 @@ impl Part {
         }
     }
 
-    /// The bytes for another machine.
+    /// Serialises the result.
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(self.findings.len() + 64);
         bytes.extend(MAGIC);
@@ -63,18 +63,18 @@ impl Part {
         bytes
     }
 
-    /// Reads what [`to_bytes`](Self::to_bytes) wrote. Takes no more memory than `bytes` do, whatever they are.
+    /// Parses the output of [`to_bytes`](Self::to_bytes). Never allocates more than the size of the input.
     ///
     /// # Errors
-    /// `Parts` where they are no part, or one of another version of this program.
+    /// `Parts` if the input is malformed or has a different format version.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, AnalysisError> {
         let mut unpack = Unpack(bytes);
         if unpack.bytes(MAGIC.len()).ok() != Some(MAGIC) {
-            return Err(AnalysisError::Parts("one of them is no part of an analysis".to_owned()));
+            return Err(AnalysisError::Parts("one of them is not an analysis result".to_owned()));
         }
         let version = unpack.bytes(1)?;
         if version != [VERSION] {
-            let why = format!("one of them has version {version:?}, and this program makes [{VERSION}]");
+            let why = format!("one of them has version {version:?}, but this program uses [{VERSION}]");
             return Err(AnalysisError::Parts(why));
         }
         let name_len = unpack.number(64)? as usize;
@@ -93,7 +93,7 @@ impl Part {
         Ok(part)
     }
 
-    /// What was found in each block, in their order.
+    /// Returns the result of each block, in order.
     fn findings(&self) -> impl Iterator<Item = &[u8]> {
         let mut unpack = Unpack(&self.findings);
         (0..self.count).map_while(move |_| {
@@ -103,12 +103,12 @@ impl Part {
     }
 }
 
-/// All parts of one analysis of one slide, in the order of their blocks.
+/// All partial results of one analysis of one slide, in block order.
 #[derive(Debug)]
 pub(crate) struct Parts(Vec<Part>);
 
 impl Parts {
-    /// Puts them in order. Refuses those of something else, and those that leave out a block or have one twice.
+    /// Sorts the results. Rejects those of another analysis or slide, and missing or duplicate blocks.
     pub(crate) fn new(
         analysis: Analysis,
         slide: &Slide,
@@ -119,16 +119,16 @@ impl Parts {
         let (width, height) = size(slide);
         for part in &parts {
             if part.analysis != analysis {
-                return refuse(format!("one of them is of '{}', not of '{}'", part.analysis.name(), analysis.name()));
+                return refuse(format!("one of them is for '{}', not '{}'", part.analysis.name(), analysis.name()));
             }
             if (part.width, part.height) != (width, height) {
                 return refuse(format!(
-                    "one of them is of a slide of {} × {} pixels, and this one has {width} × {height}",
+                    "one of them is for a slide of {} × {} pixels, but this one has {width} × {height}",
                     part.width, part.height
                 ));
             }
             if part.blocks as usize != blocks {
-                return refuse(format!("one of them has a slide of {} blocks, and this one has {blocks}", part.blocks));
+                return refuse(format!("one of them is for a slide of {} blocks, but this one has {blocks}", part.blocks));
             }
         }
         parts.sort_by_key(|part| (part.first, part.count));
@@ -138,7 +138,7 @@ impl Parts {
                 first if first > next => {
                     return refuse(format!("blocks {next} to {} of {blocks} are missing", first - 1));
                 }
-                first if first < next && part.count > 0 => return refuse(format!("block {first} came twice")),
+                first if first < next && part.count > 0 => return refuse(format!("block {first} appears twice")),
                 _ => next = next.max(part.first + part.count),
             }
         }
@@ -148,7 +148,7 @@ impl Parts {
         Ok(Self(parts))
     }
 
-    /// What was found in each block, in their order.
+    /// Returns the result of each block, in order.
     pub(crate) fn findings(&self) -> impl Iterator<Item = &[u8]> {
         self.0.iter().flat_map(Part::findings)
     }

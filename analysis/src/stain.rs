@@ -13,13 +13,13 @@ use microtome_slide::{Slide, SlideError};
 use serde_json::json;
 use std::{ops::ControlFlow, path::Path};
 
-/// Size of a pixel in µm. A nucleus still has pixels of its own, so that haematoxylin is not taken for a thin veil over
-/// all; and of a slide of 20 GB there are so few that they are read within seconds.
+/// Pixel size in µm. It is fine enough that nuclei are not averaged into their surroundings, and coarse enough to read
+/// a 20 GB slide within seconds.
 const PIXEL_UM: f64 = 4.0;
-/// A cell of the grid with less tissue than this share of it says nothing.
+/// Minimum tissue fraction for a cell to be measurable.
 const TISSUE_MIN: f64 = 0.1;
 
-// What is counted in a cell, over its pixels that are tissue.
+// Indices of the counters in a cell. Only tissue pixels are counted.
 const TISSUE: usize = 0;
 const SUM: [usize; 2] = [1, 2];
 const SQUARES: [usize; 2] = [3, 4];
@@ -76,7 +76,7 @@ impl Amounts {
     }
 }
 
-/// The mean amount of a stain in optical density, and how far pixels are from it (standard deviation).
+/// Returns the mean and the standard deviation of a stain's optical density.
 fn spread(counts: &[u64; COUNTS], stain: usize) -> (f64, f64) {
     let pixels = counts[TISSUE].max(1) as f64;
     let mean = counts[SUM[stain]] as f64 / pixels;
@@ -84,7 +84,7 @@ fn spread(counts: &[u64; COUNTS], stain: usize) -> (f64, f64) {
     (mean * UNIT, variance.max(0.0).sqrt() * UNIT)
 }
 
-/// See [`Analysis::conclude`].
+/// See [`Analysis::merge`].
 pub(crate) fn conclude(slide: &Slide, parts: Vec<Part>, folder: &Path) -> Result<Made, AnalysisError> {
     let view = View::new(slide, PIXEL_UM);
     let counts = survey::join::<COUNTS>(Analysis::Stain, slide, &view, parts)?;

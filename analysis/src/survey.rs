@@ -1,6 +1,7 @@
-//! What stain, focus and nuclei have in common: tissue is found on a small level first, and of the level that is looked at
-//! only tiles with tissue are read. Every share looks for all of the tissue; where a slide has no small level, that is a
-//! look at all of the slide.
+//! Shared driver of the stain, focus and nuclei analyses.
+//!
+//! It first detects tissue on a low-resolution level, then reads only the tiles with tissue. Every shard repeats the
+//! full tissue detection, which reads the whole slide if it has no low-resolution level.
 
 use crate::{
     Analysis, AnalysisError, Part, Share,
@@ -13,14 +14,14 @@ use crate::{
 use microtome_slide::{Rgb, Slide, SlideError};
 use std::ops::{ControlFlow, Range};
 
-/// So far around tissue, in pixels of the view, tiles are looked at, too.
+/// Tiles within this many view pixels of tissue are read too.
 const MARGIN: u32 = 32;
-/// What a tile of bare glass costs beside one with tissue, which costs this many times as much.
+/// Cost of a tile with tissue, relative to a tile of bare glass.
 const TISSUE_COST: u64 = 64;
-/// The progress begins with the search for tissue.
+/// Fraction of the progress assigned to tissue detection.
 const SEARCH_SHARE: f64 = 0.1;
 
-/// A slide that is being looked at.
+/// A slide being analysed, with its tissue mask.
 #[derive(Debug)]
 pub(crate) struct Survey<'a> {
     slide: &'a Slide,
@@ -31,13 +32,13 @@ pub(crate) struct Survey<'a> {
     near_tissue: Vec<bool>,
 }
 
-/// How an analysis looks at a block: it adds what it finds to the counts.
+/// The per-block step of an analysis.
 pub(crate) trait Look<const N: usize> {
-    /// Looks at a block; often, but not always, the one below the last.
+    /// Returns the counts for a block, which is often, but not always, below the previous one.
     fn look(&mut self, survey: &Survey<'_>, block: &Block) -> Result<Counts<N>, SlideError>;
 }
 
-/// Looks at a share of a slide. Each thread `begin`s with a [`Look`] of its own.
+/// Measures one shard. Each thread calls `new_counter` to get its own [`BlockCounter`].
 pub(crate) fn measure<const N: usize, L: Look<N>>(
     analysis: Analysis,
     slide: &Slide,
@@ -60,7 +61,7 @@ pub(crate) fn measure<const N: usize, L: Look<N>>(
     Ok(Part::new(analysis, slide, blocks.len(), range.start, &found))
 }
 
-/// Adds up what was found in all blocks.
+/// Sums the counts of all blocks.
 pub(crate) fn join<const N: usize>(
     analysis: Analysis,
     slide: &Slide,
@@ -91,7 +92,7 @@ impl<'a> Survey<'a> {
         self.near_tissue[row as usize * self.view.columns as usize + column as usize]
     }
 
-    /// A tile's pixels; nothing where there is only glass around.
+    /// Reads a tile. Returns `None` if there is no tissue in or near it.
     pub(crate) fn tile(&self, column: u32, row: u32) -> Result<Option<Rgb>, SlideError> {
         match self.is_near_tissue(column, row) {
             true => self.view.tile(self.slide, column, row).map(Some),
@@ -104,21 +105,21 @@ impl<'a> Survey<'a> {
         self.tissue.is_at(u64::from(x) * self.view.scale, u64::from(y) * self.view.scale)
     }
 
-    /// No counts yet, for the cells that have something of a rectangle of the view.
+    /// Creates zeroed counts for the cells that overlap a rectangle of the view.
     pub(crate) fn counts<const N: usize>(&self, x: Range<u32>, y: Range<u32>) -> Counts<N> {
         let pixels = |side: Range<u32>| u64::from(side.start) * self.view.scale..u64::from(side.end) * self.view.scale;
         Counts::over(self.grid, pixels(x), pixels(y))
     }
 
-    /// A stretch of pixels of the view, across, parted where cells end.
+    /// Splits a horizontal range of view pixels at cell boundaries.
     pub(crate) fn runs(&self, x: Range<u32>) -> impl Iterator<Item = Range<u32>> {
         let side = (self.grid.side / self.view.scale) as u32;
         let cells = x.start / side..x.end.div_ceil(side);
         cells.map(move |cell| x.start.max(cell * side)..x.end.min((cell + 1) * side))
     }
 
-    /// Adds to each cell's first count the pixels of a rectangle of the view that are tissue. One of each square of `step`
-    /// pixels is looked at and stands for all.
+    /// Adds the tissue pixels in a rectangle of the view to each cell's first counter, sampling one pixel per `step` ×
+    /// `step` square.
     pub(crate) fn count_tissue<const N: usize>(&self, counts: &mut Counts<N>, x: Range<u32>, y: Range<u32>, step: u32) {
         for y in (y.start.next_multiple_of(step)..y.end).step_by(step as usize) {
             for x in (x.start.next_multiple_of(step)..x.end).step_by(step as usize) {
@@ -131,7 +132,7 @@ impl<'a> Survey<'a> {
     }
 }
 
-/// The area of so many pixels of a view in square millimetres, where the slide tells its pixels' size.
+/// Converts a number of view pixels to square millimetres, if the slide's pixel size is known.
 pub(crate) fn mm2(slide: &Slide, view: &View, pixels: u64) -> Option<f64> {
     let side = view.scale as f64 / 1e3;
     slide.mpp().map(|(x, y)| pixels as f64 * side * x * side * y)

@@ -1,4 +1,4 @@
-//! A slide at the scale that an analysis wants, as tiles and as blocks of them.
+//! A slide scaled to an analysis's resolution and divided into tiles and blocks.
 
 use crate::part::size;
 use microtome_slide::{
@@ -7,19 +7,19 @@ use microtome_slide::{
 };
 use std::ops::Range;
 
-/// What a pixel of level 0 is taken for where the slide does not say it, in µm: an objective of 20×.
+/// Level-0 pixel size in µm for slides that do not specify one. Corresponds to a 20× objective.
 const PIXEL_UM_ASSUMED: f64 = 0.5;
-/// Sizes of a pixel, in µm, that are believed.
+/// Plausible pixel sizes, in µm.
 const PIXEL_UM_RANGE: Range<f64> = 0.05..20.0;
-/// Tiles are at least so wide, in pixels.
+/// Minimum tile size, in pixels.
 const TILE_MIN: u32 = 128;
-/// What tiles are cut to where the file's own are not square or very large.
+/// Tile size used if the file's tiles are not square or are very large.
 const TILE_ELSE: u32 = 2048;
-/// Of level 0 a tile has at most so many pixels a side: where the file lacks small levels all of them are decoded for it.
+/// Maximum side of a tile in level-0 pixels. All of these are decoded if the file has no smaller levels.
 const TILE_DECODED_MAX: u64 = 8192;
-/// Pixels are halved so often at most: what is coarser shows nothing.
+/// Maximum number of halvings. A coarser view shows nothing useful.
 const HALVINGS_MAX: u32 = 8;
-/// A block is a row of tiles of about so many pixels. Of tiles of 256 pixels, what is kept of one is some megabytes.
+/// Approximate width of a block in pixels. With 256-pixel tiles, a block's buffers take a few megabytes.
 const BLOCK_WIDTH: u32 = 8192;
 
 /// Width of a pixel of level 0 in µm.
@@ -30,15 +30,15 @@ pub(crate) fn pixel_um(slide: &Slide) -> f64 {
     told.filter(believed).or(by_objective.filter(believed)).unwrap_or(PIXEL_UM_ASSUMED)
 }
 
-/// The slide, halved so often that its pixels are about as large as was wanted.
+/// A slide downsampled by the power of two that comes closest to a requested pixel size.
 ///
-/// Tiles are the file's own, or squares of them, so that none is decoded twice where the file has square ones. Levels that
-/// the file lacks are drawn from the next finer one; of a JPEG only what they need is decoded.
+/// Tiles are aligned with the file's tiles if these are square, so none is decoded twice. Missing levels are rendered
+/// from the next finer one, using scaled JPEG decoding.
 #[derive(Debug)]
 pub(crate) struct View {
-    /// Whether pixels are drawn half as wide, and squares of four made one here.
+    /// Whether tiles are rendered at twice the resolution and then averaged 2 × 2.
     folded: bool,
-    /// How many pixels of level 0 a pixel is wide: a power of two.
+    /// Width of a pixel in level-0 pixels: a power of two.
     pub(crate) scale: u64,
     /// Width in pixels.
     pub(crate) width: u32,
@@ -52,7 +52,7 @@ pub(crate) struct View {
     pub(crate) rows: u32,
 }
 
-/// A row of tiles, or a part of it: what is looked at in one go.
+/// The unit of work: a row of tiles, or a part of one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Block {
     /// Columns of tiles.
@@ -67,8 +67,8 @@ impl View {
         Self::halved(slide, halvings(slide, um), false)
     }
 
-    /// The same, but never from a level that the file itself has at that scale: in a JPEG colours have half the
-    /// resolution of brightness, so that haematoxylin is told from eosin only half as finely there.
+    /// Like [`Self::new`], but never uses a stored level at that scale. JPEG chroma subsampling would halve the
+    /// resolution at which haematoxylin and eosin can be separated.
     pub(crate) fn from_finer(slide: &Slide, um: f64) -> Self {
         let times = halvings(slide, um);
         let scale = (1_u64 << times) as f64;
@@ -93,7 +93,7 @@ impl View {
         Self { folded, scale, width, height, tile, columns: width.div_ceil(tile), rows: height.div_ceil(tile) }
     }
 
-    /// The tile's pixels, cut off where the slide ends.
+    /// Reads a tile, cropped at the slide's edge.
     pub(crate) fn tile(&self, slide: &Slide, column: u32, row: u32) -> Result<Rgb, SlideError> {
         let across = self.pixels(column..column + 1, self.width);
         let down = self.pixels(row..row + 1, self.height);
@@ -104,7 +104,7 @@ impl View {
         };
         let ((x, width), (y, height)) = (region(&across, width), region(&down, height));
         let drawn = if self.folded { self.scale / 2 } else { self.scale };
-        // A slide is drawn at any size as the IIIF Image API asks for it.
+        // The IIIF renderer handles arbitrary output sizes.
         let size = format!("{},{}", width.div_ceil(drawn), height.div_ceil(drawn));
         let plan = Request::parse(Version::V3, &format!("{x},{y},{width},{height}"), &size, "0", "default.png")
             .and_then(|request| Plan::new(slide, &request))
@@ -118,13 +118,12 @@ impl View {
         Ok(folded)
     }
 
-    /// The pixels that a row or column of tiles has, or several.
+    /// Returns the pixel range of a range of tile rows or columns, clamped to `side`.
     pub(crate) fn pixels(&self, tiles: Range<u32>, side: u32) -> Range<u32> {
         tiles.start.saturating_mul(self.tile).min(side)..tiles.end.saturating_mul(self.tile).min(side)
     }
 
-    /// All blocks: those of the leftmost columns from top to bottom, then those beside them. So the one above is mostly
-    /// the one before.
+    /// Returns all blocks in column-major order, so that the previous block is usually the one above.
     pub(crate) fn blocks(&self) -> Vec<Block> {
         let width = (BLOCK_WIDTH / self.tile).max(1);
         let lanes = (0..self.columns.div_ceil(width)).map(|lane| lane * width..((lane + 1) * width).min(self.columns));
@@ -132,7 +131,7 @@ impl View {
     }
 }
 
-/// How often level 0 is to be halved until its pixels are nearest to `um` µm.
+/// Returns the number of halvings that brings the pixel size closest to `um` µm.
 fn halvings(slide: &Slide, um: f64) -> u32 {
     let mut pixel = pixel_um(slide) * std::f64::consts::SQRT_2;
     let mut times = 0;
@@ -143,7 +142,7 @@ fn halvings(slide: &Slide, um: f64) -> u32 {
     times
 }
 
-/// Each square of four pixels as one; the last of an odd side stands for two.
+/// Averages 2 × 2 pixels. The last row or column of an odd side is duplicated.
 fn fold(from: &Rgb) -> Rgb {
     let (width, height) = (from.width.div_ceil(2), from.height.div_ceil(2));
     let mut data = Vec::with_capacity(width as usize * height as usize * 3);
@@ -168,8 +167,8 @@ mod tests {
     use crate::drawn;
 
     #[test]
-    fn a_view_has_pixels_of_about_the_size_that_was_wanted() {
-        // Without a word on its pixels a slide has pixels of 0.5 µm.
+    fn a_view_has_about_the_requested_pixel_size() {
+        // A slide without a pixel size defaults to 0.5 µm.
         let slide = drawn::slide(&[(1001, 700), (250, 175)], |x, _| [x as u8; 3]);
         for (um, scale, width, height) in [(0.4, 1, 1001, 700), (1.0, 2, 501, 350), (4.0, 8, 126, 88)] {
             let view = View::new(&slide, um);
@@ -180,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn a_level_of_the_file_is_left_out_where_colours_must_be_fine() {
+    fn from_finer_skips_the_stored_level() {
         let paint = |x: u32, y: u32| [(x * 3) as u8, (y * 5) as u8, 90];
         let with = drawn::slide(&[(1000, 700), (500, 350)], paint);
         let without = drawn::slide(&[(1000, 700)], paint);
@@ -192,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_odd_of_a_side_is_folded_with_itself() {
+    fn the_last_pixel_of_an_odd_side_is_duplicated() {
         let picture = Rgb { width: 3, height: 3, data: (0..9).flat_map(|pixel| [pixel * 4; 3]).collect() };
         // Rows 0 4 8, 12 16 20, 24 28 32.
         let folded = fold(&picture);

@@ -1,4 +1,4 @@
-//! Blocks shared out: among machines by [`Share`], and of each share among threads.
+//! Distributes blocks among machines as [`SlideShard`]s, and each shard among threads.
 
 use crate::AnalysisError;
 use microtome_slide::SlideError;
@@ -11,23 +11,24 @@ use std::{
     thread,
 };
 
-/// Most threads of one share: each has buffers of some megabytes.
+/// Maximum number of threads per shard. Each has a few megabytes of buffers.
 const THREADS_MAX: usize = 16;
 
-/// One of several shares of a slide, which are about equally dear.
+/// One of several parts of a slide that take about equally long to analyse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Share {
-    /// Which one, from 0.
+    /// Zero-based index.
     pub index: u32,
-    /// Of how many.
+    /// Total number of shards.
     pub count: u32,
 }
 
 impl Share {
-    /// All of the slide.
+    /// The whole slide.
     pub const WHOLE: Self = Self { index: 0, count: 1 };
 
-    /// The blocks of this share, where each costs so much: those whose middle lies in it. Shares lie side by side.
+    /// Returns this shard's contiguous range of blocks. A block belongs to the shard that contains its midpoint in
+    /// cumulative cost.
     pub(crate) fn of(self, costs: &[u64]) -> Range<usize> {
         let total = 2 * u128::from(costs.iter().sum::<u64>().max(1));
         let mut before = 0_u128;
@@ -41,20 +42,20 @@ impl Share {
         first_of(self.index.into())..first_of(u128::from(self.index) + 1)
     }
 
-    /// Refuses a share that is none.
+    /// Fails if the index is out of range.
     pub(crate) fn check(self) -> Result<(), AnalysisError> {
         let Self { index, count } = self;
         match index < count {
             true => Ok(()),
-            false => Err(AnalysisError::Parts(format!("there is no share {index} of {count}, counted from 0"))),
+            false => Err(AnalysisError::Parts(format!("there is no shard {index} of {count}, counted from 0"))),
         }
     }
 }
 
-/// Looks at the `blocks`, of all that cost so much each, and returns what was found in them, in their order.
+/// Processes `blocks` in parallel and returns their results in order. `costs` covers all blocks of the slide.
 ///
-/// Each thread `begin`s once, with buffers of its own, and is then handed blocks that follow each other. `step` is told the
-/// progress after each block, on the caller's thread; when it says to stop, threads end with the block that they are at.
+/// Each thread calls `new_worker` once and then processes consecutive blocks. `step` receives the progress on the
+/// calling thread after each block. If it cancels, the threads stop after their current block.
 pub(crate) fn each<L>(
     blocks: Range<usize>,
     costs: &[u64],
@@ -72,7 +73,7 @@ where
     let total = costs.iter().sum::<u64>().max(1) as f64;
     let stopped = AtomicBool::new(false);
     let mut all = vec![Vec::new(); costs.len()];
-    // Bounded: while `step` stands still, so do the threads.
+    // The channel is bounded, so the threads pause while `step` blocks.
     let (sender, receiver) = mpsc::sync_channel(count as usize);
     thread::scope(|scope| {
         for index in 0..count {
@@ -112,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shares_lie_side_by_side_cover_all_and_are_about_equally_dear() {
+    fn shards_are_contiguous_complete_and_balanced() {
         let costs: Vec<u64> = (0..500).map(|block| 1 + 40 * u64::from(block % 90 > 60)).collect();
         for count in [1, 2, 3, 7, 64] {
             let shares: Vec<_> = (0..count).map(|index| Share { index, count }.of(&costs)).collect();
@@ -130,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn findings_come_in_the_order_of_blocks_and_an_error_ends_the_work() {
+    fn results_are_in_block_order_and_an_error_stops_the_work() {
         let look = |fails: usize| {
             move || {
                 move |block: usize| match block == fails {

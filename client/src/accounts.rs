@@ -1,4 +1,4 @@
-//! What users ask about users, teams and cases, a method for each call of the API.
+//! API methods for logins, users, teams and cases.
 
 use crate::{ClientError, Cluster, transport::Call};
 use microtome_proto::{
@@ -16,10 +16,10 @@ use reqwest::Method;
 use std::fmt::Write as _;
 
 impl Cluster {
-    /// `POST /v1/login`. Asked once: each wrong password counts.
+    /// `POST /v1/login`. Not retried, because failed attempts are rate-limited.
     ///
     /// # Errors
-    /// `wrong_login` and `too_many_requests` among the problems.
+    /// Error codes include `wrong_login` and `too_many_requests`.
     pub async fn log_in(&self, name: &str, password: &str) -> Result<LoggedIn, ClientError> {
         let login = Login { name: name.to_owned(), password: Confidential(password.to_owned()) };
         self.ask(&Call::post("/v1/login", &login)?.once()).await
@@ -28,7 +28,7 @@ impl Cluster {
     /// `POST /v1/login/refresh`.
     ///
     /// # Errors
-    /// `unauthorized` and `token_revoked` among the problems: whoever is told so logs in again.
+    /// `unauthorized` or `token_revoked` if the user must log in again.
     pub async fn refresh_login(&self, refresh_token: &Confidential) -> Result<LoggedIn, ClientError> {
         self.ask(&Call::post("/v1/login/refresh", &Refresh { refresh_token: refresh_token.clone() })?).await
     }
@@ -36,7 +36,7 @@ impl Cluster {
     /// `POST /v1/logout`.
     ///
     /// # Errors
-    /// `conflict` where the token is of no login.
+    /// `conflict` if the token does not belong to a session.
     pub async fn log_out(&self) -> Result<(), ClientError> {
         self.send(&Call::new(Method::POST, "/v1/logout")).await.map(|_| ())
     }
@@ -44,50 +44,50 @@ impl Cluster {
     /// `GET /v1/me`.
     ///
     /// # Errors
-    /// Where nobody answers.
+    /// Fails if no server is reachable.
     pub async fn me(&self) -> Result<Me, ClientError> {
         self.ask(&Call::get("/v1/me")).await
     }
 
-    /// `PUT /v1/me/password`. Asked once: each wrong password counts.
+    /// `PUT /v1/me/password`. Not retried, because failed attempts are rate-limited.
     ///
     /// # Errors
-    /// `wrong_login` among the problems.
+    /// Error codes include `wrong_login`.
     pub async fn change_password(&self, old: &str, new: &str) -> Result<(), ClientError> {
         let change = ChangePassword { old: Confidential(old.to_owned()), new: Confidential(new.to_owned()) };
         self.send(&Call::new(Method::PUT, "/v1/me/password").json(&change)?.once()).await.map(|_| ())
     }
 
-    /// `POST /v1/register`: the caller's own account. Asked once, since requests are limited in number.
+    /// `POST /v1/register`: creates an account for the caller. Not retried, because requests are rate-limited.
     ///
     /// # Errors
-    /// `forbidden` where nobody registers without an invitation, `conflict` where the name is taken.
+    /// `forbidden` if an invitation is required, `conflict` if the name is taken.
     pub async fn register_account(&self, wanted: &Register) -> Result<(), ClientError> {
         self.send(&Call::post("/v1/register", wanted)?.once()).await.map(|_| ())
     }
 
-    /// `POST /v1/register/mail`: has a link to register sent.
+    /// `POST /v1/register/mail`: requests a registration link by e-mail.
     ///
     /// # Errors
-    /// `forbidden` where the address may not register.
+    /// `forbidden` if the address may not register.
     pub async fn register_by_mail(&self, email: &str) -> Result<(), ClientError> {
         let wanted = RegisterByMail { email: email.to_owned() };
         self.send(&Call::post("/v1/register/mail", &wanted)?.once()).await.map(|_| ())
     }
 
-    /// `POST /v1/login/forgotten`: has a link for a new password sent, where there is such a user.
+    /// `POST /v1/login/forgotten`: sends a password reset link if the user exists.
     ///
     /// # Errors
-    /// `conflict` where no e-mail can be sent.
+    /// `conflict` if no e-mail can be sent.
     pub async fn forgot_password(&self, user: &str) -> Result<(), ClientError> {
         let wanted = ForgottenPassword { user: user.to_owned() };
         self.send(&Call::post("/v1/login/forgotten", &wanted)?.once()).await.map(|_| ())
     }
 
-    /// `POST /v1/login/reset`: sets a new password by the token of a link.
+    /// `POST /v1/login/reset`: sets a new password using the token from a reset link.
     ///
     /// # Errors
-    /// `token_expired` and `token_revoked` among the problems.
+    /// Error codes include `token_expired` and `token_revoked`.
     pub async fn reset_password(&self, token: &str, password: &str) -> Result<(), ClientError> {
         let wanted =
             ResetPassword { token: Confidential(token.to_owned()), password: Confidential(password.to_owned()) };
@@ -97,32 +97,32 @@ impl Cluster {
     /// `PATCH /v1/me`.
     ///
     /// # Errors
-    /// `wrong_login` among the problems.
+    /// Error codes include `wrong_login`.
     pub async fn patch_me(&self, patch: &PatchMe) -> Result<User, ClientError> {
         self.ask(&Call::new(Method::PATCH, "/v1/me").json(patch)?.once()).await
     }
 
-    /// `GET /v1/people`: people by a part of their name.
+    /// `GET /v1/people`: searches for users by a part of their name.
     ///
     /// # Errors
-    /// `forbidden` for who administers no team.
+    /// `forbidden` if the caller does not administer a team.
     pub async fn find_people(&self, text: &str) -> Result<Page<FoundUser>, ClientError> {
         self.ask(&Call::get("/v1/people").query("q", Some(text))).await
     }
 
-    /// A page of `GET /v1/invitations`, to one team or to all that one administers.
+    /// Fetches a page of `GET /v1/invitations`, for one team or all teams that the caller administers.
     ///
     /// # Errors
-    /// Where nobody answers.
+    /// Fails if no server is reachable.
     pub async fn invitations(&self, team: Option<&TeamId>, query: &PageQuery) -> Result<Page<Invitation>, ClientError> {
         let call = Call::get("/v1/invitations").query("team", team).query("limit", query.limit);
         self.ask(&call.query("cursor", query.cursor.as_deref())).await
     }
 
-    /// `POST /v1/invitations`. Asked once: each makes another one.
+    /// `POST /v1/invitations`. Not retried, because each request creates an invitation.
     ///
     /// # Errors
-    /// `forbidden` and `conflict` among the problems.
+    /// Error codes include `forbidden` and `conflict`.
     pub async fn invite(&self, wanted: &CreateInvitation) -> Result<CreatedInvitation, ClientError> {
         self.ask(&Call::post("/v1/invitations", wanted)?.once()).await
     }
@@ -130,7 +130,7 @@ impl Cluster {
     /// `DELETE /v1/invitations/{id}`.
     ///
     /// # Errors
-    /// `not_found` among the problems.
+    /// Error codes include `not_found`.
     pub async fn take_back_invitation(&self, id: &InvitationId) -> Result<(), ClientError> {
         self.remove(&Call::new(Method::DELETE, format!("/v1/invitations/{id}"))).await
     }
@@ -138,33 +138,33 @@ impl Cluster {
     /// `POST /v1/invitations/accept`.
     ///
     /// # Errors
-    /// `not_found` where the invitation has ended.
+    /// `not_found` if the invitation is no longer valid.
     pub async fn accept_invitation(&self, token: &str) -> Result<Team, ClientError> {
         let wanted = AcceptInvitation { token: Confidential(token.to_owned()) };
         self.ask(&Call::post("/v1/invitations/accept", &wanted)?.once()).await
     }
 
-    /// A page of `GET /v1/users`, of those who were not active for some seconds.
+    /// Fetches a page of the users who have been inactive for `unused_for_s` seconds.
     ///
     /// # Errors
-    /// Where nobody answers.
+    /// Fails if no server is reachable.
     pub async fn unused_users(&self, unused_for_s: u64, query: &PageQuery) -> Result<Page<User>, ClientError> {
         let call = Call::get("/v1/users").query("unused_for_s", Some(unused_for_s)).query("limit", query.limit);
         self.ask(&call.query("cursor", query.cursor.as_deref())).await
     }
 
-    /// `DELETE /v1/users/{id}?materials=true`: the user is shut out, and goes with the last file.
+    /// `DELETE /v1/users/{id}?materials=true`: disables the user, deletes their files, then deletes the user.
     ///
     /// # Errors
-    /// `not_found` and `conflict` among the problems.
+    /// Error codes include `not_found` and `conflict`.
     pub async fn delete_user_with_materials(&self, id: &UserId) -> Result<(), ClientError> {
         self.remove(&Call::new(Method::DELETE, format!("/v1/users/{id}")).query("materials", Some(true))).await
     }
 
-    /// A page of `GET /v1/users`.
+    /// Fetches a page of `GET /v1/users`.
     ///
     /// # Errors
-    /// Where nobody answers.
+    /// Fails if no server is reachable.
     pub async fn users(&self, query: &PageQuery) -> Result<Page<User>, ClientError> {
         self.page("/v1/users", query).await
     }
@@ -172,7 +172,7 @@ impl Cluster {
     /// `POST /v1/users`.
     ///
     /// # Errors
-    /// `conflict` where the name is taken.
+    /// `conflict` if the name is taken.
     pub async fn create_user(&self, wanted: &CreateUser) -> Result<User, ClientError> {
         self.ask(&Call::post("/v1/users", wanted)?.keyed()).await
     }
@@ -180,7 +180,7 @@ impl Cluster {
     /// `PATCH /v1/users/{id}`.
     ///
     /// # Errors
-    /// `not_found` and `conflict` among the problems.
+    /// Error codes include `not_found` and `conflict`.
     pub async fn patch_user(&self, id: &UserId, patch: &PatchUser) -> Result<User, ClientError> {
         self.ask(&Call::new(Method::PATCH, format!("/v1/users/{id}")).json(patch)?).await
     }
@@ -188,15 +188,15 @@ impl Cluster {
     /// `DELETE /v1/users/{id}`.
     ///
     /// # Errors
-    /// `not_found` and `conflict` among the problems.
+    /// Error codes include `not_found` and `conflict`.
     pub async fn delete_user(&self, id: &UserId) -> Result<(), ClientError> {
         self.remove(&Call::new(Method::DELETE, format!("/v1/users/{id}"))).await
     }
 
-    /// `POST /v1/users/{id}/tokens`: a token for a service account, which is shown this once.
+    /// `POST /v1/users/{id}/tokens`: creates a token for a service account. The token cannot be retrieved later.
     ///
     /// # Errors
-    /// `conflict` where it is a person.
+    /// `conflict` if the user is not a service account.
     pub async fn create_access_token(
         &self,
         id: &UserId,
@@ -205,10 +205,10 @@ impl Cluster {
         self.ask(&Call::post(format!("/v1/users/{id}/tokens"), wanted)?).await
     }
 
-    /// A page of `GET /v1/users/{id}/sessions`.
+    /// Fetches a page of `GET /v1/users/{id}/sessions`.
     ///
     /// # Errors
-    /// `not_found` among the problems.
+    /// Error codes include `not_found`.
     pub async fn sessions(&self, id: &UserId, query: &PageQuery) -> Result<Page<Session>, ClientError> {
         self.page(&format!("/v1/users/{id}/sessions"), query).await
     }
@@ -216,7 +216,7 @@ impl Cluster {
     /// `DELETE /v1/users/{id}/sessions/{session}`.
     ///
     /// # Errors
-    /// `not_found` among the problems.
+    /// Error codes include `not_found`.
     pub async fn end_session(&self, id: &UserId, session: &SessionId) -> Result<(), ClientError> {
         self.remove(&Call::new(Method::DELETE, format!("/v1/users/{id}/sessions/{session}"))).await
     }
@@ -224,17 +224,17 @@ impl Cluster {
     /// `POST /v1/tokens/revoke`.
     ///
     /// # Errors
-    /// `bad_request` where it is no token of the cluster's, `forbidden` where it is another's.
+    /// `bad_request` if the cluster did not issue the token, `forbidden` if it belongs to another user.
     pub async fn revoke_token(&self, token: &str) -> Result<(), ClientError> {
         self.send(&Call::post("/v1/tokens/revoke", &Revoke { token: Confidential(token.to_owned()) })?)
             .await
             .map(|_| ())
     }
 
-    /// A page of `GET /v1/teams`.
+    /// Fetches a page of `GET /v1/teams`.
     ///
     /// # Errors
-    /// Where nobody answers.
+    /// Fails if no server is reachable.
     pub async fn teams(&self, query: &PageQuery) -> Result<Page<Team>, ClientError> {
         self.page("/v1/teams", query).await
     }
@@ -242,7 +242,7 @@ impl Cluster {
     /// `GET /v1/teams/{id}`.
     ///
     /// # Errors
-    /// `not_found` among the problems.
+    /// Error codes include `not_found`.
     pub async fn team(&self, id: &TeamId) -> Result<Team, ClientError> {
         self.ask(&Call::get(format!("/v1/teams/{id}"))).await
     }
@@ -250,7 +250,7 @@ impl Cluster {
     /// `POST /v1/teams`.
     ///
     /// # Errors
-    /// `bad_request` among the problems.
+    /// Error codes include `bad_request`.
     pub async fn create_team(&self, wanted: &CreateTeam) -> Result<Team, ClientError> {
         self.ask(&Call::post("/v1/teams", wanted)?.keyed()).await
     }
@@ -258,7 +258,7 @@ impl Cluster {
     /// `PATCH /v1/teams/{id}`.
     ///
     /// # Errors
-    /// `not_found` and `forbidden` among the problems.
+    /// Error codes include `not_found` and `forbidden`.
     pub async fn patch_team(&self, id: &TeamId, patch: &PatchTeam) -> Result<Team, ClientError> {
         self.ask(&Call::new(Method::PATCH, format!("/v1/teams/{id}")).json(patch)?).await
     }
@@ -266,31 +266,31 @@ impl Cluster {
     /// `DELETE /v1/teams/{id}`.
     ///
     /// # Errors
-    /// `conflict` where it has cases.
+    /// `conflict` if it has cases.
     pub async fn delete_team(&self, id: &TeamId) -> Result<(), ClientError> {
         self.remove(&Call::new(Method::DELETE, format!("/v1/teams/{id}"))).await
     }
 
-    /// `PUT /v1/teams/{id}/members/{user}`, the user by id or name.
+    /// `PUT /v1/teams/{id}/members/{user}`. `user` is an ID or a name.
     ///
     /// # Errors
-    /// `conflict` where the team would have no administrator.
+    /// `conflict` if the team would have no administrator.
     pub async fn put_member(&self, team: &TeamId, user: &str, role: TeamRole) -> Result<Team, ClientError> {
         self.ask(&Call::new(Method::PUT, member(team, user)).json(&PutMember { role })?).await
     }
 
-    /// `DELETE /v1/teams/{id}/members/{user}`, the user by id or name.
+    /// `DELETE /v1/teams/{id}/members/{user}`. `user` is an ID or a name.
     ///
     /// # Errors
-    /// `conflict` where the team would have no administrator.
+    /// `conflict` if the team would have no administrator.
     pub async fn remove_member(&self, team: &TeamId, user: &str) -> Result<(), ClientError> {
         self.remove(&Call::new(Method::DELETE, member(team, user))).await
     }
 
-    /// A page of `GET /v1/cases`, of one team or of all that one belongs to.
+    /// Fetches a page of `GET /v1/cases`, for one team or all of the caller's teams.
     ///
     /// # Errors
-    /// `not_found` where it is no team of one's own.
+    /// `not_found` if the caller is not a member of the team.
     pub async fn cases(&self, team: Option<&TeamId>, query: &PageQuery) -> Result<Page<Case>, ClientError> {
         let call = Call::get("/v1/cases").query("team", team).query("limit", query.limit);
         self.ask(&call.query("cursor", query.cursor.as_deref())).await
@@ -299,7 +299,7 @@ impl Cluster {
     /// `GET /v1/cases/{id}`.
     ///
     /// # Errors
-    /// `not_found` among the problems.
+    /// Error codes include `not_found`.
     pub async fn case(&self, id: &CaseId) -> Result<Case, ClientError> {
         self.ask(&Call::get(format!("/v1/cases/{id}"))).await
     }
@@ -307,7 +307,7 @@ impl Cluster {
     /// `POST /v1/cases`.
     ///
     /// # Errors
-    /// `not_found` where it is no team of one's own.
+    /// `not_found` if the caller is not a member of the team.
     pub async fn create_case(&self, wanted: &CreateCase) -> Result<Case, ClientError> {
         self.ask(&Call::post("/v1/cases", wanted)?.keyed()).await
     }
@@ -315,7 +315,7 @@ impl Cluster {
     /// `PATCH /v1/cases/{id}`.
     ///
     /// # Errors
-    /// `forbidden` among the problems.
+    /// Error codes include `forbidden`.
     pub async fn patch_case(&self, id: &CaseId, patch: &PatchCase) -> Result<Case, ClientError> {
         self.ask(&Call::new(Method::PATCH, format!("/v1/cases/{id}")).json(patch)?).await
     }
@@ -323,23 +323,23 @@ impl Cluster {
     /// `DELETE /v1/cases/{id}`, with all its materials.
     ///
     /// # Errors
-    /// `forbidden` among the problems.
+    /// Error codes include `forbidden`.
     pub async fn delete_case(&self, id: &CaseId) -> Result<(), ClientError> {
         self.remove(&Call::new(Method::DELETE, format!("/v1/cases/{id}"))).await
     }
 
-    /// A page of `GET /v1/cases/{id}/materials`.
+    /// Fetches a page of `GET /v1/cases/{id}/materials`.
     ///
     /// # Errors
-    /// `not_found` among the problems.
+    /// Error codes include `not_found`.
     pub async fn materials_of_case(&self, id: &CaseId, query: &PageQuery) -> Result<Page<Material>, ClientError> {
         self.page(&format!("/v1/cases/{id}/materials"), query).await
     }
 
-    /// A page of `GET /v1/audit`.
+    /// Fetches a page of `GET /v1/audit`.
     ///
     /// # Errors
-    /// `forbidden` among the problems.
+    /// Error codes include `forbidden`.
     pub async fn audit(&self, query: &PageQuery) -> Result<Page<AuditEntry>, ClientError> {
         self.page("/v1/audit", query).await
     }
@@ -350,7 +350,7 @@ fn member(team: &TeamId, user: &str) -> String {
     for byte in user.bytes() {
         match byte {
             b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' => path.push(char::from(byte)),
-            // A name may have any sign in it.
+            // Names may contain any character.
             _ => {
                 let _ = write!(path, "%{byte:02X}");
             }

@@ -1,4 +1,4 @@
-//! How long to wait before the next try.
+//! Retry delays.
 
 use rand::Rng as _;
 use std::time::Duration;
@@ -6,7 +6,8 @@ use std::time::Duration;
 const FIRST: Duration = Duration::from_millis(100);
 const LONGEST: Duration = Duration::from_secs(3);
 
-/// Waits that double, each drawn from the upper half of its span so that a crowd does not come back at one moment.
+/// Exponential backoff. Each delay is random within the upper half of the interval, so that clients do not retry in
+/// lockstep.
 #[derive(Debug)]
 pub(crate) struct Backoff {
     span: Duration,

@@ -3,10 +3,10 @@
 use crate::{ByteStream, ClientError, Cluster, transport::Call};
 
 impl Cluster {
-    /// `GET /v1/cluster/backup`: the bytes of one file, whose end is a hash over all of it.
+    /// `GET /v1/cluster/backup`: streams a backup file, which ends with a hash of its contents.
     ///
     /// # Errors
-    /// `forbidden` among the problems: it is for administrators.
+    /// `forbidden` if the caller is not an administrator.
     pub async fn backup(&self) -> Result<ByteStream, ClientError> {
         self.stream(Call::get("/v1/cluster/backup".to_owned())).await
     }

@@ -1,4 +1,4 @@
-//! Bodies that are read piece by piece.
+//! Streaming response bodies.
 
 use crate::{ClientError, error::cause, transport::Answer};
 use bytes::Bytes;
@@ -8,10 +8,10 @@ use reqwest::{
 };
 use std::time::Duration;
 
-/// Longest silence within a body.
+/// Maximum wait for the next chunk.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 
-/// An answer's body, read piece by piece; bytes arrive as fast as they are taken.
+/// A response body that is read in chunks, with backpressure.
 #[derive(Debug)]
 pub struct ByteStream {
     server: String,
@@ -30,17 +30,17 @@ impl ByteStream {
         &self.server
     }
 
-    /// The body's length in bytes, where the server told it.
+    /// Length of the body in bytes, if the server sent `Content-Length`.
     pub fn length(&self) -> Option<u64> {
         self.headers.get(CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
     }
 
-    /// The entity tag, quotes and all.
+    /// The entity tag, including its quotes.
     pub fn etag(&self) -> Option<&str> {
         self.headers.get(ETAG)?.to_str().ok()
     }
 
-    /// Where in the whole the body starts: 0 unless the server answered a range.
+    /// Offset of the body within the resource. It is 0 unless this is a range response.
     pub fn offset(&self) -> Option<u64> {
         if self.status != StatusCode::PARTIAL_CONTENT {
             return Some(0);
@@ -49,10 +49,10 @@ impl ByteStream {
         range.strip_prefix("bytes ")?.split_once('-')?.0.parse().ok()
     }
 
-    /// The next piece; `None` at the end of the whole body.
+    /// Returns the next chunk, or `None` at the end of the body.
     ///
     /// # Errors
-    /// [`ClientError::Unreachable`] where the connection ends early or is silent for long.
+    /// [`ClientError::Unreachable`] if the connection closes early or times out.
     pub async fn chunk(&mut self) -> Result<Option<Bytes>, ClientError> {
         let Some(response) = &mut self.response else { return Ok(None) };
         let failed = match tokio::time::timeout(SILENCE_MAX, response.chunk()).await {
@@ -62,7 +62,7 @@ impl ByteStream {
                 return Ok(None);
             }
             Ok(Err(error)) => cause(&error),
-            Err(_) => format!("nothing came for {} s", SILENCE_MAX.as_secs()),
+            Err(_) => format!("no data received for {} s", SILENCE_MAX.as_secs()),
         };
         self.response = None;
         Err(ClientError::Unreachable { servers: self.server.clone(), cause: failed })

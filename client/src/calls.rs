@@ -1,4 +1,4 @@
-//! What users ask, a method for each call of the API.
+//! API methods for materials, nodes, coordinators and tiles.
 
 use crate::{ByteStream, ClientError, Cluster, transport::Call};
 use bytes::Bytes;
@@ -15,31 +15,31 @@ use reqwest::{Method, header::HeaderValue};
 use serde::de::DeserializeOwned;
 use std::ops::Range;
 
-/// A tile as a server answered it.
+/// A tile received from a node.
 #[derive(Debug, Clone)]
 pub struct Tile {
     /// The whole JPEG.
     pub jpeg: Bytes,
-    /// Whether it is the file's own data, never decoded.
+    /// Whether the tile is the stored JPEG data, without re-encoding.
     pub native: bool,
-    /// Base URL of the node that answered.
+    /// Base URL of the node that served the tile.
     pub server: String,
 }
 
 impl Cluster {
-    /// `POST /v1/materials`: reserves room; answers with where to send the bytes, unless the cluster has them already.
+    /// `POST /v1/materials`: reserves space and returns the upload URL, unless the content is already stored.
     ///
     /// # Errors
-    /// `no_space` among the problems.
+    /// Error codes include `no_space`.
     pub async fn create_material(&self, wanted: &CreateMaterial) -> Result<Material, ClientError> {
         self.ask(&Call::post("/v1/materials", wanted)?.keyed()).await
     }
 
-    /// The same with the caller's own key: however often it is called with `key`, also by a program that was started
-    /// anew, there is one material.
+    /// Like [`Self::create_material`], with an explicit idempotency key. All calls with the same `key` return the same
+    /// material, even from different processes.
     ///
     /// # Errors
-    /// `no_space` among the problems.
+    /// Error codes include `no_space`.
     pub async fn create_material_once(&self, wanted: &CreateMaterial, key: &str) -> Result<Material, ClientError> {
         self.ask(&Call::post("/v1/materials", wanted)?.keyed_by(key)).await
     }
@@ -47,23 +47,23 @@ impl Cluster {
     /// `GET /v1/materials/{id}`.
     ///
     /// # Errors
-    /// `not_found` among the problems.
+    /// Error codes include `not_found`.
     pub async fn material(&self, id: &MaterialId) -> Result<Material, ClientError> {
         self.ask(&Call::get(format!("/v1/materials/{id}"))).await
     }
 
-    /// A page of `GET /v1/materials`.
+    /// Fetches a page of `GET /v1/materials`.
     ///
     /// # Errors
-    /// Where nobody answers.
+    /// Fails if no server is reachable.
     pub async fn materials(&self, query: &PageQuery) -> Result<Page<Material>, ClientError> {
         self.page("/v1/materials", query).await
     }
 
-    /// A page of the materials whose metadata has these values, in a space or anywhere.
+    /// Fetches a page of the materials with the given metadata, optionally limited to one space.
     ///
     /// # Errors
-    /// Where nobody answers.
+    /// Fails if no server is reachable.
     pub async fn materials_with(
         &self,
         metadata: &[(String, String)],
@@ -78,7 +78,7 @@ impl Cluster {
     /// `PATCH /v1/materials/{id}`.
     ///
     /// # Errors
-    /// `not_found` among the problems.
+    /// Error codes include `not_found`.
     pub async fn patch_material(&self, id: &MaterialId, patch: &PatchMaterial) -> Result<Material, ClientError> {
         self.ask(&Call::new(Method::PATCH, format!("/v1/materials/{id}")).json(patch)?).await
     }
@@ -86,15 +86,15 @@ impl Cluster {
     /// `DELETE /v1/materials/{id}`.
     ///
     /// # Errors
-    /// `not_found` among the problems.
+    /// Error codes include `not_found`.
     pub async fn delete_material(&self, id: &MaterialId) -> Result<(), ClientError> {
         self.remove(&Call::new(Method::DELETE, format!("/v1/materials/{id}"))).await
     }
 
-    /// A page of `GET /v1/nodes`.
+    /// Fetches a page of `GET /v1/nodes`.
     ///
     /// # Errors
-    /// Where nobody answers.
+    /// Fails if no server is reachable.
     pub async fn nodes(&self, query: &PageQuery) -> Result<Page<Node>, ClientError> {
         self.page("/v1/nodes", query).await
     }
@@ -102,55 +102,55 @@ impl Cluster {
     /// `GET /v1/nodes/{id}`.
     ///
     /// # Errors
-    /// `not_found` among the problems.
+    /// Error codes include `not_found`.
     pub async fn node(&self, id: &NodeId) -> Result<Node, ClientError> {
         self.ask(&Call::get(format!("/v1/nodes/{id}"))).await
     }
 
-    /// `POST /v1/nodes/{id}/{cordon|uncordon|drain|remove}`. Repeated, it changes nothing more.
+    /// `POST /v1/nodes/{id}/{cordon|uncordon|drain|remove}`. Idempotent.
     ///
     /// # Errors
-    /// `conflict` where bytes would be lost, `gone` where the node was removed.
+    /// `conflict` if bytes would be lost, `gone` if the node was removed.
     pub async fn operate(&self, id: &NodeId, operation: Operation, how: How) -> Result<Operated, ClientError> {
         self.ask(&Call::new(Method::POST, format!("/v1/nodes/{id}/{operation}")).how(how)).await
     }
 
-    /// `POST /v1/nodes/{id}/maintenance`: for so many seconds nothing is copied because the node is silent.
+    /// `POST /v1/nodes/{id}/maintenance`: for `for_s` seconds, downtime of the node does not trigger repair.
     ///
     /// # Errors
-    /// `gone` where the node was removed.
+    /// `gone` if the node was removed.
     pub async fn begin_maintenance(&self, id: &NodeId, for_s: u64, how: How) -> Result<Maintained, ClientError> {
         self.ask(&Call::post(format!("/v1/nodes/{id}/maintenance"), &BeginMaintenance { for_s })?.how(how)).await
     }
 
-    /// `DELETE /v1/nodes/{id}/maintenance`: ends it.
+    /// `DELETE /v1/nodes/{id}/maintenance`: ends the maintenance window.
     ///
     /// # Errors
-    /// `gone` where the node was removed.
+    /// `gone` if the node was removed.
     pub async fn end_maintenance(&self, id: &NodeId, how: How) -> Result<Maintained, ClientError> {
         self.ask(&Call::new(Method::DELETE, format!("/v1/nodes/{id}/maintenance")).how(how)).await
     }
 
-    /// `POST /v1/cluster/rebalance`: copies are moved until nodes are equally full.
+    /// `POST /v1/cluster/rebalance`: moves replicas until disk usage is even.
     ///
     /// # Errors
-    /// Where nobody answers.
+    /// Fails if no server is reachable.
     pub async fn rebalance(&self, how: How) -> Result<Rebalanced, ClientError> {
         self.ask(&Call::new(Method::POST, "/v1/cluster/rebalance").how(how)).await
     }
 
-    /// `DELETE /v1/cluster/rebalance`: copies stay where they are.
+    /// `DELETE /v1/cluster/rebalance`: stops rebalancing.
     ///
     /// # Errors
-    /// Where nobody answers.
+    /// Fails if no server is reachable.
     pub async fn stop_rebalance(&self) -> Result<(), ClientError> {
         self.send(&Call::new(Method::DELETE, "/v1/cluster/rebalance")).await.map(|_| ())
     }
 
-    /// Where an upload of `size` bytes would go, best first.
+    /// Returns the candidate nodes for an upload of `size` bytes, best first.
     ///
     /// # Errors
-    /// Where nobody answers.
+    /// Fails if no server is reachable.
     pub async fn candidates(&self, size: u64) -> Result<Page<Candidate>, ClientError> {
         self.ask(&Call::get("/v1/nodes/candidates").query("size", Some(size))).await
     }
@@ -158,23 +158,23 @@ impl Cluster {
     /// `GET /v1/cluster`.
     ///
     /// # Errors
-    /// Where nobody answers.
+    /// Fails if no server is reachable.
     pub async fn cluster(&self) -> Result<ClusterInfo, ClientError> {
         self.ask(&Call::get("/v1/cluster")).await
     }
 
-    /// `POST /v1/coordinators`: all coordinators afterwards. Repeated, it goes on where it stood.
+    /// `POST /v1/coordinators`: adds a coordinator and returns all members. Repeating the call resumes it.
     ///
     /// # Errors
-    /// `conflict` where another one has the number or the address, or none with an empty folder runs there.
+    /// `conflict` if the ID or URL is taken, or no coordinator with an empty data folder runs at the URL.
     pub async fn add_coordinator(&self, new: &AddCoordinator, how: How) -> Result<Vec<Coordinator>, ClientError> {
         self.ask(&Call::post("/v1/coordinators", new)?.how(how)).await
     }
 
-    /// `DELETE /v1/coordinators/{id}`: the others.
+    /// `DELETE /v1/coordinators/{id}`: removes a coordinator and returns the remaining members.
     ///
     /// # Errors
-    /// `conflict` where the others could not go on without it.
+    /// `conflict` if the cluster could not continue without it.
     pub async fn remove_coordinator(&self, id: CoordinatorId, how: How) -> Result<Vec<Coordinator>, ClientError> {
         self.ask(&Call::new(Method::DELETE, format!("/v1/coordinators/{id}")).how(how)).await
     }
@@ -182,15 +182,15 @@ impl Cluster {
     /// `GET /v1/materials/{id}/slide`.
     ///
     /// # Errors
-    /// `not_a_slide` and `unsupported_slide` among the problems.
+    /// Error codes include `not_a_slide` and `unsupported_slide`.
     pub async fn slide_info(&self, id: &MaterialId) -> Result<SlideInfo, ClientError> {
         self.ask(&Call::get(format!("/v1/materials/{id}/slide"))).await
     }
 
-    /// A tile of the file's own grid, from the node at the base URL `from`, or from whoever has it.
+    /// Fetches a tile of the slide's native grid from the node at `from`, or from any replica.
     ///
     /// # Errors
-    /// `outside_slide` and `damaged_slide` among the problems.
+    /// Error codes include `outside_slide` and `damaged_slide`.
     pub async fn tile(
         &self,
         from: Option<&str>,
@@ -205,10 +205,10 @@ impl Cluster {
         Ok(Tile { jpeg: answer.whole, native, server: answer.server })
     }
 
-    /// The original's bytes, or a range of them, from whoever has them.
+    /// Streams the original file, or a range of it, from any replica.
     ///
     /// # Errors
-    /// `not_found` and `range_not_satisfiable` among the problems.
+    /// Error codes include `not_found` and `range_not_satisfiable`.
     pub async fn file(&self, id: &MaterialId, range: Option<Range<u64>>) -> Result<ByteStream, ClientError> {
         self.stream(with_range(Call::get(format!("/v1/materials/{id}/file")), range)).await
     }
@@ -227,13 +227,13 @@ impl Cluster {
 }
 
 impl Call {
-    /// How an operator's act is meant.
+    /// Adds the `dry_run` and `force` parameters.
     fn how(self, how: How) -> Self {
         self.query("dry_run", how.dry_run.then_some(true)).query("force", how.force.then_some(true))
     }
 }
 
-/// Asks for the bytes from `range.start` up to `range.end`, which is not among them.
+/// Adds a `Range` header for the half-open `range`.
 pub(crate) fn with_range(call: Call, range: Option<Range<u64>>) -> Call {
     let Some(range) = range.filter(|range| !range.is_empty()) else { return call };
     match HeaderValue::from_str(&format!("bytes={}-{}", range.start, range.end - 1)) {

@@ -1,4 +1,4 @@
-//! [`Cluster`]: what a caller keeps of a cluster.
+//! [`Client`]: server addresses, credentials and the connection pool.
 
 use crate::{
     ClientError, Encryption, encryption,
@@ -11,14 +11,14 @@ use reqwest::{
 };
 use std::{fmt, sync::Arc, time::Duration};
 
-/// Makes the token for a call: servers sign a fresh one each time, users have one that stays.
+/// Supplies the token for a request. Servers sign a new one each time, while users reuse theirs.
 pub type TokenSource = Arc<dyn Fn() -> Option<String> + Send + Sync>;
 
 const DEADLINE: Duration = Duration::from_secs(30);
 const CONNECT_WITHIN: Duration = Duration::from_secs(3);
 const IDLE_MAX: Duration = Duration::from_secs(30);
 
-/// A cluster as seen from outside: some servers' addresses, and a token. Clones share what they learn.
+/// API client for a cluster. Clones share the server list and the connection pool.
 #[derive(Clone)]
 pub struct Cluster {
     pub(crate) shared: Arc<Shared>,
@@ -30,23 +30,23 @@ pub(crate) struct Shared {
     pub(crate) servers: Servers,
     pub(crate) token: TokenSource,
     http: Result<reqwest::Client, String>,
-    /// Nothing goes plain.
+    /// Whether every request uses TLS.
     encrypts: bool,
 }
 
 impl Cluster {
-    /// A cluster of which `servers` (any coordinators or nodes) are known, asked with `token` where it needs one.
+    /// Creates a client for `servers`, which may be any coordinators or nodes, with an optional access token.
     pub fn new(servers: Vec<String>, token: Option<String>) -> Self {
         Self::with_token_source(servers, Arc::new(move || token.clone()))
     }
 
-    /// The same with a token that is made for every call.
+    /// Creates a client that calls `token` for every request.
     pub fn with_token_source(servers: Vec<String>, token: TokenSource) -> Self {
         Self::encrypted(servers, token, Encryption::by_machine())
     }
 
-    /// The same with a word on whom to believe. Where all servers are asked over TLS, those that they lead to are, too: the
-    /// token never goes plain.
+    /// Creates a client with custom TLS settings. If all `servers` use HTTPS, so does every redirect, and the token is
+    /// never sent unencrypted.
     pub fn encrypted(servers: Vec<String>, token: TokenSource, encryption: Encryption) -> Self {
         let (config, always, is_server) = encryption.into_parts();
         let servers = Servers::new(servers);
@@ -57,40 +57,40 @@ impl Cluster {
         Self { shared: Arc::new(shared), deadline: DEADLINE, refused_max: DEADLINE }
     }
 
-    /// The same cluster, whose calls are given up after `deadline` (30 s otherwise).
+    /// Returns a client that stops retrying after `deadline`. The default is 30 s.
     #[must_use]
     pub fn with_deadline(&self, deadline: Duration) -> Self {
         Self { shared: Arc::clone(&self.shared), deadline, refused_max: deadline }
     }
 
-    /// The same cluster, whose calls are given up already after `refused_max` where every server's machine says that
-    /// nothing listens there: somebody sits in front of it.
+    /// Returns a client that stops retrying after `refused_max` if all servers refuse the connection. Meant for
+    /// interactive use.
     #[must_use]
     pub fn with_refused_max(&self, refused_max: Duration) -> Self {
         Self { shared: Arc::clone(&self.shared), deadline: self.deadline, refused_max }
     }
 
-    /// The servers known, the one to be asked next at the front.
+    /// Returns the known servers in the order in which they are tried.
     pub fn servers(&self) -> Vec<String> {
         self.shared.servers.in_order()
     }
 
-    /// Forgets the servers known and takes these, to be asked in this order. An empty list changes nothing.
+    /// Replaces the server list, keeping the given order. An empty list is ignored.
     pub fn set_servers(&self, servers: impl IntoIterator<Item = String>) {
         self.shared.servers.replace(servers);
     }
 
-    /// Asks for the coordinators and keeps those that were not known.
+    /// Fetches the cluster's coordinators and adds them to the server list.
     ///
     /// # Errors
-    /// Where nobody answers.
+    /// Fails if no server is reachable.
     pub async fn learn(&self) -> Result<(), ClientError> {
         let cluster = self.cluster().await?;
         self.shared.servers.add(cluster.coordinators.into_iter().map(|coordinator| coordinator.url));
         Ok(())
     }
 
-    /// Where a call goes whose address is `url`.
+    /// Parses `url`, upgrading it to HTTPS if TLS is required.
     pub(crate) fn address(&self, url: &str) -> Result<Url, ClientError> {
         servers::parse(&encryption::address(url, self.shared.encrypts))
     }
@@ -98,19 +98,19 @@ impl Cluster {
     pub(crate) fn http(&self) -> Result<&reqwest::Client, ClientError> {
         self.shared.http.as_ref().map_err(|cause| ClientError::Unreachable {
             servers: self.servers().join(", "),
-            cause: format!("this machine cannot make connections: {cause}"),
+            cause: format!("cannot create an HTTP client: {cause}"),
         })
     }
 }
 
 impl fmt::Debug for Cluster {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Cluster").field("servers", &self.servers()).finish_non_exhaustive()
+        f.debug_struct("Client").field("servers", &self.servers()).finish_non_exhaustive()
     }
 }
 
-/// Redirects are followed by [`crate::transport`], which keeps the token. A cluster is reached directly: a proxy in
-/// the environment is meant for the world outside.
+/// Disables redirects, because [`crate::transport`] follows them and keeps the token. Ignores proxies from the
+/// environment, which are meant for external hosts.
 fn http_client(encryption: rustls::ClientConfig, is_server: bool) -> Result<reqwest::Client, String> {
     let internal = (HeaderName::from_static(proxy::ADDRESSES), HeaderValue::from_static(proxy::INTERNAL));
     reqwest::Client::builder()

@@ -1,7 +1,7 @@
-//! Logins of this machine's user, remembered across runs of the program, one for each cluster.
+//! The local user's saved logins, one per cluster.
 //!
-//! A small JSON file that nobody else reads, replaced as a whole. A refresh token is good once: whoever takes it holds the
-//! file's lock until the next one is written down.
+//! They are stored in a private JSON file that is replaced atomically. Refresh tokens are single-use, so the file stays
+//! locked from reading one until its successor is written.
 
 use crate::{ClientError, Cluster, journal::replace};
 use microtome_proto::{
@@ -18,28 +18,28 @@ use std::{
 };
 
 const VERSION: u32 = 1;
-/// An access token that ends within this time is not used any more, in milliseconds.
+/// An access token that expires within this many milliseconds is refreshed.
 const MARGIN_MS: i64 = 60_000;
-/// Others cannot read it.
+/// Readable only by the owner.
 const MODE: u32 = 0o600;
 
 /// A login at a cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Credential {
-    /// The cluster, by the addresses that were named.
+    /// The server addresses that the user gave. They identify the cluster.
     pub servers: Vec<String>,
-    /// Who is logged in.
+    /// The user name.
     pub name: String,
     /// The access token.
     pub access_token: Confidential,
-    /// When it ends.
+    /// When the access token expires.
     pub access_ends_at: Timestamp,
     /// The refresh token.
     pub refresh_token: Confidential,
 }
 
 impl Credential {
-    /// What a login or a refresh at these servers answered just now.
+    /// Creates a credential from a login or refresh response that was just received.
     pub fn new(servers: &[String], login: LoggedIn) -> Self {
         Self {
             servers: servers.to_vec(),
@@ -50,7 +50,7 @@ impl Credential {
         }
     }
 
-    /// Whether the access token is good for a while.
+    /// Whether the access token is valid for more than another minute.
     pub fn is_fresh(&self) -> bool {
         self.access_ends_at.as_millis() - Timestamp::now().as_millis() > MARGIN_MS
     }
@@ -73,49 +73,49 @@ pub struct Credentials {
 }
 
 impl Credentials {
-    /// In `$XDG_CONFIG_HOME/microtome`, or `~/.config/microtome`; `None` where there is no home.
+    /// Uses `$XDG_CONFIG_HOME/microtome` or `~/.config/microtome`. Returns `None` if there is no home folder.
     pub fn of_user() -> Option<Self> {
         let absolute = |name| env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
         let config = absolute("XDG_CONFIG_HOME").or_else(|| Some(absolute("HOME")?.join(".config")))?;
         Some(Self::at(config.join("microtome/credentials.json")))
     }
 
-    /// In this file.
+    /// Uses the file at `path`.
     pub fn at(path: PathBuf) -> Self {
         Self { path }
     }
 
-    /// The login at any of these servers.
+    /// Returns the login for any of these servers.
     ///
     /// # Errors
-    /// Where the file cannot be read.
+    /// Fails if the file cannot be read.
     pub fn find(&self, servers: &[String]) -> Result<Option<Credential>, ClientError> {
         Ok(self.read()?.into_iter().find(|login| login.is_at(servers)))
     }
 
-    /// Remembers a login in place of the one before.
+    /// Saves a login, replacing any previous one for the same servers.
     ///
     /// # Errors
-    /// Where the file cannot be written.
+    /// Fails if the file cannot be written.
     pub fn remember(&self, login: &Credential) -> Result<(), ClientError> {
         let _lock = self.lock()?;
         self.write(&login.servers, Some(login))
     }
 
-    /// Forgets the login at these servers.
+    /// Removes the login for these servers.
     ///
     /// # Errors
-    /// Where the file cannot be written.
+    /// Fails if the file cannot be written.
     pub fn forget(&self, servers: &[String]) -> Result<(), ClientError> {
         let _lock = self.lock()?;
         self.write(servers, None)
     }
 
-    /// The login at these servers with an access token that is good for a while: refreshed where it has to be. A login that has
-    /// ended is forgotten. None where there is none.
+    /// Returns the login for these servers, refreshing its access token if necessary. Returns `None` if there is no
+    /// login, or if it has expired or was revoked, in which case it is removed.
     ///
     /// # Errors
-    /// Where no server answers, or the file cannot be kept.
+    /// Fails if no server is reachable or the file cannot be read or written.
     pub async fn fresh(&self, cluster: &Cluster, servers: &[String]) -> Result<Option<Credential>, ClientError> {
         match self.find(servers)? {
             None => return Ok(None),
@@ -125,7 +125,7 @@ impl Credentials {
         let this = self.clone();
         let locked = tokio::task::spawn_blocking(move || this.lock()).await;
         let _lock = locked.map_err(|error| self.failed(io::Error::other(error)))??;
-        // Another run of the program may have been faster.
+        // Another process may have refreshed it meanwhile.
         let Some(login) = self.find(servers)? else { return Ok(None) };
         if login.is_fresh() {
             return Ok(Some(login));
@@ -158,10 +158,10 @@ impl Credentials {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
             Err(error) => return Err(self.failed(error)),
         };
-        // What the reader says of it may show a token.
+        // Omit the parser's error, which could contain a token.
         let unreadable = |why: String| self.failed(io::Error::other(format!("{why}; delete it and log in again")));
         let document: Document =
-            serde_json::from_slice(&bytes).map_err(|_| unreadable("it is not of its form".to_owned()))?;
+            serde_json::from_slice(&bytes).map_err(|_| unreadable("it is malformed".to_owned()))?;
         if document.version != VERSION {
             return Err(unreadable(format!("its version is {}, not {VERSION}", document.version)));
         }
@@ -182,7 +182,7 @@ impl Credentials {
     }
 
     fn failed(&self, error: io::Error) -> ClientError {
-        ClientError::io("keep logins in", &self.path, error)
+        ClientError::io("store logins in", &self.path, error)
     }
 }
 
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn a_login_is_found_by_its_servers_and_read_by_nobody_else() {
+    fn logins_are_found_by_server_and_stored_privately() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("config/credentials.json");
         let credentials = Credentials::at(path.clone());
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn an_access_token_is_fresh_until_shortly_before_its_end() {
+    fn an_access_token_is_fresh_until_shortly_before_expiry() {
         assert!(login("a", Timestamp::now().plus_millis(70_000)).is_fresh());
         assert!(!login("a", Timestamp::now().plus_millis(50_000)).is_fresh());
         assert!(!format!("{:?}", login("a", Timestamp::now())).contains("refresh\""), "no token is shown");

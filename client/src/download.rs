@@ -1,4 +1,4 @@
-//! Download: from whichever replica answers, on from where the last one stopped, checked against the material's hash.
+//! Resumable downloads with failover between replicas, verified against the material's hash.
 
 use crate::{ByteStream, ClientError, Cluster, backoff::Backoff, calls::with_range, part::Part, transport::Call};
 use bytes::Bytes;
@@ -18,26 +18,26 @@ use tokio::{
     sync::mpsc,
 };
 
-/// Time for one replica to begin its answer before the next one is asked.
+/// Time for a replica to start responding before the next one is tried.
 const REPLICA_WITHIN: Duration = Duration::from_secs(5);
-/// Pieces that may wait for the disk.
+/// Maximum number of chunks queued for the disk.
 const PIECES_AHEAD: usize = 32;
 
-/// A file that was downloaded whole and is durable.
+/// A file that was downloaded completely and synced to disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Downloaded {
     /// Its length in bytes.
     pub size: u64,
-    /// Bytes of it that an earlier, interrupted download had left.
+    /// Number of bytes reused from an interrupted download.
     pub resumed_from: u64,
 }
 
 impl Cluster {
-    /// Writes a material, or the bytes of it in `range`, to `writer`; goes on at another replica when one fails.
-    /// Answers with the number of bytes. The hash is checked where the whole is fetched, after the last byte.
+    /// Writes a material, or a range of it, to `writer` and returns the number of bytes. Fails over between replicas.
+    /// Without a range, the hash is verified after the last byte.
     ///
     /// # Errors
-    /// `conflict` where the bytes have not all arrived, [`ClientError::Damaged`], or that no replica answers.
+    /// `conflict` if the upload is incomplete, [`ClientError::Damaged`], or an error if no replica responds.
     pub async fn fetch(
         &self,
         material: &Material,
@@ -61,12 +61,12 @@ impl Cluster {
         Ok(range.end.saturating_sub(range.start))
     }
 
-    /// Downloads a material into the file `to`. What has arrived lies in a `.part` file beside it, which a later
-    /// download goes on with; `progress` is told how many bytes there are.
+    /// Downloads a material to the file `to`. Data is first written to a `.part` file next to it, from which a later
+    /// call resumes. `progress` receives the number of bytes downloaded.
     ///
     /// # Errors
-    /// `conflict` where the bytes have not all arrived, [`ClientError::Damaged`], [`ClientError::Io`], or that no replica
-    /// answers.
+    /// `conflict` if the upload is incomplete, [`ClientError::Damaged`], [`ClientError::Io`], or an error if no replica
+    /// responds.
     pub async fn download(
         &self,
         material: &Material,
@@ -79,15 +79,15 @@ impl Cluster {
         let mut part = blocking(move || Part::open(part_path, size)).await?;
         let resumed_from = part.offset;
         let replicas = replicas(material);
-        // After a first mixture, each replica and the cluster get a chance to send the whole before it is called
-        // damaged.
+        // The first round may mix sources. After it, each replica and the cluster get one round before the material is
+        // reported as damaged.
         let rounds = replicas.len() + 2;
         let mut round = 0;
         loop {
             let mut pull = Pull::new(self, material, part.offset..size, replicas.clone(), round);
             part = fill(part, &mut pull, progress).await?;
             let Err(error) = check(material, &part.hasher) else { break };
-            tracing::warn!(material = %material.id, "a download did not have the material's hash");
+            tracing::warn!(material = %material.id, "downloaded data does not match the material's hash");
             part = blocking(move || part.restart()).await?;
             round += 1;
             if round == rounds {
@@ -100,12 +100,12 @@ impl Cluster {
     }
 }
 
-/// Before that nobody knows the hash, nor always the length, which is then told as 0.
+/// An incomplete upload has no hash, and its length may be unknown and reported as 0.
 fn has_arrived(material: &Material) -> Result<(), ClientError> {
     if material.blake3.is_some() {
         return Ok(());
     }
-    let detail = format!("the bytes of {} are still arriving", material.id);
+    let detail = format!("{} is still being uploaded", material.id);
     Err(ClientError::Problem(Problem::new(Code::Conflict, detail)))
 }
 
@@ -119,8 +119,7 @@ fn check(material: &Material, hasher: &blake3::Hasher) -> Result<(), ClientError
     }
 }
 
-/// Base URLs of the replicas that may answer, in random order, as many who download share the load; those that are damaged
-/// come last.
+/// Returns the base URLs of the live replicas, shuffled to spread the load. Damaged replicas come last.
 fn replicas(material: &Material) -> Vec<String> {
     let live_in = |state: ReplicaState| {
         let live = material.replicas.iter().filter(move |replica| replica.live && replica.state == state);
@@ -138,7 +137,7 @@ fn part_path(to: &Path, material: &Material) -> PathBuf {
     to.with_file_name(name)
 }
 
-/// Moves the pieces to the disk, whose waits do not hold up the network.
+/// Writes the chunks on a blocking thread, so that disk latency does not stall the network.
 async fn fill(
     mut part: Part,
     pull: &mut Pull<'_>,
@@ -169,21 +168,21 @@ async fn fill(
         }
     }
     drop(pieces);
-    // The pieces that came stay in the part, also where no more come.
+    // Keep the received chunks in the `.part` file even after a failure.
     let part = writing.await.map_err(panicked)??;
     failure.map_or(Ok(part), Err)
 }
 
-/// A download under way: what of the range is still missing, and whom to ask.
+/// Reads the remaining range of a download, rotating through the replicas on failure.
 struct Pull<'a> {
     cluster: &'a Cluster,
     material: &'a Material,
     range: Range<u64>,
-    /// Base URLs of replicas; the cluster itself is asked after them.
+    /// Base URLs of the replicas. The client's own servers are tried after them.
     replicas: Vec<String>,
-    /// Whose turn it is.
+    /// Index of the current source, modulo the number of sources.
     turn: usize,
-    /// Failures since a piece came.
+    /// Failures since the last chunk.
     failures: usize,
     stream: Option<ByteStream>,
     moved: Instant,
@@ -202,7 +201,7 @@ impl<'a> Pull<'a> {
         Self { cluster, material, range, replicas, turn, failures: 0, stream: None, moved, backoff }
     }
 
-    /// The next piece; `None` when the range is there.
+    /// Returns the next chunk, or `None` when the range is complete.
     async fn next(&mut self) -> Result<Option<Bytes>, ClientError> {
         let mut all_lasting = true;
         while !self.range.is_empty() {
@@ -253,16 +252,16 @@ impl<'a> Pull<'a> {
         let expected = self.material.blake3.as_deref();
         let tag = stream.etag().map(|tag| tag.trim_start_matches("W/").trim_matches('"'));
         if tag.is_some() && expected.is_some() && tag != expected {
-            return Err(ClientError::protocol(stream.server(), "another file under the same id"));
+            return Err(ClientError::protocol(stream.server(), "a different file under the same ID"));
         }
         if stream.offset() != Some(self.range.start) {
-            return Err(ClientError::protocol(stream.server(), "another range than was asked"));
+            return Err(ClientError::protocol(stream.server(), "a range other than the requested one"));
         }
         Ok(stream)
     }
 }
 
-/// Whether every replica may be expected to say the same.
+/// Whether retrying is pointless.
 fn lasting(error: &ClientError) -> bool {
     match error {
         ClientError::Problem(problem) => !problem.is_retryable(),

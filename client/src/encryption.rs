@@ -1,4 +1,4 @@
-//! Whom a caller believes that speaks TLS, and whether it speaks anything else.
+//! TLS settings: the trusted certificate authorities, and whether TLS is required.
 
 use crate::{ClientError, error};
 use rustls::{
@@ -17,31 +17,31 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-/// Longest file with certificates of authorities, in bytes.
+/// Maximum size of a CA file, in bytes.
 const FILE_LEN_MAX: u64 = 4 << 20;
 
-/// How a caller encrypts.
+/// A client's TLS settings.
 #[derive(Debug, Clone)]
 pub struct Encryption {
     config: Result<ClientConfig, String>,
     always: bool,
-    /// Whether a server of the cluster calls, which gets the addresses that servers use.
+    /// Whether the caller is a server of the cluster, which is given internal addresses.
     is_server: bool,
 }
 
 impl Encryption {
-    /// By the authorities that this machine believes (or those in the file that `SSL_CERT_FILE` names).
+    /// Trusts the system's certificate authorities, or those in `SSL_CERT_FILE`.
     pub fn by_machine() -> Self {
         Self::believing(Arc::new(Machine::default()))
     }
 
-    /// By the authorities in a file, PEM, alone.
+    /// Trusts only the certificate authorities in a PEM file.
     ///
     /// # Errors
-    /// Where there is none in it.
+    /// Fails if the file cannot be read or contains no valid certificate.
     pub fn by_file(path: &Path) -> Result<Self, ClientError> {
         let failed = |what: String| {
-            ClientError::io("take authorities from", path, io::Error::new(io::ErrorKind::InvalidData, what))
+            ClientError::io("load CA certificates from", path, io::Error::new(io::ErrorKind::InvalidData, what))
         };
         let len = std::fs::metadata(path).map_err(|error| failed(error.to_string()))?.len();
         if len > FILE_LEN_MAX {
@@ -54,12 +54,12 @@ impl Encryption {
             roots.add(certificate).map_err(|error| failed(error.to_string()))?;
         }
         if roots.is_empty() {
-            return Err(failed("it has no certificate in PEM (BEGIN CERTIFICATE)".to_owned()));
+            return Err(failed("it contains no PEM certificate (BEGIN CERTIFICATE)".to_owned()));
         }
         verifier(roots).map(|verifier| Self::believing(verifier)).map_err(failed)
     }
 
-    /// As a server of the cluster calls the others: with `always` nothing goes plain, whatever addresses say.
+    /// Settings for requests between servers. With `always`, TLS is used even for `http://` URLs.
     pub fn of_server(config: ClientConfig, always: bool) -> Self {
         Self { config: Ok(config), always, is_server: true }
     }
@@ -86,7 +86,7 @@ fn verifier(roots: RootCertStore) -> Result<Arc<WebPkiServerVerifier>, String> {
     verifier.build().map_err(|error| error.to_string())
 }
 
-/// The machine's authorities, which are read when the first certificate comes: most callers meet none.
+/// Verifies against the system trust store. The store is loaded on first use, because most callers never need it.
 #[derive(Debug, Default)]
 struct Machine(OnceLock<Result<Arc<WebPkiServerVerifier>, String>>);
 
@@ -99,7 +99,7 @@ impl Machine {
         };
         match self.0.get_or_init(read) {
             Ok(verifier) => Ok(verifier),
-            // It has none.
+            // The trust store is empty.
             Err(_) => Err(CertificateError::Other(OtherError(Arc::new(error::NoAuthorities))).into()),
         }
     }
@@ -140,7 +140,7 @@ impl ServerCertVerifier for Machine {
     }
 }
 
-/// Where a call goes whose address is `url`: to one that goes always encrypted, nothing goes plain.
+/// Upgrades `url` to HTTPS if `always` is set.
 pub(crate) fn address(url: &str, always: bool) -> Cow<'_, str> {
     if always { microtome_proto::tls::lifted(url) } else { Cow::Borrowed(url) }
 }

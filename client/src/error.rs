@@ -1,4 +1,4 @@
-//! What can go wrong between a caller and a cluster. Every text names the server or the file and a way out.
+//! Client errors. Each message names the server or file and suggests a remedy.
 
 use crate::{servers::port_hint, source::WrongHash};
 use microtome_proto::{Code, Problem};
@@ -7,12 +7,13 @@ use std::{io, path::Path};
 /// A call failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
-    /// A server refused, and said why.
+    /// A server rejected the request.
     #[error("{}: {} ({}). {}", .0.title, .0.detail.trim_end_matches('.'), .0.code, .0.way_out)]
     Problem(Problem),
-    /// No server answered before the deadline.
+    /// No server responded before the deadline.
     #[error(
-        "no answer from {servers}: {cause}{}. Start it, or name a server that runs with --server or MICROTOME_SERVER",
+        "no response from {servers}: {cause}{}. Start the server, or specify a running one with --server or \
+         MICROTOME_SERVER",
         port_hint(.servers)
     )]
     Unreachable {
@@ -21,40 +22,42 @@ pub enum ClientError {
         /// The last failure.
         cause: String,
     },
-    /// The text is no server's address.
+    /// The string is not a valid server address.
     #[error(
-        "'{0}' is no server's address: write http://HOST:PORT or https://HOST:PORT, http://127.0.0.1:7400 for example"
+        "'{0}' is not a valid server address: expected http://HOST:PORT or https://HOST:PORT, such as \
+         http://127.0.0.1:7400"
     )]
     Address(String),
-    /// A server's certificate proves nothing to the caller.
+    /// A server's certificate could not be verified.
     #[error(
-        "the certificate of {server} is not to be believed: {cause}. Name the file with its authority with --ca or MICROTOME_CA          ('microtome ca' prints the cluster's own)"
+        "the certificate of {server} is not trusted: {cause}. Specify its CA file with --ca or MICROTOME_CA \
+         ('microtome ca' prints the cluster's CA)"
     )]
     Untrusted {
         /// The server.
         server: String,
-        /// Why.
+        /// Why verification failed.
         cause: String,
     },
     /// A file on this machine could not be read or written.
     #[error("cannot {doing}: {source}")]
     Io {
-        /// What was tried, with the file's name.
+        /// The attempted operation, including the file name.
         doing: String,
         /// Why it failed.
         source: io::Error,
     },
-    /// The upload is not known any more where its bytes were going.
-    #[error("the upload at {url} is gone: it was deleted, or its node lost it. Upload the file again from its start")]
+    /// The upload no longer exists on its node.
+    #[error("the upload at {url} is gone: it was deleted, or its node lost it. Upload the file again")]
     UploadGone {
         /// The upload's address.
         url: String,
     },
-    /// The upload stopped, and did not go on for the whole time that it was given.
+    /// The upload made no progress within the time limit.
     #[error(
-        "the upload to {url} stopped at byte {offset}: {cause}. Once that is put right, repeat the command: it goes on where it \
-         stopped. If its node never comes back, delete the upload first, whose id ends its address, with 'microtome rm ID': it \
-         begins anew then"
+        "the upload to {url} stopped at byte {offset}: {cause}. Fix the cause and repeat the command to resume. If \
+         the node is permanently lost, first delete the upload with 'microtome rm ID' (the ID is at the end of the \
+         URL) to start over"
     )]
     UploadStopped {
         /// The upload's address.
@@ -66,7 +69,8 @@ pub enum ClientError {
     },
     /// The file changed while it was sent.
     #[error(
-        "{name} changed while it was sent: it had {expected} bytes when that began. Upload it again when nothing writes to it"
+        "{name} changed while it was sent (it had {expected} bytes at the start). Upload it again when it is no \
+         longer being written"
     )]
     SourceChanged {
         /// The file.
@@ -74,41 +78,42 @@ pub enum ClientError {
         /// Its length at the beginning, in bytes.
         expected: u64,
     },
-    /// The source announced another hash than its bytes have.
-    #[error("{name}: {cause}. Repeat the command; if it stays so, the file is damaged there")]
+    /// The source's content does not match the checksum that it provided.
+    #[error("{name}: {cause}. Repeat the command; if the error persists, the source file is damaged")]
     SourceDamaged {
         /// The source.
         name: String,
         /// Both hashes.
         cause: WrongHash,
     },
-    /// Every replica answered with bytes that do not have the material's hash.
+    /// No replica returned data that matches the material's hash.
     #[error(
-        "{name} arrived with the BLAKE3 hash {found}, not {expected}, from every replica. Look at 'microtome show' and \
-         at the disks of its nodes"
+        "{name} failed verification on every replica: its BLAKE3 hash is {found}, expected {expected}. Check \
+         'microtome show' and the disks of its nodes"
     )]
     Damaged {
         /// The material's name.
         name: String,
-        /// The hash in the log.
+        /// The hash in the cluster state.
         expected: String,
-        /// The hash of what came.
+        /// The hash of the received data.
         found: String,
     },
-    /// A server answered something that this version does not understand.
+    /// A server sent a response that this version does not understand.
     #[error(
-        "{server} answered what this program does not understand: {what}. Check the address, and that both have the same version"
+        "unexpected response from {server}: {what}. Check the address, and that client and server have the same \
+         version"
     )]
     Protocol {
         /// The server.
         server: String,
-        /// What it answered.
+        /// Description of the response.
         what: String,
     },
 }
 
 impl ClientError {
-    /// The server's code, where a server refused.
+    /// Returns the error code if a server rejected the request.
     pub fn code(&self) -> Option<Code> {
         match self {
             Self::Problem(problem) => Some(problem.code),
@@ -125,7 +130,7 @@ impl ClientError {
     }
 }
 
-/// A server that needed another one for its answer passes the failure on.
+/// Lets a server pass on the failure of a request to another server.
 impl From<ClientError> for Problem {
     fn from(error: ClientError) -> Self {
         match error {
@@ -136,7 +141,7 @@ impl From<ClientError> for Problem {
     }
 }
 
-/// The innermost cause: the outer ones only tell that a request failed.
+/// Returns the innermost cause. The outer errors only say that the request failed.
 pub(crate) fn innermost(error: &reqwest::Error) -> &(dyn std::error::Error + 'static) {
     let mut inner: &(dyn std::error::Error + 'static) = error;
     while let Some(next) = inner.source() {
@@ -145,16 +150,16 @@ pub(crate) fn innermost(error: &reqwest::Error) -> &(dyn std::error::Error + 'st
     inner
 }
 
-/// This machine has no certificates of authorities.
+/// The system trust store is empty.
 #[derive(Debug, thiserror::Error)]
-#[error("this machine has no certificates of authorities")]
+#[error("this machine has no CA certificates")]
 pub(crate) struct NoAuthorities;
 
-/// What is wrong with a server's encryption, where that is what is wrong.
+/// Returns a TLS error if the request failed because of TLS.
 pub(crate) fn of_encryption(server: &str, error: &reqwest::Error) -> Option<ClientError> {
     let mut next: Option<&(dyn std::error::Error + 'static)> = Some(error);
     while let Some(inner) = next {
-        // What an I/O error was made of is not among its sources.
+        // `io::Error::source` skips the wrapped error.
         if let Some(made_of) = inner.downcast_ref::<io::Error>().and_then(io::Error::get_ref) {
             next = Some(made_of);
             continue;
@@ -164,7 +169,7 @@ pub(crate) fn of_encryption(server: &str, error: &reqwest::Error) -> Option<Clie
                 return Some(ClientError::Untrusted { server: server.to_owned(), cause: why.to_string() });
             }
             Some(rustls::Error::InvalidMessage(_)) => {
-                let cause = "no TLS is spoken there (http:// is asked plain)".to_owned();
+                let cause = "the server does not use TLS (use http:// for an unencrypted connection)".to_owned();
                 return Some(ClientError::Unreachable { servers: server.to_owned(), cause });
             }
             _ => next = inner.source(),
@@ -173,9 +178,9 @@ pub(crate) fn of_encryption(server: &str, error: &reqwest::Error) -> Option<Clie
     None
 }
 
-/// Why a request or an answer broke off, in words.
+/// Describes why a request or response failed.
 pub(crate) fn cause(error: &reqwest::Error) -> String {
-    if error.is_timeout() { "no answer in time".to_owned() } else { innermost(error).to_string() }
+    if error.is_timeout() { "timed out".to_owned() } else { innermost(error).to_string() }
 }
 
 #[cfg(test)]
@@ -183,7 +188,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refusal_reads_as_one_sentence_and_a_way_out() {
+    fn a_problem_is_formatted_with_its_remedy() {
         let text = ClientError::Problem(Problem::new(Code::NoSpace, "no node has 7 bytes.")).to_string();
         assert_eq!(
             text,

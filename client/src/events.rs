@@ -3,43 +3,43 @@
 use crate::{ByteStream, ClientError, Cluster, transport::Call};
 use microtome_proto::event::Event;
 
-/// Longest event that is read, in bytes.
+/// Maximum size of an event, in bytes.
 const EVENT_LEN_MAX: usize = 16 << 20;
 
-/// The stream of `GET /v1/events`. Servers end it after some minutes.
+/// The stream of `GET /v1/events`. Servers close it after a few minutes.
 #[derive(Debug)]
 pub struct Events {
     stream: ByteStream,
-    /// Received, and not yet a whole event.
+    /// Received bytes that do not form a complete event yet.
     rest: Vec<u8>,
 }
 
 impl Cluster {
-    /// `GET /v1/events`: what changes from now on, as far as the token may see it.
+    /// `GET /v1/events`: subscribes to the changes that the caller is allowed to see.
     ///
     /// # Errors
-    /// `forbidden` among the problems.
+    /// Error codes include `forbidden`.
     pub async fn events(&self) -> Result<Events, ClientError> {
         Ok(Events { stream: self.stream(Call::get("/v1/events")).await?, rest: Vec::new() })
     }
 }
 
 impl Events {
-    /// The next event; `None` where the server has ended the stream.
+    /// Returns the next event, or `None` if the server closed the stream.
     ///
     /// # Errors
-    /// [`ClientError::Unreachable`] where the connection is lost.
+    /// [`ClientError::Unreachable`] if the connection is lost.
     pub async fn next(&mut self) -> Result<Option<Event>, ClientError> {
         loop {
             while let Some(end) = self.rest.windows(2).position(|pair| pair == b"\n\n") {
                 let block: Vec<u8> = self.rest.drain(..end + 2).collect();
-                // One that a newer server knows is passed over.
+                // Skip unknown events from newer servers.
                 if let Some(event) = parse(&String::from_utf8_lossy(&block)) {
                     return Ok(Some(event));
                 }
             }
             if self.rest.len() > EVENT_LEN_MAX {
-                return Err(ClientError::protocol(self.stream.server(), "an event without an end"));
+                return Err(ClientError::protocol(self.stream.server(), "an event that exceeds the size limit"));
             }
             match self.stream.chunk().await? {
                 Some(piece) => self.rest.extend_from_slice(&piece),
@@ -49,7 +49,7 @@ impl Events {
     }
 }
 
-/// An event with its name and data in lines of their own. Lines that begin with a colon keep the connection open.
+/// Parses one server-sent event. Lines that start with a colon are keep-alives.
 fn parse(block: &str) -> Option<Event> {
     let (mut name, mut data) = ("", String::new());
     for line in block.lines() {
@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn events_are_read_and_others_passed_over() {
+    fn known_events_are_parsed_and_others_skipped() {
         let gone = parse("event: material_deleted\ndata: \"m-7\"\n\n").unwrap();
         assert!(matches!(gone, Event::MaterialDeleted(id) if id.as_str() == "m-7"));
         assert!(matches!(parse("event: missed\ndata: {}\n\n"), Some(Event::Missed)));

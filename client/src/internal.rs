@@ -1,4 +1,4 @@
-//! What nodes and coordinators ask each other. The token must be a server's.
+//! The internal API between nodes and coordinators. Requires a server token.
 
 use crate::{ByteStream, ClientError, Cluster, calls::with_range, transport::Call};
 use microtome_proto::{
@@ -15,42 +15,42 @@ use reqwest::{
 use std::ops::Range;
 
 impl Cluster {
-    /// A node makes itself known.
+    /// Registers a node.
     ///
     /// # Errors
-    /// `wrong_cluster` among the problems.
+    /// Error codes include `wrong_cluster`.
     pub async fn register(&self, node: &Register) -> Result<Registered, ClientError> {
         self.ask(&Call::post("/internal/v1/nodes", node)?).await
     }
 
-    /// A node is about to count what it holds.
+    /// Starts a node's inventory report.
     ///
     /// # Errors
-    /// `not_found` where the node is not known.
+    /// `not_found` if the node is unknown.
     pub async fn begin_inventory(&self, node: &NodeId) -> Result<Counting, ClientError> {
         self.ask(&Call::post(format!("/internal/v1/nodes/{node}/inventory/begin"), &())?).await
     }
 
-    /// A page of what a node holds.
+    /// Reports one page of a node's inventory.
     ///
     /// # Errors
-    /// `not_found` where the node is not known; `conflict` where it has to count again.
+    /// `not_found` if the node is unknown, `conflict` if it must restart the inventory.
     pub async fn inventory(&self, node: &NodeId, page: &Inventory) -> Result<Settled, ClientError> {
         self.ask(&Call::post(format!("/internal/v1/nodes/{node}/inventory"), page)?).await
     }
 
-    /// A node is alive.
+    /// Sends a node's heartbeat.
     ///
     /// # Errors
-    /// `not_found` where the node is not known.
+    /// `not_found` if the node is unknown.
     pub async fn heartbeat(&self, node: &NodeId, beat: &Heartbeat) -> Result<HeartbeatAnswer, ClientError> {
         self.ask(&Call::post(format!("/internal/v1/nodes/{node}/heartbeat"), beat)?).await
     }
 
-    /// What became of a replica.
+    /// Reports the state of a replica.
     ///
     /// # Errors
-    /// `stale_generation` where a newer assignment exists.
+    /// `stale_generation` if a newer assignment exists.
     pub async fn replica_report(
         &self,
         node: &NodeId,
@@ -61,37 +61,37 @@ impl Cluster {
         self.send(&call).await.map(|_| ())
     }
 
-    /// What became of a run's attempt.
+    /// Reports the state of a run's attempt.
     ///
     /// # Errors
-    /// `stale_generation` where a newer attempt exists.
+    /// `stale_generation` if a newer attempt exists.
     pub async fn run_report(&self, node: &NodeId, run: &RunId, report: &RunReport) -> Result<(), ClientError> {
         self.send(&Call::post(format!("/internal/v1/nodes/{node}/runs/{run}"), report)?).await.map(|_| ())
     }
 
-    /// Where a material's bytes can be read just now.
+    /// Returns the locations from which a material can currently be read.
     ///
     /// # Errors
-    /// `not_found` among the problems.
+    /// Error codes include `not_found`.
     pub async fn locate(&self, material: &MaterialId) -> Result<Located, ClientError> {
         self.ask(&Call::get(format!("/internal/v1/materials/{material}"))).await
     }
 
-    /// Whether somebody may read a material, as the books have it.
+    /// Checks against the cluster state whether a user may read a material.
     ///
     /// # Errors
-    /// `forbidden`, `token_revoked` and `not_found` among the problems.
+    /// Error codes include `forbidden`, `token_revoked` and `not_found`.
     pub async fn may_read(&self, material: &MaterialId, reader: &Reader) -> Result<(), ClientError> {
         self.send(&Call::post(format!("/internal/v1/materials/{material}/reader"), reader)?).await.map(|_| ())
     }
 
-    /// As [`Cluster::delete_material`], for somebody who has asked a server for it: the trail of who did what has their name.
+    /// Like [`Self::delete_material`], on behalf of the user `name`, who is recorded in the audit log.
     ///
     /// # Errors
-    /// As there.
+    /// See [`Self::delete_material`].
     pub async fn delete_material_for(&self, material: &MaterialId, name: &str) -> Result<(), ClientError> {
         let call = Call::new(Method::DELETE, format!("/v1/materials/{material}"));
-        // A name that no header can have stays untold.
+        // Omit a name that is not a valid header value.
         let call = match HeaderValue::try_from(name) {
             Ok(name) => call.header(HeaderName::from_static(ASKED_BY), name),
             Err(_) => call,
@@ -99,18 +99,18 @@ impl Cluster {
         self.remove(&call).await
     }
 
-    /// The leaves of a material's hash tree, from the node with the base URL `node`.
+    /// Streams the leaves of a material's hash tree, from the node with the base URL `node`.
     ///
     /// # Errors
-    /// `not_found` where it has no copy.
+    /// `not_found` if the node has no replica.
     pub async fn leaves(&self, node: &str, material: &MaterialId) -> Result<ByteStream, ClientError> {
         self.stream(Call::get(format!("/internal/v1/blobs/{material}/leaves")).at(node)).await
     }
 
-    /// A range of a material's bytes, from the node with the base URL `node`.
+    /// Streams a range of a material's bytes, from the node with the base URL `node`.
     ///
     /// # Errors
-    /// `not_found` where it has no copy.
+    /// `not_found` if the node has no replica.
     pub async fn data(&self, node: &str, material: &MaterialId, range: Range<u64>) -> Result<ByteStream, ClientError> {
         let call = Call::get(format!("/internal/v1/blobs/{material}/data")).at(node);
         self.stream(with_range(call, Some(range))).await

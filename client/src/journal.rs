@@ -1,7 +1,6 @@
-//! Uploads that were begun and not finished, remembered across runs of the program, so that a second `put` of the same
-//! file goes on where the first was stopped.
+//! Journal of unfinished uploads, which lets a later `put` of the same file resume.
 //!
-//! A small JSON file, replaced as a whole and crash-safely; what it says is only a hint, the node knows the offset.
+//! It is a small JSON file that is replaced atomically. It is only a hint: the node knows the offset.
 
 use crate::{
     ClientError,
@@ -18,24 +17,24 @@ use std::{
 };
 
 const VERSION: u32 = 1;
-/// The system's own default, of which the process's mask takes away.
+/// The default file mode, reduced by the umask.
 const MODE: u32 = 0o666;
-/// Most uploads remembered; the oldest are forgotten.
+/// Maximum number of entries. The oldest are dropped.
 const ENTRIES_MAX: usize = 1000;
 
-/// A file as it is just now, and the cluster that it is for: what an unfinished upload is found again by.
+/// Identifies an upload by the file's current state and the target cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FileKey {
-    /// The file's whole path.
+    /// Absolute path of the file.
     path: PathBuf,
     /// Its length in bytes.
     size: u64,
-    /// Its last change, in nanoseconds since 1970.
+    /// Modification time, in nanoseconds since 1970.
     modified_ns: i64,
-    /// The last change of anything about it, which no program can set back; absent in what 0.6.0 has written.
+    /// Status change time (ctime), which programs cannot reset. Absent in entries written by 0.6.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     changed_ns: Option<i64>,
-    /// The cluster, by the address that was asked.
+    /// The address that identifies the cluster.
     server: String,
 }
 
@@ -59,8 +58,8 @@ pub struct Journal {
     path: PathBuf,
 }
 
-/// Where programs keep what they remember from one run to the next: `$XDG_STATE_HOME/microtome`, or
-/// `~/.local/state/microtome`; `None` where there is no home.
+/// Returns the user's state folder: `$XDG_STATE_HOME/microtome` or `~/.local/state/microtome`. Returns `None` if there
+/// is no home folder.
 pub fn state_folder() -> Option<PathBuf> {
     let absolute = |name| env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
     let state = absolute("XDG_STATE_HOME").or_else(|| Some(absolute("HOME")?.join(".local/state")))?;
@@ -68,18 +67,18 @@ pub fn state_folder() -> Option<PathBuf> {
 }
 
 impl FileKey {
-    /// The file at `path`, for the cluster behind `server`.
+    /// Creates the key for uploading the file at `path` to `server`.
     ///
     /// # Errors
-    /// Where the file cannot be looked at.
+    /// Fails if the file is not accessible.
     pub fn new(path: &Path, server: &str) -> Result<Self, ClientError> {
         Self::of(&FileSource::open(path)?, server)
     }
 
-    /// The file that was opened, for the cluster behind `server`.
+    /// Creates the key for uploading an open file to `server`.
     ///
     /// # Errors
-    /// Where the file cannot be looked at, or has changed since it was opened.
+    /// Fails if the file is not accessible, or has changed since it was opened.
     pub fn of(source: &FileSource, server: &str) -> Result<Self, ClientError> {
         let path = source.path();
         let whole = fs::canonicalize(path).map_err(|error| ClientError::io("read", path, error))?;
@@ -97,8 +96,8 @@ impl FileKey {
         })
     }
 
-    /// What another server has at `address`, for the cluster behind `server`. `version` is another text when the content is
-    /// another one: an ETag.
+    /// Creates the key for uploading the remote file at `address` to `server`. `version` must change with the content,
+    /// like an ETag.
     pub fn of_address(address: &str, size: u64, version: &str, server: &str) -> Self {
         let mut digest = [0; 8];
         digest.copy_from_slice(&blake3::hash(version.as_bytes()).as_bytes()[..8]);
@@ -111,7 +110,7 @@ impl FileKey {
         }
     }
 
-    /// A hash of all of it: other states and other places have others.
+    /// Returns a hash of all fields.
     pub fn digest(&self) -> [u8; 16] {
         let mut hasher = blake3::Hasher::new();
         for part in [self.path.as_os_str().as_encoded_bytes(), self.server.as_bytes()] {
@@ -124,12 +123,12 @@ impl FileKey {
         digest
     }
 
-    /// Whether both are the same file for the same cluster, in whatever state.
+    /// Whether both keys have the same path and cluster.
     fn is_same_file(&self, other: &Self) -> bool {
         (&self.path, &self.server) == (&other.path, &other.server)
     }
 
-    /// Whether both are the same state of it, too.
+    /// Whether both keys also have the same size and timestamps.
     fn is_same_state(&self, other: &Self) -> bool {
         let both_known = self.changed_ns.is_some() && other.changed_ns.is_some();
         self.is_same_file(other)
@@ -139,38 +138,38 @@ impl FileKey {
 }
 
 impl Journal {
-    /// In the folder of [`state_folder`]; `None` where there is no home.
+    /// Uses a file in [`state_folder`]. Returns `None` if there is no home folder.
     pub fn of_user() -> Option<Self> {
         Some(Self::at(state_folder()?.join("uploads.json")))
     }
 
-    /// In this file.
+    /// Uses the file at `path`.
     pub fn at(path: PathBuf) -> Self {
         Self { path }
     }
 
-    /// The material of the unfinished upload of the same, unchanged file to the same cluster.
+    /// Returns the material of an unfinished upload of the same, unchanged file to the same cluster.
     ///
     /// # Errors
-    /// Where the journal cannot be read.
+    /// Fails if the journal cannot be read.
     pub fn find(&self, file: &FileKey) -> Result<Option<MaterialId>, ClientError> {
         Ok(self.read()?.into_iter().find(|upload| upload.file.is_same_state(file)).map(|upload| upload.material))
     }
 
-    /// The materials of unfinished uploads of the same file, to the same cluster, in an earlier state.
+    /// Returns the materials of unfinished uploads of earlier versions of the file to the same cluster.
     ///
     /// # Errors
-    /// Where the journal cannot be read.
+    /// Fails if the journal cannot be read.
     pub fn find_outdated(&self, file: &FileKey) -> Result<Vec<MaterialId>, ClientError> {
         let all = self.read()?.into_iter();
         let outdated = all.filter(|upload| upload.file.is_same_file(file) && !upload.file.is_same_state(file));
         Ok(outdated.map(|upload| upload.material).collect())
     }
 
-    /// Remembers that the upload of `file` as `material` has begun.
+    /// Records that the upload of `file` as `material` has started.
     ///
     /// # Errors
-    /// Where the journal cannot be read or written.
+    /// Fails if the journal cannot be read or written.
     pub fn remember(&self, file: &FileKey, material: &MaterialId) -> Result<(), ClientError> {
         self.change(|uploads| {
             uploads.retain(|upload| !upload.file.is_same_file(file));
@@ -179,10 +178,10 @@ impl Journal {
         })
     }
 
-    /// Forgets uploads of `file`, which are finished or gone.
+    /// Removes the entries for `file` after its upload has finished or was deleted.
     ///
     /// # Errors
-    /// Where the journal cannot be read or written.
+    /// Fails if the journal cannot be read or written.
     pub fn forget(&self, file: &FileKey) -> Result<(), ClientError> {
         self.change(|uploads| uploads.retain(|upload| !upload.file.is_same_file(file)))
     }
@@ -193,7 +192,7 @@ impl Journal {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
             Err(error) => return Err(self.failed(error)),
         };
-        let unreadable = |why: String| self.failed(io::Error::other(format!("{why}; delete it to go on")));
+        let unreadable = |why: String| self.failed(io::Error::other(format!("{why}; delete it to continue")));
         let document: Document = serde_json::from_slice(&bytes).map_err(|error| unreadable(error.to_string()))?;
         if document.version != VERSION {
             return Err(unreadable(format!("its version is {}, not {VERSION}", document.version)));
@@ -201,7 +200,7 @@ impl Journal {
         Ok(document.uploads)
     }
 
-    /// Other runs of the program may do the same at this moment: one after the other.
+    /// Modifies the journal under a file lock, because other processes may use it concurrently.
     fn change(&self, change: impl FnOnce(&mut Vec<Unfinished>)) -> Result<(), ClientError> {
         let folder = self.path.parent().unwrap_or(Path::new("."));
         fs::create_dir_all(folder).map_err(|error| self.failed(error))?;
@@ -216,14 +215,14 @@ impl Journal {
     }
 
     fn failed(&self, error: io::Error) -> ClientError {
-        ClientError::io("keep the list of unfinished uploads in", &self.path, error)
+        ClientError::io("store the list of unfinished uploads in", &self.path, error)
     }
 }
 
-/// Beside it, durable, then under its name, and the name durable too.
+/// Replaces a file atomically: writes and syncs a temporary file, renames it, then syncs the folder.
 pub(crate) fn replace(path: &Path, folder: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
     let beside = path.with_extension("json.new");
-    // One that a crash has left may be open to others.
+    // A temporary file left by a crash may have looser permissions.
     match fs::remove_file(&beside) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         _ => {}
@@ -271,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn a_journal_of_yesterday_is_read_and_one_of_tomorrow_refused() {
+    fn an_older_journal_is_read_and_a_newer_one_rejected() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("uploads.json");
         let written = r#"{"version":1,"uploads":[{"path":"/s.svs","size":3,"modified_ns":7,"server":"http://a:1",

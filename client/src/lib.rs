@@ -1,8 +1,7 @@
-//! Talking to a cluster: knows some servers' addresses, finds the one that can answer, and tries again where that has a
-//! chance.
+//! Client for the Microtome API.
 //!
-//! It owns the retry rules, the redirects, resumable upload and download. It knows nothing of where things *should* be:
-//! every server is asked the same questions and either answers or sends the asker on.
+//! It handles failover between servers, retries, redirects, and resumable uploads and downloads. It knows nothing about
+//! placement: any server either handles a request or redirects it.
 
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 

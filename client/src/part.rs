@@ -1,4 +1,4 @@
-//! The `.part` file of a download: what has arrived so far, and its hash.
+//! The `.part` file of a download, with a running hash.
 
 use crate::ClientError;
 use std::{
@@ -7,18 +7,18 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// What has arrived of a file. All methods block.
+/// A partly downloaded file. All methods block.
 pub(crate) struct Part {
     file: File,
     path: PathBuf,
-    /// Bytes that are there.
+    /// Number of bytes written.
     pub(crate) offset: u64,
-    /// Has hashed them.
+    /// Hash of these bytes.
     pub(crate) hasher: blake3::Hasher,
 }
 
 impl Part {
-    /// Hashes what an earlier download left.
+    /// Opens the file and hashes any data left by an earlier download.
     pub(crate) fn open(path: PathBuf, size: u64) -> Result<Self, ClientError> {
         let failed = |error| ClientError::io("write", &path, error);
         let mut file =
@@ -56,7 +56,7 @@ impl Part {
         Ok(self)
     }
 
-    /// Durable first, then under its name.
+    /// Syncs the file, then renames it to `to`.
     pub(crate) fn publish(self, to: &Path) -> Result<(), ClientError> {
         let folder = to.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
         let published = self.file.sync_all().and_then(|()| fs::rename(&self.path, to));

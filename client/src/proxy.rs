@@ -1,5 +1,4 @@
-//! Answers that are not Microtome's: a proxy in front of it refuses a request by itself. They are told as what they are, with the
-//! proxy's setting that changes it.
+//! Recognises error responses from a reverse proxy and names the proxy setting that fixes them.
 
 use microtome_proto::{Code, Problem};
 use reqwest::{
@@ -7,10 +6,10 @@ use reqwest::{
     header::{HeaderMap, SERVER},
 };
 
-/// Longest name of a program that is repeated.
+/// Maximum number of characters quoted from the `Server` header.
 const NAME_LEN_MAX: usize = 60;
 
-/// What a proxy's own refusal means. None where the status tells nothing of a proxy.
+/// Converts a proxy's error response. Returns `None` if the status does not suggest a proxy.
 pub(crate) fn refusal(server: &str, status: StatusCode, headers: &HeaderMap, body: &[u8]) -> Option<Problem> {
     let is_head_too_large = || {
         let body = String::from_utf8_lossy(body);
@@ -19,27 +18,27 @@ pub(crate) fn refusal(server: &str, status: StatusCode, headers: &HeaderMap, bod
     let (code, what, way_out) = match status.as_u16() {
         413 => (
             Code::TooLarge,
-            "takes no request body of this size",
-            "Allow larger ones there (nginx: 'client_max_body_size 0;'), as docs/proxies.md shows",
+            "does not accept a request body of this size",
+            "Raise the proxy's limit (nginx: 'client_max_body_size 0;'); see docs/proxies.md",
         ),
         502..=504 => (
             Code::Unavailable,
-            "does not reach Microtome, or does not wait for its answer",
-            "Look whether the server behind it runs, and at the proxy's log",
+            "cannot reach Microtome, or timed out waiting for it",
+            "Check that the server behind the proxy is running, and check the proxy's log",
         ),
         400 | 414 | 431 if is_head_too_large() => (
             Code::HeadTooLarge,
-            "takes no request headers of this size, and a login's token can be long",
-            "Allow larger ones there (nginx: 'large_client_header_buffers 4 64k;'), as docs/proxies.md shows",
+            "does not accept request headers of this size (login tokens can be long)",
+            "Raise the proxy's limit (nginx: 'large_client_header_buffers 4 64k;'); see docs/proxies.md",
         ),
         _ => return None,
     };
-    let detail = format!("{} at {server} {what}: it answers {}", name(headers), status.as_u16());
-    let title = "A proxy in front of the server refuses the request".to_owned();
+    let detail = format!("{} at {server} {what}: it returned {}", name(headers), status.as_u16());
+    let title = "A proxy in front of the server rejected the request".to_owned();
     Some(Problem { title, way_out: way_out.to_owned(), status: status.as_u16(), ..Problem::new(code, detail) })
 }
 
-/// The program that answered, as it calls itself.
+/// Returns the proxy's name from the `Server` header.
 fn name(headers: &HeaderMap) -> String {
     let name = headers.get(SERVER).and_then(|name| name.to_str().ok()).unwrap_or_default();
     let name: String = name.chars().filter(|c| !c.is_control()).take(NAME_LEN_MAX).collect();
@@ -51,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_proxys_refusal_names_the_proxy_and_its_setting() {
+    fn a_proxy_error_names_the_proxy_and_its_setting() {
         let headers = HeaderMap::from_iter([(SERVER, "nginx/1.22.1".parse().unwrap())]);
         let of = |status: u16, body: &str| {
             refusal("https://slides.example", StatusCode::from_u16(status).unwrap(), &headers, body.as_bytes())

@@ -1,4 +1,4 @@
-//! Files that nodes hold and the cluster does not know.
+//! API methods for files that exist on nodes but are missing from the cluster state.
 
 use crate::{ClientError, Cluster, transport::Call};
 use microtome_proto::{
@@ -7,10 +7,10 @@ use microtome_proto::{
 };
 
 impl Cluster {
-    /// `GET /v1/recovery`: the page after `after`.
+    /// `GET /v1/recovery`: fetches the page that follows `after`.
     ///
     /// # Errors
-    /// `forbidden` where an administrator has to ask.
+    /// `forbidden` if the caller is not an administrator.
     pub async fn unknown_files(&self, after: Option<&MaterialId>) -> Result<RecoveryPage, ClientError> {
         let query = after.map(|after| format!("?after={after}")).unwrap_or_default();
         self.ask(&Call::get(format!("/v1/recovery{query}"))).await
@@ -19,15 +19,15 @@ impl Cluster {
     /// `POST /v1/recovery`.
     ///
     /// # Errors
-    /// `not_found` where a file to be deleted is not among the unknown ones.
+    /// `not_found` if a file to be deleted is not among the unknown ones.
     pub async fn recover(&self, wanted: &Recover) -> Result<RecoveryPage, ClientError> {
         self.ask(&Call::post("/v1/recovery", wanted)?).await
     }
 
-    /// A node asks what its copies are to keep of their materials.
+    /// Fetches the material descriptions that a node stores next to its replicas.
     ///
     /// # Errors
-    /// `no_leader` among the problems.
+    /// Error codes include `no_leader`.
     pub async fn descriptions(
         &self,
         node: &NodeId,

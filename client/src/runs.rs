@@ -1,4 +1,4 @@
-//! What users ask about pipelines, runs, batches and schedules, a method for each call of the API.
+//! API methods for pipelines, runs, batches and schedules.
 
 use crate::{ByteStream, ClientError, Cluster, transport::Call};
 use microtome_proto::{
@@ -14,23 +14,23 @@ impl Cluster {
     /// `GET /v1/pipelines`.
     ///
     /// # Errors
-    /// Where nobody answers.
+    /// Fails if no server is reachable.
     pub async fn pipelines(&self) -> Result<Page<Pipeline>, ClientError> {
         self.ask(&Call::get("/v1/pipelines")).await
     }
 
-    /// `GET /v1/pipelines/{id}`: by its id, `NAME@VERSION`, or the name of its newest version.
+    /// `GET /v1/pipelines/{id}`. Accepts an ID, `NAME@VERSION`, or `NAME` for the latest version.
     ///
     /// # Errors
-    /// `not_found` among the problems.
+    /// Error codes include `not_found`.
     pub async fn pipeline(&self, named: &str) -> Result<Pipeline, ClientError> {
         self.ask(&Call::get(format!("/v1/pipelines/{named}"))).await
     }
 
-    /// `POST /v1/pipelines`: has a package installed that was uploaded before.
+    /// `POST /v1/pipelines`: installs a previously uploaded package.
     ///
     /// # Errors
-    /// `conflict` where it is another pipeline's already.
+    /// `conflict` if the package already belongs to another pipeline.
     pub async fn install_pipeline(&self, package: &MaterialId) -> Result<Pipeline, ClientError> {
         self.ask(&Call::post("/v1/pipelines", &InstallPipeline { package: package.clone() })?.keyed()).await
     }
@@ -38,7 +38,7 @@ impl Cluster {
     /// `DELETE /v1/pipelines/{id}`.
     ///
     /// # Errors
-    /// `conflict` while runs of it have not ended.
+    /// `conflict` if the pipeline has unfinished runs.
     pub async fn remove_pipeline(&self, named: &str) -> Result<(), ClientError> {
         self.remove(&Call::new(Method::DELETE, format!("/v1/pipelines/{named}"))).await
     }
@@ -46,7 +46,7 @@ impl Cluster {
     /// `POST /v1/runs`.
     ///
     /// # Errors
-    /// `bad_run` among the problems.
+    /// Error codes include `bad_run`.
     pub async fn create_run(&self, wanted: &CreateRun) -> Result<Run, ClientError> {
         self.ask(&Call::post("/v1/runs", wanted)?.keyed()).await
     }
@@ -54,15 +54,15 @@ impl Cluster {
     /// `GET /v1/runs/{id}`.
     ///
     /// # Errors
-    /// `not_found` among the problems.
+    /// Error codes include `not_found`.
     pub async fn run(&self, id: &RunId) -> Result<Run, ClientError> {
         self.ask(&Call::get(format!("/v1/runs/{id}"))).await
     }
 
-    /// A page of `GET /v1/runs`.
+    /// Fetches a page of `GET /v1/runs`.
     ///
     /// # Errors
-    /// Where nobody answers.
+    /// Fails if no server is reachable.
     pub async fn runs(&self, query: &PageQuery) -> Result<Page<Run>, ClientError> {
         self.page("/v1/runs", query).await
     }
@@ -70,7 +70,7 @@ impl Cluster {
     /// `POST /v1/runs/{id}/pause`.
     ///
     /// # Errors
-    /// `conflict` where its program has ended.
+    /// `conflict` if its program has ended.
     pub async fn pause_run(&self, id: &RunId) -> Result<Run, ClientError> {
         self.ask(&Call::new(Method::POST, format!("/v1/runs/{id}/pause"))).await
     }
@@ -78,7 +78,7 @@ impl Cluster {
     /// `POST /v1/runs/{id}/resume`.
     ///
     /// # Errors
-    /// `conflict` where it is not halted.
+    /// `conflict` if the run is not paused.
     pub async fn resume_run(&self, id: &RunId) -> Result<Run, ClientError> {
         self.ask(&Call::new(Method::POST, format!("/v1/runs/{id}/resume"))).await
     }
@@ -86,15 +86,15 @@ impl Cluster {
     /// `POST /v1/runs/{id}/cancel`.
     ///
     /// # Errors
-    /// `conflict` where it has ended already.
+    /// `conflict` if it has already finished.
     pub async fn cancel_run(&self, id: &RunId) -> Result<Run, ClientError> {
         self.ask(&Call::new(Method::POST, format!("/v1/runs/{id}/cancel"))).await
     }
 
-    /// `GET /v1/runs/{id}/logs/{stream}` from a byte on; with `follow` until the run has ended.
+    /// `GET /v1/runs/{id}/logs/{stream}`: streams a log from `offset`, with `follow` until the run finishes.
     ///
     /// # Errors
-    /// `not_found` and `unavailable` among the problems.
+    /// Error codes include `not_found` and `unavailable`.
     pub async fn run_log(
         &self,
         id: &RunId,
@@ -109,7 +109,7 @@ impl Cluster {
     /// `POST /v1/batches`.
     ///
     /// # Errors
-    /// `bad_run` among the problems.
+    /// Error codes include `bad_run`.
     pub async fn create_batch(&self, wanted: &CreateBatch) -> Result<Batch, ClientError> {
         self.ask(&Call::post("/v1/batches", wanted)?.keyed()).await
     }
@@ -117,23 +117,23 @@ impl Cluster {
     /// `GET /v1/batches/{id}`.
     ///
     /// # Errors
-    /// `not_found` among the problems.
+    /// Error codes include `not_found`.
     pub async fn batch(&self, id: &BatchId) -> Result<Batch, ClientError> {
         self.ask(&Call::get(format!("/v1/batches/{id}"))).await
     }
 
-    /// A page of `GET /v1/batches`.
+    /// Fetches a page of `GET /v1/batches`.
     ///
     /// # Errors
-    /// Where nobody answers.
+    /// Fails if no server is reachable.
     pub async fn batches(&self, query: &PageQuery) -> Result<Page<Batch>, ClientError> {
         self.page("/v1/batches", query).await
     }
 
-    /// A page of `GET /v1/batches/{id}/runs`.
+    /// Fetches a page of `GET /v1/batches/{id}/runs`.
     ///
     /// # Errors
-    /// `not_found` among the problems.
+    /// Error codes include `not_found`.
     pub async fn batch_runs(&self, id: &BatchId, query: &PageQuery) -> Result<Page<Run>, ClientError> {
         self.page(&format!("/v1/batches/{id}/runs"), query).await
     }
@@ -141,7 +141,7 @@ impl Cluster {
     /// `POST /v1/batches/{id}/cancel`.
     ///
     /// # Errors
-    /// `conflict` where it has ended already.
+    /// `conflict` if it has already finished.
     pub async fn cancel_batch(&self, id: &BatchId) -> Result<Batch, ClientError> {
         self.ask(&Call::new(Method::POST, format!("/v1/batches/{id}/cancel"))).await
     }
@@ -149,7 +149,7 @@ impl Cluster {
     /// `POST /v1/schedules`.
     ///
     /// # Errors
-    /// `bad_request` where the calendar is not understood.
+    /// `bad_request` if the cron expression is invalid.
     pub async fn create_schedule(&self, wanted: &CreateSchedule) -> Result<Schedule, ClientError> {
         self.ask(&Call::post("/v1/schedules", wanted)?.keyed()).await
     }
@@ -157,7 +157,7 @@ impl Cluster {
     /// `GET /v1/schedules`.
     ///
     /// # Errors
-    /// Where nobody answers.
+    /// Fails if no server is reachable.
     pub async fn schedules(&self) -> Result<Page<Schedule>, ClientError> {
         self.ask(&Call::get("/v1/schedules")).await
     }
@@ -165,15 +165,15 @@ impl Cluster {
     /// `PATCH /v1/schedules/{id}`.
     ///
     /// # Errors
-    /// `not_found` among the problems.
+    /// Error codes include `not_found`.
     pub async fn patch_schedule(&self, id: &ScheduleId, patch: &PatchSchedule) -> Result<Schedule, ClientError> {
         self.ask(&Call::new(Method::PATCH, format!("/v1/schedules/{id}")).json(patch)?).await
     }
 
-    /// `POST /v1/schedules/{id}/run`: begins its batch now. Asked once: each call begins one.
+    /// `POST /v1/schedules/{id}/run`: starts the schedule's batch now. Not retried, because each request starts one.
     ///
     /// # Errors
-    /// `conflict` where the last one is still under way.
+    /// `conflict` if the previous batch is still in progress.
     pub async fn run_schedule(&self, id: &ScheduleId) -> Result<Schedule, ClientError> {
         self.ask(&Call::new(Method::POST, format!("/v1/schedules/{id}/run")).once()).await
     }
@@ -181,7 +181,7 @@ impl Cluster {
     /// `DELETE /v1/schedules/{id}`.
     ///
     /// # Errors
-    /// `not_found` among the problems.
+    /// Error codes include `not_found`.
     pub async fn delete_schedule(&self, id: &ScheduleId) -> Result<(), ClientError> {
         self.remove(&Call::new(Method::DELETE, format!("/v1/schedules/{id}"))).await
     }

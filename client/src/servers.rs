@@ -1,13 +1,13 @@
-//! The addresses that a caller knows, and which of them answered last.
+//! The list of known servers, and address parsing.
 
 use crate::ClientError;
 use reqwest::Url;
 use std::sync::{Mutex, PoisonError};
 
-/// Most addresses kept: what a server tells is not trusted to be short.
+/// Limits the list, because servers could report arbitrarily many addresses.
 const SERVERS_MAX: usize = 64;
 
-/// Base URLs, the one to ask first at the front. Never empty unless it was made so.
+/// Base URLs in the order in which they are tried. Empty only if it was created empty.
 #[derive(Debug)]
 pub(crate) struct Servers(Mutex<Vec<String>>);
 
@@ -16,12 +16,11 @@ impl Servers {
         Self(Mutex::new(distinct(servers)))
     }
 
-    /// In the order in which to ask them.
     pub(crate) fn in_order(&self) -> Vec<String> {
         self.lock().clone()
     }
 
-    /// `server` answered: it is asked first from now on.
+    /// Rotates the list so that `server`, which just responded, is tried first.
     pub(crate) fn prefer(&self, server: &str) {
         let mut all = self.lock();
         if let Some(at) = all.iter().position(|known| known == server) {
@@ -36,7 +35,7 @@ impl Servers {
         }
     }
 
-    /// Adds what is not known yet, to be asked last.
+    /// Appends the servers that are not in the list yet.
     pub(crate) fn add(&self, servers: impl IntoIterator<Item = String>) {
         let mut all = self.lock();
         let known = std::mem::take(&mut *all);
@@ -65,14 +64,14 @@ fn with_scheme(text: &str) -> String {
     if base.is_empty() || text.contains("://") { base.to_owned() } else { format!("http://{base}") }
 }
 
-/// Paths of pages and of the API that people copy along with a server's address.
+/// Web and API paths that users tend to paste along with a server address.
 const OWN_PATHS: [&str; 9] =
     ["v1", "view", "docs", "tiles", "healthz", "readyz", "metrics", "openapi.json", "index.html"];
 
-/// Brings a server's address as people write it (`HOST:PORT`, a page's address from a browser) into the form used everywhere.
+/// Normalises user input, such as `HOST:PORT` or a URL copied from a browser, to a server's base URL.
 ///
 /// # Errors
-/// [`ClientError::Address`] where it is none.
+/// [`ClientError::Address`] if the input is not a valid address.
 pub fn check_address(text: &str) -> Result<String, ClientError> {
     let wrong = || ClientError::Address(shown(text));
     let base = with_scheme(text);
@@ -89,15 +88,15 @@ pub fn check_address(text: &str) -> Result<String, ClientError> {
     Ok(if is_page { base[..base.len() - rest.len() + authority.len()].to_owned() } else { base })
 }
 
-/// What to say where nobody answers at addresses without a port.
+/// Returns a hint for an unreachable address that has no port.
 pub(crate) fn port_hint(servers: &str) -> String {
     let without_port = |server: &&str| Url::parse(server).is_ok_and(|url| url.port().is_none());
     let Some(server) = servers.split(", ").find(without_port) else { return String::new() };
     let is_default = server.ends_with(":80") || server.ends_with(":443");
-    if is_default { String::new() } else { format!(". It has no port: perhaps {server}:7400 is meant") }
+    if is_default { String::new() } else { format!(". The address has no port (try {server}:7400)") }
 }
 
-/// A URL that can be asked: http or https, with a host, without a password in it.
+/// Parses an HTTP or HTTPS URL that has a host and no credentials.
 pub(crate) fn parse(text: &str) -> Result<Url, ClientError> {
     let url = Url::parse(text).map_err(|_| ClientError::Address(shown(text)))?;
     let plain = url.username().is_empty() && url.password().is_none();
@@ -116,7 +115,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_taken_as_people_write_them() {
+    fn addresses_are_normalised() {
         assert_eq!(check_address("localhost:7400/").unwrap(), "http://localhost:7400");
         assert_eq!(check_address("https://lab.example:7400/").unwrap(), "https://lab.example:7400");
         assert_eq!(check_address("lab:7400/view/m-1?x=1#y").unwrap(), "http://lab:7400");
@@ -136,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn who_answered_is_asked_first_and_all_stay_known() {
+    fn the_last_responding_server_is_tried_first() {
         let servers = Servers::new(["a:1".to_owned(), "b:1".to_owned(), "a:1/".to_owned()]);
         servers.prefer("http://b:1");
         servers.add(["c:1".to_owned(), "b:1".to_owned()]);

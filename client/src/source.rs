@@ -1,4 +1,4 @@
-//! What an upload reads from.
+//! Data sources for uploads.
 
 use crate::ClientError;
 use bytes::Bytes;
@@ -14,56 +14,56 @@ use std::{
 };
 use tokio::sync::mpsc;
 
-/// Bytes read at once.
+/// Size of one read, in bytes.
 const PIECE_LEN: usize = 1 << 20;
-/// Pieces read ahead of the connection.
+/// Number of chunks read ahead of the connection.
 const PIECES_AHEAD: usize = 2;
 
-/// Bytes of a known number that can be read from any place, as often as wanted. Reading may block.
+/// Data of a known length that supports repeated random-access reads. Reads may block.
 pub trait Source: Send + Sync + 'static {
-    /// For messages.
+    /// Name for messages.
     fn name(&self) -> String;
     /// Length in bytes.
     fn size(&self) -> u64;
-    /// Reads some bytes at `offset`; 0 only at the end.
+    /// Reads at `offset` and returns the number of bytes read, which is 0 only at the end.
     ///
     /// # Errors
-    /// As the medium has them.
+    /// Returns I/O errors of the underlying storage.
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize>;
-    /// Whether the bytes are still those that were there at the beginning. An upload asks before it sends its last piece:
-    /// without that one it never counts.
+    /// Whether the content is unchanged since the source was opened. An upload checks this before its last chunk,
+    /// without which it cannot complete.
     ///
     /// # Errors
-    /// As the medium has them.
+    /// Returns I/O errors of the underlying storage.
     fn is_unchanged(&self) -> io::Result<bool> {
         Ok(true)
     }
-    /// Whether it is longer by now: its length at the time of opening was that of a part. Another file that has taken its place
+    /// Whether the source has grown, which means that it was incomplete when opened. Being replaced by another file
     /// does not count.
     fn has_grown(&self) -> bool {
         false
     }
 }
 
-/// The source has other bytes than at the beginning.
+/// The source changed after it was opened.
 #[derive(Debug, thiserror::Error)]
 #[error("it changed while it was read")]
 struct Changed;
 
-/// The bytes that were read do not have the hash that their source announced. A [`Source`] returns it as the inner error of an
+/// The data does not match the checksum that its source provided. A [`Source`] returns this wrapped in an
 /// [`io::Error`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("it arrived with the {algorithm} hash {found}, not {expected}")]
 pub struct WrongHash {
-    /// `MD5`, `SHA-256`.
+    /// `MD5` or `SHA-256`.
     pub algorithm: &'static str,
-    /// As the source announced it, in hexadecimal.
+    /// The checksum provided by the source, in hexadecimal.
     pub expected: String,
-    /// As it was read.
+    /// The checksum of the data read, in hexadecimal.
     pub found: String,
 }
 
-/// A file; its length is that at the time of opening.
+/// A local file. Its length is fixed when it is opened.
 #[derive(Debug)]
 pub struct FileSource {
     file: File,
@@ -71,13 +71,13 @@ pub struct FileSource {
     state: FileState,
 }
 
-/// What tells one state of a file from another.
+/// Identifies one version of a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct FileState {
     device: u64,
     inode: u64,
     pub(crate) size: u64,
-    /// The last change of the content, in nanoseconds since 1970.
+    /// Modification time, in nanoseconds since 1970.
     pub(crate) modified_ns: i64,
 }
 
@@ -96,12 +96,12 @@ impl FileSource {
     /// Opens a file for reading.
     ///
     /// # Errors
-    /// [`ClientError::Io`], also for what is no file.
+    /// [`ClientError::Io`] if the path cannot be opened or is not a regular file.
     pub fn open(path: &Path) -> Result<Self, ClientError> {
         let failed = |error| ClientError::io("read", path, error);
-        // Looked at before it is opened: opening a named pipe waits for its writer.
+        // Check before opening, because opening a named pipe blocks until it has a writer.
         if !fs::metadata(path).map_err(failed)?.is_file() {
-            return Err(failed(io::Error::other("it is no file")));
+            return Err(failed(io::Error::other("it is not a regular file")));
         }
         let file = File::open(path).map_err(failed)?;
         let state = FileState::of(&file.metadata().map_err(failed)?);
@@ -134,13 +134,13 @@ impl Source for FileSource {
         self.file.read_at(buf, offset)
     }
 
-    /// Compares identity, length and time of the last change.
+    /// Compares device, inode, size and modification time.
     fn is_unchanged(&self) -> io::Result<bool> {
         let present = match fs::metadata(&self.path) {
             Ok(found) if !found.is_file() => return Ok(false),
-            // Network file systems keep what they know of a file for a minute; opening it asks their server.
+            // Network file systems cache attributes for up to a minute. Opening the file revalidates them.
             Ok(_) => File::open(&self.path)?.metadata()?,
-            // Moved away or deleted: the open file has its bytes still.
+            // The file was moved or deleted, but the open handle still has its data.
             Err(error) if error.kind() == io::ErrorKind::NotFound => self.file.metadata()?,
             Err(error) => return Err(error),
         };
@@ -169,7 +169,7 @@ impl Source for Bytes {
     }
 }
 
-/// A source being read on the blocking pool, a little ahead of who takes the pieces.
+/// Reads a source on the blocking pool, slightly ahead of the connection.
 pub(crate) struct Reading {
     source: Arc<dyn Source>,
     taken: Arc<AtomicU64>,
@@ -177,7 +177,7 @@ pub(crate) struct Reading {
 }
 
 impl Reading {
-    /// Starts to read at `offset`; answers with the request's body.
+    /// Starts reading at `offset` and returns the request body.
     pub(crate) fn start(source: &Arc<dyn Source>, offset: u64) -> (Self, reqwest::Body) {
         let reading = Self { source: Arc::clone(source), taken: Arc::default(), failure: Arc::default() };
         let (pieces, receiver) = mpsc::channel(PIECES_AHEAD);
@@ -186,7 +186,7 @@ impl Reading {
             if let Err(error) = read_pieces(&*source, offset, &pieces) {
                 let kind = error.kind();
                 *failure.lock().unwrap_or_else(PoisonError::into_inner) = Some(error);
-                // The body ends in an error too, so that what was read is not taken for the whole.
+                // Fail the body too, so that partial data is not mistaken for the whole.
                 let _ = pieces.blocking_send(Err(kind.into()));
             }
         });
@@ -204,19 +204,19 @@ impl Reading {
         (reading, reqwest::Body::wrap_stream(stream))
     }
 
-    /// Bytes that the connection has taken.
+    /// Number of bytes consumed by the connection.
     pub(crate) fn taken(&self) -> u64 {
         self.taken.load(Ordering::Relaxed)
     }
 
-    /// Why reading failed, where it did.
+    /// Takes the read error, if there was one.
     pub(crate) fn failure(&self) -> Option<ClientError> {
         let error = self.failure.lock().unwrap_or_else(PoisonError::into_inner).take()?;
         Some(failed(&*self.source, error))
     }
 }
 
-/// An error where the source has not the bytes any more that it had at the beginning.
+/// Returns an error if the source has changed since it was opened.
 pub(crate) fn check_unchanged(source: &dyn Source) -> Result<(), ClientError> {
     let changed = || io::Error::other(Changed);
     let checked = source.is_unchanged().and_then(|same| if same { Ok(()) } else { Err(changed()) });
@@ -234,7 +234,7 @@ fn failed(source: &dyn Source, error: io::Error) -> ClientError {
     ClientError::Io { doing: format!("read {}", source.name()), source: error }
 }
 
-/// Ends early, without an error, when nobody takes the pieces any more.
+/// Stops without an error if the receiver is dropped.
 fn read_pieces(source: &dyn Source, from: u64, pieces: &mpsc::Sender<io::Result<Bytes>>) -> io::Result<()> {
     let mut offset = from;
     while offset < source.size() {
@@ -250,7 +250,7 @@ fn read_pieces(source: &dyn Source, from: u64, pieces: &mpsc::Sender<io::Result<
             }
         }
         offset += len as u64;
-        // The last piece makes the whole count.
+        // The last chunk completes the upload, so check the source first.
         if offset >= source.size() && !source.is_unchanged()? {
             return Err(io::Error::other(Changed));
         }

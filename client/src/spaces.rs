@@ -1,4 +1,4 @@
-//! What users ask about spaces and the files under their keys.
+//! API methods for spaces and their files.
 
 use crate::{ClientError, Cluster, transport::Call};
 use microtome_proto::{
@@ -12,10 +12,10 @@ use std::fmt::Write as _;
 use unicode_normalization::UnicodeNormalization as _;
 
 impl Cluster {
-    /// A page of `GET /v1/spaces`.
+    /// Fetches a page of `GET /v1/spaces`.
     ///
     /// # Errors
-    /// Where nobody answers.
+    /// Fails if no server is reachable.
     pub async fn spaces(&self, query: &PageQuery) -> Result<Page<Space>, ClientError> {
         self.page("/v1/spaces", query).await
     }
@@ -23,15 +23,15 @@ impl Cluster {
     /// `GET /v1/spaces/{space}`.
     ///
     /// # Errors
-    /// `not_found` among the problems.
+    /// Error codes include `not_found`.
     pub async fn space(&self, name: &str) -> Result<Space, ClientError> {
         self.ask(&Call::get(path_of(name))).await
     }
 
-    /// `PUT /v1/spaces/{space}`: described anew.
+    /// `PUT /v1/spaces/{space}`: creates a space or replaces its settings.
     ///
     /// # Errors
-    /// `forbidden` among the problems.
+    /// Error codes include `forbidden`.
     pub async fn describe_space(&self, name: &str, description: &PatchSpace) -> Result<Space, ClientError> {
         self.ask(&Call::new(Method::PUT, path_of(name)).json(description)?).await
     }
@@ -39,15 +39,15 @@ impl Cluster {
     /// `PATCH /v1/spaces/{space}`.
     ///
     /// # Errors
-    /// `not_found` among the problems.
+    /// Error codes include `not_found`.
     pub async fn patch_space(&self, name: &str, patch: &PatchSpace) -> Result<Space, ClientError> {
         self.ask(&Call::new(Method::PATCH, path_of(name)).json(patch)?).await
     }
 
-    /// `POST /v1/spaces/{space}/arrivals`: one message tells people that files have arrived.
+    /// `POST /v1/spaces/{space}/arrivals`: sends one notification that files have arrived.
     ///
     /// # Errors
-    /// `bad_request` where nothing may be sent to one of them.
+    /// `bad_request` if a recipient is not allowed.
     pub async fn tell_arrival(&self, space: &str, notice: &ArrivalNotice) -> Result<(), ClientError> {
         let call = Call::new(Method::POST, format!("{}/arrivals", path_of(space)));
         self.send(&call.json(notice)?).await.map(drop)
@@ -56,24 +56,24 @@ impl Cluster {
     /// `DELETE /v1/spaces/{space}`.
     ///
     /// # Errors
-    /// `conflict` while anything lies in it.
+    /// `conflict` if the space is not empty.
     pub async fn forget_space(&self, name: &str) -> Result<(), ClientError> {
         self.remove(&Call::new(Method::DELETE, path_of(name))).await
     }
 
-    /// A page of the materials that lie in a space.
+    /// Fetches a page of the materials in a space.
     ///
     /// # Errors
-    /// `forbidden` among the problems.
+    /// Error codes include `forbidden`.
     pub async fn materials_in(&self, space: &str, query: &PageQuery) -> Result<Page<Material>, ClientError> {
         let call = Call::get("/v1/materials").query("space", Some(space));
         self.ask(&call.query("limit", query.limit).query("cursor", query.cursor.as_deref())).await
     }
 
-    /// A page of `GET /v1/spaces/{space}/files`.
+    /// Fetches a page of `GET /v1/spaces/{space}/files`.
     ///
     /// # Errors
-    /// `forbidden` among the problems.
+    /// Error codes include `forbidden`.
     pub async fn files(&self, space: &str, query: &FilesQuery) -> Result<SpaceFiles, ClientError> {
         let FilesQuery { prefix, delimiter, limit, cursor } = query;
         let call = Call::get(format!("{}/files", path_of(space))).query("prefix", prefix.as_deref());
@@ -81,20 +81,20 @@ impl Cluster {
         self.ask(&call.query("cursor", cursor.as_deref())).await
     }
 
-    /// The file that stands under a key.
+    /// Returns the file with this key, in either Unicode normalisation form.
     ///
     /// # Errors
-    /// `forbidden` among the problems.
+    /// Error codes include `forbidden`.
     pub async fn file_under(&self, space: &str, key: &str) -> Result<Option<SpaceFile>, ClientError> {
-        // The exact key is the first one with its prefix. In its other form (macOS writes NFD, most others NFC) it may come after
-        // all keys that begin with the first form.
+        // Keys are listed in order, so an exact match is the first with its prefix. The other normalisation form (macOS
+        // writes NFD, most others NFC) may come after all keys that start with this form.
         let limit = if key.is_ascii() { 1 } else { PAGE_ITEMS_MAX };
         let mut query = FilesQuery { prefix: Some(key.to_owned()), limit: Some(limit), ..FilesQuery::default() };
         let mut found: Option<SpaceFile> = None;
         loop {
             let page = self.files(space, &query).await?;
             let same = found.into_iter().chain(page.items).filter(|file| file.key.nfc().eq(key.nfc()));
-            // Where a space has both forms they are two files.
+            // If both forms exist they are separate files, so prefer the exact match.
             found = same.max_by_key(|file| file.key == key);
             let is_exact = found.as_ref().is_some_and(|file| file.key == key);
             if is_exact || key.is_ascii() || page.next_cursor.is_none() {
@@ -105,7 +105,7 @@ impl Cluster {
     }
 }
 
-/// A space may have any name, also with slashes in it.
+/// Percent-encodes the name, which may contain any character, including slashes.
 fn path_of(space: &str) -> String {
     let mut path = "/v1/spaces/".to_owned();
     for byte in space.bytes() {
@@ -124,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_spaces_name_is_one_part_of_its_path() {
+    fn a_space_name_is_encoded_as_one_path_segment() {
         assert_eq!(path_of("lab-7_b~"), "/v1/spaces/lab-7_b~");
         assert_eq!(path_of("partners/bob"), "/v1/spaces/partners%2Fbob");
         assert_eq!(path_of(".. ä?"), "/v1/spaces/%2E%2E%20%C3%A4%3F");

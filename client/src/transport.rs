@@ -1,7 +1,6 @@
-//! One call: server after server, redirect after redirect, again and again until it is answered, refused for good or
-//! the deadline has come.
+//! Sends a request with failover, redirects and retries, until it succeeds, fails permanently or reaches the deadline.
 //!
-//! Every call is safe to repeat: it either changes nothing, or says what should be true, or carries an idempotency key.
+//! Retried requests are safe to repeat: they are read-only, idempotent, or carry an idempotency key.
 
 use crate::{
     ClientError, Cluster,
@@ -22,15 +21,15 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// Redirects followed in one try.
+/// Maximum number of redirects per attempt.
 const REDIRECTS_MAX: usize = 5;
-/// Time in which a server must begin its answer to one try.
+/// Time limit for receiving the response headers in one attempt.
 const HEAD_WITHIN: Duration = Duration::from_secs(15);
-/// Longest wait that a server may ask for.
+/// Upper limit for a retry delay requested by a server.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(10);
-/// Largest answer read as a whole, in bytes.
+/// Maximum size of a buffered response, in bytes.
 const ANSWER_LEN_MAX: usize = 64 << 20;
-/// A failing server is asked this often before its failure is believed.
+/// Number of internal server errors after which a request fails.
 const INTERNAL_TRIES_MAX: u32 = 3;
 
 /// A request that can be repeated.
@@ -46,28 +45,28 @@ pub(crate) struct Call {
     once: bool,
 }
 
-/// A server's answer with a status of success.
+/// A successful response.
 #[derive(Debug)]
 pub(crate) struct Answer {
-    /// Who answered, after all redirects.
+    /// The server that responded, after all redirects.
     pub(crate) server: String,
     pub(crate) status: StatusCode,
     pub(crate) headers: HeaderMap,
     /// The body, unless the call is streamed.
     pub(crate) whole: Bytes,
-    /// The body still to be read, of a streamed call.
+    /// The unread body of a streamed call.
     pub(crate) rest: Option<Response>,
 }
 
-/// Why one try failed, and whether another has a chance.
+/// Why an attempt failed, and whether to retry.
 struct Failure {
     error: ClientError,
     again: bool,
-    /// Nothing listens at the address, or nothing that is believed: it was not asked.
+    /// The connection was refused or the TLS handshake failed, so the request was never sent.
     refused: bool,
-    /// What the server asked to wait.
+    /// Retry delay requested by the server.
     wait: Duration,
-    /// Our own deadline cut the try short: it says nothing of the server.
+    /// The client's deadline cut the attempt short, so the failure says nothing about the server.
     hurried: bool,
 }
 
@@ -105,24 +104,24 @@ impl Call {
         self
     }
 
-    /// Appends a parameter, where it is set.
+    /// Appends a query parameter if `value` is set.
     pub(crate) fn query(mut self, name: &str, value: Option<impl ToString>) -> Self {
         self.query.extend(value.map(|value| (name.to_owned(), value.to_string())));
         self
     }
 
-    /// Asks only the server with this base URL; with an empty path it is the whole URL.
+    /// Sends the request only to this base URL. With an empty path, `base` is the full URL.
     pub(crate) fn at(mut self, base: &str) -> Self {
         self.at = Some(base.to_owned());
         self
     }
 
-    /// Makes a repetition of a creating call harmless.
+    /// Adds a random idempotency key, which makes a create request safe to retry.
     pub(crate) fn keyed(self) -> Self {
         self.keyed_by(&format!("{:032x}", rand::rng().random::<u128>()))
     }
 
-    /// The same with a key of the caller's.
+    /// Adds the given idempotency key.
     pub(crate) fn keyed_by(self, key: &str) -> Self {
         match HeaderValue::from_str(key) {
             Ok(value) => self.header(HeaderName::from_static("idempotency-key"), value),
@@ -130,13 +129,13 @@ impl Call {
         }
     }
 
-    /// Asks each server once only: the caller knows others to turn to.
+    /// Tries each server only once.
     pub(crate) fn once(mut self) -> Self {
         self.once = true;
         self
     }
 
-    /// Leaves the answer's body to be read by the caller.
+    /// Leaves the response body for the caller to read.
     pub(crate) fn streamed(mut self) -> Self {
         self.streamed = true;
         self
@@ -144,12 +143,12 @@ impl Call {
 }
 
 impl Cluster {
-    /// Sends `call` until it succeeds, is refused for good, or the deadline has come.
+    /// Sends `call` until it succeeds, fails permanently or reaches the deadline.
     pub(crate) async fn send(&self, call: &Call) -> Result<Answer, ClientError> {
         self.send_counting(call, &mut 0).await
     }
 
-    /// The same; `acted` counts the tries before the last one that a server may have carried out unheard.
+    /// Like [`Self::send`]. `maybe_applied` counts the failed attempts that a server may have executed anyway.
     pub(crate) async fn send_counting(&self, call: &Call, acted: &mut u32) -> Result<Answer, ClientError> {
         let begin = Instant::now();
         let mut backoff = Backoff::new();
@@ -172,9 +171,9 @@ impl Cluster {
                 if !failure.again || internal_failures >= INTERNAL_TRIES_MAX {
                     return Err(failure.error);
                 }
-                tracing::debug!(%server, path = call.path, error = %failure.error, "trying again");
+                tracing::debug!(%server, path = call.path, error = %failure.error, "retrying");
                 all_refused &= failure.refused;
-                // What was heard before tells more than a try that had no time left.
+                // An earlier error is more informative than an attempt that ran out of time.
                 if last.is_none() || !failure.hurried {
                     last = Some(failure);
                 }
@@ -195,15 +194,14 @@ impl Cluster {
         }
     }
 
-    /// Sends `call` and reads the JSON answer.
+    /// Sends `call` and parses the JSON response.
     pub(crate) async fn ask<T: DeserializeOwned>(&self, call: &Call) -> Result<T, ClientError> {
         let answer = self.send(call).await?;
         serde_json::from_slice(&answer.whole)
-            .map_err(|error| ClientError::protocol(&answer.server, format!("in its JSON, {error}")))
+            .map_err(|error| ClientError::protocol(&answer.server, format!("invalid JSON: {error}")))
     }
 
-    /// Sends `call`, which removes something: where only a later try finds nothing, an earlier one, whose answer was
-    /// lost, has removed it.
+    /// Sends a delete request. "Not found" on a retry counts as success if an earlier attempt may have been executed.
     pub(crate) async fn remove(&self, call: &Call) -> Result<(), ClientError> {
         let mut acted = 0;
         match self.send_counting(call, &mut acted).await {
@@ -212,7 +210,7 @@ impl Cluster {
         }
     }
 
-    /// One try at one server, and wherever that sends us.
+    /// Makes one attempt at one server, following redirects.
     async fn attempt(&self, call: &Call, server: &str, within: Duration) -> Result<Answer, Failure> {
         let mut url = self.address(&format!("{server}{}", call.path)).map_err(Failure::lasting)?;
         if !call.query.is_empty() {
@@ -221,7 +219,7 @@ impl Cluster {
         for hop in 0..=REDIRECTS_MAX {
             let mut request = self.http().map_err(Failure::lasting)?.request(call.method.clone(), url.clone());
             request = request.headers(call.headers.clone());
-            // Servers of the cluster send us to servers of the cluster only: the token goes along.
+            // Servers only redirect within the cluster, so the token is forwarded.
             if let Some(token) = (self.shared.token)() {
                 request = request.bearer_auth(token);
             }
@@ -250,7 +248,7 @@ impl Cluster {
 }
 
 impl Cluster {
-    /// Where the answer sends us; `None` where it is no redirect that keeps the method.
+    /// Returns the redirect target, or `None` unless the response is a method-preserving redirect.
     pub(crate) fn redirect(&self, from: &Url, response: &Response) -> Option<Result<Url, ClientError>> {
         if !matches!(response.status(), StatusCode::TEMPORARY_REDIRECT | StatusCode::PERMANENT_REDIRECT) {
             return None;
@@ -287,7 +285,7 @@ async fn whole(server: &str, mut response: Response) -> Result<Bytes, Failure> {
     }
 }
 
-/// What a status without success means.
+/// Converts an error response.
 async fn refusal(server: &str, status: StatusCode, mut response: Response) -> Failure {
     let headers = std::mem::take(response.headers_mut());
     let body = match tokio::time::timeout(HEAD_WITHIN, whole(server, response)).await {
@@ -307,8 +305,8 @@ async fn refusal(server: &str, status: StatusCode, mut response: Response) -> Fa
     }
 }
 
-/// The problem in an answer's body. HEAD's answers have none: some codes can be told from the status alone.
-/// Others are a proxy's.
+/// Parses the problem in a response body. Without one, as for HEAD, infers it from the status or attributes it to a
+/// proxy.
 pub(crate) fn problem_in(status: StatusCode, headers: &HeaderMap, body: &[u8], server: &str) -> Option<Problem> {
     if let Ok(problem) = serde_json::from_slice::<Problem>(body) {
         return Some(problem);
@@ -324,14 +322,14 @@ pub(crate) fn problem_in(status: StatusCode, headers: &HeaderMap, body: &[u8], s
         404 => Code::NotFound,
         410 => Code::Gone,
         423 => Code::Locked,
-        // Our own servers answer so, too, where it is not the first request on its connection.
+        // Microtome also sends these bare statuses, for any request but the first on a connection.
         414 | 431 if !headers.contains_key(SERVER) => Code::HeadTooLarge,
         429 => Code::TooManyRequests,
         500 => Code::Internal,
         503 => Code::NotReady,
         _ => return proxy::refusal(server, status, headers, body),
     };
-    Some(Problem::new(code, format!("the server answered {status} and said no more")))
+    Some(Problem::new(code, format!("the server returned {status} without details")))
 }
 
 fn given_up(error: ClientError, round: &[String]) -> ClientError {
@@ -349,7 +347,7 @@ pub(crate) fn origin(url: &Url) -> String {
 }
 
 impl Failure {
-    /// Whether the server may have done what it was asked, though it did not say so.
+    /// Whether the server may have executed the request despite the failure.
     fn may_have_acted(&self) -> bool {
         let refused = matches!(self.error.code(), Some(Code::NotReady | Code::NotFound | Code::Gone));
         !self.refused && !refused
@@ -377,7 +375,7 @@ impl Failure {
 
     fn silent(server: &str) -> Self {
         let error =
-            ClientError::Unreachable { servers: server.to_owned(), cause: "it did not answer in time".to_owned() };
+            ClientError::Unreachable { servers: server.to_owned(), cause: "the request timed out".to_owned() };
         Self { again: true, ..Self::lasting(error) }
     }
 }

@@ -1,4 +1,4 @@
-//! Resumable upload by tus 1.0: one long PATCH from the offset that the node holds, and again after every interruption.
+//! Resumable upload using tus 1.0: one long PATCH from the node's offset, repeated after every interruption.
 
 use crate::{
     ClientError, Cluster, Source,
@@ -21,30 +21,28 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// How long an upload may stand still, its node being away, before it is given up.
+/// Time without progress after which an upload fails, for example while its node is down.
 const STANDSTILL_MAX: Duration = Duration::from_secs(120);
-/// How long the connection may take nothing while there is something to send.
+/// Time after which a connection that accepts no data is considered stalled.
 const STALL_MAX: Duration = Duration::from_secs(30);
-/// How long the node may take to make the last bytes durable and to have the file checked, by the operator's check, too. One
-/// that takes longer is asked again.
+/// Time for the node to sync and verify the file, including the operator's check. After it, the request is retried.
 const FINISH_WITHIN: Duration = Duration::from_secs(900);
-/// Time for a question between two tries.
+/// Timeout of status requests between attempts.
 const QUESTION_WITHIN: Duration = Duration::from_secs(5);
-/// How often progress is told.
 const PROGRESS_EVERY: Duration = Duration::from_millis(100);
 
-/// How far an upload is.
+/// Progress of an upload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Progress {
-    /// Bytes on their way or there.
+    /// Bytes sent, including unacknowledged ones.
     pub sent: u64,
-    /// Bytes that the node said it holds durably.
+    /// Bytes that the node has acknowledged as durable.
     pub durable: u64,
-    /// The whole length in bytes.
+    /// Total length in bytes.
     pub size: u64,
 }
 
-/// An upload under way.
+/// An upload in progress.
 pub struct Upload<'a> {
     cluster: &'a Cluster,
     material: MaterialId,
@@ -56,25 +54,25 @@ pub struct Upload<'a> {
     progress: &'a (dyn Fn(Progress) + Send + Sync),
 }
 
-/// One try ended before the whole was there.
+/// Why an attempt ended before the upload was complete.
 enum Interrupted {
-    /// Nothing helps.
+    /// Retrying cannot help.
     ForGood(ClientError),
-    /// It goes on at once, with the offset asked again.
+    /// Fetch the offset again and continue immediately.
     GoOn,
-    /// It goes on after a pause.
+    /// Retry after a delay.
     Later(String),
 }
 
-/// What the cluster knows of an upload.
+/// The status of an upload according to the cluster.
 enum Standing {
-    /// It has become a material.
+    /// The upload has completed.
     Whole,
-    /// It is at another address.
+    /// The upload has a new URL.
     Moved,
-    /// Nothing new.
+    /// Neither completed nor moved.
     Same,
-    /// Nobody could be asked.
+    /// The cluster could not be queried.
     Unknown,
 }
 
@@ -89,7 +87,7 @@ impl From<ClientError> for Interrupted {
 }
 
 impl Cluster {
-    /// Sends the bytes of a material that was created. Returns when they are durable and verified on a node; goes on
+    /// Uploads the content of a new material. Returns once it is durable and verified on a node. Resumes
     /// after a lost connection and after a restart of the node.
     ///
     /// # Errors
@@ -109,10 +107,10 @@ impl Cluster {
 }
 
 impl<'a> Upload<'a> {
-    /// `None` where the cluster has the bytes already.
+    /// Prepares an upload. Returns `None` if the cluster already has the content.
     ///
     /// # Errors
-    /// [`ClientError::SourceChanged`] where the source has not the material's length.
+    /// [`ClientError::SourceChanged`] if the source's length differs from the material's.
     pub fn new(
         cluster: &'a Cluster,
         material: &Material,
@@ -129,17 +127,17 @@ impl<'a> Upload<'a> {
         Ok(Some(Self { cluster, material, url, source, size, durable: 0, standstill_max, progress }))
     }
 
-    /// Gives up after standing still for this long (two minutes otherwise).
+    /// Sets how long the upload may make no progress before it fails. The default is two minutes.
     #[must_use]
     pub fn with_standstill_max(mut self, standstill_max: Duration) -> Self {
         self.standstill_max = standstill_max;
         self
     }
 
-    /// Sends what is missing.
+    /// Sends the remaining bytes.
     ///
     /// # Errors
-    /// See [`Cluster::upload`].
+    /// See [`Client::upload`].
     pub async fn finish(mut self) -> Result<(), ClientError> {
         let mut backoff = Backoff::new();
         let mut moved = Instant::now();
@@ -148,7 +146,7 @@ impl<'a> Upload<'a> {
             let cause = match self.go_on().await {
                 Ok(()) => return Ok(()),
                 Err(Interrupted::ForGood(error)) => return Err(error),
-                Err(Interrupted::GoOn) => "it did not go on from the offset that it told".to_owned(),
+                Err(Interrupted::GoOn) => "the node did not accept data at the offset that it reported".to_owned(),
                 Err(Interrupted::Later(cause)) => cause,
             };
             if self.durable > before {
@@ -157,7 +155,7 @@ impl<'a> Upload<'a> {
             if moved.elapsed() >= self.standstill_max {
                 return Err(ClientError::UploadStopped { url: self.url, offset: self.durable, cause });
             }
-            tracing::debug!(url = self.url, offset = self.durable, cause, "upload interrupted, going on");
+            tracing::debug!(url = self.url, offset = self.durable, cause, "upload interrupted, resuming");
             tokio::time::sleep(backoff.next()).await;
             if matches!(self.look_again().await, Standing::Whole) {
                 return Ok(());
@@ -165,19 +163,19 @@ impl<'a> Upload<'a> {
         }
     }
 
-    /// Asks for the offset, then sends from there.
+    /// Fetches the offset, then sends the rest.
     async fn go_on(&mut self) -> Result<(), Interrupted> {
         let mut tries = 0;
         loop {
             let Some(durable) = self.ask_offset().await? else { return Ok(()) };
             self.durable = durable;
             self.tell(durable);
-            // Of a file that has changed since, the rest does not belong to what was sent before.
+            // Do not append data from a changed file to what was already sent.
             if durable < self.size {
                 self.check_source().await?;
             }
-            // Also with nothing left to be sent: the node may have been killed before the whole became a copy, and
-            // the answer to a PATCH is what acknowledges it.
+            // Send a PATCH even if no bytes are left. The node may have been killed before it turned the upload into a
+            // replica, and only the response to a PATCH acknowledges that.
             match self.patch().await {
                 Ok(offset) => {
                     let taken = offset > self.durable;
@@ -187,7 +185,7 @@ impl<'a> Upload<'a> {
                         return Ok(());
                     }
                     if !taken {
-                        return Err(Interrupted::Later("the node took nothing".to_owned()));
+                        return Err(Interrupted::Later("the node accepted no data".to_owned()));
                     }
                 }
                 Err(Interrupted::GoOn) if tries < 3 => tries += 1,
@@ -196,20 +194,20 @@ impl<'a> Upload<'a> {
         }
     }
 
-    /// Bytes that the node holds durably; `None` where the upload has become a material already.
+    /// Returns the node's durable offset, or `None` if the upload has already completed.
     async fn ask_offset(&mut self) -> Result<Option<u64>, Interrupted> {
         let call = Call::new(Method::HEAD, "").at(&self.url).header(name(tus::RESUMABLE), VERSION);
         match self.cluster.with_deadline(QUESTION_WITHIN).send(&call).await {
             Ok(answer) => {
                 let offset = number(&answer.headers, tus::OFFSET).filter(|offset| *offset <= self.size);
-                let missing = || ClientError::protocol(&answer.server, "no Upload-Offset within the file");
+                let missing = || ClientError::protocol(&answer.server, "a missing or out-of-range Upload-Offset");
                 Ok(Some(offset.ok_or_else(missing)?))
             }
             Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Gone)) => match self.look_again().await {
                 Standing::Whole => Ok(None),
                 Standing::Moved => Err(Interrupted::GoOn),
                 Standing::Same => Err(Interrupted::ForGood(ClientError::UploadGone { url: self.url.clone() })),
-                Standing::Unknown => Err(Interrupted::Later("no coordinator tells where it is".to_owned())),
+                Standing::Unknown => Err(Interrupted::Later("no coordinator is available to locate the upload".to_owned())),
             },
             Err(error) => Err(error.into()),
         }
@@ -224,7 +222,7 @@ impl<'a> Upload<'a> {
         }
     }
 
-    /// Asks the cluster where the upload is by now: its node may have another address.
+    /// Queries the upload's status and updates its URL, since the node's address may have changed.
     async fn look_again(&mut self) -> Standing {
         match self.cluster.with_deadline(QUESTION_WITHIN).material(&self.material).await {
             Ok(Material { upload_url: Some(url), .. }) if url != self.url => {
@@ -240,7 +238,7 @@ impl<'a> Upload<'a> {
         }
     }
 
-    /// Sends everything from the offset on in one request; answers with the new offset.
+    /// Sends everything from the offset in one request and returns the new offset.
     async fn patch(&mut self) -> Result<u64, Interrupted> {
         let url = self.cluster.address(&self.url)?;
         let left = self.size - self.durable;
@@ -269,13 +267,13 @@ impl<'a> Upload<'a> {
         if response.status().is_success() {
             let offset = number(response.headers(), tus::OFFSET).filter(|offset| *offset <= self.size);
             return offset.ok_or_else(|| {
-                Interrupted::ForGood(ClientError::protocol(&self.url, "no Upload-Offset within the file"))
+                Interrupted::ForGood(ClientError::protocol(&self.url, "a missing or out-of-range Upload-Offset"))
             });
         }
         Err(self.refusal(response).await)
     }
 
-    /// Waits for the answer, tells progress, and notices a connection on which nothing moves.
+    /// Waits for the response while reporting progress and detecting a stalled connection.
     async fn watch(
         &self,
         answer: impl Future<Output = reqwest::Result<Response>>,
@@ -297,7 +295,7 @@ impl<'a> Upload<'a> {
             }
             let limit = if taken == left { FINISH_WITHIN } else { STALL_MAX };
             if moved.elapsed() > limit {
-                return Err(Interrupted::Later(format!("nothing moved for {} s", limit.as_secs())));
+                return Err(Interrupted::Later(format!("no progress for {} s", limit.as_secs())));
             }
         }
     }
@@ -308,7 +306,7 @@ impl<'a> Upload<'a> {
         let body = body.ok().and_then(Result::ok).unwrap_or_default();
         match problem_in(status, &headers, &body, &self.url) {
             Some(problem) if problem.code == Code::OffsetMismatch => Interrupted::GoOn,
-            // Asking for the offset tells gone from finished.
+            // Fetching the offset distinguishes a deleted upload from a finished one.
             Some(problem) if matches!(problem.code, Code::NotFound | Code::Gone) => Interrupted::GoOn,
             Some(problem) => ClientError::Problem(problem).into(),
             None if status == StatusCode::CONFLICT => Interrupted::GoOn,

@@ -1,4 +1,4 @@
-//! `microtome backup`: the cluster state in one file.
+//! `microtome backup`: writes the cluster state to a file.
 
 use super::Context;
 use crate::terminal::{note, output_failed, size, time};
@@ -13,11 +13,11 @@ use std::{
 /// Writes a backup.
 #[derive(Debug, Args)]
 pub(crate) struct Backup {
-    /// The file, which is replaced when the new one is whole; '-' for standard output
+    /// Output file, replaced only once the backup is complete; '-' for standard output
     file: PathBuf,
 }
 
-/// Fetches a backup, checks it, and says what is in it.
+/// Downloads a backup, verifies it and prints a summary.
 pub(crate) async fn run(context: &Context, options: &Backup) -> anyhow::Result<()> {
     let mut backup = context.cluster.backup().await?;
     if options.file == Path::new("-") {
@@ -29,7 +29,7 @@ pub(crate) async fn run(context: &Context, options: &Backup) -> anyhow::Result<(
     let shown = options.file.display().to_string();
     let failed = || format!("cannot write {shown}");
     let folder = options.file.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    // Its mode is 0600: password hashes are in it.
+    // The file has mode 0600 because it contains password hashes.
     let mut beside = tempfile::Builder::new().prefix(".microtome-backup-").tempfile_in(folder).with_context(failed)?;
     while let Some(bytes) = backup.chunk().await? {
         beside.write_all(&bytes).with_context(failed)?;
@@ -41,7 +41,7 @@ pub(crate) async fn run(context: &Context, options: &Backup) -> anyhow::Result<(
     describe(context.terminal, &shown, &whole)
 }
 
-/// Prints what is in a backup.
+/// Prints a summary of a backup.
 pub(super) fn describe(terminal: crate::terminal::Terminal, path: &str, backup: &File) -> anyhow::Result<()> {
     let File { header, contents, .. } = backup;
     if terminal.json {
@@ -64,7 +64,8 @@ pub(super) fn describe(terminal: crate::terminal::Terminal, path: &str, backup: 
     ])?;
     if !header.left_out.is_empty() {
         note(&format!(
-            "not in it, keep them elsewhere: {}. Files of materials are not in it either: the nodes have them",
+            "not included, back up separately: {}. The contents of materials are not included either; they stay on \
+             the nodes",
             header.left_out.join(", ")
         ));
     }

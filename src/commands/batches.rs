@@ -14,21 +14,20 @@ use microtome_proto::{
 };
 use std::time::Duration;
 
-/// How often a batch is looked at.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Batches {
-    /// List them
+    /// List batches
     Ls,
-    /// Show one, and what failed of it
+    /// Show a batch and its failures
     Show {
-        /// The batch
+        /// Batch ID
         batch: BatchId,
     },
-    /// End one, with its runs
+    /// Cancel a batch and its runs
     Cancel {
-        /// The batch
+        /// Batch ID
         batch: BatchId,
     },
 }
@@ -41,7 +40,7 @@ pub(crate) async fn run(context: &Context, command: Batches) -> anyhow::Result<(
     }
 }
 
-/// Begins a batch, and waits for its end where that is wanted.
+/// Starts a batch and, with `follow`, waits for it to finish.
 pub(super) async fn begin(context: &Context, wanted: &CreateBatch, follow: bool) -> anyhow::Result<()> {
     let mut batch = context.cluster.create_batch(wanted).await?;
     if follow {
@@ -55,7 +54,7 @@ pub(super) async fn begin(context: &Context, wanted: &CreateBatch, follow: bool)
                 signal = tokio::signal::ctrl_c() => {
                     signal?;
                     let id = batch.id;
-                    bail!("no longer following {id}, which goes on: 'microtome batches show {id}' shows it");
+                    bail!("stopped following {id}, which is still running: see 'microtome batches show {id}'");
                 }
             }
             batch = context.cluster.batch(&batch.id).await?;
@@ -99,7 +98,7 @@ async fn list(context: &Context) -> anyhow::Result<()> {
         return context.terminal.document(&batches);
     }
     if batches.is_empty() {
-        note("no batches yet: 'microtome run tissue --each ID…' begins one");
+        note("no batches yet: start one with 'microtome run tissue --each ID…'");
         return Ok(());
     }
     let row = |batch: &Batch| {

@@ -1,4 +1,4 @@
-//! `check`: what servers would make of a configuration.
+//! `check`: validates a configuration and prints the effective settings.
 
 use crate::{
     config::{ConfigError, Layers},
@@ -11,12 +11,12 @@ use std::path::PathBuf;
 /// Checks a configuration.
 #[derive(Debug, Args)]
 pub(crate) struct Check {
-    /// The configuration; without one, what the environment and the defaults come to
+    /// Configuration file; if omitted, only environment variables and defaults are used
     #[arg(env = "MICROTOME_CONFIG")]
     file: Option<PathBuf>,
 }
 
-/// Prints the settings; an error where servers would not start with them.
+/// Prints the settings. Returns an error if a server would not start with them.
 pub(crate) fn run(terminal: Terminal, options: &Check) -> anyhow::Result<()> {
     let validated = Layers::load(options.file.as_deref())?.validate();
     if terminal.json {

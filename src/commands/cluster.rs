@@ -1,4 +1,4 @@
-//! `nodes` and `cluster`: how the servers do.
+//! `nodes` and `cluster`: server status.
 
 use super::{Context, every, foresight::time, rebalance, scaling};
 use crate::terminal::{self, note, size, state};
@@ -17,7 +17,7 @@ pub(crate) async fn nodes(context: &Context) -> anyhow::Result<()> {
         return context.terminal.document(&nodes);
     }
     if nodes.is_empty() {
-        note("no nodes yet: 'microtome node' starts one");
+        note("no nodes yet: start one with 'microtome node'");
         return Ok(());
     }
     let rows = nodes.iter().map(row).collect();
@@ -27,7 +27,8 @@ pub(crate) async fn nodes(context: &Context) -> anyhow::Result<()> {
     for node in &nodes {
         if let Some(unknown @ 1..) = node.report.as_ref().map(|report| report.unknown_copies) {
             note(&format!(
-                "{} holds {unknown} copies of files that the cluster does not know: 'microtome recover --dry-run' lists them",
+                "{} holds {unknown} replicas that are missing from the cluster state: list them with 'microtome \
+                 recover --dry-run'",
                 node.id
             ));
         }
@@ -36,16 +37,16 @@ pub(crate) async fn nodes(context: &Context) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What an operator should know of a node and no column tells.
+/// Returns notes about a node that have no column in the table.
 fn remarks(node: &Node) -> Vec<String> {
     let name = format!("{} ({})", node.name, node.id);
     let maintenance = node.maintenance_until.map(|at| format!("{name} is in maintenance until {}", terminal::time(at)));
-    let repair = node.repair_starts_at.map(|at| format!("what {name} holds is copied from {} on", terminal::time(at)));
+    let repair = node.repair_starts_at.map(|at| format!("repair of the replicas on {name} starts at {}", terminal::time(at)));
     let clock = node.clock_offset_ms.and_then(clock).map(|clock| format!("the clock of {name} is {clock}"));
     [maintenance, repair, clock].into_iter().flatten().collect()
 }
 
-/// How wrong a clock is, where that is worth a word.
+/// Describes a clock offset if it exceeds the tolerance.
 fn clock(offset_ms: i64) -> Option<String> {
     let side = if offset_ms > 0 { "ahead" } else { "behind" };
     (offset_ms.unsigned_abs() > CLOCK_TOLERANCE_MS).then(|| format!("{} s {side}", offset_ms.unsigned_abs() / 1_000))
@@ -83,7 +84,7 @@ fn free(report: &NodeReport) -> Cell {
     if report.disk_full { Cell::new(format!("full ({free})")).fg(Color::Red) } else { Cell::new(free) }
 }
 
-/// What is known to be damaged, or else how far the scrub is.
+/// Shows the number of damaged replicas, or the scrub progress if there are none.
 fn checked(report: &NodeReport) -> Cell {
     match (&report.scrub, report.damaged) {
         (_, damaged @ 1..) => Cell::new(format!("{damaged} damaged")).fg(Color::Red),
@@ -95,12 +96,13 @@ fn checked(report: &NodeReport) -> Cell {
     }
 }
 
-/// The version that answers, and whether all coordinators work by what it speaks.
+/// Formats the server version, with a note if the cluster still uses an older protocol.
 fn version(cluster: &Cluster) -> String {
     match cluster.protocol {
         PROTOCOL.. => cluster.version.clone(),
         older => format!(
-            "{}, working by protocol {older}: what protocol {PROTOCOL} brought waits until all coordinators are upgraded",
+            "{}, using protocol {older}: features of protocol {PROTOCOL} are disabled until all coordinators are \
+             upgraded",
             cluster.version
         ),
     }
@@ -119,20 +121,20 @@ pub(crate) async fn cluster(context: &Context) -> anyhow::Result<()> {
         let (materials, copies, left) = (healing.materials, healing.copies, left(healing));
         let waits = healing
             .repair_starts_at
-            .map(|at| format!("; {} wait for their nodes until {}", healing.waiting, terminal::time(at)));
-        format!("{materials} materials, {copies} copies under way, {left}{}", waits.unwrap_or_default())
+            .map(|at| format!("; {} waiting for their nodes until {}", healing.waiting, terminal::time(at)));
+        format!("{materials} materials, {copies} clones in progress, {left}{}", waits.unwrap_or_default())
     };
     let mut pairs = vec![
         ("cluster", format!("{} ({})", cluster.name, cluster.id)),
         ("version", version(&cluster)),
-        ("nodes", format!("{} of {} answer", cluster.nodes_up, cluster.nodes)),
+        ("nodes", format!("{} of {} up", cluster.nodes_up, cluster.nodes)),
         ("materials", format!("{}, {}", cluster.materials, size(cluster.bytes))),
         ("healing", healing),
     ];
     if cluster.auth == Checks::Off {
         pairs.push((
             "tokens",
-            "NOT CHECKED: whoever reaches a server may do everything (set 'secret' under [auth])".to_owned(),
+            "NOT CHECKED: anyone who can reach a server has full access (set 'secret' under [auth])".to_owned(),
         ));
     }
     pairs.extend(cluster.rebalance.as_ref().map(|moving| ("rebalance", rebalance::left(moving))));
@@ -158,7 +160,7 @@ pub(crate) async fn cluster(context: &Context) -> anyhow::Result<()> {
     context.terminal.table(&["COORDINATOR", "STATE", "BEHIND", "CLOCK", "URL"], rows.collect(), &[2])
 }
 
-/// What the cluster still has to copy, how fast it does, and how long that takes.
+/// Formats the bytes left to repair, the rate and the ETA.
 pub(crate) fn left(healing: &Healing) -> String {
     let time = healing.seconds_left.map(|seconds| format!(", {} left", time(seconds)));
     let (bytes, rate) = (size(healing.bytes_left), size(healing.bytes_per_s as u64));

@@ -1,4 +1,4 @@
-//! `coordinators`: who belongs to the group that agrees on one log, changed while it works.
+//! `coordinators`: changes the raft membership of a running cluster.
 
 use super::Context;
 use crate::{failure::NotFound, terminal::note};
@@ -10,55 +10,54 @@ use microtome_proto::{
     operation::How,
 };
 
-/// Takes coordinators in and out while the cluster works. 'microtome cluster' lists them.
+/// Adds or removes coordinators in a running cluster. List them with 'microtome cluster'.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Coordinators {
-    /// Take in a coordinator that runs with an empty data folder: it is brought up to date, and gets its vote then
+    /// Add a coordinator that was started with an empty data folder; it becomes a voter once it has caught up
     Add(Add),
-    /// Take a coordinator out for good; then stop its program
+    /// Permanently remove a coordinator; stop its process afterwards
     Remove(Remove),
 }
 
-/// See [`Coordinators::Add`].
+/// See [`CoordinatorsCommand::Add`].
 #[derive(Debug, Args)]
 pub(crate) struct Add {
-    /// Its number, which nobody had
+    /// Numeric ID of the new coordinator; must never have been used before
     id: CoordinatorId,
-    /// Where it runs
+    /// URL of the new coordinator
     #[arg(value_parser = check_address)]
     url: String,
-    /// Tell whether it could be taken in, and change nothing
+    /// Only check whether the coordinator can be added
     #[arg(long)]
     dry_run: bool,
 }
 
-/// See [`Coordinators::Remove`].
+/// See [`CoordinatorsCommand::Remove`].
 #[derive(Debug, Args)]
 pub(crate) struct Remove {
-    /// Its number
+    /// Numeric ID of the coordinator
     id: CoordinatorId,
-    /// Tell whether the others could go on without it, and change nothing
+    /// Only check whether the cluster can continue without the coordinator
     #[arg(long)]
     dry_run: bool,
 }
 
-/// Changes them, and says who they are then.
+/// Changes the membership and prints the resulting members.
 pub(crate) async fn run(context: &Context, command: Coordinators) -> anyhow::Result<()> {
     let how = |dry_run| How { dry_run, force: false };
     let (all, done, dry_run) = match command {
         Coordinators::Add(Add { id, url, dry_run }) => {
             let all = context.cluster.add_coordinator(&AddCoordinator { id, url }, how(dry_run)).await?;
-            (all, format!("coordinator {id} belongs to the cluster; list it in every server's 'coordinators'"), dry_run)
+            (all, format!("added coordinator {id}: add it to 'coordinators' on every server"), dry_run)
         }
         Coordinators::Remove(Remove { id, dry_run }) => {
             let present = context.cluster.cluster().await?.coordinators;
             if !present.iter().any(|coordinator| coordinator.id == id) {
-                return Err(NotFound(format!("there is no coordinator {id}: 'microtome cluster' lists them")).into());
+                return Err(NotFound(format!("there is no coordinator {id}: list them with 'microtome cluster'")).into());
             }
             let all = context.cluster.remove_coordinator(id, how(dry_run)).await?;
             let done = format!(
-                "coordinator {id} does not belong to the cluster any more: stop its program, and take it out of every \
-                 server's 'coordinators'"
+                "removed coordinator {id}: stop its process and remove it from 'coordinators' on every server"
             );
             (all, done, dry_run)
         }
@@ -66,7 +65,7 @@ pub(crate) async fn run(context: &Context, command: Coordinators) -> anyhow::Res
     if context.terminal.json {
         return context.terminal.document(&all);
     }
-    note(if dry_run { "that can be done; nothing was changed" } else { &done });
+    note(if dry_run { "dry run succeeded; nothing was changed" } else { &done });
     let list = |one: &Coordinator| format!("{} {}", one.id, one.url);
     context.terminal.line(&all.iter().map(list).collect::<Vec<_>>().join("\n"))
 }

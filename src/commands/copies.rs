@@ -1,4 +1,4 @@
-//! Waiting until a material has all its copies, in front of a bar.
+//! Waits for a material to be fully replicated and shows a progress bar.
 
 use super::cluster::left;
 use crate::progress::Progress;
@@ -6,19 +6,18 @@ use microtome_client::Cluster;
 use microtome_proto::{cluster::Healing, material::Material};
 use std::time::Duration;
 
-/// How often the material is looked at.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 
-/// Waits until all wanted copies are verified.
+/// Waits until the material has as many verified replicas as its population requires.
 ///
 /// # Errors
-/// Where the cluster cannot tell, or as soon as `check` fails.
+/// Fails if a request or `check` fails.
 pub(crate) async fn made(
     cluster: &Cluster,
     material: &Material,
     mut check: impl FnMut() -> anyhow::Result<()>,
 ) -> anyhow::Result<Material> {
-    let progress = Progress::of_fraction(&format!("copies of {}", material.name));
+    let progress = Progress::of_fraction(&format!("replicas of {}", material.name));
     loop {
         let now = cluster.material(&material.id).await?;
         if now.population_live >= now.population {
@@ -30,10 +29,10 @@ pub(crate) async fn made(
     }
 }
 
-/// Shows how many copies a material has, and how soon the others are there.
+/// Updates the bar with the replica count and the ETA of the missing replicas.
 ///
 /// # Errors
-/// Where the cluster cannot tell.
+/// Fails if the cluster status cannot be fetched.
 pub(crate) async fn show(cluster: &Cluster, material: &Material, progress: &Progress) -> anyhow::Result<()> {
     let healing = cluster.cluster().await?.healing;
     let what = format!("{} of {}, {}", material.population_live, material.population, left(&healing));
@@ -41,8 +40,10 @@ pub(crate) async fn show(cluster: &Cluster, material: &Material, progress: &Prog
     Ok(())
 }
 
-/// The share of a material's wanted copies that is there, 0 to 1. The cluster tells what it has to copy in all: of that,
-/// no more than what this material lacks can be this material's. It is nothing while no holder is known to be lost.
+/// Returns the replicated fraction of a material, from 0 to 1.
+///
+/// The cluster only reports the total bytes left to clone, so that figure is capped at what this material is missing.
+/// It is zero until a node is known to be lost.
 fn done(material: &Material, healing: &Healing) -> f64 {
     let copies = |count: u32| u64::from(count) * material.size;
     let lacking = copies(material.population.saturating_sub(material.population_live));
@@ -85,12 +86,12 @@ mod tests {
     #[test]
     fn the_bar_moves_with_the_bytes_and_never_counts_another_material() {
         let healing = |bytes_left| Healing { bytes_left, ..Healing::default() };
-        assert_eq!(done(&material(2, 1), &healing(0)), 0.5, "not known yet to be lacking a copy");
+        assert_eq!(done(&material(2, 1), &healing(0)), 0.5, "the missing replica has not been detected yet");
         assert_eq!(done(&material(2, 1), &healing(100)), 0.5);
         assert_eq!(done(&material(2, 1), &healing(50)), 0.75);
         assert_eq!(done(&material(2, 1), &healing(100_000)), 0.5, "the rest belongs to others");
         assert_eq!(done(&material(2, 2), &healing(100_000)), 1.0);
-        assert_eq!(done(&material(2, 3), &healing(0)), 1.0, "a copy too many, for a moment");
+        assert_eq!(done(&material(2, 3), &healing(0)), 1.0, "a temporary surplus replica");
         assert_eq!(done(&material(0, 0), &healing(0)), 0.0);
     }
 }

@@ -1,26 +1,26 @@
-//! What an operator's act did, or would do, in words.
+//! Describes the result or the dry run of a node operation or a rebalance.
 
 use crate::terminal::size;
 use microtome_proto::operation::{Amount, Departure, Operated, Operation, Rebalanced};
 use std::time::Duration;
 
-/// Some copies.
+/// Formats a replica count and its total size.
 pub(crate) fn amount(amount: Amount) -> String {
-    format!("{} ({})", counted(amount.copies, "copy", "copies"), size(amount.bytes))
+    format!("{} ({})", counted(amount.copies, "replica", "replicas"), size(amount.bytes))
 }
 
-/// So many of something.
+/// Formats a count with the singular or plural noun.
 pub(crate) fn counted(count: u64, one: &str, several: &str) -> String {
     format!("{count} {}", if count == 1 { one } else { several })
 }
 
-/// So many seconds.
+/// Formats a duration.
 pub(crate) fn time(seconds: f64) -> String {
     let time = Duration::try_from_secs_f64(seconds).unwrap_or_default();
     indicatif::HumanDuration(time).to_string()
 }
 
-/// What was done to a node, or would be, and what to do next.
+/// Describes the actual or expected effect of a node operation, and the next step.
 pub(crate) fn operated(operated: &Operated) -> String {
     let node = format!("{} ({})", operated.name, operated.node);
     let mut lines = vec![headline(operated, &node)];
@@ -28,7 +28,7 @@ pub(crate) fn operated(operated: &Operated) -> String {
         lines.extend(departs(operated, departure));
     }
     if let Some(refusal) = &operated.refusal {
-        lines.push(format!("it would be refused: {refusal}"));
+        lines.push(format!("the operation would be rejected: {refusal}"));
     }
     lines.extend(next(operated));
     lines.join("\n")
@@ -36,17 +36,17 @@ pub(crate) fn operated(operated: &Operated) -> String {
 
 fn headline(operated: &Operated, node: &str) -> String {
     let already = if operated.changes { "" } else { " already" };
-    let would = if operated.dry_run { "nothing is changed; " } else { "" };
+    let would = if operated.dry_run { "dry run: " } else { "" };
     let is = match operated.operation {
         _ if operated.dry_run && operated.changes => "would be",
         Operation::Drain => "is being",
         _ => "is",
     };
     let (what, meaning) = match operated.operation {
-        Operation::Cordon => ("cordoned", ": nothing new goes there, what is there stays"),
-        Operation::Uncordon => ("given work", ""),
-        Operation::Drain => ("drained", ": nothing new goes there, what is there is moved away"),
-        Operation::Remove => ("removed from the cluster", ", for good"),
+        Operation::Cordon => ("cordoned", ": it receives no new data and keeps its existing data"),
+        Operation::Uncordon => ("in service", ""),
+        Operation::Drain => ("drained", ": it receives no new data, and its existing data is moved to other nodes"),
+        Operation::Remove => ("removed from the cluster", " (this cannot be undone)"),
     };
     format!("{would}{node} {is} {what}{already}{meaning}")
 }
@@ -55,68 +55,68 @@ fn departs(operated: &Operated, departure: &Departure) -> Vec<String> {
     let is_removed = operated.operation == Operation::Remove;
     let mut lines = vec![format!("it holds {}", amount(departure.held))];
     if departure.to_copy.copies > 0 {
-        let seconds = departure.seconds.map(|seconds| format!(", about {} at the present pace", time(seconds)));
+        let seconds = departure.seconds.map(|seconds| format!(", about {} at the current rate", time(seconds)));
         let (copies, room) = (amount(departure.to_copy), size(departure.room));
-        lines.push(format!("to be made elsewhere, where {room} are free: {copies}{}", seconds.unwrap_or_default()));
+        lines.push(format!("to clone to other nodes ({room} free): {copies}{}", seconds.unwrap_or_default()));
     }
     if departure.only_here.copies > 0 {
-        let fate = if is_removed { "nowhere else, and lost with it" } else { "nowhere else yet" };
+        let fate = if is_removed { "lost, stored only on this node" } else { "stored only on this node so far" };
         lines.push(format!("{fate}: {}", amount(departure.only_here)));
         if is_removed {
             lines.extend(departure.only_here_materials.iter().map(|material| format!("  {material}")));
         }
     }
     if departure.uploads > 0 {
-        let fate = if is_removed { "broken off" } else { "still arriving, and moved once whole" };
+        let fate = if is_removed { "aborted" } else { "in progress, to be moved when complete" };
         lines.push(format!("{fate}: {}", counted(departure.uploads, "upload", "uploads")));
     }
     if !departure.unplaced.is_empty() {
-        let fate = if is_removed { "lacking from then on" } else { "to stay until there is a place" };
+        let fate = if is_removed { "cannot be replaced" } else { "cannot be moved yet" };
         lines.push(format!("{fate}: {}", unplaced(departure)));
     }
     lines
 }
 
-/// Copies without a place, and why.
+/// Lists the replicas that cannot be placed, with the reasons.
 pub(crate) fn unplaced(departure: &Departure) -> String {
     let reasons = departure.unplaced.iter().map(|one| format!("{}, because {}", amount(one.amount), one.why));
     reasons.collect::<Vec<_>>().join("; ")
 }
 
-/// What the operator may do next.
+/// Suggests the operator's next step.
 fn next(operated: &Operated) -> Option<String> {
     let node = &operated.node;
     match operated.operation {
         _ if operated.dry_run => None,
-        Operation::Drain => Some(format!("{}, 'microtome remove {node}' takes it out in the end", goes_on(operated))),
+        Operation::Drain => Some(format!("{}; when it is done, run 'microtome remove {node}'", goes_on(operated))),
         Operation::Remove => {
-            Some("its program ends by itself; started with --new-identity it joins as a new node".to_owned())
+            Some("its process will exit; start it with --new-identity to join as a new node".to_owned())
         }
         Operation::Cordon | Operation::Uncordon => None,
     }
 }
 
-/// How to see and to end what goes on by itself.
+/// Explains how to monitor or cancel an operation that continues in the background.
 pub(crate) fn goes_on(operated: &Operated) -> String {
     match operated.operation {
-        Operation::Remove => "'microtome cluster' shows what is copied".to_owned(),
+        Operation::Remove => "'microtome cluster' shows the repair progress".to_owned(),
         _ => format!(
-            "'microtome nodes' shows what is left, 'microtome uncordon {node}' cancels it",
+            "'microtome nodes' shows the progress, 'microtome uncordon {node}' cancels it",
             node = operated.node
         ),
     }
 }
 
-/// What rebalancing moves, or would.
+/// Describes what a rebalance moves or would move.
 pub(crate) fn rebalanced(told: &Rebalanced) -> String {
     let percent = |fraction: f64| format!("{:.1} %", fraction * 100.0);
     let mut lines = vec![if told.to_move.copies == 0 && told.evens_out {
-        format!("the nodes are equally full, to within {} of the mean: nothing is to be moved", percent(told.tolerance))
+        format!("all nodes are within {} of the mean disk usage: nothing to move", percent(told.tolerance))
     } else if told.to_move.copies == 0 {
-        "nothing can be moved: what the fuller nodes hold is too large, or has nowhere else to go".to_owned()
+        "nothing can be moved: the replicas on the fuller nodes are too large or have no eligible target".to_owned()
     } else {
-        let seconds = told.seconds.map(|seconds| format!(", about {} at the present pace", time(seconds)));
-        let verb = if told.dry_run { "would be" } else { "are" };
+        let seconds = told.seconds.map(|seconds| format!(", about {} at the current rate", time(seconds)));
+        let verb = if told.dry_run { "would be" } else { "will be" };
         format!("{} {verb} moved{}", amount(told.to_move), seconds.unwrap_or_default())
     }];
     for node in &told.nodes {
@@ -124,11 +124,11 @@ pub(crate) fn rebalanced(told: &Rebalanced) -> String {
         lines.push(format!("  {} ({}): {used} full, then {then}", node.name, node.node));
     }
     if told.to_move.copies > 0 && !told.evens_out {
-        lines.push("the nodes will not be equally full: the rest is too large, or has nowhere else to go".to_owned());
+        lines.push("disk usage will stay uneven: the other replicas are too large or have no eligible target".to_owned());
     }
     if !told.waits_for.is_empty() {
         let nodes: Vec<_> = told.waits_for.iter().map(|node| node.as_str()).collect();
-        lines.push(format!("nothing is moved before {} answer, or are given up", nodes.join(", ")));
+        lines.push(format!("nothing is moved until these nodes respond or are declared lost: {}", nodes.join(", ")));
     }
     lines.join("\n")
 }
@@ -156,16 +156,16 @@ mod tests {
     }
 
     #[test]
-    fn an_act_tells_what_happened_and_what_comes_next() {
+    fn a_summary_states_the_effect_and_the_next_step() {
         let text = operated(&told(Operation::Cordon, false));
-        assert_eq!(text, "cellar (n-2) is cordoned: nothing new goes there, what is there stays");
+        assert_eq!(text, "cellar (n-2) is cordoned: it receives no new data and keeps its existing data");
         let again = operated(&Operated { changes: false, ..told(Operation::Uncordon, true) });
-        assert_eq!(again, "nothing is changed; cellar (n-2) is given work already");
+        assert_eq!(again, "dry run: cellar (n-2) is in service already");
         assert!(operated(&told(Operation::Drain, false)).contains("'microtome uncordon n-2' cancels it"));
     }
 
     #[test]
-    fn a_departure_tells_what_moves_and_what_is_lost() {
+    fn a_removal_summary_lists_moved_and_lost_replicas() {
         let some = |copies| Amount { copies, bytes: copies * 1024 };
         let departure = Departure {
             held: some(5),
@@ -181,14 +181,14 @@ mod tests {
         let drained = operated(&Operated { departure: Some(departure.clone()), ..told(Operation::Drain, true) });
         for part in [
             "would be drained",
-            "it holds 5 copies (5.0 KiB)",
-            "to be made elsewhere, where 1.0 GiB are free: 2 copies (2.0 KiB), about 2 minutes at the present pace",
-            "still arriving, and moved once whole: 1 upload",
-            "to stay until there is a place: 2 copies (2.0 KiB), because no other node has room",
+            "it holds 5 replicas (5.0 KiB)",
+            "to clone to other nodes (1.0 GiB free): 2 replicas (2.0 KiB), about 2 minutes at the current rate",
+            "in progress, to be moved when complete: 1 upload",
+            "cannot be moved yet: 2 replicas (2.0 KiB), because no other node has",
         ] {
             assert!(drained.contains(part), "{part}: {drained}");
         }
         let removed = operated(&Operated { departure: Some(departure), ..told(Operation::Remove, false) });
-        assert!(removed.contains("nowhere else, and lost with it: 1 copy (1.0 KiB)\n  m-1"), "{removed}");
+        assert!(removed.contains("lost, stored only on this node: 1 replica (1.0 KiB)\n  m-1"), "{removed}");
     }
 }

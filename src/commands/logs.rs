@@ -1,4 +1,4 @@
-//! `logs`: what a run's program has written.
+//! `logs`: prints the output of a run's program.
 
 use super::Context;
 use crate::terminal::{note, output_failed};
@@ -10,23 +10,23 @@ use std::{
     time::Duration,
 };
 
-/// How long it is waited before a log that broke off is asked for again.
+/// Delay before reconnecting to an interrupted log stream.
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 /// Shows a log.
 #[derive(Debug, Args)]
 pub(crate) struct Logs {
-    /// The run
+    /// Run ID
     run: RunId,
-    /// What it complained of, in place of what it told
+    /// Print standard error instead of standard output
     #[arg(long)]
     stderr: bool,
-    /// Go on until the run has ended
+    /// Keep printing until the run finishes
     #[arg(long, short)]
     follow: bool,
 }
 
-/// Writes it to standard output as it comes.
+/// Streams the log to standard output.
 pub(crate) async fn show(context: &Context, options: Logs) -> anyhow::Result<()> {
     let which = if options.stderr { LogStream::Stderr } else { LogStream::Stdout };
     let (mut shown, mut attempt) = (0, context.cluster.run(&options.run).await?.attempt);
@@ -45,7 +45,7 @@ pub(crate) async fn show(context: &Context, options: Logs) -> anyhow::Result<()>
                     }
                     return Ok(());
                 }
-                // A silent program, a node that died, another leader: from here on.
+                // Reconnect at the current offset after an idle timeout, a node failure or a leader change.
                 Ok(None) | Err(ClientError::Unreachable { .. }) if options.follow => break,
                 Ok(None) => return Ok(()),
                 Err(error) => return Err(error.into()),
@@ -54,7 +54,7 @@ pub(crate) async fn show(context: &Context, options: Logs) -> anyhow::Result<()>
         tokio::time::sleep(AGAIN_AFTER).await;
         let now = context.cluster.run(&options.run).await?.attempt;
         if now != attempt && shown > 0 {
-            note(&format!("{} begins anew on another node", options.run));
+            note(&format!("{} is restarting on another node", options.run));
         }
         if now != attempt {
             (shown, attempt) = (0, now);

@@ -1,4 +1,4 @@
-//! `maintenance`: an operator works on a storage node for a while.
+//! `maintenance`: planned downtime of a storage node.
 
 use super::{Context, every, foresight::amount, foresight::counted, scaling::named};
 use crate::{config::parse_duration, terminal};
@@ -6,23 +6,23 @@ use clap::Args;
 use microtome_proto::operation::{How, Maintained};
 use std::time::Duration;
 
-/// A node, and for how long it is in maintenance.
+/// Starts or ends a node's maintenance window.
 #[derive(Debug, Args)]
 pub(crate) struct Maintenance {
-    /// The node: its id, or its name where no other one has it
+    /// Node ID, or node name if it is unique
     node: String,
-    /// How long it lasts at most: 30m, 2h, 1d
+    /// Maximum duration, such as 30m, 2h or 1d
     #[arg(long = "for", value_name = "TIME", value_parser = parse_duration, required_unless_present = "end")]
     lasts: Option<Duration>,
-    /// End it now
+    /// End the maintenance now
     #[arg(long, conflicts_with = "lasts")]
     end: bool,
-    /// Tell what it would do, and change nothing
+    /// Show the effect without changing anything
     #[arg(long)]
     dry_run: bool,
 }
 
-/// Begins or ends a node's maintenance.
+/// Starts or ends a node's maintenance window.
 pub(crate) async fn maintain(context: &Context, options: Maintenance) -> anyhow::Result<()> {
     let nodes = every(async |query| context.cluster.nodes(&query).await).await?;
     let node = named(&nodes, &options.node)?;
@@ -39,23 +39,23 @@ pub(crate) async fn maintain(context: &Context, options: Maintenance) -> anyhow:
 
 fn describe(maintained: &Maintained) -> String {
     let node = format!("{} ({})", maintained.name, maintained.node);
-    let (would, is) = if maintained.dry_run { ("nothing is changed; ", "would be") } else { ("", "is") };
+    let (would, is) = if maintained.dry_run { ("dry run: ", "would be") } else { ("", "is") };
     let Some(until) = maintained.until else {
-        return format!("{would}{node} {is} out of maintenance: it takes new files, and its silence counts again");
+        return format!("{would}{node} {is} out of maintenance: it accepts new files, and downtime triggers repair again");
     };
     let mut lines = vec![format!(
-        "{would}{node} {is} in maintenance until {}: nothing new goes there, and nothing is copied because it is silent",
+        "{would}{node} {is} in maintenance until {}: it receives no new data, and downtime does not trigger repair",
         terminal::time(until)
     )];
     if maintained.only_here.copies > 0 {
         lines.push(format!(
-            "on no other node that answers: {}. These are copied elsewhere first: do not switch it off before this command \
-             with --dry-run names none",
+            "on no other reachable node: {}. These are cloned first: keep the node running until this command with \
+             --dry-run lists none",
             amount(maintained.only_here)
         ));
     }
     if maintained.uploads > 0 {
-        lines.push(format!("still arriving there: {}", counted(maintained.uploads, "upload", "uploads")));
+        lines.push(format!("still in progress: {}", counted(maintained.uploads, "upload", "uploads")));
     }
     if !maintained.dry_run {
         lines.push(format!("'microtome maintenance {} --end' ends it earlier", maintained.node));
@@ -69,7 +69,7 @@ mod tests {
     use microtome_proto::{Timestamp, operation::Amount};
 
     #[test]
-    fn what_has_no_other_copy_is_told_before_the_node_is_switched_off() {
+    fn sole_replicas_are_reported_before_shutdown() {
         let maintained = Maintained {
             node: "n-2".parse().unwrap(),
             name: "cellar".to_owned(),
@@ -79,8 +79,8 @@ mod tests {
             uploads: 1,
         };
         let text = describe(&maintained);
-        assert!(text.contains("3 copies") && text.contains("1 upload") && text.contains("--end"), "{text}");
+        assert!(text.contains("3 replicas") && text.contains("1 upload") && text.contains("--end"), "{text}");
         let ended = describe(&Maintained { until: None, dry_run: true, ..maintained });
-        assert!(ended.starts_with("nothing is changed; cellar (n-2) would be out of maintenance"), "{ended}");
+        assert!(ended.starts_with("dry run: cellar (n-2) would be out of maintenance"), "{ended}");
     }
 }

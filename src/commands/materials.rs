@@ -27,13 +27,13 @@ use std::{
 /// Lists materials, or a space's files.
 #[derive(Debug, Args)]
 pub(crate) struct Ls {
-    /// Only what lies in this space
+    /// List only materials in this space
     #[arg(long, value_name = "NAME")]
     space: Option<String>,
-    /// Its files whose keys begin so, in their order; '' lists all that have a key
+    /// List the space's files with this key prefix, sorted by key; '' lists all files that have a key
     #[arg(long, value_name = "PREFIX", requires = "space")]
     prefix: Option<String>,
-    /// Only those whose metadata has this value, as their senders gave it: batch=2412
+    /// Filter by upload metadata, for example batch=2412
     #[arg(long = "where", value_name = "KEY=VALUE", value_parser = parse_pair, conflicts_with = "prefix")]
     metadata: Vec<(String, String)>,
 }
@@ -41,20 +41,20 @@ pub(crate) struct Ls {
 /// Shows a material.
 #[derive(Debug, Args)]
 pub(crate) struct Show {
-    /// The material, as 'microtome ls' lists it
+    /// Material ID (see 'microtome ls')
     id: MaterialId,
 }
 
 /// Downloads a material.
 #[derive(Debug, Args)]
 pub(crate) struct Get {
-    /// The material, as 'microtome ls' lists it; with --space the key of a file
+    /// Material ID (see 'microtome ls'), or a file's key if --space is given
     #[arg(value_name = "ID|KEY")]
     what: String,
-    /// The space whose file under a key is meant
+    /// Space in which to look up the key
     #[arg(long, value_name = "NAME")]
     space: Option<String>,
-    /// Where to write it, '-' for standard output; a file of the material's own name otherwise
+    /// Output file, or '-' for standard output; defaults to the material's name
     #[arg(short, long, value_name = "FILE")]
     output: Option<PathBuf>,
 }
@@ -62,7 +62,7 @@ pub(crate) struct Get {
 /// Deletes materials.
 #[derive(Debug, Args)]
 pub(crate) struct Rm {
-    /// The materials, as 'microtome ls' lists them
+    /// Material IDs (see 'microtome ls')
     #[arg(required = true)]
     ids: Vec<MaterialId>,
 }
@@ -81,13 +81,13 @@ pub(crate) async fn list(context: &Context, options: Ls) -> anyhow::Result<()> {
     show_list(context, &materials)
 }
 
-/// Materials, one a line.
+/// Prints one material per line.
 pub(crate) fn show_list(context: &Context, materials: &[Material]) -> anyhow::Result<()> {
     if context.terminal.json {
         return context.terminal.document(&materials);
     }
     if materials.is_empty() {
-        note("no materials yet: 'microtome put FILE' stores one");
+        note("no materials yet: upload one with 'microtome put FILE'");
         return Ok(());
     }
     let row = |material: &Material| {
@@ -106,14 +106,14 @@ pub(crate) fn show_list(context: &Context, materials: &[Material]) -> anyhow::Re
     context.terminal.table(&["ID", "NAME", "SIZE", "STATE", "COPIES", "CREATED", "ENDS", "SENT BY"], rows, &[2, 4])
 }
 
-/// When it is deleted, as far as it is said.
+/// Formats the expiry date and the idle timeout, if set.
 fn ends(material: &Material) -> String {
     let idle = material.terms.idle_s.map(|seconds| format!("unread for {}", span(seconds)));
     let ends: Vec<_> = material.terms.expires_at.map(time).into_iter().chain(idle).collect();
     if ends.is_empty() { "-".to_owned() } else { ends.join(", or ") }
 }
 
-/// All files of a space whose keys begin so.
+/// Prints the files in a space whose keys start with `prefix`.
 async fn files(context: &Context, space: &str, prefix: &str) -> anyhow::Result<()> {
     let files = every_file(context, space, prefix).await?;
     if context.terminal.json {
@@ -126,7 +126,7 @@ async fn files(context: &Context, space: &str, prefix: &str) -> anyhow::Result<(
     context.terminal.table(&["KEY", "SIZE", "CREATED", "ID"], files.iter().map(row).collect(), &[1])
 }
 
-/// The files of a space whose keys begin so, page after page.
+/// Fetches all files in a space whose keys start with `prefix`.
 pub(super) async fn every_file(context: &Context, space: &str, prefix: &str) -> Result<Vec<SpaceFile>, ClientError> {
     let mut query =
         FilesQuery { prefix: Some(prefix.to_owned()), limit: Some(PAGE_ITEMS_MAX), ..FilesQuery::default() };
@@ -176,7 +176,7 @@ pub(crate) async fn show(context: &Context, options: Show) -> anyhow::Result<()>
     pairs.extend(material.terms.space.clone().map(|space| ("space", space)));
     pairs.extend(material.terms.key.clone().map(|key| ("key", key)));
     pairs.extend(material.terms.metadata.iter().map(|(key, value)| (key.as_str(), value.clone())));
-    pairs.extend(material.origin.as_ref().map(|origin| ("made by", origin.run.to_string())));
+    pairs.extend(material.origin.as_ref().map(|origin| ("created by", origin.run.to_string())));
     pairs.extend(material.upload_url.clone().map(|url| ("upload", url)));
     match slide_of(context, &material).await? {
         Some(slide) => {
@@ -197,7 +197,7 @@ pub(crate) async fn show(context: &Context, options: Show) -> anyhow::Result<()>
     context.terminal.table(&["NODE", "COPY", "ANSWERS", "GENERATION", "URL"], rows, &[3])
 }
 
-/// What is known of the slide, if it is one and can be read just now.
+/// Returns the slide properties if the material is a slide and is currently readable.
 async fn slide_of(context: &Context, material: &Material) -> anyhow::Result<Option<SlideInfo>> {
     if !matches!(material.state, MaterialState::Ready | MaterialState::Degraded) {
         return Ok(None);
@@ -216,7 +216,7 @@ fn described(slide: &SlideInfo) -> String {
     format!("{}, {} × {} pixels, {} levels{mpp}", slide.vendor, slide.width, slide.height, slide.levels.len())
 }
 
-/// Copies that live, of those wanted.
+/// Formats the live and the target replica count.
 fn copies(material: &Material) -> String {
     format!("{}/{}", material.population_live, material.population)
 }
@@ -232,13 +232,13 @@ pub(crate) async fn get(context: &Context, options: Get) -> anyhow::Result<()> {
         },
         None => options.what.parse().map_err(|_| {
             WrongUsage(
-                "this is no material's id: 'microtome ls' lists them, and --space names a space for a key".to_owned(),
+                "invalid material ID: list IDs with 'microtome ls', or pass --space to download by key".to_owned(),
             )
         })?,
     };
     let material = context.cluster.material(&id).await?;
     if material.state == MaterialState::Deleting {
-        bail!("{} was deleted: its copies are being freed", material.id);
+        bail!("{} was deleted: its replicas are being removed", material.id);
     }
     if options.output.as_deref() == Some(Path::new("-")) {
         let stdout = io::stdout().as_fd().try_clone_to_owned().context("cannot write to standard output")?;
@@ -265,13 +265,14 @@ pub(crate) async fn get(context: &Context, options: Get) -> anyhow::Result<()> {
     context.terminal.line(&to.display().to_string())
 }
 
-/// The material's name as a file here. It came from outside: it leads nowhere else, and replaces nothing.
+/// Derives a local file name from the material's name. The name is untrusted, so it must not escape the current folder
+/// or overwrite a file.
 fn own_name(material: &Material) -> anyhow::Result<PathBuf> {
     let name = material.name.rsplit(['/', '\\']).next().unwrap_or_default();
     let plain = !name.is_empty() && name != "." && name != ".." && !name.chars().any(char::is_control);
     let path = PathBuf::from(if plain { name } else { material.id.as_str() });
     if path.exists() {
-        bail!("{} is there already: say where to write with -o FILE", path.display());
+        bail!("{} already exists: choose an output file with -o FILE", path.display());
     }
     Ok(path)
 }

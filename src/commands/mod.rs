@@ -1,4 +1,4 @@
-//! The commands, one file for each group of them, and what all of them take.
+//! Global options and command dispatch. Each group of commands has one module.
 
 mod accounts;
 mod backup;
@@ -47,12 +47,12 @@ use std::{
     time::Duration,
 };
 
-/// How long a command waits for a cluster in trouble, a new leader for example.
+/// How long a command retries while the cluster is unavailable, for example during a leader election.
 const DEADLINE: Duration = Duration::from_secs(20);
-/// How long it waits where nothing listens at all.
+/// How long a command retries while all connections are refused.
 const REFUSED_MAX: Duration = Duration::from_secs(2);
 
-/// Keeps whole-slide images on storage nodes and processes them in place.
+/// Stores whole-slide images on storage nodes and processes them in place.
 #[derive(Debug, Parser)]
 #[command(name = "microtome", version, propagate_version = true, after_help = failure::HELP)]
 pub(crate) struct Program {
@@ -63,7 +63,6 @@ pub(crate) struct Program {
 }
 
 impl Program {
-    /// Whether programs read what it prints.
     pub(crate) fn is_json(&self) -> bool {
         self.global.json
     }
@@ -71,135 +70,134 @@ impl Program {
 
 #[derive(Debug, Args)]
 struct Global {
-    /// Any coordinator or node; several with commas between them
+    /// URL of any coordinator or node; separate several with commas
     #[arg(long, global = true, value_name = "URL", env = "MICROTOME_SERVER", value_delimiter = ',',
           value_parser = check_address, default_value = "http://127.0.0.1:7400")]
     server: Vec<String>,
-    /// Token, where the cluster wants one; that of 'microtome login' otherwise ('microtome token' makes others)
+    /// Access token (see 'microtome token'); defaults to the one saved by 'microtome login'
     #[arg(long, global = true, value_name = "TOKEN", env = "MICROTOME_TOKEN", hide_env_values = true)]
     token: Option<String>,
-    /// Authorities by which servers are believed that are asked by https:// ('microtome ca' prints the cluster's own); those
-    /// of this machine otherwise
+    /// CA certificates for verifying HTTPS servers (see 'microtome ca'); defaults to the system trust store
     #[arg(long, global = true, value_name = "FILE", env = "MICROTOME_CA")]
     ca: Option<PathBuf>,
-    /// Results as JSON on standard output, errors and notes as JSON lines on standard error
+    /// Print results as JSON on standard output, and errors and notes as JSON lines on standard error
     #[arg(long, global = true)]
     json: bool,
 }
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// The whole thing on this machine: a cluster, a slide, its copies, an analysis, the viewer
+    /// Start a local demo cluster with a replicated slide, an analysis and the viewer
     Demo(demo::Demo),
     /// Run a coordinator
     Coordinator(serve::Coordinator),
     /// Run a storage node
     Node(serve::Node),
-    /// Upload files and folders; goes on where it was interrupted
+    /// Upload files and folders, resuming interrupted uploads
     Put(put::Put),
-    /// Bring files over from folders, tusd, S3, Swift and web servers
+    /// Import files from folders, tusd, S3, Swift and web servers
     Import(import::Import),
-    /// List the materials, or the files of a space
+    /// List materials, or the files in a space
     Ls(materials::Ls),
-    /// Show a material, its copies and its slide
+    /// Show a material's details, replicas and slide properties
     Show(materials::Show),
     /// Download a material
     Get(materials::Get),
-    /// Make a folder of plain files what a space is
+    /// Export a space to a folder
     Export(export::Export),
-    /// Delete materials, with all their copies
+    /// Delete materials and all their replicas
     Rm(materials::Rm),
-    /// List the storage nodes
+    /// List storage nodes
     Nodes,
-    /// Who may read and write where, and how much
+    /// Manage spaces, their permissions and their quotas
     #[command(subcommand)]
     Spaces(spaces::Spaces),
-    /// Give a node nothing new; what is there stays
+    /// Stop placing new data on a node, keeping its existing data
     Cordon(scaling::Act),
-    /// Give a node work again; cancels a drain
+    /// Return a node to service and cancel any drain
     Uncordon(scaling::Act),
-    /// Announce that a node will be away, so that its copies are not made again
+    /// Announce planned downtime of a node, so that its data is not re-replicated
     Maintenance(maintenance::Maintenance),
-    /// Move everything away from a node
+    /// Move all data off a node
     Drain(scaling::Act),
-    /// Take a node out of the cluster, for good
+    /// Permanently remove a node from the cluster
     Remove(scaling::Remove),
-    /// Move copies until the nodes are equally full
+    /// Move replicas to even out disk usage across nodes
     Rebalance(rebalance::Rebalance),
-    /// Take coordinators in and out while the cluster works
+    /// Add or remove coordinators in a running cluster
     #[command(subcommand)]
     Coordinators(coordinators::Coordinators),
-    /// Write the cluster state, users and configuration to one file
+    /// Back up the cluster state, users and configuration to a file
     Backup(backup::Backup),
-    /// Set up a coordinator's data folder again after a loss
+    /// Recreate a coordinator's data folder after data loss
     Restore(restore::Restore),
-    /// Show the cluster: coordinators, leader, healing
+    /// Show cluster status: coordinators, leader and repair progress
     Cluster,
-    /// Recover files that nodes hold and the cluster state has lost
+    /// Recover files that exist on nodes but are missing from the cluster state
     Recover(recover::Options),
-    /// Run a pipeline on materials, where they are
+    /// Run a pipeline on the nodes that store the materials
     Run(runs::Run),
-    /// List the runs
+    /// List runs
     Runs,
-    /// Show what a run's program has written
+    /// Print a run's logs
     Logs(logs::Logs),
-    /// Halt runs where they stand
+    /// Pause runs
     Pause(runs::Runs),
-    /// Let halted runs go on
+    /// Resume paused runs
     Resume(runs::Runs),
-    /// End runs
+    /// Cancel runs
     Cancel(runs::Runs),
-    /// Install pipelines, and make new ones
+    /// Create, install and manage pipelines
     #[command(subcommand, visible_alias = "pipelines")]
     Pipeline(pipelines::Pipelines),
-    /// Runs of one pipeline over many materials ('microtome run --each' begins them)
+    /// Manage batches of runs (start one with 'microtome run --each')
     #[command(subcommand)]
     Batches(batches::Batches),
-    /// Begin batches by the calendar
+    /// Start batches on a schedule
     #[command(subcommand)]
     Schedules(schedules::Schedules),
-    /// Upload what arrives in a folder, and run a pipeline on it
+    /// Watch a folder, upload new files and optionally run a pipeline on them
     Watch(watch::Watch),
-    /// Carry out a program within bounds: nodes call it
+    /// Run a program in a sandbox (used internally by nodes)
     #[command(name = microtome_pipeline::CONFINE, hide = true, disable_help_flag = true)]
     Confine {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true, hide = true)]
         _arguments: Vec<std::ffi::OsString>,
     },
-    /// Read a slide on this machine, without a cluster
+    /// Read a local slide file, without a cluster
     #[command(subcommand)]
     Slide(slide::SlideCommand),
-    /// Log in with a name and a password
+    /// Log in with a user name and password
     Login(accounts::Login),
-    /// Make your own account, where the operator allows it
+    /// Create an account, if the cluster allows self-registration
     Register(accounts::Register),
-    /// End the login
+    /// Log out
     Logout,
-    /// Show who you are to the cluster, and what you may
+    /// Show your identity and permissions
     Whoami,
-    /// Change your own password
+    /// Change your password
     Passwd(accounts::Passwd),
-    /// Say who may log in
+    /// Manage users
     #[command(subcommand)]
     Users(accounts::Users),
-    /// Say who works together
+    /// Manage teams
     #[command(subcommand)]
     Teams(accounts::Teams),
-    /// Cases: materials of a team that belong together
+    /// Manage cases, which group a team's related materials
     #[command(subcommand)]
     Cases(accounts::Cases),
-    /// Show who did what
+    /// Show the audit log
     Audit(accounts::Audit),
-    /// Make a token with the cluster's secret or its key, or take one back
+    /// Create a token with the cluster's secret or signing key, or revoke one
     Token(token::Token),
-    /// Check a configuration and print what servers would use, without starting one
+    /// Validate a configuration and print the effective settings
     Check(check::Check),
-    /// Print the certificate of the cluster's authority, for --ca and for browsers
+    /// Print the cluster's CA certificate, for --ca and for browsers
     Ca(ca::Ca),
 }
 
 impl Command {
-    /// Whether it talks to a cluster in the name of who is logged in.
+    /// Whether the command calls the cluster as the logged-in user.
     fn asks_as_somebody(&self) -> bool {
         !matches!(
             self,
@@ -218,17 +216,17 @@ impl Command {
     }
 }
 
-/// What a command that talks to a cluster works with.
+/// Shared state of commands that call a cluster.
 pub(crate) struct Context {
     pub(crate) terminal: Terminal,
     pub(crate) cluster: Cluster,
-    /// The servers as the user named them: what the cluster is remembered by.
+    /// The server list as the user gave it. Identifies the cluster in local state.
     pub(crate) named_servers: String,
     pub(crate) servers: Vec<String>,
     encryption: Encryption,
 }
 
-/// How often it is looked whether the access token is to be refreshed.
+/// How often to check whether the access token needs refreshing.
 const REFRESH_EVERY: Duration = Duration::from_secs(20);
 
 impl Context {
@@ -241,7 +239,7 @@ impl Context {
         Ok(Self { terminal: Terminal { json: global.json }, cluster, named_servers, servers, encryption })
     }
 
-    /// Goes on with the login at these servers, where there is one: it is refreshed by itself.
+    /// Uses the saved login for these servers, if there is one, and refreshes it in the background.
     async fn with_login(self) -> anyhow::Result<Self> {
         let Some(credentials) = Credentials::of_user() else { return Ok(self) };
         let Some(login) = credentials.fresh(&self.cluster, &self.servers).await? else { return Ok(self) };
@@ -251,7 +249,7 @@ impl Context {
         let cluster = Cluster::encrypted(self.servers.clone(), Arc::new(source), self.encryption.clone());
         let cluster = cluster.with_deadline(DEADLINE).with_refused_max(REFUSED_MAX);
         let (refreshing, servers) = (cluster.clone(), self.servers.clone());
-        // What takes long, such as an upload, outlives an access token.
+        // Long operations such as uploads outlive an access token.
         tokio::spawn(async move {
             loop {
                 tokio::time::sleep(REFRESH_EVERY).await;
@@ -263,7 +261,7 @@ impl Context {
         Ok(Self { cluster, ..self })
     }
 
-    /// A page that people open in their browser.
+    /// Returns the URL of a page of the web interface.
     pub(crate) fn page(&self, path: &str) -> String {
         let base = self.cluster.servers().into_iter().next().unwrap_or_default();
         format!("{base}{path}")
@@ -315,7 +313,7 @@ pub(crate) async fn run(program: Program) -> anyhow::Result<()> {
         Command::Batches(command) => batches::run(&context, command).await,
         Command::Schedules(command) => schedules::run(&context, command).await,
         Command::Watch(watch) => Box::pin(watch::run(&context, watch)).await,
-        // 'main' has done it before anything else was begun.
+        // Handled in `main`, before the runtime starts.
         Command::Confine { .. } => Ok(()),
         Command::Slide(command) => slide::run(terminal, command),
         Command::Ca(ca) => ca::run(terminal, &ca),
@@ -333,7 +331,7 @@ pub(crate) async fn run(program: Program) -> anyhow::Result<()> {
     }
 }
 
-/// All entries of a list, page after page.
+/// Fetches all pages of a list.
 async fn every<T>(fetch: impl AsyncFn(PageQuery) -> Result<Page<T>, ClientError>) -> Result<Vec<T>, ClientError> {
     let mut all = Vec::new();
     let mut query = PageQuery { limit: Some(microtome_proto::limits::PAGE_ITEMS_MAX), cursor: None };
@@ -358,7 +356,7 @@ mod tests {
     }
 
     #[test]
-    fn flags_may_stand_before_and_after_the_command() {
+    fn global_flags_are_accepted_before_and_after_the_command() {
         let program = Program::parse_from(["microtome", "ls", "--server", "a:7400,b:7400", "--json"]);
         assert_eq!(program.global.server, ["http://a:7400", "http://b:7400"]);
         assert!(program.global.json);

@@ -1,4 +1,4 @@
-//! Passwords as they come from people: typed without being shown, or from a file.
+//! Reads passwords from a file or from the terminal, without echo.
 
 use anyhow::{Context as _, bail};
 use microtome_proto::{limits::PASSWORD_LEN_MAX, text};
@@ -9,12 +9,12 @@ use std::{
     path::Path,
 };
 
-/// A password with a line end and a byte-order mark, in UTF-16.
+/// Size of the longest password in UTF-16, with a byte-order mark and a line ending.
 const FILE_LEN_MAX: u64 = 2 * (PASSWORD_LEN_MAX as u64 + 3);
-/// What the terminal sends for Ctrl-C where it makes no signal of it.
+/// The character that Ctrl-C produces while terminal signals are disabled.
 const INTERRUPT: char = '\u{3}';
 
-/// A password from this file, or typed.
+/// Reads a password from `file`, or prompts for it.
 pub(crate) fn get(file: Option<&Path>, prompt: &str) -> anyhow::Result<String> {
     match file {
         Some(path) => read(path),
@@ -22,11 +22,11 @@ pub(crate) fn get(file: Option<&Path>, prompt: &str) -> anyhow::Result<String> {
     }
 }
 
-/// One that is to be somebody's: typed twice.
+/// Like [`get`], but prompts twice to confirm a new password.
 pub(crate) fn get_new(file: Option<&Path>, prompt: &str) -> anyhow::Result<String> {
     let password = get(file, prompt)?;
-    if file.is_none() && ask("the same again: ")? != password {
-        bail!("the two are not the same");
+    if file.is_none() && ask("confirm password: ")? != password {
+        bail!("the passwords do not match");
     }
     Ok(password)
 }
@@ -34,7 +34,7 @@ pub(crate) fn get_new(file: Option<&Path>, prompt: &str) -> anyhow::Result<Strin
 fn read(path: &Path) -> anyhow::Result<String> {
     let shown = path.display();
     if fs::metadata(path).with_context(|| format!("cannot read {shown}"))?.len() > FILE_LEN_MAX {
-        bail!("{shown} is longer than a password: at most {PASSWORD_LEN_MAX} bytes");
+        bail!("{shown} is too long for a password: at most {PASSWORD_LEN_MAX} bytes");
     }
     let bytes = fs::read(path).with_context(|| format!("cannot read {shown}"))?;
     let text = text::decode(bytes).with_context(|| format!("cannot read {shown}"))?;
@@ -43,12 +43,12 @@ fn read(path: &Path) -> anyhow::Result<String> {
 
 fn ask(prompt: &str) -> anyhow::Result<String> {
     let terminal = File::options().read(true).write(true).open("/dev/tty");
-    let terminal = terminal.context("there is no terminal to ask for a password: name a file with it")?;
-    let before = tcgetattr(&terminal).context("cannot keep the terminal from showing the password")?;
+    let terminal = terminal.context("there is no terminal to prompt for a password: pass a password file")?;
+    let before = tcgetattr(&terminal).context("cannot disable terminal echo")?;
     let mut silent = before.clone();
     silent.local_modes.remove(LocalModes::ECHO | LocalModes::ISIG);
     tcsetattr(&terminal, OptionalActions::Flush, &silent)
-        .context("cannot keep the terminal from showing the password")?;
+        .context("cannot disable terminal echo")?;
     let _restored = Restored { terminal: &terminal, before };
     let mut writer = &terminal;
     write!(writer, "{prompt}")?;
@@ -61,7 +61,7 @@ fn ask(prompt: &str) -> anyhow::Result<String> {
     Ok(line.trim_end_matches(['\r', '\n']).to_owned())
 }
 
-/// A terminal that shows again what is typed, whatever happened.
+/// Restores the terminal settings on drop.
 struct Restored<'a> {
     terminal: &'a File,
     before: Termios,

@@ -1,4 +1,4 @@
-//! `pipeline`: what runs carry out, installed from packages and made anew.
+//! `pipeline`: creates, packs, installs and removes pipelines.
 
 use super::{Context, put};
 use crate::{
@@ -15,53 +15,52 @@ use std::{
     time::Duration,
 };
 
-/// How often an installation is looked at.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Pipelines {
-    /// List them
+    /// List pipelines
     Ls,
-    /// Show one, with its parameters
+    /// Show a pipeline and its parameters
     Show {
-        /// NAME@VERSION, its name alone for the newest version, or its id
+        /// NAME@VERSION, NAME for the latest version, or a pipeline ID
         pipeline: String,
     },
-    /// Make a folder with a new one that works, to be changed
+    /// Create a pipeline folder from a working template
     New(New),
-    /// Make a package of such a folder
+    /// Build a package from a pipeline folder
     Pack(Pack),
-    /// Install a package, or a folder with a pipeline
+    /// Install a pipeline from a package or a folder
     Install(Install),
-    /// Remove an installed one, with its package
+    /// Remove an installed pipeline and its package
     Rm {
-        /// NAME@VERSION, its name alone for the newest version, or its id
+        /// NAME@VERSION, NAME for the latest version, or a pipeline ID
         pipeline: String,
     },
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct New {
-    /// Its name: lower-case letters, digits and -
+    /// Pipeline name: lower-case letters, digits and hyphens
     name: String,
-    /// The folder; one of its name otherwise
+    /// Folder to create; defaults to the pipeline name
     #[arg(long, value_name = "FOLDER")]
     folder: Option<PathBuf>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct Pack {
-    /// The folder with its pipeline.toml
+    /// Folder that contains pipeline.toml
     #[arg(default_value = ".")]
     folder: PathBuf,
-    /// The package; NAME-VERSION.zip otherwise
+    /// Output file; defaults to NAME-VERSION.zip
     #[arg(long, short, value_name = "FILE")]
     output: Option<PathBuf>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct Install {
-    /// A .zip, .tar.gz, .tar.xz or .tar.zst, or the folder with its pipeline.toml
+    /// A .zip, .tar.gz, .tar.xz or .tar.zst package, or a folder that contains pipeline.toml
     package: PathBuf,
 }
 
@@ -83,11 +82,11 @@ fn make(context: &Context, New { name, folder }: New) -> anyhow::Result<()> {
     let folder = folder.unwrap_or_else(|| PathBuf::from(&name));
     new_package(&folder, &name)?;
     context.terminal.line(&folder.display().to_string())?;
-    note(&format!("it measures tissue, and is yours to change: 'microtome pipeline install {}'", folder.display()));
+    note(&format!("the template measures tissue; edit it, then run 'microtome pipeline install {}'", folder.display()));
     Ok(())
 }
 
-/// Packs a folder; the package, and how the pipeline is called.
+/// Packs a folder. Returns the package path and the pipeline's title.
 fn packed(folder: &Path, output: Option<PathBuf>) -> anyhow::Result<(PathBuf, String)> {
     let manifest = microtome_pipeline::Package::open(folder)?.manifest;
     let output = output.unwrap_or_else(|| PathBuf::from(format!("{}-{}.zip", manifest.name, manifest.version)));
@@ -113,7 +112,7 @@ async fn install(context: &Context, package: &Path) -> anyhow::Result<()> {
     }
     if pipeline.state == PipelineState::Error {
         let reason = pipeline.reason.as_deref().unwrap_or("no reason was given");
-        // Nothing is left behind: what is mended is installed anew.
+        // Remove the failed installation. A fixed package is installed from scratch.
         context.cluster.remove_pipeline(&pipeline.id).await?;
         bail!("the package cannot be used: {reason}");
     }

@@ -1,4 +1,4 @@
-//! `rebalance`: nodes made equally full.
+//! `rebalance`: evens out disk usage across nodes.
 
 use super::{Context, foresight, foresight::time};
 use crate::{
@@ -11,32 +11,31 @@ use microtome_proto::{cluster::Rebalance as Moving, operation::How};
 use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 
-/// How often the cluster is looked at.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
-/// Moves copies from the fullest nodes to the emptiest.
+/// Moves replicas from the fullest nodes to the emptiest.
 #[derive(Debug, Args)]
 pub(crate) struct Rebalance {
-    /// Tell what would be moved, and change nothing
+    /// Show what would be moved without changing anything
     #[arg(long)]
     dry_run: bool,
-    /// Leave the copies where they are from now on
+    /// Stop rebalancing
     #[arg(long, conflicts_with_all = ["dry_run", "wait"])]
     cancel: bool,
-    /// Wait until nothing is left to be moved
+    /// Wait until rebalancing has finished
     #[arg(long, conflicts_with = "dry_run")]
     wait: bool,
 }
 
-/// Begins, cancels or foresees it.
+/// Starts or cancels rebalancing, or prints a dry run.
 pub(crate) async fn run(context: &Context, options: Rebalance) -> anyhow::Result<()> {
     if options.cancel {
         context.cluster.stop_rebalance().await?;
         if context.terminal.json {
-            // The answer has no body: this is what `goes_on` would tell.
+            // The response has no body, so print the value that `goes_on` would have.
             return context.terminal.document(&serde_json::json!({ "goes_on": false }));
         }
-        note("copies are not moved for the balance's sake any more; those that were moved stay");
+        note("rebalancing cancelled; replicas that were already moved stay on their new nodes");
         return Ok(());
     }
     let mut interrupt = signal(SignalKind::interrupt())?;
@@ -45,12 +44,13 @@ pub(crate) async fn run(context: &Context, options: Rebalance) -> anyhow::Result
         tokio::select! {
             ended = until_ended(&context.cluster) => ended?,
             _ = interrupt.recv() => {
-                note("rebalancing goes on. 'microtome cluster' shows how far it is, 'microtome rebalance --cancel' ends it");
+                note("rebalancing continues: monitor it with 'microtome cluster', stop it with 'microtome rebalance \
+                     --cancel'");
                 return Ok(());
             }
         }
     }
-    // After waiting, what still would be moved: nothing, unless somebody cancelled it.
+    // After waiting, show what is left to move. That is nothing unless the rebalance was cancelled.
     let told = if options.wait { context.cluster.rebalance(How { dry_run: true, force: false }).await? } else { told };
     if context.terminal.json {
         return context.terminal.document(&told);
@@ -71,11 +71,11 @@ async fn until_ended(cluster: &Cluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What is still moved, how fast, and how long that takes.
+/// Formats the bytes left to move, the rate and the ETA.
 pub(crate) fn left(moving: &Moving) -> String {
     let seconds = moving.seconds_left.map(|seconds| format!(", {} left", time(seconds))).unwrap_or_default();
     format!(
-        "{} copies under way, {} to move at {}/s{seconds}; nodes are {:.1} % to {:.1} % full",
+        "{} moves in progress, {} to move at {}/s{seconds}; nodes are {:.1} % to {:.1} % full",
         moving.copies,
         size(moving.bytes_left),
         size(moving.bytes_per_s as u64),

@@ -1,4 +1,4 @@
-//! `recover`: files that nodes hold and the cluster does not know become materials again.
+//! `recover`: re-registers files that exist on nodes but are missing from the cluster state.
 
 use super::Context;
 use crate::{
@@ -14,29 +14,29 @@ use microtome_proto::{
 use serde::Serialize;
 use std::collections::BTreeSet;
 
-/// Files that nodes hold and the cluster does not know become materials again, with their ids, names, places and owners. There
-/// are such files after the cluster was restored from an older backup, or founded anew. It may be repeated at will.
+/// Recovers files that exist on nodes but are missing from the cluster state, with their IDs, names, spaces and owners.
+/// Use it after restoring an older backup or recreating the cluster. It is safe to repeat.
 #[derive(Debug, Args)]
 pub(crate) struct Options {
-    /// List the files and what would become of them, and change nothing
+    /// List the files and what would happen to them, without changing anything
     #[arg(long)]
     dry_run: bool,
-    /// Delete these unknown files for good instead of recovering anything
+    /// Permanently delete these unknown files instead of recovering anything
     #[arg(long, value_name = "MATERIAL", num_args = 1.., conflicts_with = "dry_run")]
     delete: Vec<MaterialId>,
 }
 
-/// What `--json` prints.
+/// The `--json` output.
 #[derive(Debug, Default, Serialize)]
 struct Report {
     dry_run: bool,
     /// Files that were recovered, or would be.
     recovered: Vec<UnknownMaterial>,
-    /// Files that stay as they are, each with the reason.
+    /// Files that cannot be recovered, each with the reason.
     left: Vec<UnknownMaterial>,
     /// Files that were deleted.
     deleted: Vec<UnknownMaterial>,
-    /// Nodes that did not answer: what they hold was not looked at.
+    /// Unreachable nodes, whose files were not examined.
     silent_nodes: BTreeSet<NodeId>,
 }
 
@@ -81,7 +81,8 @@ impl Report {
         }
         let nodes: Vec<_> = self.silent_nodes.iter().map(ToString::to_string).collect();
         let text = format!(
-            "what these nodes hold was not looked at, since they do not answer: {}. Run this again when they do",
+            "these nodes are unreachable, so their files were not examined: {}. Run the command again when they are \
+             back",
             nodes.join(", ")
         );
         Err(NotAllDone { text, status: ExitStatus::PartlyDone }.into())
@@ -97,18 +98,18 @@ impl Report {
             count => format!("{count} files"),
         };
         if !self.deleted.is_empty() {
-            note(&format!("{} deleted; nodes free the copies now", count(&self.deleted)));
+            note(&format!("{} deleted; the nodes are now removing the replicas", count(&self.deleted)));
         } else if self.recovered.is_empty() && self.left.is_empty() {
-            let nodes = if self.silent_nodes.is_empty() { "nodes" } else { "the nodes that answer" };
+            let nodes = if self.silent_nodes.is_empty() { "nodes" } else { "the reachable nodes" };
             note(&format!("the cluster knows all files that {nodes} hold"));
         } else if self.dry_run {
             note(&format!(
-                "{} can be recovered, {} cannot; nothing was changed: 'microtome recover' does it",
+                "{} can be recovered, {} cannot; nothing was changed: run 'microtome recover' to apply",
                 count(&self.recovered),
                 self.left.len()
             ));
         } else {
-            note(&format!("{} recovered, {} left as they are", count(&self.recovered), self.left.len()));
+            note(&format!("{} recovered, {} left unchanged", count(&self.recovered), self.left.len()));
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! `microtome restore`: founds a coordinator's data folder when the coordinators' own, or most of them, are lost.
+//! `microtome restore`: recreates a coordinator's data folder after all or most coordinators were lost.
 
 use super::backup::describe;
 use crate::{
@@ -16,41 +16,41 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Founds the data folder of a cluster's first coordinator, which must not run.
+/// Initialises the data folder of a cluster's first coordinator. The coordinator must be stopped.
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("source").required(true).args(["file", "cluster", "survivor"]))]
 pub(crate) struct Restore {
-    /// A backup, by 'microtome backup'
+    /// Backup file written by 'microtome backup'
     file: Option<PathBuf>,
-    /// Without a backup: the cluster to which the nodes belong, c-…; they name it in their logs and in node.json
+    /// Restore without a backup, using this cluster ID (c-…) from the nodes' logs or node.json
     #[arg(long, value_name = "ID")]
     cluster: Option<ClusterId>,
-    /// Most coordinators are lost for good: make the one with this data folder the only one, with all that it has
+    /// Make this coordinator the only member and keep its data, after a majority was lost permanently
     #[arg(long)]
     survivor: bool,
-    /// The configuration that the coordinator will run with
+    /// Configuration file that the coordinator will run with
     #[arg(long, value_name = "FILE", env = "MICROTOME_CONFIG")]
     config: Option<PathBuf>,
-    /// Which of the coordinators it is
+    /// Numeric ID of the coordinator
     #[arg(long, value_name = "N")]
     id: Option<CoordinatorId>,
-    /// Its data folder; it must be empty, but for --survivor
+    /// Data folder of the coordinator; must be empty unless --survivor is given
     #[arg(long, value_name = "FOLDER")]
     data_dir: Option<String>,
-    /// Write the configuration that is in the backup to this file, which must not exist
+    /// Extract the configuration from the backup to this file, which must not exist
     #[arg(long, value_name = "PATH", requires = "file")]
     write_config: Option<PathBuf>,
-    /// Check the backup, show what is in it, and change nothing
+    /// Verify the backup and show its contents without changing anything
     #[arg(long, requires = "file")]
     dry_run: bool,
 }
 
-/// Founds the folder, and says how to go on.
+/// Initialises the data folder and prints the next steps.
 pub(crate) fn run(terminal: Terminal, options: Restore) -> anyhow::Result<()> {
     let Restore { file, cluster, config: path, id, data_dir, write_config, dry_run, .. } = options;
     let backup = file.as_deref().map(Backup::open).transpose()?;
     if let Some(backup) = &backup {
-        // Programs get one document: this one, or what was done.
+        // With `--json`, print exactly one document: this summary or the result.
         if dry_run || !terminal.json {
             describe(terminal, &backup.path().display().to_string(), backup)?;
         }
@@ -62,14 +62,14 @@ pub(crate) fn run(terminal: Terminal, options: Restore) -> anyhow::Result<()> {
         }
     }
     let is_configured = path.is_some();
-    // The configuration in the backup names the data folder, too.
+    // The configuration in the backup also specifies the data folder.
     let path = path.or(write_config);
     let mut folder = Layers::load(path.as_deref())?.coordinator_folder(&Flags { id, data_dir, ..Flags::default() })?;
     let done = match (&backup, &cluster) {
         (Some(backup), _) => {
             if is_configured && folder.cluster_name != backup.header.name {
                 anyhow::bail!(
-                    "the backup is of the cluster '{}', and the configuration names '{}': correct its name",
+                    "the backup is from the cluster '{}', but the configuration names '{}': correct the cluster name",
                     backup.header.name,
                     folder.cluster_name
                 );
@@ -96,8 +96,8 @@ pub(crate) fn run(terminal: Terminal, options: Restore) -> anyhow::Result<()> {
     }
     let NewFolder { path, id, .. } = &folder;
     note(&format!(
-        "{} {done}. Start coordinator {id} on it: the nodes join with their files. 'microtome recover' shows files that the \
-         state does not have and takes them in; 'microtome coordinators add' adds other coordinators",
+        "{} {done}. Start coordinator {id} with this folder, and the nodes will rejoin. Then run 'microtome recover' \
+         to recover files missing from the cluster state, and 'microtome coordinators add' to add more coordinators",
         path.display()
     ));
     Ok(())

@@ -1,4 +1,4 @@
-//! `run` and `runs`: analysis where the slides are.
+//! `run`, `runs`, `pause`, `resume` and `cancel`: starts and controls pipeline runs.
 
 use super::{Context, batches, every};
 use crate::{
@@ -19,71 +19,70 @@ use microtome_proto::{
 use serde_json::{Map, Value};
 use std::time::Duration;
 
-/// How often a run is looked at.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 
 /// Runs a pipeline.
 #[derive(Debug, Args)]
 pub(crate) struct Run {
-    /// The pipeline: tissue, stain, focus, nuclei, or one that was installed ('microtome pipeline ls')
+    /// Pipeline to run: tissue, stain, focus, nuclei, or an installed one (see 'microtome pipeline ls')
     pipeline: String,
-    /// The materials to work on
+    /// IDs of the input materials
     ids: Vec<MaterialId>,
     #[command(flatten)]
     how: How,
-    /// Among how many nodes at once at most; 1 for one
+    /// Split the run across at most this many nodes; 1 disables splitting
     #[arg(long, value_name = "N", conflicts_with = "many", value_parser = clap::value_parser!(u32).range(1..=i64::from(RUN_PARTS_MAX)))]
     parts: Option<u32>,
-    /// A run for each material, but for what was done before
+    /// Start one run per material, skipping materials that were already processed
     #[arg(long, group = "many")]
     each: bool,
-    /// With --each or --space: do all again
+    /// With --each or --space: also process materials that were already processed
     #[arg(long, requires = "many")]
     force: bool,
-    /// In place of materials: a run for each file of this space, but for what was done before
+    /// Start one run per file in this space, skipping files that were already processed
     #[arg(long, value_name = "NAME", group = "many", conflicts_with = "ids")]
     space: Option<String>,
-    /// Only files whose keys begin so
+    /// With --space: process only files with this key prefix
     #[arg(long, value_name = "KEY", requires = "space", default_value = "")]
     prefix: String,
-    /// With --space: one run over all files, in place of one for each
+    /// With --space: start a single run over all files instead of one per file
     #[arg(long, requires = "space")]
     together: bool,
-    /// Wait for its end, and tell what it found
+    /// Wait for completion and print the results
     #[arg(long)]
     follow: bool,
 }
 
-/// What a run and a batch have in common.
+/// Options shared by runs and batches.
 #[derive(Debug, Clone, Args)]
 pub(super) struct How {
-    /// A parameter; the value is JSON, or else a text
+    /// Pipeline parameter; the value is parsed as JSON if possible, otherwise used as a string
     #[arg(long = "param", value_name = "KEY=VALUE", value_parser = parse_pair)]
     parameters: Vec<(String, String)>,
-    /// What to call it
+    /// Display name
     #[arg(long)]
     pub(super) name: Option<String>,
-    /// How urgent it is, from -100 to 100: what is more urgent begins first
+    /// Priority from -100 to 100; higher priorities start first
     #[arg(long, value_name = "N", default_value_t = 0, allow_negative_numbers = true)]
     pub(super) priority: i8,
-    /// Whom to tell of the end: mailto:ADDRESS, or a webhook's address
-    #[arg(long, value_name = "WHOM")]
+    /// Send a notification on completion to mailto:ADDRESS or a webhook URL
+    #[arg(long, value_name = "RECIPIENT")]
     pub(super) notify: Vec<String>,
-    /// The space that the files it makes go to; beside what they were made of otherwise
+    /// Space for the output files; by default they are stored with their inputs
     #[arg(long, value_name = "SPACE", requires = "key")]
     to: Option<String>,
-    /// Their key there, which they overwrite: {name} {key} {output} {date} {run} are filled in
+    /// Key for the output files, overwriting existing ones; placeholders: {name} {key} {output} {date} {run}
     #[arg(long, value_name = "PATTERN", requires = "to")]
     key: Option<String>,
 }
 
 impl How {
-    /// Where the files that it makes go.
+    /// Returns the destination of the output files.
     pub(super) fn destination(&self) -> Option<Destination> {
         Some(Destination { space: self.to.clone()?, key: self.key.clone()? })
     }
 
-    /// The parameters, as the pipeline's form has them: what is to be a text may look like a number.
+    /// Parses the parameters using the pipeline's parameter schema, so that numeric-looking strings stay strings.
     pub(super) async fn parameters(&self, context: &Context, pipeline: &str) -> anyhow::Result<Value> {
         let form = match self.parameters.is_empty() {
             true => Value::Null,
@@ -97,15 +96,14 @@ impl How {
     }
 }
 
-/// Runs that are named.
+/// Selects runs by ID.
 #[derive(Debug, Args)]
 pub(crate) struct Runs {
-    /// The runs
+    /// Run IDs
     #[arg(required = true)]
     runs: Vec<RunId>,
 }
 
-/// What is done to them.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Act {
     Pause,
@@ -113,7 +111,7 @@ pub(crate) enum Act {
     Cancel,
 }
 
-/// Halts runs, lets them go on, or ends them.
+/// Pauses, resumes or cancels runs.
 pub(crate) async fn act(context: &Context, Runs { runs }: Runs, act: Act) -> anyhow::Result<()> {
     for id in &runs {
         let run = match act {
@@ -167,7 +165,7 @@ pub(crate) async fn run(context: &Context, options: Run) -> anyhow::Result<()> {
             run = follow(&context.cluster, &run.id, &wanted.pipeline) => run?,
             signal = tokio::signal::ctrl_c() => {
                 signal?;
-                bail!("no longer following {}, which goes on: 'microtome runs' shows it", run.id);
+                bail!("stopped following {}, which is still running: see 'microtome runs'", run.id);
             }
         };
     }
@@ -181,7 +179,7 @@ pub(crate) async fn run(context: &Context, options: Run) -> anyhow::Result<()> {
     ended_well(&run)
 }
 
-/// Waits for the end of a run, showing how far it is.
+/// Waits for a run to finish and shows its progress.
 pub(crate) async fn follow(cluster: &Cluster, id: &RunId, name: &str) -> anyhow::Result<RunInfo> {
     let progress = Progress::of_fraction(name);
     loop {
@@ -196,13 +194,13 @@ pub(crate) async fn follow(cluster: &Cluster, id: &RunId, name: &str) -> anyhow:
     }
 }
 
-/// An error where a run has ended without having done its work.
+/// Returns an error if the run failed or was cancelled.
 pub(crate) fn ended_well(run: &RunInfo) -> anyhow::Result<()> {
     let reason = run.reason.as_deref().unwrap_or("no reason was given");
     match run.state {
         RunState::Error if !run.logs.stderr.is_empty() => {
             bail!(
-                "the run {} failed: {reason}. Its last words, of which 'microtome logs {0}' shows more:\n{}",
+                "the run {} failed: {reason}. End of its error output (see 'microtome logs {0}' for more):\n{}",
                 run.id,
                 run.logs.stderr
             )
@@ -228,7 +226,7 @@ fn print(context: &Context, run: &RunInfo) -> anyhow::Result<()> {
     if let (Some(start), Some(end)) = (run.started_at, run.ended_at) {
         pairs.push(("took", format!("{:.1} s", end.millis_since(start) as f64 / 1000.0)));
     }
-    // Lists and objects are for programs: '--json' has them.
+    // Arrays and objects are only printed with `--json`.
     let plain = found.iter().filter(|(_, value)| !value.is_array() && !value.is_object());
     pairs.extend(plain.map(|(name, value)| (name.as_str(), value.to_string())));
     let outputs: Vec<_> =
@@ -244,7 +242,7 @@ pub(crate) async fn list(context: &Context) -> anyhow::Result<()> {
         return context.terminal.document(&runs);
     }
     if runs.is_empty() {
-        note("no runs yet: 'microtome run tissue ID' starts one");
+        note("no runs yet: start one with 'microtome run tissue ID'");
         return Ok(());
     }
     let row = |run: &RunInfo| {

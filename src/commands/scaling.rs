@@ -1,4 +1,4 @@
-//! `cordon`, `uncordon`, `drain` and `remove`: what operators do to storage nodes.
+//! `cordon`, `uncordon`, `drain` and `remove`: operations on storage nodes.
 
 use super::{
     Context, every,
@@ -24,40 +24,39 @@ use std::{
 };
 use tokio::signal::unix::{SignalKind, signal};
 
-/// How often a node is looked at.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// A drain of which nothing moves for this long is looked at more closely.
+/// Time without progress after which the command checks why the operation has stalled.
 const STUCK_AFTER: Duration = Duration::from_secs(10);
 
-/// A node, and how the act is meant.
+/// Options shared by all node operations.
 #[derive(Debug, Args)]
 pub(crate) struct Act {
-    /// The node: its id, or its name where no other one has it
+    /// Node ID, or node name if it is unique
     node: String,
-    /// Tell what it would do, and change nothing
+    /// Show the effect without changing anything
     #[arg(long)]
     dry_run: bool,
-    /// Wait until nothing is left to be moved
+    /// Wait until all data has been moved
     #[arg(long, conflicts_with = "dry_run")]
     wait: bool,
 }
 
-/// A removal.
+/// Removes a node.
 #[derive(Debug, Args)]
 pub(crate) struct Remove {
     #[command(flatten)]
     act: Act,
-    /// Remove it also where copies are lost that exist nowhere else
+    /// Remove the node even if it holds the only replica of some materials, which are then lost
     #[arg(long)]
     force: bool,
 }
 
-/// Carries an act out.
+/// Cordons, uncordons or drains a node.
 pub(crate) async fn act(context: &Context, operation: Operation, act: Act) -> anyhow::Result<()> {
     carry_out(context, operation, act, false).await
 }
 
-/// Takes a node out of the cluster.
+/// Removes a node from the cluster.
 pub(crate) async fn remove(context: &Context, options: Remove) -> anyhow::Result<()> {
     carry_out(context, Operation::Remove, options.act, options.force).await
 }
@@ -66,7 +65,7 @@ async fn carry_out(context: &Context, operation: Operation, act: Act, force: boo
     let nodes = every(async |query| context.cluster.nodes(&query).await).await?;
     let node = named(&nodes, &act.node)?;
     let how = How { dry_run: act.dry_run, force };
-    // From now on an interrupt ends the waiting, not the act.
+    // From here on, Ctrl-C stops the wait but not the operation.
     let interrupt = act.wait.then(|| signal(SignalKind::interrupt())).transpose()?;
     let operated = context.cluster.operate(&node, operation, how).await?;
     if context.terminal.json {
@@ -78,7 +77,7 @@ async fn carry_out(context: &Context, operation: Operation, act: Act, force: boo
     tokio::select! {
         done = until_done(&context.cluster, &operated) => done,
         _ = interrupt.recv() => {
-            note(&format!("it goes on without you: {}", foresight::goes_on(&operated)));
+            note(&format!("the operation continues in the background: {}", foresight::goes_on(&operated)));
             Ok(())
         }
     }
@@ -92,7 +91,7 @@ async fn until_done(cluster: &Cluster, operated: &Operated) -> anyhow::Result<()
     }
 }
 
-/// The node that the user means: by its id, or by a name that only one member has.
+/// Resolves a node ID or a unique node name. Members take precedence over removed nodes.
 pub(crate) fn named(nodes: &[Node], text: &str) -> anyhow::Result<NodeId> {
     if let Some(node) = nodes.iter().find(|node| node.id.as_str() == text) {
         return Ok(node.id.clone());
@@ -101,27 +100,27 @@ pub(crate) fn named(nodes: &[Node], text: &str) -> anyhow::Result<NodeId> {
         nodes.iter().filter(|node| node.name == text).partition(|node| node.lifecycle == Lifecycle::Member);
     match (members.as_slice(), removed.as_slice()) {
         ([one], _) | ([], [one]) => Ok(one.id.clone()),
-        ([], []) => Err(NotFound(format!("there is no node '{text}': 'microtome nodes' lists them")).into()),
+        ([], []) => Err(NotFound(format!("there is no node '{text}': list them with 'microtome nodes'")).into()),
         (several, _) => {
             let several = if several.is_empty() { removed.as_slice() } else { several };
             let ids: Vec<_> = several.iter().map(|node| node.id.as_str()).collect();
-            bail!("'{text}' is the name of several nodes: say which by its id, {}", ids.join(" or "))
+            bail!("several nodes are named '{text}': use the ID, {}", ids.join(" or "))
         }
     }
 }
 
-/// Waits for the end of a drain.
+/// Waits for a drain to finish.
 async fn watch_drain(cluster: &Cluster, node: &NodeId, name: &str) -> anyhow::Result<()> {
     let mut progress: Option<Progress> = None;
     let (mut total, mut last, mut changed) = (0, None, Instant::now());
     let mut told = BTreeSet::new();
     loop {
         let Some(drain) = cluster.node(node).await?.drain else {
-            bail!("the drain of {name} ({node}) was cancelled, or the node removed, by somebody else");
+            bail!("another user cancelled the drain of {name} ({node}) or removed the node");
         };
         if drain.is_done() {
             drop(progress);
-            note(&format!("{name} ({node}) is drained: 'microtome remove {node}' takes it out of the cluster"));
+            note(&format!("{name} ({node}) is drained: remove it from the cluster with 'microtome remove {node}'"));
             return Ok(());
         }
         if last != Some(drain) {
@@ -130,7 +129,7 @@ async fn watch_drain(cluster: &Cluster, node: &NodeId, name: &str) -> anyhow::Re
             stuck(cluster, node, name, &mut told).await?;
             changed = Instant::now();
         }
-        // What arrives meanwhile is moved, too.
+        // The total grows when uploads complete during the drain.
         total = total.max(drain.bytes_left);
         let bar = progress.get_or_insert_with(|| Progress::of_bytes(&format!("drain of {name}"), total));
         bar.grow(total);
@@ -139,8 +138,8 @@ async fn watch_drain(cluster: &Cluster, node: &NodeId, name: &str) -> anyhow::Re
     }
 }
 
-/// An error where all that is left has no place to go: waiting longer is of no use. Where uploads are waited for they are named,
-/// each once.
+/// Returns an error if waiting is pointless because the remaining replicas cannot be placed. Reports each upload that
+/// blocks the drain once.
 async fn stuck(cluster: &Cluster, node: &NodeId, name: &str, told: &mut BTreeSet<MaterialId>) -> anyhow::Result<()> {
     let how = How { dry_run: true, force: false };
     let Some(departure) = cluster.operate(node, Operation::Drain, how).await?.departure else { return Ok(()) };
@@ -149,14 +148,16 @@ async fn stuck(cluster: &Cluster, node: &NodeId, name: &str, told: &mut BTreeSet
         && cluster.node(node).await?.availability == Availability::Down
     {
         bail!(
-            "{name} ({node}) does not answer, and all that it holds stands elsewhere: 'microtome remove {node}' takes it out"
+            "{name} ({node}) is down, and all its data is replicated elsewhere: remove it with 'microtome remove \
+             {node}'"
         );
     }
     for id in departure.upload_materials.iter().filter(|id| told.insert((*id).clone())) {
         let Ok(upload) = cluster.material(id).await else { continue };
         let arrived = upload.replicas.iter().filter_map(|replica| replica.offset).max().unwrap_or(0);
         note(&format!(
-            "{name} ({node}) waits for the upload of '{}' ({id}), of which {} of {} have arrived: 'microtome rm {id}' ends it",
+            "{name} ({node}) is waiting for the upload of '{}' ({id}), {} of {} received: abort it with 'microtome \
+             rm {id}'",
             upload.name,
             size(arrived),
             size(upload.size)
@@ -166,19 +167,19 @@ async fn stuck(cluster: &Cluster, node: &NodeId, name: &str, told: &mut BTreeSet
         return Ok(());
     }
     bail!(
-        "{name} ({node}) still has {}: {}. Nothing is lost, and the drain goes on by itself as soon as there is a place: \
-         add a node, delete materials or lower their population. 'microtome uncordon {node}' cancels it",
+        "{name} ({node}) still has {}: {}. No data is lost, and the drain resumes as soon as the replicas can be \
+         placed: add a node, delete materials or lower their population. 'microtome uncordon {node}' cancels it",
         amount(departure.held),
         foresight::unplaced(&departure),
     )
 }
 
-/// Waits until no material lacks a copy any more.
+/// Waits until no material is under-replicated.
 async fn until_healed(cluster: &Cluster, name: &str) -> anyhow::Result<()> {
-    let progress = Progress::of_fraction(&format!("copies of what {name} held"));
+    let progress = Progress::of_fraction(&format!("replacing the replicas of {name}"));
     let (mut total, mut last, mut changed) = (0, None, Instant::now());
     loop {
-        // What waits for other nodes is not copied now, and the time until then is no progress.
+        // Ignore repairs that are deferred for other nodes. A change of their start time is not progress.
         let healing = Healing { repair_starts_at: None, ..cluster.cluster().await?.healing };
         if healing.materials <= healing.waiting {
             return Ok(());
@@ -187,8 +188,7 @@ async fn until_healed(cluster: &Cluster, name: &str) -> anyhow::Result<()> {
             (last, changed) = (Some(healing.clone()), Instant::now());
         } else if changed.elapsed() >= STUCK_AFTER {
             bail!(
-                "{} without as many copies as are wanted, and none is being made: add a node, delete materials or lower \
-                 their population",
+                "{} under-replicated, and repair has stalled: add a node, delete materials or lower their population",
                 counted(healing.materials, "material is", "materials are")
             );
         }
@@ -199,14 +199,14 @@ async fn until_healed(cluster: &Cluster, name: &str) -> anyhow::Result<()> {
     }
 }
 
-/// What a draining node still has, in a few words.
+/// Summarises what is left on a draining node.
 pub(crate) fn left(drain: &Drain) -> String {
     if drain.is_done() {
         return "drained".to_owned();
     }
     let mut parts = Vec::new();
     if drain.copies > 0 {
-        parts.push(format!("{}, {}", counted(drain.copies, "copy", "copies"), size(drain.bytes_left)));
+        parts.push(format!("{}, {}", counted(drain.copies, "replica", "replicas"), size(drain.bytes_left)));
     }
     parts.extend((drain.uploads > 0).then(|| counted(drain.uploads, "upload", "uploads")));
     parts.extend((drain.runs > 0).then(|| counted(drain.runs, "run", "runs")));
@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_is_named_by_its_id_or_by_a_name_that_is_its_own() {
+    fn a_node_is_resolved_by_id_or_unique_name() {
         use Lifecycle::{Member, Removed};
         let nodes = [
             node("n-1", "cellar", Removed),
@@ -255,16 +255,16 @@ mod tests {
         let found = |text: &str| named(&nodes, text).map(|id| id.to_string()).map_err(|error| error.to_string());
         assert_eq!(found("n-1").unwrap(), "n-1");
         assert_eq!(found("cellar").unwrap(), "n-2", "not the one that was removed");
-        assert_eq!(found("n-3").unwrap(), "n-3", "an id is no name");
+        assert_eq!(found("n-3").unwrap(), "n-3", "IDs take precedence over names");
         assert_eq!(found("shed").unwrap(), "n-6");
         assert!(found("attic").unwrap_err().ends_with("n-3 or n-4"));
         assert!(found("roof").unwrap_err().contains("no node 'roof'"));
     }
 
     #[test]
-    fn what_is_left_reads_well() {
+    fn drain_progress_is_summarised() {
         let drain = Drain { copies: 3, bytes_left: 2048, seconds_left: Some(60.0), ..Drain::default() };
-        assert_eq!(left(&drain), "draining: 3 copies, 2.0 KiB, 60 seconds left");
+        assert_eq!(left(&drain), "draining: 3 replicas, 2.0 KiB, 60 seconds left");
         assert_eq!(left(&Drain { uploads: 1, runs: 2, ..Drain::default() }), "draining: 1 upload, 2 runs left");
         assert_eq!(left(&Drain::default()), "drained");
     }

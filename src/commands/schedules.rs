@@ -1,4 +1,4 @@
-//! `schedules`: batches that begin by the calendar.
+//! `schedules`: starts batches at set times or on events.
 
 use super::{Context, runs::How};
 use crate::{
@@ -14,63 +14,63 @@ use microtome_proto::{
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Schedules {
-    /// List them
+    /// List schedules
     Ls,
-    /// Make one
+    /// Create a schedule
     Add(Box<Add>),
-    /// Begin its batch now
+    /// Start a schedule's batch now
     Run {
-        /// The schedule
+        /// Schedule ID
         schedule: ScheduleId,
     },
-    /// Have it begin nothing by itself
+    /// Stop a schedule from starting batches automatically
     Disable {
-        /// The schedule
+        /// Schedule ID
         schedule: ScheduleId,
     },
-    /// Have it go on
+    /// Enable a disabled schedule
     Enable {
-        /// The schedule
+        /// Schedule ID
         schedule: ScheduleId,
     },
-    /// Delete it; what it has begun goes on
+    /// Delete a schedule; batches that it has started keep running
     Rm {
-        /// The schedule
+        /// Schedule ID
         schedule: ScheduleId,
     },
 }
 
-/// In place of a time: when files have arrived.
+/// Value of `WHEN` that triggers on newly uploaded files.
 const ARRIVAL: &str = "arrival";
 
 #[derive(Debug, Args)]
 pub(crate) struct Add {
-    /// When: in UTC as cron has it, '30 2 * * 1-5'; 'arrival', when files have arrived in the space; or another schedule's id, when
-    /// its batch has ended
+    /// Trigger: a cron expression in UTC such as '30 2 * * 1-5', 'arrival' for new files in the space, or another
+    /// schedule's ID to start when its batch finishes
     #[arg(value_name = "WHEN")]
     when: String,
-    /// The pipeline
+    /// Pipeline to run
     pipeline: String,
-    /// The materials to work on
+    /// IDs of the input materials
     ids: Vec<MaterialId>,
-    /// In place of materials: the files of this space with which it was not done yet
+    /// Use the unprocessed files of this space as inputs
     #[arg(long, value_name = "NAME", conflicts_with = "ids")]
     space: Option<String>,
-    /// Only files whose keys begin so
+    /// With --space: process only files with this key prefix
     #[arg(long, value_name = "KEY", requires = "space", default_value = "")]
     prefix: String,
-    /// One run over all files, in place of one for each
+    /// Start a single run over all files instead of one per file
     #[arg(long)]
     together: bool,
     #[command(flatten)]
     how: How,
-    /// Tell only of failures
+    /// Send notifications only for failures
     #[arg(long, requires = "notify")]
     failures_only: bool,
-    /// While its last batch is still under way: leave the time out, begin behind it, or end it
+    /// What to do if the previous batch is still running: skip this one, queue it, or cancel the previous one
     #[arg(long, value_enum, default_value = "skip")]
     overlap: WhileBusy,
-    /// Make up, once, for times at which no coordinator led
+    /// Run once to catch up on times missed while the cluster had no leader
     #[arg(long)]
     make_up: bool,
 }
@@ -107,12 +107,12 @@ pub(crate) async fn run(context: &Context, command: Schedules) -> anyhow::Result
 }
 
 async fn wanted(context: &Context, add: Add) -> anyhow::Result<CreateSchedule> {
-    // A pipeline may work on nothing: it fetches what it needs.
+    // A pipeline may have no inputs and fetch its own data.
     let works_on_nothing = add.ids.is_empty() && add.space.is_none();
     if works_on_nothing {
         let manifest = context.cluster.pipeline(&add.pipeline).await?.manifest;
         if manifest.is_none_or(|manifest| manifest.inputs.min > 0) {
-            return Err(WrongUsage("name materials, or a space whose files are to be worked on".to_owned()).into());
+            return Err(WrongUsage("no inputs: pass material IDs or --space".to_owned()).into());
         }
     }
     let parameters = add.how.parameters(context, &add.pipeline).await?;
@@ -143,7 +143,7 @@ async fn wanted(context: &Context, add: Add) -> anyhow::Result<CreateSchedule> {
     })
 }
 
-/// What it begins on.
+/// Formats the trigger.
 fn when(schedule: &Schedule) -> String {
     match (&schedule.after, schedule.on_arrival) {
         (Some(other), _) => format!("after {other}"),
@@ -155,7 +155,7 @@ fn when(schedule: &Schedule) -> String {
 fn next(schedule: &Schedule) -> String {
     match schedule.next_at {
         Some(at) => time(at),
-        None if schedule.enabled && schedule.cron.is_empty() => "when it happens".to_owned(),
+        None if schedule.enabled && schedule.cron.is_empty() => "when triggered".to_owned(),
         None if schedule.enabled => "never again".to_owned(),
         None => "disabled".to_owned(),
     }
@@ -174,7 +174,7 @@ fn show(context: &Context, schedule: &Schedule) -> anyhow::Result<()> {
         ("while busy", name_of(&schedule.overlap)),
     ];
     pairs.extend(schedule.last_batch.as_ref().map(|batch| ("last batch", batch.to_string())));
-    pairs.extend(schedule.reason.as_ref().map(|reason| ("last time", format!("nothing was begun: {reason}"))));
+    pairs.extend(schedule.reason.as_ref().map(|reason| ("last time", format!("nothing was started: {reason}"))));
     context.terminal.pairs(&pairs)
 }
 
@@ -184,7 +184,7 @@ async fn list(context: &Context) -> anyhow::Result<()> {
         return context.terminal.document(&schedules);
     }
     if schedules.is_empty() {
-        note("no schedules yet: 'microtome schedules add \"30 2 * * *\" tissue --space NAME' makes one");
+        note("no schedules yet: create one with 'microtome schedules add \"30 2 * * *\" tissue --space NAME'");
         return Ok(());
     }
     let row = |schedule: &Schedule| {

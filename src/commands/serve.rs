@@ -1,4 +1,4 @@
-//! `microtome coordinator` and `microtome node`: one server each, until it is told to stop.
+//! `microtome coordinator` and `microtome node`: run a server until it receives a stop signal.
 
 use crate::{
     config::{ConfigError, Flags, Layers, only_here, parse_pair},
@@ -16,35 +16,35 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 use tracing_subscriber::EnvFilter;
 
-/// How the log on standard error looks.
+/// Format of the log on standard error.
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum LogFormat {
     Text,
     Json,
 }
 
-/// What both servers take.
+/// Options shared by coordinators and nodes.
 #[derive(Debug, Args)]
 struct Common {
-    /// The configuration; the defaults are right for one machine
+    /// Configuration file; the defaults suit a single machine
     #[arg(long, value_name = "FILE", env = "MICROTOME_CONFIG")]
     config: Option<PathBuf>,
-    /// Where to listen
+    /// Address to listen on
     #[arg(long, value_name = "HOST:PORT")]
     listen: Option<String>,
-    /// Where people and other servers reach it, if not where it listens
+    /// URL at which clients and other servers reach this server, if it differs from the listen address
     #[arg(long, value_name = "URL")]
     url: Option<String>,
-    /// Address given to clients when a reverse proxy stands in front of this server
+    /// URL given to clients when this server is behind a reverse proxy
     #[arg(long, value_name = "URL")]
     public_url: Option<String>,
-    /// Where its data lies
+    /// Data folder
     #[arg(long, value_name = "FOLDER")]
     data_dir: Option<String>,
-    /// The log's form; what is logged is set by MICROTOME_LOG (info, debug, microtome_node=debug, …)
+    /// Log format; set the log filter with MICROTOME_LOG (info, debug, microtome_node=debug, …)
     #[arg(long, value_enum, default_value = "text")]
     log_format: LogFormat,
-    /// End when the process with this id, which started this one, ends
+    /// Exit when the parent process with this ID exits
     #[arg(long, hide = true)]
     exit_with_parent: Option<i32>,
 }
@@ -52,10 +52,10 @@ struct Common {
 /// Runs a coordinator.
 #[derive(Debug, Args)]
 pub(crate) struct Coordinator {
-    /// Which of the coordinators this is
+    /// Numeric ID of this coordinator
     #[arg(long, value_name = "N")]
     id: Option<CoordinatorId>,
-    /// All coordinators, this one too, instead of the configuration's
+    /// Repeat for every coordinator, including this one; overrides the configuration
     #[arg(long, value_name = "ID=URL")]
     coordinator: Vec<String>,
     #[command(flatten)]
@@ -65,27 +65,27 @@ pub(crate) struct Coordinator {
 /// Runs a storage node.
 #[derive(Debug, Args)]
 pub(crate) struct Node {
-    /// Its name, the host's otherwise
+    /// Node name; defaults to the host name
     #[arg(long)]
     name: Option<String>,
-    /// The failure domain it stands in
+    /// Failure domain of the node
     #[arg(long)]
     zone: Option<String>,
-    /// A label
+    /// Node label; can be repeated
     #[arg(long = "label", value_name = "KEY=VALUE", value_parser = parse_pair)]
     labels: Vec<(String, String)>,
-    /// A coordinator, instead of the configuration's; any one is enough
+    /// URL of any coordinator; overrides the configuration
     #[arg(long, value_name = "URL")]
     coordinator: Vec<String>,
-    /// Join as another node with the files in the data folder: for a copy of a folder whose original runs on, or after this
-    /// node was removed
+    /// Join as a new node with the files in the data folder; use it after this node was removed, or for a copy of a
+    /// folder whose original is still in use
     #[arg(long)]
     new_identity: bool,
     #[command(flatten)]
     common: Common,
 }
 
-/// Serves until a signal comes.
+/// Runs a coordinator until SIGTERM or SIGINT.
 pub(crate) async fn coordinator(terminal: Terminal, options: Coordinator) -> anyhow::Result<()> {
     let layers = prepare(&options.common)?;
     let saved = layers.saved();
@@ -94,7 +94,7 @@ pub(crate) async fn coordinator(terminal: Terminal, options: Coordinator) -> any
     if config.coordinators.len().is_multiple_of(2) && !config.coordinators.is_empty() {
         tracing::warn!(
             coordinators = config.coordinators.len(),
-            "more than half must run: one coordinator less would bear the loss of as many"
+            "even number of coordinators: more than half must run, so one fewer would tolerate as many failures"
         );
     }
     let (name, url) = (format!("coordinator {}", config.id), config.url.clone());
@@ -105,7 +105,7 @@ pub(crate) async fn coordinator(terminal: Terminal, options: Coordinator) -> any
     served.with_context(|| name)
 }
 
-/// Serves until a signal comes.
+/// Runs a node until SIGTERM or SIGINT.
 pub(crate) async fn node(terminal: Terminal, options: Node) -> anyhow::Result<()> {
     let layers = prepare(&options.common)?;
     let flags = Flags {
@@ -121,8 +121,8 @@ pub(crate) async fn node(terminal: Terminal, options: Node) -> anyhow::Result<()
         tracing::warn!(
             address,
             coordinator,
-            "other machines do not reach this node at its address: 'listen' says where it listens (0.0.0.0:7500), 'url' how \
-             they reach it (http://HOST:7500)"
+            "other machines cannot reach this node at its address: set 'listen' to the bind address (0.0.0.0:7500) \
+             and 'url' to the address that they should use (http://HOST:7500)"
         );
     }
     let url = config.url.clone();
@@ -146,7 +146,7 @@ impl Common {
 }
 
 fn prepare(common: &Common) -> anyhow::Result<Layers> {
-    // Materials, logs and passwords are not for other accounts of this machine.
+    // Keep materials, logs and passwords private from other local users.
     create_private_files();
     if let Some(parent) = common.exit_with_parent {
         exit_with(parent)?;
@@ -162,12 +162,12 @@ fn log_warnings(layers: &Layers) {
     }
 }
 
-/// Tells whoever waits for it that the server can be asked.
+/// Prints the ready line once the server is listening.
 async fn announce(terminal: Terminal, name: &str, url: Option<String>, listening: oneshot::Receiver<SocketAddr>) {
-    // A server that fails before it listens says why by itself.
+    // A server that fails before it listens reports its own error.
     let Ok(address) = listening.await else { return };
     let url = url.unwrap_or_else(|| format!("http://{address}"));
-    // Who started it may have closed the output: it serves all the same.
+    // Keep serving even if the parent has closed standard output.
     let _ = if terminal.json {
         terminal.record(&serde_json::json!({ "server": name, "url": url, "listen": address.to_string() }))
     } else {
@@ -175,7 +175,7 @@ async fn announce(terminal: Terminal, name: &str, url: Option<String>, listening
     };
 }
 
-/// Cancelled by SIGTERM or SIGINT; a second one ends the process at once.
+/// Returns a token that SIGTERM or SIGINT cancels. A second signal exits immediately.
 fn stop_on_signal() -> anyhow::Result<CancellationToken> {
     let stop = CancellationToken::new();
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
@@ -199,7 +199,7 @@ fn stop_on_signal() -> anyhow::Result<CancellationToken> {
 fn log_to_stderr(format: LogFormat) -> Result<(), ConfigError> {
     let filter = match env::var("MICROTOME_LOG") {
         Ok(text) if !text.is_empty() => EnvFilter::try_new(&text)
-            .map_err(|error| ConfigError::at("MICROTOME_LOG", format!("'{text}' is no filter of the log: {error}")))?,
+            .map_err(|error| ConfigError::at("MICROTOME_LOG", format!("'{text}' is not a valid log filter: {error}")))?,
         _ => EnvFilter::new("info,openraft=error"),
     };
     let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(io::stderr);
@@ -210,13 +210,13 @@ fn log_to_stderr(format: LogFormat) -> Result<(), ConfigError> {
     Ok(())
 }
 
-/// The kernel kills us when the parent ends, however it ends.
+/// Has the kernel kill this process when its parent exits for any reason.
 fn exit_with(parent: i32) -> anyhow::Result<()> {
     use rustix::process::{Signal, getppid, set_parent_process_death_signal};
     set_parent_process_death_signal(Some(Signal::KILL)).context("cannot tie this process to its parent")?;
-    // The parent may have ended before the kernel was asked.
+    // The parent may have exited before the signal was set.
     if getppid().is_none_or(|pid| pid.as_raw_nonzero().get() != parent) {
-        anyhow::bail!("the process {parent} that started this one has ended");
+        anyhow::bail!("the parent process {parent} has exited");
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! `slide`: the slide reader alone, on files of this machine.
+//! `slide`: reads local slide files without a cluster.
 
 use crate::{
     failure::WrongUsage,
@@ -16,64 +16,64 @@ use std::{
     sync::Arc,
 };
 
-/// Quality of JPEGs that are made here.
+/// JPEG encoding quality.
 const QUALITY: u8 = 90;
 
 /// Reads slides.
 #[derive(Debug, Subcommand)]
 pub(crate) enum SlideCommand {
-    /// Vendor, levels, tiles, associated images
+    /// Show the vendor, levels, tile sizes and associated images
     Info(Info),
-    /// One tile: the file's own bytes where they are JPEG, or a PNG of its pixels
+    /// Extract a tile, as the stored JPEG bytes where possible, or as PNG
     Tile(Tile),
-    /// A region, as OpenSlide's read_region cuts it
+    /// Extract a region, like OpenSlide's read_region
     Region(Region),
 }
 
-/// Tells what a slide is.
+/// Shows a slide's properties.
 #[derive(Debug, Args)]
 pub(crate) struct Info {
-    /// The slide
+    /// Slide file
     file: PathBuf,
 }
 
-/// Cuts out a tile.
+/// Extracts a tile.
 #[derive(Debug, Args)]
 pub(crate) struct Tile {
-    /// The slide
+    /// Slide file
     file: PathBuf,
-    /// The level, 0 is the largest
+    /// Pyramid level; 0 is the full resolution
     level: usize,
-    /// The tile's column
+    /// Tile column
     column: u32,
-    /// The tile's row
+    /// Tile row
     row: u32,
-    /// Where to write it, '-' for standard output; what ends in .png is decoded
+    /// Output file, or '-' for standard output; a name ending in .png selects PNG
     #[arg(short, long, value_name = "FILE")]
     output: PathBuf,
 }
 
-/// Cuts out a region.
+/// Extracts a region.
 #[derive(Debug, Args)]
 pub(crate) struct Region {
-    /// The slide
+    /// Slide file
     file: PathBuf,
     /// Left edge in pixels of level 0
     #[arg(allow_negative_numbers = true)]
     x: i64,
-    /// Upper edge in pixels of level 0
+    /// Top edge in pixels of level 0
     #[arg(allow_negative_numbers = true)]
     y: i64,
-    /// The level, 0 is the largest
+    /// Pyramid level; 0 is the full resolution
     level: usize,
     /// Width in pixels of the level
     width: u32,
     /// Height in pixels of the level
     height: u32,
-    /// The output's format, told from its name otherwise
+    /// Output format; by default inferred from the file extension
     #[arg(long, value_enum)]
     format: Option<Format>,
-    /// Where to write it, '-' for standard output
+    /// Output file, or '-' for standard output
     #[arg(short, long, value_name = "FILE")]
     output: PathBuf,
 }
@@ -82,11 +82,10 @@ pub(crate) struct Region {
 enum Format {
     Png,
     Jpg,
-    /// 8-bit RGB, row after row
+    /// 8-bit RGB in row-major order
     Raw,
 }
 
-/// Runs one of them.
 pub(crate) fn run(terminal: Terminal, command: SlideCommand) -> anyhow::Result<()> {
     match command {
         SlideCommand::Info(options) => info(terminal, &options),
@@ -166,7 +165,7 @@ fn region(terminal: Terminal, options: &Region) -> anyhow::Result<()> {
         (None, "png") => Format::Png,
         (None, "jpg" | "jpeg") => Format::Jpg,
         (None, "raw" | "rgb") => Format::Raw,
-        (None, _) => return Err(WrongUsage("which format? Say it with --format png, jpg or raw".to_owned()).into()),
+        (None, _) => return Err(WrongUsage("cannot infer the output format: pass --format png, jpg or raw".to_owned()).into()),
     };
     let (slide, _) = open(&options.file)?;
     let pixels: Rgb = slide.region(options.x, options.y, options.level, options.width, options.height)?;
@@ -195,7 +194,7 @@ fn write(path: &Path, bytes: &[u8]) -> anyhow::Result<()> {
     fs::write(path, bytes).with_context(|| format!("cannot write {}", path.display()))
 }
 
-/// What was written, unless the result itself went there.
+/// Prints the result, unless the image itself went to standard output.
 fn told(terminal: Terminal, path: &Path, result: &serde_json::Value) -> anyhow::Result<()> {
     match (terminal.json, is_stdout(path)) {
         (_, true) => Ok(()),

@@ -1,4 +1,4 @@
-//! `spaces`: where files lie that belong together, for whom, and how much of them there may be.
+//! `spaces`: manages spaces, their members and their quotas.
 
 use super::{Context, every};
 use crate::{
@@ -14,68 +14,69 @@ use microtome_proto::{
 };
 use std::time::Duration;
 
-/// Spaces: who may read and write where, and how much.
+/// Manages spaces, their permissions and their quotas.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Spaces {
-    /// List the spaces that you have to do with
+    /// List the spaces that you have access to
     List,
     /// Show a space
     Show(Named),
-    /// Describe a space, or change what is said of it; what is not named stays
+    /// Create or update a space; omitted settings are left unchanged
     Set(Set),
-    /// Take a space away; refused while anything lies in it
+    /// Delete a space, which must be empty
     Rm(Named),
 }
 
-/// A space.
+/// Selects a space by name.
 #[derive(Debug, Args)]
 pub(crate) struct Named {
-    /// Its name
+    /// Space name
     name: String,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Seen {
-    /// By its members
+    /// Members only
     Private,
-    /// By everybody with a token that reads
+    /// Anyone with a token that allows reading
     Public,
-    /// By everybody
+    /// Anyone, without a token
     Anonymous,
 }
 
-/// See [`Spaces::Set`].
+/// See [`SpacesCommand::Set`].
 #[derive(Debug, Args)]
 pub(crate) struct Set {
-    /// Its name
+    /// Space name
     name: String,
-    /// Who may read what lies in it
+    /// Who can read the space's files
     #[arg(long, value_enum)]
     visibility: Option<Seen>,
-    /// A member and what they may do: user:u-7=writer, team:t-2=reader, dropper or manager
+    /// Set a member's role (dropper, reader, writer or manager), such as user:u-7=writer or team:t-2=reader
     #[arg(long = "member", value_name = "MEMBER=ROLE", value_parser = parse_member)]
     members: Vec<(Member, SpaceRole)>,
-    /// Somebody who is a member no longer
+    /// Remove a member
     #[arg(long = "no-member", value_name = "MEMBER")]
     no_members: Vec<Member>,
-    /// Most bytes that lie in it: 500GiB, or none
+    /// Maximum total size, such as 500GiB, or 'none'
     #[arg(long, value_name = "SIZE", value_parser = or_none::<Size>)]
     quota: Option<Limit<Size>>,
-    /// Most of one owner's bytes
+    /// Maximum total size per owner, or 'none'
     #[arg(long, value_name = "SIZE", value_parser = or_none::<Size>)]
     quota_per_owner: Option<Limit<Size>>,
-    /// After which time its materials are deleted: 30m, 12h, 7d, or none
+    /// Delete materials after this time, such as 30m, 12h or 7d, or 'none'
     #[arg(long, value_name = "TIME", value_parser = span_or_none)]
     expires_in: Option<Limit<Duration>>,
-    /// After which time without a reader they are
+    /// Delete materials that have not been read for this time, or 'none'
     #[arg(long, value_name = "TIME", value_parser = span_or_none)]
     idle_expires_in: Option<Limit<Duration>>,
-    /// Where its files were served by another system: requests for /v1/AUTH_lab/reports/… are led to them; 'none' for nowhere
+    /// URL path at which a previous system served the files, such as /v1/AUTH_lab/reports; requests below it are routed
+    /// to this space; 'none' clears the list
     #[arg(long = "former-address", value_name = "PATH")]
     former_addresses: Vec<String>,
 }
 
-/// What was named, or that there is none.
+/// A limit, or `None` if the argument was 'none'.
 #[derive(Debug, Clone, Copy)]
 struct Limit<T>(Option<T>);
 
@@ -88,12 +89,11 @@ fn span_or_none(text: &str) -> Result<Limit<Duration>, String> {
 }
 
 fn parse_member(text: &str) -> Result<(Member, SpaceRole), String> {
-    let (member, role) = text.split_once('=').ok_or("write MEMBER=ROLE: user:u-7=writer")?;
-    let role = serde_json::from_value(role.into()).map_err(|_| "a role is dropper, reader, writer or manager")?;
+    let (member, role) = text.split_once('=').ok_or("expected MEMBER=ROLE, such as user:u-7=writer")?;
+    let role = serde_json::from_value(role.into()).map_err(|_| "the role must be dropper, reader, writer or manager")?;
     Ok((member.parse().map_err(|error: microtome_proto::space::InvalidMember| error.to_string())?, role))
 }
 
-/// Runs the command.
 pub(crate) async fn run(context: &Context, command: Spaces) -> anyhow::Result<()> {
     match command {
         Spaces::List => list(context).await,
@@ -110,7 +110,7 @@ pub(crate) async fn run(context: &Context, command: Spaces) -> anyhow::Result<()
         }
         Spaces::Rm(Named { name }) => {
             context.cluster.forget_space(&name).await?;
-            context.terminal.line(&format!("took the space '{name}' away"))
+            context.terminal.line(&format!("deleted the space '{name}'"))
         }
     }
 }
@@ -137,7 +137,7 @@ impl Set {
                 .then(|| self.former_addresses.iter().filter(|address| *address != "none").cloned().collect()),
         };
         if patch.members.len() < self.members.len() + self.no_members.len() {
-            return Err(WrongUsage("a member is named twice".to_owned()));
+            return Err(WrongUsage("a member is specified more than once".to_owned()));
         }
         Ok(patch)
     }
@@ -149,7 +149,7 @@ async fn list(context: &Context) -> anyhow::Result<()> {
         return context.terminal.document(&spaces);
     }
     if spaces.is_empty() {
-        note("no spaces yet: 'microtome spaces set NAME' describes one");
+        note("no spaces yet: create one with 'microtome spaces set NAME'");
         return Ok(());
     }
     let row = |space: &Space| {
@@ -179,7 +179,7 @@ fn shown(context: &Context, space: &Space) -> anyhow::Result<()> {
         ("quota per owner", bytes(described.quota_bytes_per_owner)),
     ];
     pairs.extend(described.expires_in_s.map(|seconds| ("expires in", format!("{seconds} s"))));
-    pairs.extend(described.idle_expires_in_s.map(|seconds| ("unused, in", format!("{seconds} s"))));
+    pairs.extend(described.idle_expires_in_s.map(|seconds| ("idle expiry", format!("{seconds} s"))));
     pairs.extend(described.former_addresses.iter().map(|address| ("former address", address.clone())));
     pairs.extend(space.created_at.map(|at| ("described", time(at))));
     pairs.extend(described.members.iter().map(|(member, role)| ("member", format!("{member}  {}", name_of(role)))));

@@ -1,4 +1,4 @@
-//! `microtome token`: whoever knows the cluster's secret, or has its key, can make a token.
+//! `microtome token`: creates tokens with the cluster's secret or signing key, and revokes tokens.
 
 use super::Context;
 use crate::{
@@ -14,63 +14,63 @@ use microtome_proto::{
 };
 use std::{io::Read as _, path::PathBuf, time::Duration};
 
-/// Who a token is for.
+/// Role of a token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum For {
-    /// May do everything
+    /// Full access
     Administrator,
-    /// Sends files to one space (--space), and reads nothing back
+    /// Can upload to one space (--space) but cannot read
     Uploader,
-    /// Sends files to one space (--space), and reads what lies there
+    /// Can upload to and read from one space (--space)
     Member,
-    /// Reads one material (--material)
+    /// Can read one material (--material)
     Viewer,
 }
 
-/// Longest text in which a token is looked for, in bytes.
+/// Maximum number of bytes read from standard input for a token.
 const TEXT_LEN_MAX: u64 = 16 << 10;
 
-/// What else is done with tokens.
+/// Subcommands of `token`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Act {
-    /// Take a token back: it counts no more from now on
+    /// Revoke a token
     Revoke {
-        /// The token; '-' reads it from standard input, where others do not see it
+        /// Token to revoke; '-' reads it from standard input, which keeps it out of the process list
         #[arg(value_name = "TOKEN")]
         taken_back: String,
     },
 }
 
-/// Makes a token.
+/// Creates a token.
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Token {
     #[command(subcommand)]
     pub(crate) act: Option<Act>,
-    /// Who it is for: an uploader where --space is given, a viewer where --material is, an administrator otherwise
+    /// Role of the token; defaults to uploader with --space, viewer with --material, and administrator otherwise
     #[arg(long, value_enum)]
     role: Option<For>,
-    /// The space that an uploader or a member sends to
+    /// Space that an uploader or member token is limited to
     #[arg(long, value_name = "NAME")]
     space: Option<String>,
-    /// The material that a viewer reads
+    /// Material that a viewer token is limited to
     #[arg(long, value_name = "ID", conflicts_with = "space")]
     material: Option<MaterialId>,
-    /// How long it is valid: 90s, 30m, 12h, 7d
+    /// Token lifetime, such as 90s, 30m, 12h or 7d
     #[arg(long, alias = "for", value_name = "TIME", default_value = "12h", value_parser = parse_duration)]
     expires_in: Duration,
-    /// Who carries it, for the servers' logs [default: its role]
+    /// Name of the token's holder, shown in server logs [default: the role]
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
-    /// Print the public key of the cluster's signing key instead, as a JWKS for 'verifying_keys_file'
+    /// Print the cluster's public signing key instead, as a JWKS for 'verifying_keys_file'
     #[arg(long, conflicts_with_all = ["role", "space", "material", "name"])]
     public_key: bool,
-    /// The configuration with the secret or the key
+    /// Configuration file that contains the secret or the signing key
     #[arg(long, value_name = "FILE", env = "MICROTOME_CONFIG")]
     config: Option<PathBuf>,
 }
 
-/// Prints a token, or takes one back.
+/// Prints a new token or revokes an existing one.
 pub(crate) async fn run(context: &Context, options: &Token) -> anyhow::Result<()> {
     let terminal = context.terminal;
     if let Some(Act::Revoke { taken_back }) = &options.act {
@@ -80,14 +80,14 @@ pub(crate) async fn run(context: &Context, options: &Token) -> anyhow::Result<()
             std::io::stdin().take(TEXT_LEN_MAX).read_to_string(&mut text)?;
         }
         context.cluster.revoke_token(text.trim()).await?;
-        note("the token counts no more; nodes hear of it with their next heartbeats");
+        note("token revoked; nodes will reject it after their next heartbeat");
         return Ok(());
     }
     let role = options.role()?;
     let auth = Layers::load(options.config.as_deref())?.auth()?;
     let signer = auth.signer()?.context(
-        "there is no secret to sign with: name the file that has it with --config, or set MICROTOME_AUTH_SECRET. \
-         A cluster without a secret needs no token",
+        "there is no secret to sign with: pass the configuration file with --config, or set MICROTOME_AUTH_SECRET. A \
+         cluster without a secret needs no token",
     )?;
     if options.public_key {
         let keys =
@@ -119,7 +119,7 @@ impl Token {
             _ => For::Administrator,
         };
         if self.space.as_ref().is_some_and(|space| space.is_empty() || space.len() > 255) {
-            return Err(WrongUsage("a space's name has 1 to 255 bytes".to_owned()));
+            return Err(WrongUsage("a space name must be 1 to 255 bytes long".to_owned()));
         }
         match (self.role.unwrap_or(fitting), fitting) {
             (For::Uploader, For::Uploader) => Ok(Role::Uploader),
@@ -127,11 +127,11 @@ impl Token {
             (For::Viewer, For::Viewer) => Ok(Role::Viewer),
             (For::Administrator, For::Administrator) => Ok(Role::Administrator),
             (For::Uploader | For::Member, _) => {
-                Err(WrongUsage("an uploader or a member sends to one space: name it with --space".to_owned()))
+                Err(WrongUsage("the uploader and member roles require --space".to_owned()))
             }
-            (For::Viewer, _) => Err(WrongUsage("a viewer reads one material: name it with --material".to_owned())),
+            (For::Viewer, _) => Err(WrongUsage("the viewer role requires --material".to_owned())),
             (For::Administrator, _) => {
-                Err(WrongUsage("an administrator is bound to no space and no material".to_owned()))
+                Err(WrongUsage("an administrator token cannot be limited to a space or a material".to_owned()))
             }
         }
     }

@@ -1,5 +1,4 @@
-//! `[auth]`: by what tokens are checked. Keys and files are looked at here, so that what is wrong with them is told with the
-//! line that names them.
+//! `[auth]` and `[accounts]`. Keys and files are validated here, so that errors can name the configuration line.
 
 use super::{
     ConfigError, Layers, Setting,
@@ -17,11 +16,11 @@ use std::{
 };
 use toml::Spanned;
 
-/// Longest file with a secret, a key or a set of keys, in bytes.
+/// Maximum size of a secret, key or key set file, in bytes.
 const FILE_LEN_MAX: u64 = 256 << 10;
 
 impl Layers {
-    /// By what tokens are checked.
+    /// Resolves the settings for verifying tokens.
     pub(crate) fn auth(&self) -> Result<Settings, ConfigError> {
         let written = &self.file.auth;
         let secret = self.secret((&written.secret, "AUTH_SECRET"), (&written.secret_file, "AUTH_SECRET_FILE"))?;
@@ -56,7 +55,7 @@ impl Layers {
         if let Some(pair) = same_issuer(&written.providers) {
             return Err(self.at(pair, format!("two providers have the issuer '{}'", pair.get_ref())));
         }
-        // What is left can only be that servers have nothing to sign with.
+        // The only remaining error is that the servers have no signing secret or key.
         settings.check().map_err(|error| match written.providers.first() {
             Some(provider) => self.at(&provider.issuer, error),
             None => ConfigError::at("[auth]", error),
@@ -64,7 +63,7 @@ impl Layers {
         Ok(settings)
     }
 
-    /// How people get accounts.
+    /// Resolves `[accounts]`.
     pub(super) fn accounts(&self) -> Result<Accounts, ConfigError> {
         fn parsed<T: Default + std::str::FromStr<Err = String>>(
             text: Option<Setting<String>>,
@@ -81,8 +80,8 @@ impl Layers {
         })
     }
 
-    /// The first user's password, where it is not to be drawn. Administrators delete the file when that user exists, so a
-    /// coordinator with a state starts without it.
+    /// Returns the first user's password, or `None` to generate one. Administrators delete the file once the user
+    /// exists, so it may be missing if the coordinator already has state.
     pub(crate) fn first_password(&self, data_dir: &Path) -> Result<Option<Secret>, ConfigError> {
         let Some(file) = self.get(&self.file.auth.first_password_file, None, "AUTH_FIRST_PASSWORD_FILE")? else {
             return Ok(None);
@@ -101,7 +100,7 @@ impl Layers {
         }
     }
 
-    /// A secret by which tokens are made.
+    /// Resolves and validates a secret for signing tokens.
     fn secret(
         &self,
         value: (&Value<String>, &str),
@@ -114,7 +113,7 @@ impl Layers {
         self.private(value, file)?.map(checked).transpose()
     }
 
-    /// What nobody is to see, from the configuration itself or from a file that it names.
+    /// Resolves a confidential value that is given either inline or in a file.
     pub(super) fn private(
         &self,
         (value, variable): (&Value<String>, &str),
@@ -123,13 +122,13 @@ impl Layers {
         let secret = self.get(value, None, variable)?;
         let file = self.get(file, None, file_variable)?;
         let (secret, file) = match (secret, file) {
-            // A variable comes before the file, whichever of the two forms it has.
+            // An environment variable overrides the configuration file, in either form.
             (Some(secret), Some(file)) => match (secret.is_variable(), file.is_variable()) {
                 (true, false) => (Some(secret), None),
                 (false, true) => (None, Some(file)),
                 _ => {
                     let name = variable.rsplit('_').next().unwrap_or_default().to_lowercase();
-                    return Err(file.wrong(format!("'{name}' is set too: one of the two is enough")));
+                    return Err(file.wrong(format!("'{name}' is set too: set only one of the two")));
                 }
             },
             one => one,
@@ -140,14 +139,14 @@ impl Layers {
         })
     }
 
-    /// The secret in a file. What cannot be seen in it counts, as it always did: servers must agree on each byte.
+    /// Reads a secret from a file. Invisible characters are kept, because all servers must agree on every byte.
     fn secret_in(&self, file: Setting<String>) -> Result<Setting<String>, ConfigError> {
         let bytes = read_bytes(&file)?;
         let mark = if bytes.starts_with(text::UTF8_MARK) { "\u{feff}" } else { "" };
         let secret = format!("{mark}{}", decode(&file, bytes)?.trim_end());
         if let Some((_, name)) = text::find_invisible(&secret) {
             let what = format!(
-                "{} has {name} in its secret, which counts: write the file without it on every server",
+                "{} contains {name}, which is treated as part of the secret: remove it on every server",
                 file.value
             );
             self.doubt(file.place.as_ref(), &what);
@@ -168,9 +167,9 @@ impl Layers {
                 KeysAt::Url(url.get_ref().clone())
             }
             (None, Some(file)) => KeysAt::File(key_set(&setting(file))?),
-            (Some(_), Some(file)) => return Err(self.at(file, "'jwks_url' is set too: one of the two is enough")),
+            (Some(_), Some(file)) => return Err(self.at(file, "'jwks_url' is set too: set only one of the two")),
             (None, None) => {
-                return Err(self.at(&written.issuer, "where are its keys? Set 'jwks_url', or 'jwks_file'"));
+                return Err(self.at(&written.issuer, "the provider has no keys: set 'jwks_url' or 'jwks_file'"));
             }
         };
         let audiences = match written.audience.get_ref() {
@@ -180,7 +179,7 @@ impl Layers {
         if audiences.is_empty() || audiences.iter().any(String::is_empty) {
             return Err(self.at(
                 &written.audience,
-                "an audience is needed: tokens of this issuer that are for others count for nothing",
+                "an audience is needed, so that this issuer's tokens for other services are rejected",
             ));
         }
         let role = |value: &Value<String>, what| value.as_ref().map(|text| required(text, what)).transpose();
@@ -190,9 +189,9 @@ impl Layers {
         match (&written.role_claim, written.administrator_role.as_ref().or(written.member_role.as_ref())) {
             (Some(_), Some(_)) | (None, None) => {}
             (Some(claim), None) => {
-                return Err(self.at(claim, "what does it say? Set 'administrator_role', or 'member_role', too"));
+                return Err(self.at(claim, "'role_claim' requires 'administrator_role' or 'member_role'"));
             }
-            (None, Some(role)) => return Err(self.at(role, "which claim has it? Set 'role_claim', too")),
+            (None, Some(role)) => return Err(self.at(role, "this role requires 'role_claim'")),
         }
         let policy = Policy {
             issuer: required(&written.issuer, "issuer")?,
@@ -212,14 +211,14 @@ impl Layers {
     }
 }
 
-/// The second of two providers whose tokens could not be told apart.
+/// Returns the first issuer that repeats an earlier one.
 fn same_issuer(all: &[Written]) -> Option<&Spanned<String>> {
     let issuers: Vec<_> = all.iter().map(|provider| &provider.issuer).collect();
     let twice = |at: usize| issuers[..at].iter().any(|other| other.get_ref() == issuers[at].get_ref());
     (0..issuers.len()).find(|&at| twice(at)).map(|at| issuers[at])
 }
 
-/// A file with a set of keys, which must be one already now; servers read it again when it changes.
+/// Validates a JWKS file at startup. Servers reload it when it changes.
 fn key_set(file: &Setting<String>) -> Result<PathBuf, ConfigError> {
     let wrong = |error: InvalidKey| file.wrong(format!("{}: {error}", file.value));
     let set = Jwks::read(&read_bytes(file)?).map_err(wrong)?;

@@ -1,4 +1,4 @@
-//! What a value must be, beyond its form.
+//! Validation of individual settings, beyond their syntax.
 
 use super::{ConfigError, Listed, NodeConfig, Setting, size::Span};
 use microtome_node::CheckConfig;
@@ -10,20 +10,20 @@ use std::{collections::BTreeMap, net::IpAddr, path::Path, time::Duration};
 
 /// Shortest time between heartbeats, in milliseconds.
 const HEARTBEAT_MS_MIN: u64 = 50;
-/// Longest span of any of the three, in milliseconds: a day.
+/// Upper limit of the heartbeat, unreachable and down times: one day, in milliseconds.
 const TIMING_MS_MAX: u64 = 86_400_000;
-/// Longest time for a check.
+/// Maximum timeout of an upload check.
 const CHECK_WITHIN_MAX: Duration = Duration::from_secs(86_400);
-/// Most checks at once on a node.
+/// Maximum number of concurrent checks per node.
 const CHECKS_AT_ONCE_MAX: usize = 64;
-/// Most runs at once on a node.
+/// Maximum number of concurrent runs per node.
 const RUNS_MAX: usize = 1024;
 
 pub(super) fn listen(listen: Setting<String>) -> Result<String, ConfigError> {
     let port = listen.value.rsplit_once(':').filter(|(host, _)| !host.is_empty());
     if port.is_none_or(|(_, port)| port.parse::<u16>().is_err()) {
         let what =
-            format!("'{}' is no address to listen on: write HOST:PORT, 127.0.0.1:7400 for example", listen.value);
+            format!("'{}' is not a valid listen address: expected HOST:PORT, such as 127.0.0.1:7400", listen.value);
         return Err(listen.wrong(what));
     }
     Ok(listen.value)
@@ -33,7 +33,7 @@ pub(super) fn url(url: &Setting<String>) -> Result<String, ConfigError> {
     microtome_client::check_address(&url.value).map_err(|error| url.wrong(error))
 }
 
-/// Where a coordinator is reached: what the list says, where it is listed. Everybody else goes by the list.
+/// Returns a coordinator's URL. It must match the coordinator list, because all other servers use that.
 pub(super) fn own_url(
     said: Option<&Setting<String>>,
     id: CoordinatorId,
@@ -43,14 +43,15 @@ pub(super) fn own_url(
     let address = url(said)?;
     match listed {
         Some(listed) if listed != address => Err(said.wrong(format!(
-            "coordinator {id} is listed with the url {listed}, and all others go by that: leave {address} out, or list it \
-             in every server's 'coordinators' instead"
+            "coordinator {id} is listed with the url {listed}, which all other servers use: leave {address} out, or \
+             change 'coordinators' on every server"
         ))),
         _ => Ok(Some(address)),
     }
 }
 
-/// The node's address where only its own machine reaches it, and a coordinator that others reach: it would send them there.
+/// Detects a node with a loopback address and a remote coordinator, which would direct clients to an unreachable
+/// address. Returns both addresses.
 pub(crate) fn only_here(node: &NodeConfig) -> Option<(&str, &str)> {
     let address = node.url.as_ref().unwrap_or(&node.listen);
     let told = node.coordinators.iter().find(|coordinator| !is_loopback(coordinator))?;
@@ -60,7 +61,7 @@ pub(crate) fn only_here(node: &NodeConfig) -> Option<(&str, &str)> {
 fn is_loopback(address: &str) -> bool {
     let rest = address.split_once("://").map_or(address, |(_, rest)| rest);
     let authority = rest.split('/').next().unwrap_or_default();
-    // What stands in brackets has colons of its own.
+    // Bracketed IPv6 addresses contain colons.
     let host = authority.rsplit_once(':').filter(|(_, port)| !port.ends_with(']')).map_or(authority, |(host, _)| host);
     let ip = host.trim_start_matches('[').trim_end_matches(']').parse::<IpAddr>();
     host == "localhost" || ip.is_ok_and(|ip| ip.is_loopback())
@@ -75,21 +76,21 @@ pub(super) fn authority(url: &str) -> Option<String> {
 
 pub(super) fn name(name: Setting<String>) -> Result<String, ConfigError> {
     if name.value.is_empty() || name.value.len() > NAME_LEN_MAX || name.value.chars().any(char::is_control) {
-        return Err(name.wrong(format!("a name has 1 to {NAME_LEN_MAX} bytes and no control characters")));
+        return Err(name.wrong(format!("a name must be 1 to {NAME_LEN_MAX} bytes long and contain no control characters")));
     }
     Ok(name.value)
 }
 
 pub(super) fn population(population: &Setting<u32>) -> Result<u32, ConfigError> {
     if !(1..=POPULATION_MAX).contains(&population.value) {
-        return Err(population.wrong(format!("population = {} is not within 1 and {POPULATION_MAX}", population.value)));
+        return Err(population.wrong(format!("population = {} is not between 1 and {POPULATION_MAX}", population.value)));
     }
     Ok(population.value)
 }
 
 pub(super) fn at_least_one(key: &str, number: &Setting<usize>) -> Result<usize, ConfigError> {
     match number.value {
-        0 => Err(number.wrong(format!("{key} = 0: without copies under way no lost one is made again"))),
+        0 => Err(number.wrong(format!("{key} = 0 would prevent lost replicas from being replaced: use at least 1"))),
         number => Ok(number),
     }
 }
@@ -101,18 +102,18 @@ pub(super) fn runs_max(runs: &Setting<usize>) -> Result<usize, ConfigError> {
     Ok(runs.value)
 }
 
-/// A program is named by its path: a name would be looked for where the environment says.
+/// Requires an absolute path, so that the program does not depend on `PATH`.
 pub(super) fn check_program(program: Setting<Vec<String>>) -> Result<Vec<String>, ConfigError> {
     match program.value.first() {
         Some(path) if Path::new(path).is_absolute() => Ok(program.value),
-        Some(name) => Err(program.wrong(format!("'{name}' is no whole path of a program: write /usr/bin/… and so on"))),
-        None => Err(program.wrong("it is empty: name a program and its arguments, or leave it out")),
+        Some(name) => Err(program.wrong(format!("'{name}' is not an absolute path, such as /usr/bin/…"))),
+        None => Err(program.wrong("the list is empty: specify a program and its arguments, or remove the setting")),
     }
 }
 
 pub(super) fn check_refuse_on(statuses: Setting<Vec<u8>>) -> Result<Vec<u8>, ConfigError> {
     match statuses.value.contains(&0) {
-        true => Err(statuses.wrong("a check that ends with 0 accepts the file: name exit statuses from 1 to 255")),
+        true => Err(statuses.wrong("exit status 0 always accepts the file: use statuses from 1 to 255")),
         false => Ok(statuses.value),
     }
 }
@@ -127,21 +128,21 @@ pub(super) fn check_url(url: Setting<String>) -> Result<String, ConfigError> {
 pub(super) fn check_within(within: &Setting<Span>) -> Result<Duration, ConfigError> {
     match within.value.0 {
         time if (Duration::from_secs(1)..=CHECK_WITHIN_MAX).contains(&time) => Ok(time),
-        _ => Err(within.wrong("a check may take 1 s to 1 d")),
+        _ => Err(within.wrong("the check timeout must be between 1 s and 1 d")),
     }
 }
 
 pub(super) fn checks_at_once(at_once: &Setting<usize>) -> Result<usize, ConfigError> {
     match at_once.value {
         1..=CHECKS_AT_ONCE_MAX => Ok(at_once.value),
-        other => Err(at_once.wrong(format!("at_once = {other} is not within 1 and {CHECKS_AT_ONCE_MAX}"))),
+        other => Err(at_once.wrong(format!("at_once = {other} is not between 1 and {CHECKS_AT_ONCE_MAX}"))),
     }
 }
 
 pub(super) fn labels(labels: Setting<BTreeMap<String, String>>) -> Result<BTreeMap<String, String>, ConfigError> {
     let fits = |text: &String| text.len() <= NAME_LEN_MAX && !text.chars().any(char::is_control);
     if labels.value.len() > LABELS_MAX {
-        return Err(labels.wrong(format!("a node has at most {LABELS_MAX} labels, not {}", labels.value.len())));
+        return Err(labels.wrong(format!("a node can have at most {LABELS_MAX} labels, not {}", labels.value.len())));
     }
     if let Some((key, _)) = labels.value.iter().find(|(key, value)| key.is_empty() || !fits(key) || !fits(value)) {
         return Err(
@@ -151,7 +152,7 @@ pub(super) fn labels(labels: Setting<BTreeMap<String, String>>) -> Result<BTreeM
     Ok(labels.value)
 }
 
-/// Silence must last longer than a heartbeat to mean something, and longer still to cost copies.
+/// Requires `heartbeat_ms < unreachable_after_ms < down_after_ms`.
 pub(super) fn timing(
     heartbeat: &Setting<u64>,
     unreachable: &Setting<u64>,
@@ -167,7 +168,7 @@ pub(super) fn timing(
     more(("down_after_ms", down), ("unreachable_after_ms", unreachable))
 }
 
-/// A node is down before all that it holds is copied. Where only `down_after_ms` was written, and is longer, both end together.
+/// Repair cannot start before a node is down. The default is raised to `down_after_ms` if necessary.
 pub(super) fn repair_after(repair: &Setting<u64>, down: &Setting<u64>) -> Result<u64, ConfigError> {
     if repair.place.is_some() && repair.value < down.value {
         let (repair_ms, down_ms) = (repair.value, down.value);
@@ -182,7 +183,7 @@ fn more(larger: (&str, &Setting<u64>), smaller: (&str, &Setting<u64>)) -> Result
     if larger.1.value > smaller.1.value {
         return Ok(());
     }
-    // Whoever wrote only one of the two is told about that one.
+    // If only one of the two was set, report the error there.
     let written = if larger.1.place.is_some() { larger.1 } else { smaller.1 };
     let (larger, smaller) = ((larger.0, larger.1.value), (smaller.0, smaller.1.value));
     Err(written.wrong(format!("{} ({}) must be more than {} ({})", larger.0, larger.1, smaller.0, smaller.1)))
@@ -202,7 +203,7 @@ pub(super) fn coordinators(all: Vec<Listed>) -> Result<BTreeMap<CoordinatorId, S
             return Err(one.url.wrong(format!("two coordinators have the url {address}")));
         }
         if checked.len() == COORDINATORS_MAX {
-            return Err(one.id.wrong(format!("more than {COORDINATORS_MAX} coordinators only make writes slow")));
+            return Err(one.id.wrong(format!("at most {COORDINATORS_MAX} coordinators are supported: more would only slow down writes")));
         }
         checked.insert(id, address);
     }

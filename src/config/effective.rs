@@ -1,4 +1,4 @@
-//! What a configuration comes to: each value that was looked up, and where it was found. Secrets are left out.
+//! The effective configuration: every resolved value and its origin. Secrets are redacted.
 
 use serde::Serialize;
 use std::{
@@ -6,18 +6,18 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-/// Settings whose values nobody is to see, by the names of their variables.
+/// Variable names of the settings to redact.
 pub(super) const SECRETS: [&str; 3] = ["AUTH_SECRET", "AUTH_PREVIOUS_SECRET", "MESSAGES_SMTP"];
 
 /// A value as the servers use it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct EffectiveValue {
     pub(crate) value: String,
-    /// A line, a variable or a flag; 'default' where it was written nowhere.
+    /// A line, a variable, a flag or "default".
     pub(crate) from: String,
 }
 
-/// All values that were looked up, by the names of their variables.
+/// All resolved values, by variable name.
 #[derive(Debug, Default)]
 pub(super) struct EffectiveValues(Mutex<BTreeMap<String, EffectiveValue>>);
 
@@ -28,7 +28,7 @@ impl EffectiveValues {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(variable.to_owned(), value);
     }
 
-    /// A value that follows from others, where it was not written itself.
+    /// Records a derived value, unless it was set explicitly.
     pub(super) fn record_derived(&self, variable: &str, value: String, from: &str) {
         let value = EffectiveValue { value, from: from.to_owned() };
         self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(variable.to_owned()).or_insert(value);

@@ -1,4 +1,4 @@
-//! `cluster.toml` as it is written: sections, keys, and where each value stands.
+//! The structure of `cluster.toml`, with the source position of each value.
 
 use super::{
     ConfigError, Place,
@@ -11,10 +11,10 @@ use serde::Deserialize;
 use std::{collections::BTreeMap, fs, ops::Range, path::Path};
 use toml::Spanned;
 
-/// Longest configuration accepted, in bytes.
+/// Maximum file size, in bytes.
 const FILE_LEN_MAX: u64 = 1 << 20;
 
-/// A value that may be left out.
+/// An optional value with its source position.
 pub(crate) type Value<T> = Option<Spanned<T>>;
 
 /// The whole file.
@@ -30,7 +30,7 @@ pub(crate) struct File {
     pub(crate) checks: Checks,
     pub(crate) programs: Programs,
     pub(crate) messages: Messages,
-    /// The file's name and text, for the lines in messages.
+    /// The file's name and text, for line numbers in errors.
     #[serde(skip)]
     source: Source,
 }
@@ -110,9 +110,9 @@ pub(crate) struct Provider {
     pub(crate) space_claim: Value<String>,
 }
 
-/// A text, or a list of them.
+/// A string or a list of strings.
 #[derive(Debug, Deserialize)]
-#[serde(untagged, expecting = "a text or a list of texts")]
+#[serde(untagged, expecting = "a string or a list of strings")]
 pub(crate) enum OneOrMore {
     One(String),
     More(Vec<String>),
@@ -150,7 +150,7 @@ pub(crate) struct Node {
     pub(crate) coordinators: Value<Vec<String>>,
 }
 
-/// `[checks]`: of nodes.
+/// `[checks]`: used by nodes.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct Checks {
@@ -162,7 +162,7 @@ pub(crate) struct Checks {
     pub(crate) at_once: Value<usize>,
 }
 
-/// `[programs]`: of nodes.
+/// `[programs]`: used by nodes.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct Programs {
@@ -171,7 +171,7 @@ pub(crate) struct Programs {
     pub(crate) grants: BTreeMap<String, WrittenGrant>,
 }
 
-/// `[messages]`: of coordinators, the same on all of them.
+/// `[messages]`: the same on all coordinators.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct Messages {
@@ -186,7 +186,7 @@ pub(crate) struct Messages {
 }
 
 impl File {
-    /// Reads and checks the form of a file.
+    /// Reads and parses a file.
     pub(crate) fn read(path: &Path) -> Result<Self, ConfigError> {
         let name = path.display().to_string();
         let failed = |cause: String| ConfigError::at(&name, format!("cannot be read: {cause}"));
@@ -199,7 +199,7 @@ impl File {
         Self::parse(&name, text)
     }
 
-    /// Checks the form of a text that is called `name` in messages.
+    /// Parses `text`. Errors refer to it as `name`.
     pub(crate) fn parse(name: &str, text: String) -> Result<Self, ConfigError> {
         match toml::from_str::<Self>(&text) {
             Ok(file) => Ok(Self { source: Source { name: name.to_owned(), text }, ..file }),
@@ -207,9 +207,9 @@ impl File {
                 let span = error.span();
                 let place = span.as_ref().map_or_else(|| name.to_owned(), |span| line_of(name, &text, span));
                 let mut message = plain(error.message());
-                // What was copied from a web page or a letter looks right and is not.
+                // Text pasted from a web page or an e-mail may contain invisible characters.
                 if let Some(name) = span.as_ref().and_then(|span| invisible_in_line(&text, span.start)) {
-                    message = format!("{name} stands in this line: type a plain space instead ({message})");
+                    message = format!("this line contains {name}: replace it with a plain space ({message})");
                 }
                 Err(match span.and_then(|span| key_before(&text, span.start)) {
                     Some(key) => ConfigError::at(place, format!("{key}: {message}")),
@@ -224,12 +224,12 @@ impl File {
         &self.source.text
     }
 
-    /// A value as it is written.
+    /// Returns the source text of a value.
     pub(crate) fn written<T>(&self, value: &Spanned<T>) -> &str {
         self.source.text.get(value.span()).unwrap_or_default()
     }
 
-    /// Where a value stands.
+    /// Returns the file name and line of a value.
     pub(crate) fn place<T>(&self, value: &Spanned<T>) -> Place {
         Place::new(line_of(&self.source.name, &self.source.text, &value.span()))
     }
@@ -240,19 +240,19 @@ fn line_of(name: &str, text: &str, span: &Range<usize>) -> String {
     format!("{name}, line {}", before.matches('\n').count() + 1)
 }
 
-/// What looks like a space in the line of this place, and is none.
+/// Returns the name of an invisible character on the line that contains offset `at`.
 fn invisible_in_line(text: &str, at: usize) -> Option<&'static str> {
     let begin = text.get(..at)?.rfind('\n').map_or(0, |end| end + 1);
     text::find_invisible(text[begin..].lines().next()?).map(|(_, name)| name)
 }
 
-/// The key whose value stands at `at`, where both are on one line.
+/// Returns the key of the value at offset `at`, if both are on one line.
 fn key_before(text: &str, at: usize) -> Option<&str> {
     let line = text.get(..at)?.rsplit('\n').next()?;
     line.split_once('=').map(|(key, _)| key.trim())
 }
 
-/// serde's words in those of the file's reader.
+/// Rewrites a serde error in terms of the configuration file.
 fn plain(message: &str) -> String {
     if let Some(described) = super::unknown::describe_unknown_key(message.trim()) {
         return described;

@@ -1,6 +1,6 @@
-//! The servers' configuration: `cluster.toml`, over it the environment, over that the command line.
+//! Server configuration. Command-line flags override environment variables, which override `cluster.toml`.
 //!
-//! Every value has a default. A wrong one is refused with the line, the variable or the flag that it came from.
+//! Every value has a default. Errors name the line, variable or flag that the invalid value came from.
 
 mod auth;
 mod checks;
@@ -40,16 +40,16 @@ use text::{FromText, comma_list};
 use unknown::UnknownVariable;
 pub(crate) use unknown::find_misspelt_variables;
 
-/// Whoever was interrupted before a weekend goes on after it.
+/// Long enough to resume an upload after a weekend.
 const UPLOADS_EXPIRE_AFTER: Duration = Duration::from_secs(3 * 86_400);
 /// A scrub reads 2.7 TB a day.
 const SCRUB_RATE: u64 = 32 << 20;
-/// A scanner reads a slide of 25 GB in a few minutes.
+/// A virus scanner reads a 25 GB slide in a few minutes.
 const CHECK_WITHIN: Duration = Duration::from_secs(600);
 const CHECKS_AT_ONCE: usize = 2;
 const SCRUB_EVERY: Duration = Duration::from_secs(7 * 86_400);
 
-/// A value is wrong; the text tells which, and where it was written.
+/// An invalid setting. The message names the value and its origin.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub(crate) struct ConfigError(String);
@@ -64,7 +64,7 @@ impl ConfigError {
     }
 }
 
-/// Where a value was written: a line, a variable, a flag.
+/// Where a value was set: a line of the file, a variable or a flag.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Place(String);
 
@@ -74,7 +74,7 @@ impl Place {
     }
 }
 
-/// A value, and where it was written; nowhere where it is the default.
+/// A value and its origin, which is `None` for a default.
 #[derive(Debug, Clone)]
 struct Setting<T> {
     value: T,
@@ -91,7 +91,7 @@ impl<T> Setting<T> {
     }
 }
 
-/// One of the coordinators as it is listed somewhere.
+/// An entry of the coordinator list.
 struct Listed {
     id: Setting<CoordinatorId>,
     url: Setting<String>,
@@ -183,7 +183,7 @@ const VARIABLES: [&str; 65] = [
     "MESSAGES_TEXT",
 ];
 
-/// What differs from machine to machine, as the command line gives it.
+/// Per-machine settings from the command line.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Flags {
     pub(crate) id: Option<CoordinatorId>,
@@ -196,22 +196,22 @@ pub(crate) struct Flags {
     pub(crate) labels: Vec<(String, String)>,
     /// URLs for a node, `ID=URL` for a coordinator.
     pub(crate) coordinators: Vec<String>,
-    /// Makes the data folder another node's.
+    /// Gives the data folder a new node identity.
     pub(crate) new_identity: bool,
 }
 
-/// The layers that a value is looked for in.
+/// The configuration file and the environment variables.
 pub(crate) struct Layers {
     file: File,
     variables: BTreeMap<String, String>,
-    /// What was looked up until now.
+    /// The values resolved so far.
     effective: EffectiveValues,
-    /// What may be a mistake in it.
+    /// Warnings about these values.
     doubts: Mutex<BTreeSet<String>>,
 }
 
 impl Layers {
-    /// From the file, where one is named, and this process's environment.
+    /// Loads the file, if any, and the process environment.
     pub(crate) fn load(path: Option<&Path>) -> Result<Self, ConfigError> {
         let file = path.map(File::read).transpose()?.unwrap_or_default();
         let variables = env::vars_os().filter_map(|(name, value)| {
@@ -233,7 +233,7 @@ impl Layers {
         Ok(Self { file, variables, effective: EffectiveValues::default(), doubts: Mutex::default() })
     }
 
-    /// What may be a mistake, also in the settings that were looked up until now.
+    /// Returns warnings about unknown variables and about the settings resolved so far.
     pub(crate) fn warnings(&self) -> Vec<String> {
         let unknown = self.variables.keys().filter_map(|name| UnknownVariable::of(name));
         let doubts = self.doubts.lock().unwrap_or_else(PoisonError::into_inner);
@@ -245,7 +245,7 @@ impl Layers {
         self.doubts.lock().unwrap_or_else(PoisonError::into_inner).insert(format!("{place}: {what}"));
     }
 
-    /// Which coordinator it is, and where its state lies: all that must be right before there is a state.
+    /// Resolves only the settings needed to initialise a coordinator's data folder.
     pub(crate) fn coordinator_folder(&self, flags: &Flags) -> Result<NewFolder, ConfigError> {
         let all = checks::coordinators(self.all_coordinators(&flags.coordinators)?)?;
         let id = self.own_id(flags.id, &all)?;
@@ -258,7 +258,7 @@ impl Layers {
         Ok(NewFolder { id, path: PathBuf::from(data_dir.value), cluster_name: checks::name(name)? })
     }
 
-    /// What a coordinator is to run with.
+    /// Resolves a coordinator's configuration.
     pub(crate) fn coordinator(&self, flags: &Flags) -> Result<CoordinatorConfig, ConfigError> {
         let all = checks::coordinators(self.all_coordinators(&flags.coordinators)?)?;
         let NewFolder { id, path: data_dir, cluster_name } = self.coordinator_folder(flags)?;
@@ -314,7 +314,7 @@ impl Layers {
         })
     }
 
-    /// What a node is to run with.
+    /// Resolves a node's configuration.
     pub(crate) fn node(&self, flags: &Flags) -> Result<NodeConfig, ConfigError> {
         let node = &self.file.node;
         let listen = self.get_or(&node.listen, flags.listen.as_deref(), "NODE_LISTEN", "127.0.0.1:7500".to_owned())?;
@@ -356,7 +356,7 @@ impl Layers {
         })
     }
 
-    /// How what is uploaded is checked; not at all, where neither a program nor a service is named.
+    /// Resolves `[checks]`. Returns `None` if neither a program nor a service is configured.
     fn checks(&self) -> Result<Option<CheckConfig>, ConfigError> {
         let written = &self.file.checks;
         let program = self.get(&written.program, None, "CHECKS_PROGRAM")?;
@@ -397,7 +397,7 @@ impl Layers {
         Ok(found)
     }
 
-    /// The flag or the variable, where there is one, over what was found below.
+    /// Overrides `fallback` with the flag or the variable, if either is set.
     fn over<T: FromText>(
         &self,
         below: Option<Setting<T>>,
@@ -463,7 +463,7 @@ impl Layers {
         Ok(self.or_default(found, variable, default))
     }
 
-    /// Numbers and URLs of all coordinators: from the flags, `MICROTOME_COORDINATORS` or the file.
+    /// Returns the IDs and URLs of all coordinators, from the flags, `MICROTOME_COORDINATORS` or the file.
     fn all_coordinators(&self, flags: &[String]) -> Result<Vec<Listed>, ConfigError> {
         match self.variables.get("MICROTOME_COORDINATORS") {
             _ if !flags.is_empty() => flags.iter().map(|text| Listed::parse(text, "--coordinator")).collect(),
@@ -478,7 +478,7 @@ impl Layers {
         }
     }
 
-    /// Which of the coordinators this one is.
+    /// Determines this coordinator's ID.
     fn own_id(&self, flag: Option<CoordinatorId>, all: &BTreeMap<u64, String>) -> Result<CoordinatorId, ConfigError> {
         let flag = flag.map(|id| id.to_string());
         let found: Option<Setting<CoordinatorId>> = self.over(None, flag.as_deref(), "COORDINATOR_ID")?;
@@ -492,7 +492,7 @@ impl Layers {
                 None => Ok(1),
                 Some((only, _)) if all.len() == 1 => Ok(*only),
                 Some(_) => {
-                    let what = format!("which of the coordinators {} is this one? Say it with --id", listed());
+                    let what = format!("several coordinators are configured ({}): select one with --id", listed());
                     Err(ConfigError(what))
                 }
             },

@@ -5,7 +5,7 @@ use microtome_node::RequireMount;
 use serde::Deserialize;
 use std::path::PathBuf;
 
-/// As it is written: `true`, `false` or a mount point.
+/// `true`, `false` or a mount point.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "Written")]
 pub(crate) enum MountSetting {
@@ -13,7 +13,7 @@ pub(crate) enum MountSetting {
     Point(PathBuf),
 }
 
-/// A truth value may be a text, too, as a variable gives it.
+/// Booleans may also be strings, as in environment variables.
 #[derive(Deserialize)]
 #[serde(untagged, expecting = "true, false or the path of a mount point")]
 enum Written {

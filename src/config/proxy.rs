@@ -1,10 +1,10 @@
-//! Reverse proxies: which are trusted, and the addresses that clients get.
+//! Reverse proxy settings: trusted proxies and public URLs.
 
 use super::{ConfigError, Layers, Setting, checks, file::Value};
 use microtome_proto::proxy::{Settings, TrustedProxies};
 
 impl Layers {
-    /// For a server whose own public address stands in `written`, the flag or the variable.
+    /// Resolves the proxy settings. The server's public URL comes from `flag`, `variable` or `configured`.
     pub(super) fn proxy(
         &self,
         written: &Value<String>,
@@ -32,13 +32,13 @@ impl Layers {
     }
 }
 
-/// A server's address for clients.
+/// Validates a public URL.
 fn public(url: &Setting<String>) -> Result<String, ConfigError> {
     let address = checks::url(url)?;
     let host = address.split_once("://").map_or(address.as_str(), |(_, host)| host);
     match host.contains(['/', '?', '#']) {
         true => {
-            Err(url.wrong(format!("'{}' has a path: a public address is https://HOST or https://HOST:PORT", url.value)))
+            Err(url.wrong(format!("'{}' has a path: a public URL must be https://HOST or https://HOST:PORT", url.value)))
         }
         false => Ok(address),
     }

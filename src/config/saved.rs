@@ -1,4 +1,4 @@
-//! The configuration as backups have it: the file with its comments, without secrets.
+//! The configuration as stored in backups: with comments, without secrets.
 
 use super::{
     Layers,
@@ -7,11 +7,11 @@ use super::{
 };
 use microtome_coordinator::backup::SavedConfiguration;
 
-/// What stands in a secret's place. It is valid for none of them, so a server refuses it and names the key.
+/// Replaces secrets. It is invalid for all of them, so a server rejects it and names the key.
 const PLACEHOLDER: &str = "\"LEFT OUT\"";
 
 impl Layers {
-    /// What a coordinator that was started with this configuration puts into backups.
+    /// Returns the configuration that a coordinator includes in backups.
     pub(crate) fn saved(&self) -> SavedConfiguration {
         let mut saved = without_secrets(&self.file);
         let mut lines = String::new();
@@ -24,7 +24,7 @@ impl Layers {
         }
         if !lines.is_empty() {
             saved.text =
-                format!("# Set by environment variables, which count more than this file:\n{lines}\n{}", saved.text);
+                format!("# Set by environment variables, which override this file:\n{lines}\n{}", saved.text);
         }
         saved
     }
@@ -37,7 +37,7 @@ fn without_secrets(file: &File) -> SavedConfiguration {
     let values: [&Value<String>; SECRETS.len()] = [&auth.secret, &auth.previous_secret, &messages.smtp];
     let mut secrets: Vec<_> =
         SECRETS.iter().zip(values).filter_map(|(name, value)| Some((name, value.as_ref()?.span()))).collect();
-    // From the end, so that what is before stays where it is.
+    // Replace from the end, so that earlier spans stay valid.
     secrets.sort_by_key(|(_, place)| std::cmp::Reverse(place.start));
     for (name, place) in secrets {
         text.replace_range(place, PLACEHOLDER);

@@ -1,4 +1,4 @@
-//! Sizes and times as people write them.
+//! Parses human-readable sizes and durations.
 
 use bytesize::ByteSize;
 use serde::{Deserialize, Deserializer, de};
@@ -12,7 +12,7 @@ impl FromStr for Size {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let wrong = |_| format!("'{text}' is no size: write a number of bytes, or one with a unit, \"10 GiB\"");
+        let wrong = |_| format!("'{text}' is not a valid size: expected a number of bytes, or a number with a unit such as \"10 GiB\"");
         text.trim().parse::<ByteSize>().map(|size| Self(size.as_u64())).map_err(wrong)
     }
 }
@@ -24,11 +24,11 @@ impl<'de> Deserialize<'de> for Size {
             type Value = Size;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a number of bytes, or a text such as \"10 GiB\"")
+                f.write_str("a number of bytes, or a string such as \"10 GiB\"")
             }
 
             fn visit_i64<E: de::Error>(self, value: i64) -> Result<Size, E> {
-                u64::try_from(value).map(Size).map_err(|_| E::custom("a size is not negative"))
+                u64::try_from(value).map(Size).map_err(|_| E::custom("a size cannot be negative"))
             }
 
             fn visit_u64<E: de::Error>(self, value: u64) -> Result<Size, E> {
@@ -43,7 +43,7 @@ impl<'de> Deserialize<'de> for Size {
     }
 }
 
-/// A span of time, as [`parse_duration`] reads it.
+/// A duration in the format of [`parse_duration`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "String")]
 pub(crate) struct Span(pub(crate) Duration);
@@ -56,9 +56,9 @@ impl TryFrom<String> for Span {
     }
 }
 
-/// Reads a span of time: `90s`, `30m`, `12h`, `7d`.
+/// Parses a duration such as `90s`, `30m`, `12h` or `7d`.
 pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
-    let wrong = || format!("'{text}' is no span of time: write 90s, 30m, 12h or 7d");
+    let wrong = || format!("'{text}' is not a valid duration: expected a value such as 90s, 30m, 12h or 7d");
     let (number, unit) = text.split_at_checked(text.len().saturating_sub(1)).ok_or_else(wrong)?;
     let seconds = match unit {
         "s" => 1,
@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sizes_and_times_are_read_as_people_write_them() {
+    fn sizes_and_durations_are_parsed() {
         assert_eq!("10 GiB".parse(), Ok(Size(10 << 30)));
         assert_eq!("4096".parse(), Ok(Size(4096)));
         assert!("ten".parse::<Size>().is_err());

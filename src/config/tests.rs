@@ -1,4 +1,4 @@
-//! Wrong configurations and their messages; layers and their order.
+//! Tests of error messages and of the precedence of configuration sources.
 
 use super::*;
 use microtome_node::RequireMount;
@@ -25,7 +25,7 @@ fn the_key_and_the_line_are_named() {
         ("[cluster]\ncopies_max = 0\n", "cluster.toml, line 2: copies_max = 0"),
         ("[cluster]\ntrusted_proxies = ['proxy']\n", "cluster.toml, line 2: 'proxy' is neither an address nor"),
         ("[node]\npublic_url = 'https://a/b'\n", "cluster.toml, line 2: 'https://a/b' has a path"),
-        ("[cluster]\npopulation = 0\n", "cluster.toml, line 2: population = 0 is not within 1 and 16"),
+        ("[cluster]\npopulation = 0\n", "cluster.toml, line 2: population = 0 is not between 1 and 16"),
         ("[cluster\n", "cluster.toml, line 1: "),
         ("[cluster]\ndown_after_ms = 3000\n", "cluster.toml, line 2: down_after_ms (3000) must be more than"),
         (
@@ -42,8 +42,8 @@ fn the_key_and_the_line_are_named() {
         ("[auth]\nsigning_key_file = 'Cargo.toml'\n", "cluster.toml, line 2: Cargo.toml: it is no Ed25519 key"),
         ("[auth]\nverifying_keys_file = 'Cargo.toml'\n", "cluster.toml, line 2: Cargo.toml: it is no JWKS"),
         ("[[auth.providers]]\nissuer = 'https://x'\n", "cluster.toml, line 1: missing key 'audience'"),
-        ("[[auth.providers]]\nissuer = 'https://x'\naudience = 7\n", "cluster.toml, line 3: audience: a text or"),
-        ("[[auth.providers]]\nissuer = 'https://x'\naudience = 'x'\n", "cluster.toml, line 2: where are its keys?"),
+        ("[[auth.providers]]\nissuer = 'https://x'\naudience = 7\n", "cluster.toml, line 3: audience: a string or"),
+        ("[[auth.providers]]\nissuer = 'https://x'\naudience = 'x'\n", "cluster.toml, line 2: the provider has no keys"),
         ("[tls]\ncertificate_file = 'Cargo.toml'\n", "cluster.toml, line 2: 'certificate_file' and 'key_file' belong"),
         ("[tls]\nca_file = 'Cargo.toml'\n", "cluster.toml, line 2: Cargo.toml has no 'BEGIN CERTIFICATE'"),
         ("[tls]\nca_file = '/nowhere/at/all'\n", "cluster.toml, line 2: cannot read /nowhere/at/all"),
@@ -52,20 +52,20 @@ fn the_key_and_the_line_are_named() {
         ("[[coordinators]]\nid = 1\n", "cluster.toml, line 1: missing key 'url'"),
         (
             "[[coordinators]]\nid = 1\nurl = 'nonsense here'\n",
-            "cluster.toml, line 3: 'nonsense here' is no server's address",
+            "cluster.toml, line 3: 'nonsense here' is not a valid server address",
         ),
         (
             "[[coordinators]]\nid = 1\nurl = 'http://a:1'\n[[coordinators]]\nid = 1\nurl = 'http://b:1'\n",
             "cluster.toml, line 5: two coordinators have the id 1",
         ),
-        ("[node]\nlisten = '7500'\n", "cluster.toml, line 2: '7500' is no address to listen on"),
-        ("[node]\nreserve = 'much'\n", "cluster.toml, line 2: reserve: 'much' is no size"),
+        ("[node]\nlisten = '7500'\n", "cluster.toml, line 2: '7500' is not a valid listen address"),
+        ("[node]\nreserve = 'much'\n", "cluster.toml, line 2: reserve: 'much' is not a valid size"),
         ("[node]\nlabels = { '' = 'x' }\n", "cluster.toml, line 2: the label ''"),
         ("[node]\ncoordinators = []\n", "cluster.toml, line 2: at least one coordinator"),
-        ("[programs]\nread = ['opt']\n", "cluster.toml, line 2: 'opt' is no whole path"),
+        ("[programs]\nread = ['opt']\n", "cluster.toml, line 2: 'opt' is not an absolute path"),
         ("[node]\ndata_dir = '/opt/x'\n[programs]\nread = ['/opt']\n", "cluster.toml, line 4: programs that read /opt"),
         ("[programs.grants.x]\nnetwork = ['a.example']\n", "cluster.toml, line 2: 'a.example': it must be HOST:PORT"),
-        ("[programs.grants.x]\nsecrets = { A = 'key' }\n", "cluster.toml, line 2: 'key' must be the whole path"),
+        ("[programs.grants.x]\nsecrets = { A = 'key' }\n", "cluster.toml, line 2: 'key' must be the absolute path"),
         ("[messages]\nsmtp = 'smtp://mail'\n", "cluster.toml, line 2: 'smtp_from' is missing"),
     ];
     for (text, expected) in wrong {
@@ -100,7 +100,7 @@ fn a_wrong_variable_is_named() {
 }
 
 #[test]
-fn the_command_line_comes_before_the_environment_and_that_before_the_file() {
+fn flags_override_variables_and_variables_override_the_file() {
     let text = "[node]\nlisten = '127.0.0.1:1'\ndata_dir = 'file'\nname = 'file'\nreserve = '1 KiB'\n";
     let variables = [("MICROTOME_NODE_NAME", "variable"), ("MICROTOME_NODE_DATA_DIR", "variable")];
     let layers = Layers::of(text, &variables).unwrap();
@@ -112,7 +112,7 @@ fn the_command_line_comes_before_the_environment_and_that_before_the_file() {
 }
 
 #[test]
-fn without_a_word_everything_has_its_default() {
+fn an_empty_configuration_uses_the_defaults() {
     let layers = Layers::of("", &[]).unwrap();
     let coordinator = layers.coordinator(&Flags::default()).unwrap();
     assert_eq!((coordinator.id, coordinator.listen.as_str(), coordinator.population), (1, "127.0.0.1:7400", 2));
@@ -127,7 +127,7 @@ fn without_a_word_everything_has_its_default() {
 }
 
 #[test]
-fn the_example_in_the_repository_runs_as_it_is() {
+fn the_example_configuration_is_valid() {
     let text = include_str!("../../cluster.toml");
     let layers = Layers::of(text, &[]).unwrap();
     for id in 1..=3 {
@@ -144,13 +144,13 @@ fn the_example_in_the_repository_runs_as_it_is() {
     assert!(none.contains("no coordinator 7"), "{none}");
 }
 
-/// The commented lines of the example are settings too: with the marks taken away they must be understood.
+/// The example's commented-out settings must be valid when uncommented.
 #[test]
 fn the_commented_lines_of_the_example_are_right() {
     let text: String = include_str!("../../cluster.toml")
         .lines()
         .map(|line| line.strip_prefix("#: ").unwrap_or(line).to_owned() + "\n")
-        // Files that are named are read, too.
+        // Skip settings that name files, because these would be read.
         .filter(|line| !line.contains("_file = "))
         .collect();
     let layers = Layers::of(&text, &[]).unwrap();
@@ -159,7 +159,7 @@ fn the_commented_lines_of_the_example_are_right() {
 }
 
 #[test]
-fn a_group_can_be_named_without_a_file() {
+fn coordinators_can_be_listed_without_a_file() {
     let layers = Layers::of("", &[("MICROTOME_COORDINATORS", "1=http://a:7400, 2=b:7400,3=http://c:7400")]).unwrap();
     let config = layers.coordinator(&Flags { id: Some(2), ..Flags::default() }).unwrap();
     assert_eq!(config.coordinators[&2], "http://b:7400");
@@ -168,7 +168,7 @@ fn a_group_can_be_named_without_a_file() {
     assert_eq!(layers.coordinator(&flags).unwrap().id, 7);
 }
 
-/// The url of one that is listed was announced and used by nobody: the others go by the list.
+/// Other servers use the list, so a different URL would be announced but never used.
 #[test]
 fn a_listed_coordinator_has_no_other_url() {
     let text = "[[coordinators]]\nid = 1\nurl = 'http://a:7400'\n";
@@ -185,19 +185,19 @@ fn a_listed_coordinator_has_no_other_url() {
     assert_eq!(alone.coordinator(&Flags::default()).unwrap().url.as_deref(), Some("http://b:7400"));
 }
 
-/// 'listen' stands below [[coordinators]], and its variable is singular: the plural changed nothing, and nobody said so.
+/// `listen` is under `[[coordinators]]`, but its variable is singular. The plural must not be ignored silently.
 #[test]
-fn variables_that_are_no_settings_are_told() {
+fn unknown_variables_cause_warnings() {
     let known = ["MICROTOME_COORDINATORS", "MICROTOME_COORDINATOR_LISTEN", "MICROTOME_NODE_ZONE", "MICROTOME_SERVER"];
     let unknown = ["MICROTOME_CLUSTER_POPULACE", "MICROTOME_COORDINATORS_LISTEN", "MICROTOME_VERBOSE"];
     let all: Vec<_> = known.iter().chain(&unknown).map(|name| (*name, "x")).collect();
     let warnings = Layers::of("", &all).unwrap().warnings();
     assert_eq!(warnings.len(), unknown.len(), "{warnings:?}");
-    assert!(warnings[1].ends_with("is MICROTOME_COORDINATOR_LISTEN meant?"), "{warnings:?}");
+    assert!(warnings[1].ends_with("did you mean MICROTOME_COORDINATOR_LISTEN?"), "{warnings:?}");
 }
 
 #[test]
-fn a_size_without_a_unit_is_said_as_it_was_understood() {
+fn a_small_size_without_a_unit_causes_a_warning() {
     let warnings = |text: &str, variables: &[(&str, &str)]| {
         let layers = Layers::of(text, variables).unwrap();
         layers.node(&Flags::default()).unwrap();
@@ -212,7 +212,7 @@ fn a_size_without_a_unit_is_said_as_it_was_understood() {
     }
 }
 
-/// What the registry editor of another system or a web page leaves in a file.
+/// Covers byte-order marks, UTF-16 and characters pasted from web pages.
 #[test]
 fn files_are_read_as_editors_write_them() {
     let folder = tempfile::tempdir().unwrap();
@@ -228,9 +228,9 @@ fn files_are_read_as_editors_write_them() {
         assert_eq!(node.name.as_deref(), Some("Süd"));
     }
     let message = refused("[node]\nname\u{a0}= 'x'\n", &[]);
-    assert!(message.starts_with("cluster.toml, line 2: a no-break space (U+00A0) stands in this line"), "{message}");
+    assert!(message.starts_with("cluster.toml, line 2: this line contains a no-break space (U+00A0)"), "{message}");
 
-    // Other servers may have it without: which byte is too much is said, and none is taken away.
+    // Other servers may have the secret without the mark. It is reported but not removed.
     let secret = folder.path().join("secret");
     std::fs::write(&secret, "\u{feff}a secret of some length\r\n").unwrap();
     let layers = Layers::of("", &[("MICROTOME_AUTH_SECRET_FILE", secret.to_str().unwrap())]).unwrap();
@@ -251,7 +251,7 @@ fn a_configuration_is_validated_for_all_its_servers() {
     assert!(!format!("{validated:?}").contains("a secret of some length"));
     let wrong = Layers::of("[cluster]\npopulation = 0\n[node]\nlisten = 'x'\n", &[]).unwrap().validate();
     assert_eq!(wrong.errors.len(), 2, "{:?}", wrong.errors);
-    // What only a start refused.
+    // Errors from the servers' startup checks.
     for (text, expected) in [
         ("[cluster]\nelection_timeout_ms = 7\n", "election_timeout_ms is 7"),
         ("[messages]\nsmtp = 'mail'\nsmtp_from = 'a@lab.example'\n", "smtp must be smtp://"),
@@ -266,9 +266,9 @@ fn a_configuration_is_validated_for_all_its_servers() {
     }
 }
 
-/// A variable has it as a text, and so have people's files.
+/// Variables are always strings, and users quote booleans in files too.
 #[test]
-fn a_required_mount_is_a_truth_value_or_a_path_however_it_is_quoted() {
+fn require_mount_accepts_a_boolean_or_a_path() {
     let required = |value: &str| {
         let layers = Layers::of(&format!("[node]\nrequire_mount = {value}\n"), &[])?;
         Ok::<_, ConfigError>(layers.node(&Flags::default())?.folder.require_mount)
@@ -280,7 +280,7 @@ fn a_required_mount_is_a_truth_value_or_a_path_however_it_is_quoted() {
     assert!(message.contains("line 2") && message.contains("'srv/slides' is neither"), "{message}");
 }
 
-/// A node with the defaults told a coordinator on another machine that it is at 127.0.0.1.
+/// With the defaults, a node would register as 127.0.0.1 with a remote coordinator.
 #[test]
 fn an_address_that_no_other_machine_reaches_is_noticed() {
     let noticed = |listen: &str, url: Option<&str>, coordinators: &[&str]| {
@@ -309,11 +309,11 @@ const PROVIDER: &str = "[auth]\nsecret = 'a secret of some length'\n[[auth.provi
                         audience = 'microtome'\njwks_url = 'https://login.lab.example/keys'\n";
 
 #[test]
-fn what_is_wrong_with_a_provider_is_told_with_its_line() {
+fn provider_errors_name_their_line() {
     let wrong = [
         ("jwks_file = 'x'\n", "cluster.toml, line 7: 'jwks_url' is set too"),
-        ("role_claim = 'roles'\n", "cluster.toml, line 7: what does it say? Set 'administrator_role'"),
-        ("administrator_role = 'x'\n", "cluster.toml, line 7: which claim has it? Set 'role_claim'"),
+        ("role_claim = 'roles'\n", "cluster.toml, line 7: 'role_claim' requires 'administrator_role'"),
+        ("administrator_role = 'x'\n", "cluster.toml, line 7: this role requires 'role_claim'"),
         ("secret = 'x'\n", "cluster.toml, line 7: unknown key 'secret'"),
         (
             "[[auth.providers]]\nissuer = 'https://login.lab.example'\naudience = 'x'\njwks_url = 'https://x/y'\n",
@@ -370,7 +370,7 @@ fn secrets_and_keys_come_from_files_and_variables_too() {
         Layers::of("", &[("MICROTOME_AUTH_FIRST_PASSWORD_FILE", file)]).unwrap().first_password(folder)
     };
     assert!(first(&file("short", "short\n"), used).unwrap_err().to_string().contains("10 to 1024"));
-    // It is deleted when the first user exists.
+    // The file may be deleted once the first user exists.
     std::fs::create_dir_all(empty.join("lost+found")).unwrap();
     assert!(first("/nowhere", &empty).unwrap_err().to_string().contains("cannot read /nowhere"));
     assert!(first("/nowhere", used).unwrap().is_none());
@@ -381,7 +381,7 @@ fn secrets_and_keys_come_from_files_and_variables_too() {
 }
 
 #[test]
-fn no_text_makes_reading_slow_or_crash() {
+fn malformed_input_is_rejected_quickly() {
     let begin = Instant::now();
     for text in ["[".repeat(10_000), "a=".repeat(1000), "[[node]]\n".to_owned(), "\u{0}".to_owned()] {
         assert!(Layers::of(&text, &[]).is_err());
@@ -390,7 +390,7 @@ fn no_text_makes_reading_slow_or_crash() {
 }
 
 #[test]
-fn checks_are_read_and_what_cannot_be_one_is_refused() {
+fn check_settings_are_parsed_and_validated() {
     let node = |text: &str, variables: &[(&str, &str)]| Layers::of(text, variables).unwrap().node(&Flags::default());
     assert_eq!(node("", &[]).unwrap().checks, None);
     let written =
@@ -401,7 +401,7 @@ fn checks_are_read_and_what_cannot_be_one_is_refused() {
     let checks = node("", &[("MICROTOME_CHECKS_PROGRAM", "/bin/check,-x")]).unwrap().checks.unwrap();
     assert_eq!((checks.program, checks.url), (vec!["/bin/check".to_owned(), "-x".to_owned()], None));
     for (wrong, word) in [
-        ("program = [\"clamdscan\"]", "whole path"),
+        ("program = [\"clamdscan\"]", "absolute path"),
         ("program = []", "empty"),
         ("url = \"ftp://scanner\"", "no address"),
         ("url = \"https://scanner/\"\nwithin = \"0s\"", "1 s"),

@@ -1,32 +1,32 @@
-//! Values as variables and flags give them: plain text.
+//! Parses settings from environment variables and flags.
 
 use super::size::{Size, Span};
 use crate::terminal::{size, span};
 use std::{collections::BTreeMap, fmt::Debug};
 
-/// What a variable or a flag can be read as.
+/// A setting that can be parsed from a variable or a flag.
 pub(super) trait FromText: Sized + Debug {
     fn from_text(text: &str) -> Result<Self, String>;
 
-    /// The value for people.
+    /// Formats the value for display.
     fn describe(&self) -> String {
         format!("{self:?}")
     }
 
-    /// Why it may be a mistake, written as `text`.
+    /// Returns a warning if the value, written as `text`, looks like a mistake.
     fn doubt(&self, _text: &str) -> Option<String> {
         None
     }
 }
 
-/// A size below this is hardly meant where no unit is written.
+/// A smaller size without a unit is probably a mistake.
 const PLAIN_SIZE_MIN: u64 = 1 << 20;
 
 macro_rules! from_text {
     ($($number:ty),*) => {$(
         impl FromText for $number {
             fn from_text(text: &str) -> Result<Self, String> {
-                text.trim().parse().map_err(|_| format!("'{text}' is no whole number within bounds"))
+                text.trim().parse().map_err(|_| format!("'{text}' is not an integer in the allowed range"))
             }
         }
     )*};
@@ -79,7 +79,7 @@ impl FromText for String {
 
 impl FromText for Vec<u8> {
     fn from_text(text: &str) -> Result<Self, String> {
-        let number = |text: &String| text.parse().map_err(|_| format!("'{text}' is no number from 0 to 255"));
+        let number = |text: &String| text.parse().map_err(|_| format!("'{text}' is not a number from 0 to 255"));
         comma_list(text).iter().map(number).collect()
     }
 }

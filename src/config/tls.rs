@@ -1,15 +1,15 @@
-//! `[tls]`: how connections are encrypted. Files are looked at here, so that one that is none is told with the line that names
-//! it; what is wrong inside is told by the server that reads it.
+//! `[tls]`. Checks that the files are readable PEM, so that errors can name the configuration line. The server
+//! validates their contents.
 
 use super::{ConfigError, Layers, Setting};
 use microtome_proto::tls::{CertificateFiles, Settings};
 use std::{fs, path::PathBuf};
 
-/// Longest file with certificates or a key, in bytes.
+/// Maximum size of a certificate or key file, in bytes.
 const FILE_LEN_MAX: u64 = 4 << 20;
 
 impl Layers {
-    /// How connections are encrypted, in a cluster whose servers have a secret or have none.
+    /// Resolves the TLS settings. `has_secret` says whether the cluster has a secret.
     pub(crate) fn tls(&self, has_secret: bool) -> Result<Settings, ConfigError> {
         let written = &self.file.tls;
         let certificate = self.get(&written.certificate_file, None, "TLS_CERTIFICATE_FILE")?;
@@ -40,7 +40,7 @@ impl Layers {
     }
 }
 
-/// The path of a file that is PEM and has something of this kind in it.
+/// Checks that a file contains a PEM block of this kind and returns its path.
 fn pem(file: &Setting<String>, kind: &str) -> Result<PathBuf, ConfigError> {
     let failed = |error: std::io::Error| file.wrong(format!("cannot read {}: {error}", file.value));
     if fs::metadata(&file.value).map_err(failed)?.len() > FILE_LEN_MAX {

@@ -1,17 +1,17 @@
-//! Names that are none of ours: which one may be meant.
+//! Suggests corrections for unknown keys and environment variables.
 
 use super::VARIABLES;
 use std::env;
 
 /// Variables that the command line itself reads.
 const OF_COMMANDS: [&str; 5] = ["SERVER", "TOKEN", "CA", "CONFIG", "LOG"];
-/// Variables that servers give to the programs that they start, which may start this one again.
+/// Variables that servers set for their child programs, which may in turn run this binary.
 const OF_PROGRAMS: [&str; 12] =
     ["FILE", "ID", "NAME", "SIZE", "MEDIA_TYPE", "BLAKE3", "SPACE", "CASE", "RUN", "API", "ROOT", "NOTIFY"];
-/// So many letters may be wrong in a name that is still taken for another one.
+/// Maximum edit distance of a suggestion.
 const ERRORS_MAX: usize = 3;
 
-/// The known name that is nearest to one that is not known, where one is near.
+/// Returns the most similar known name, if one is close enough.
 pub(crate) fn find_nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let lower = name.to_lowercase();
     let distance = |other: &str| strsim::damerau_levenshtein(&lower, &other.to_lowercase());
@@ -19,7 +19,7 @@ pub(crate) fn find_nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a s
     (nearest.0 <= ERRORS_MAX.min(name.len() / 3)).then_some(nearest.1)
 }
 
-/// A variable whose name begins as ours do and that nothing reads.
+/// An unrecognised `MICROTOME_` variable.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct UnknownVariable {
     pub(crate) name: String,
@@ -27,27 +27,26 @@ pub(crate) struct UnknownVariable {
 }
 
 impl UnknownVariable {
-    /// `None` where it is known, or is another program's.
+    /// Returns `None` if the variable is known or belongs to another program.
     pub(super) fn of(name: &str) -> Option<Self> {
         let short = name.strip_prefix("MICROTOME_")?;
         let mut known = VARIABLES.iter().chain(&OF_COMMANDS).copied();
         if known.clone().chain(OF_PROGRAMS).any(|known| known == short) || is_of_orchestrator(short) {
             return None;
         }
-        // An ending that is missing or too much is no misspelling by its letters.
+        // Edit distance does not catch a missing or extra suffix.
         let nearest = find_nearest(short, known.clone())
             .or_else(|| known.find(|known| known.len() >= 4 && (known.starts_with(short) || short.starts_with(known))));
         Some(Self { name: name.to_owned(), nearest: nearest.map(|nearest| format!("MICROTOME_{nearest}")) })
     }
 
     pub(crate) fn describe(&self) -> String {
-        let nearest = self.nearest.as_ref().map(|nearest| format!(": is {nearest} meant?")).unwrap_or_default();
-        format!("the variable {} changes nothing{nearest}", self.name)
+        let nearest = self.nearest.as_ref().map(|nearest| format!(": did you mean {nearest}?")).unwrap_or_default();
+        format!("the variable {} has no effect{nearest}", self.name)
     }
 }
 
-/// Kubernetes tells each container of each service by such variables, and Docker did for links: a service may be called
-/// 'microtome-node'.
+/// Whether Kubernetes or Docker links generated this variable, for a service with a name like `microtome-node`.
 fn is_of_orchestrator(name: &str) -> bool {
     let parts: Vec<_> = name.split('_').collect();
     let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
@@ -59,7 +58,7 @@ fn is_of_orchestrator(name: &str) -> bool {
         || parts.windows(3).any(is_port)
 }
 
-/// Variables that were meant for the command line and are misspelt. Others are none of its business: servers name them.
+/// Returns misspelt variables of the command-line client. Servers report misspelt server settings.
 pub(crate) fn find_misspelt_variables() -> Vec<UnknownVariable> {
     let names = env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     let of_commands = |unknown: &UnknownVariable| {
@@ -69,7 +68,7 @@ pub(crate) fn find_misspelt_variables() -> Vec<UnknownVariable> {
     names.filter_map(|name| UnknownVariable::of(&name)).filter(of_commands).collect()
 }
 
-/// What is wrong with a key that the file's reader does not know: `message` is serde's, which lists those that it knows.
+/// Rewrites serde's "unknown field" error, which lists the valid keys, and adds a suggestion.
 pub(super) fn describe_unknown_key(message: &str) -> Option<String> {
     let mut quoted = message.strip_prefix("unknown field ")?.split('`').skip(1).step_by(2);
     let (key, known): (_, Vec<_>) = (quoted.next()?, quoted.collect());
@@ -83,12 +82,12 @@ pub(super) fn describe_unknown_key(message: &str) -> Option<String> {
         })
     };
     let hint = match (find_nearest(key, known.iter().copied()), section()) {
-        (Some(nearest), _) => format!(": is '{nearest}' meant?"),
+        (Some(nearest), _) => format!(": did you mean '{nearest}'?"),
         (None, Some(section)) => format!(": it belongs under {section}."),
         (None, None) => ".".to_owned(),
     };
     let known: Vec<_> = known.iter().map(|key| format!("'{key}'")).collect();
-    Some(format!("unknown key '{key}'{hint} Known here: {}", known.join(", ")))
+    Some(format!("unknown key '{key}'{hint} Valid keys: {}", known.join(", ")))
 }
 
 #[cfg(test)]
@@ -96,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_unknown_variable_is_told_with_the_nearest_known_one() {
+    fn an_unknown_variable_gets_a_suggestion() {
         let nearest = |name: &str| UnknownVariable::of(name).map(|unknown| unknown.nearest.unwrap_or_default());
         assert_eq!(nearest("MICROTOME_SEVER").unwrap(), "MICROTOME_SERVER");
         assert_eq!(nearest("MICROTOME_NODE_RESERV").unwrap(), "MICROTOME_NODE_RESERVE");
@@ -110,16 +109,16 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_key_is_told_with_the_nearest_known_one_or_its_section() {
+    fn an_unknown_key_gets_a_suggested_name_or_section() {
         let told = |key: &str| {
             describe_unknown_key(&format!("unknown field `{key}`, expected one of `name`, `population`")).unwrap()
         };
         assert_eq!(
             told("popluation"),
-            "unknown key 'popluation': is 'population' meant? Known here: 'name', 'population'"
+            "unknown key 'popluation': did you mean 'population'? Valid keys: 'name', 'population'"
         );
         assert!(told("reserve").contains("it belongs under [node]"));
-        assert!(told("nonsense").starts_with("unknown key 'nonsense'. Known here"));
+        assert!(told("nonsense").starts_with("unknown key 'nonsense'. Valid keys"));
         assert_eq!(describe_unknown_key("invalid type"), None);
     }
 }

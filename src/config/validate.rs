@@ -1,17 +1,17 @@
-//! A configuration checked as a whole, for all servers that it is for, without starting one.
+//! Validates a configuration for all its servers without starting any.
 
 use super::{Flags, Layers, checks, effective::EffectiveValue, only_here};
 use microtome_proto::CoordinatorId;
 use serde::Serialize;
 use std::{collections::BTreeMap, fmt::Display};
 
-/// What a configuration comes to.
+/// Effective settings, warnings and errors.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Validated {
-    /// Values by `section.key`; a coordinator's own are below `coordinator 1` and so on.
+    /// Values by `section.key`. Per-coordinator values use sections such as `coordinator 1`.
     pub(crate) settings: BTreeMap<String, EffectiveValue>,
     pub(crate) warnings: Vec<String>,
-    /// What keeps servers from starting with it.
+    /// Problems that would prevent a server from starting.
     pub(crate) errors: Vec<String>,
 }
 
@@ -47,7 +47,7 @@ impl Layers {
                 self.effective.record_derived("NODE_COORDINATORS", coordinators, "[[coordinators]]");
                 if let Some((address, coordinator)) = only_here(&config) {
                     validated.warnings.push(format!(
-                        "coordinators at {coordinator} do not reach a node at {address}: set 'listen' and 'url' under [node]"
+                        "coordinators at {coordinator} cannot reach a node at {address}: set 'listen' and 'url' under [node]"
                     ));
                 }
             }
@@ -60,7 +60,7 @@ impl Layers {
 }
 
 impl Validated {
-    /// The same error is met once for each server.
+    /// Skips duplicates, since the same error occurs once per server.
     fn add_error(&mut self, error: &dyn Display) {
         let text = error.to_string();
         if !self.errors.contains(&text) {
@@ -69,7 +69,7 @@ impl Validated {
     }
 
     fn add_settings(&mut self, values: BTreeMap<String, EffectiveValue>, id: CoordinatorId) {
-        // Which coordinator it is stands in front of its values.
+        // The coordinator ID is already part of the section name.
         for (variable, value) in values.into_iter().filter(|(variable, _)| variable != "COORDINATOR_ID") {
             let (section, key) = variable.split_once('_').unwrap_or(("", &variable));
             let (section, key) = (section.to_lowercase(), key.to_lowercase());

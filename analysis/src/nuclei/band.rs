@@ -1,8 +1,8 @@
-//! The way down a slide: haematoxylin of one row of tiles after the other, with the last pixels of what lies above and on
-//! the left. So nuclei that lie across tiles are seen whole, and hardly a tile is read twice.
+//! A sliding window of haematoxylin values that moves down the slide one tile row at a time. It overlaps the tiles
+//! above and to the left, so nuclei that cross tiles are seen whole and few tiles are read twice.
 //!
-//! A block's nuclei are those whose peaks lie in it when it is moved up and left by [`REACH`]: what is around them is there
-//! by then. At the slide's edges it ends with the slide.
+//! A block owns the nuclei whose peaks are in its area shifted up and left by [`REACH`], because their surroundings
+//! have already been read. At the slide's edges, that area ends at the edge.
 
 use super::{
     COUNTS, NUCLEI,
@@ -18,24 +18,24 @@ use crate::{
 use microtome_slide::{Rgb, SlideError};
 use std::ops::Range;
 
-/// Most that a nucleus reaches from its peak, in pixels; of a larger one the rest is not looked at.
+/// Maximum radius of a nucleus around its peak, in pixels. Anything beyond it is ignored.
 const BODY: usize = 12;
-/// What must be there around a peak.
+/// Margin required around a peak.
 const REACH: usize = SURROUNDINGS + BODY;
 /// Rows that are kept from above, and columns from the left.
 const KEPT: usize = 2 * REACH;
-/// Nuclei are looked for in pieces of so many columns, which fit into a processor's cache.
+/// Width of the strips in which nuclei are detected, chosen to fit in the CPU cache.
 const PIECE: usize = 512;
-/// Tissue is looked for at one of so many pixels across and down.
+/// Sampling step for tissue, in pixels.
 const TISSUE_STEP: u32 = 4;
 
-/// Haematoxylin of a block and of what is around it.
+/// Haematoxylin values of a block and its margins.
 #[derive(Debug)]
 pub(super) struct Band {
     haematoxylin: Haematoxylin,
-    /// The block that was looked at last.
+    /// The previously processed block.
     last: Option<Block>,
-    /// Rows of `width` pixels: those kept from above, those of the block, and some of glass below the slide's end.
+    /// Rows of `width` pixels: the overlap from above, the block, and blank padding for the slide's bottom edge.
     pixels: Vec<u8>,
     width: usize,
     tile: usize,
@@ -56,7 +56,7 @@ impl Band {
         }
     }
 
-    /// Goes on to a block. What is kept of the one above is read where that was not the last.
+    /// Moves to a block. Reads the block above first, unless it was the previous one.
     fn go_to(&mut self, survey: &Survey<'_>, block: &Block) -> Result<(), SlideError> {
         let above = block.row.checked_sub(1).map(|row| Block { columns: block.columns.clone(), row });
         if self.last.is_none() || self.last != above {
@@ -98,7 +98,7 @@ impl Band {
         rows.all(|row| row.iter().fold(0, |any, &pixel| any | pixel) == 0)
     }
 
-    /// Puts the haematoxylin of a tile, from one of its columns on, at a column of the band.
+    /// Writes a tile's haematoxylin, starting at its column `from`, to the band's column `at`.
     fn put(&mut self, tile: &Rgb, from: usize, at: usize) {
         let rows = self.pixels.chunks_exact_mut(self.width).skip(KEPT);
         for (row, pixels) in rows.zip(tile.data.chunks_exact(tile.width as usize * 3)) {
@@ -136,12 +136,12 @@ impl Look<COUNTS> for Band {
     }
 }
 
-/// One side of a block: where it lies on the slide, and where in the band.
+/// A block's extent along one axis. Converts between slide and band coordinates.
 #[derive(Debug)]
 struct Side {
     /// The pixels of its tiles.
     block: Range<u32>,
-    /// Where the peaks of its nuclei lie.
+    /// The range in which this block owns the peaks.
     owned: Range<u32>,
 }
 
@@ -151,13 +151,13 @@ impl Side {
         Self { owned: block.start.saturating_sub(REACH as u32)..end, block }
     }
 
-    /// The band's rows or columns for those of the slide, and some more on either side.
+    /// Converts a slide range to a band range, extended by `margin` on both sides.
     fn in_band(&self, pixels: Range<u32>, more: usize) -> Range<usize> {
         let place = |at: u32| (at + KEPT as u32 - self.block.start) as usize;
         place(pixels.start) - more..place(pixels.end) + more
     }
 
-    /// The slide's row or column for one of the band; nonsense left of the slide and above it.
+    /// Converts a band coordinate to a slide coordinate. Wraps around left of and above the slide.
     fn on_slide(&self, at: usize) -> u32 {
         (self.block.start + at as u32).wrapping_sub(KEPT as u32)
     }

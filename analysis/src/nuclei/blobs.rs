@@ -1,35 +1,35 @@
-//! Peaks that are parted by valleys.
+//! Finds peaks that are separated by valleys, using a watershed.
 //!
-//! The picture is flooded from its highest values down. What comes out of the water alone is a new blob, what touches one
-//! belongs to it, and where two meet the lower one is at its end: either the valley between them is real, or it was a part
-//! of the other.
+//! Pixels are visited from the highest value down. An isolated pixel starts a new blob, and a pixel that touches a blob
+//! joins it. When two blobs meet, the lower one is merged into the higher. It counts as a separate peak only if the
+//! valley between them is deep enough.
 
-/// The least contrast of a blob, in 1/256 of an optical density.
+/// Minimum contrast of a blob, in units of 1/256 optical density.
 const CONTRAST_MIN: u8 = 26;
-/// How far the valley lies at least below the lower of two peaks, in the same unit.
+/// Minimum depth of a valley below the lower peak, in the same unit.
 const VALLEY_MIN: u8 = 10;
-/// The least area of a blob in pixels.
+/// Minimum area of a blob, in pixels.
 const AREA_MIN: u32 = 8;
-/// The least area of each of two blobs above the valley between them.
+/// Minimum area of each of two blobs above the valley between them.
 const PART_AREA_MIN: u32 = 3;
-/// Pixels that are passed by at once where none is high enough.
+/// Number of pixels skipped at once if none is high enough.
 const STEP: usize = 32;
 
-/// Buffers that live on.
+/// Blob detector with reusable buffers.
 #[derive(Debug, Default)]
 pub(super) struct Blobs {
-    /// Pixels that may be of a blob, as they stand in the picture, with their heights.
+    /// Index and height of the pixels above the threshold, in image order.
     high: Vec<(u32, u8)>,
-    /// The same, the highest first, and those of one height as they stand in the picture.
+    /// The same indices, stably sorted by descending height.
     order: Vec<u32>,
-    /// For each pixel its blob's index; 0 for none.
+    /// Blob index of each pixel, or 0 for none.
     labels: Vec<u32>,
     blobs: Vec<Blob>,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
 struct Blob {
-    /// The blob that it became a part of, or itself.
+    /// Union-find parent: the blob that this one was merged into, or itself.
     whole: u32,
     peak: u8,
     /// The peak's pixel.
@@ -38,8 +38,7 @@ struct Blob {
 }
 
 impl Blobs {
-    /// Calls `found` with column and row of each blob's peak, in no order. Blobs do not reach into the picture's outermost
-    /// pixels.
+    /// Calls `found` with the column and row of each peak, in no particular order. Border pixels are excluded.
     pub(super) fn find(&mut self, picture: &[u8], width: usize, mut found: impl FnMut(usize, usize)) {
         self.sort(picture, width);
         self.labels.clear();
@@ -69,13 +68,13 @@ impl Blobs {
         whole.filter(|(_, blob)| blob.area >= AREA_MIN).for_each(|(_, blob)| found(blob.at));
     }
 
-    /// Sorts the pixels that are high enough by counting them.
+    /// Counting sort of the pixels above the threshold.
     fn sort(&mut self, picture: &[u8], width: usize) {
         self.high.clear();
         let inner = 1..(picture.len() / width).saturating_sub(1);
         for start in inner.map(|row| row * width + 1) {
             let row = &picture[start..start + width.saturating_sub(2)];
-            // Most of a slide is no nucleus: it is passed by in steps that a processor takes at once.
+            // Most pixels are background, so skip them in chunks that vectorise.
             for (nth, pixels) in row.chunks(STEP).enumerate() {
                 if pixels.iter().fold(0, |most, &height| most.max(height)) >= CONTRAST_MIN {
                     let at = start + nth * STEP;
@@ -98,7 +97,7 @@ impl Blobs {
         }
     }
 
-    /// The blob that a pixel of `own`, if it has one yet, is of when it touches one with this label.
+    /// Merges a pixel's blob `own` (0 for none) with the neighbouring blob `label` and returns the result.
     fn meet(&mut self, own: u32, label: u32, height: u8, found: &mut impl FnMut(u32)) -> u32 {
         let other = self.whole(label);
         if own == 0 || own == other {
@@ -144,19 +143,19 @@ mod tests {
     }
 
     #[test]
-    fn a_valley_parts_two_blobs_and_a_dent_does_not() {
+    fn only_a_deep_valley_separates_two_blobs() {
         assert_eq!(found(&["000000000", "055505550", "058505950", "055505550", "000000000"]), [(2, 2), (6, 2)]);
         assert_eq!(found(&["000000000", "057777770", "058676790", "057777770", "000000000"]), [(7, 2)]);
         assert_eq!(found(&["000000000", "088848880", "088848980", "088848880", "000000000"]), [(1, 1), (6, 2)]);
     }
 
     #[test]
-    fn specks_and_what_is_faint_are_none() {
+    fn small_and_faint_blobs_are_ignored() {
         assert_eq!(found(&["0000000", "0222220", "0222220", "0222220", "0000000"]), []);
         assert_eq!(found(&["0000000", "0990000", "0990000", "0000000", "0000000"]), []);
         // A speck on a blob's edge is a part of it.
         assert_eq!(found(&["00000000", "07770000", "07774900", "07770000", "00000000"]), [(5, 2)]);
-        // The outermost pixels are looked at by whoever has those beyond.
+        // Border pixels are handled by the neighbouring strip.
         assert_eq!(found(&["9999", "9999", "9999", "9999"]), []);
     }
 }

@@ -1,32 +1,32 @@
-//! How much each pixel, smoothed, stands out from the mean of its surroundings.
+//! Local contrast: each smoothed pixel minus the mean of its surroundings.
 
 use fearless_simd::{Level, dispatch};
 use std::ops::Range;
 
-/// The surroundings of a pixel reach so far on each side: a square of 25 µm, larger than any nucleus.
+/// Radius of the surroundings. The resulting 25 µm square is larger than any nucleus.
 pub(super) const SURROUNDINGS: usize = 12;
 const SIDE: usize = 2 * SURROUNDINGS + 1;
-/// So far on each side pixels count for a smoothed one, with weights 1, 4, 6, 4, 1.
+/// Radius of the smoothing kernel 1, 4, 6, 4, 1.
 const SMOOTH: usize = 2;
 
-/// Buffers that live on.
+/// Contrast filter with reusable buffers.
 #[derive(Debug, Default)]
 pub(super) struct Contrast {
-    /// Sums over [`SIDE`] rows, for each column and those around.
+    /// Sums over [`SIDE`] rows for each column, including the margins.
     sums: Vec<u16>,
-    /// A quarter of them, so that sums over as many columns have room, and the sums of eight side by side.
+    /// The sums divided by four, so that adding them horizontally cannot overflow. `eights` sums eight neighbours.
     ones: Vec<u16>,
     eights: Vec<u16>,
-    /// Smoothed down, for each column and those around.
+    /// The vertically smoothed row, including the margins.
     smoothed: Vec<u16>,
     contrast: Vec<u8>,
 }
 
 impl Contrast {
-    /// The contrast of `columns` × `rows` of a picture that is `stride` pixels wide and has [`SURROUNDINGS`] more on each
-    /// side; in half a unit of the picture.
+    /// Returns the contrast in `columns` × `rows`, in half units of the input. The image is `stride` pixels wide and
+    /// must extend [`SURROUNDINGS`] beyond the region on each side.
     pub(super) fn of(&mut self, pixels: &[u8], stride: usize, columns: Range<usize>, rows: Range<usize>) -> &[u8] {
-        // Plain loops over whole numbers: the compiler makes them as wide as the processor is, and no number changes.
+        // Plain integer loops auto-vectorise, with identical results at any SIMD width.
         dispatch!(Level::new(), _ => self.fill(pixels, stride, columns, rows));
         &self.contrast
     }
@@ -59,7 +59,7 @@ impl Contrast {
     }
 }
 
-/// Quarters of the sums, and what each makes with the seven to its right.
+/// Divides the sums by four into `ones`, and sums each run of eight into `eights`.
 #[inline(always)]
 fn add_up(sums: &[u16], ones: &mut [u16], eights: &mut [u16]) {
     for ((one, eight), sum) in ones.iter_mut().zip(eights.iter_mut()).zip(sums) {
@@ -84,7 +84,7 @@ fn weigh(rows: [&[u8]; 5], out: &mut [u16]) {
 
 #[inline(always)]
 fn stand_out(columns: [&[u16]; 5], around: [&[u16]; 4], out: &mut [u8]) {
-    // From a quarter of a sum over a square to 1/256 of a pixel's unit, as the smoothed ones are.
+    // Scales a quarter of a box sum to a mean in 1/256 units, matching the smoothed values.
     const BY: u32 = ((4 * 256) << 15) / (SIDE * SIDE) as u32;
     let [a, b, c, d, e] = columns.map(|column| &column[..out.len()]);
     let [first, second, third, last] = around.map(|sums| &sums[..out.len()]);
@@ -100,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn contrast_is_what_a_smoothed_pixel_has_more_than_its_surroundings() {
+    fn contrast_is_the_smoothed_pixel_minus_the_local_mean() {
         let (width, height) = (70, 60);
         let pixels: Vec<u8> = (0..width * height).map(|at: usize| (at * at / 7 % 256) as u8).collect();
         let (columns, rows) = (15..50, 12..47);

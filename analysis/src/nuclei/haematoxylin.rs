@@ -2,14 +2,14 @@
 
 use crate::density::{Stains, UNIT, density};
 
-/// Haematoxylin's part of green light, among the parts of one that together have the length 1.
+/// Green component of the normalised haematoxylin vector.
 const GREEN: f64 = 0.704;
-/// What each number in a table is raised by, so that none is below 0.
+/// Added to every table value to keep it non-negative.
 const RAISED: i32 = 2048;
 
-/// For each channel and sample what it adds to two numbers, which stand side by side: the haematoxylin that a pixel has,
-/// and the most that it can have for the green light that passes. Blue and green things, such as edges that refract, take
-/// as much red light as nuclei do, but not that.
+/// Lookup tables by channel and sample. Each entry packs two contributions: to the pixel's haematoxylin, and to an
+/// upper limit derived from its green absorption. The limit excludes blue and green artefacts such as refracting edges,
+/// which absorb as much red as nuclei do, but less green.
 #[derive(Debug)]
 pub(super) struct Haematoxylin {
     tables: [[u32; 256]; 3],
@@ -28,7 +28,7 @@ impl Haematoxylin {
         Self { tables: [table(0), table(1), table(2)] }
     }
 
-    /// In 1/128 of an optical density.
+    /// Returns the haematoxylin in units of 1/128 optical density.
     #[inline]
     pub(super) fn of(&self, [red, green, blue]: [u8; 3]) -> u8 {
         let [reds, greens, blues] = &self.tables;
@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_pixel_has_what_the_stains_say_where_green_light_allows_it() {
+    fn haematoxylin_is_capped_by_the_green_absorption() {
         let (haematoxylin, stains) = (Haematoxylin::new(), Stains::new());
         for at in (0..1 << 24).step_by(997) {
             let pixel = [at >> 16, at >> 8, at].map(|sample: u32| sample as u8);
@@ -54,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn nuclei_have_much_and_red_blue_and_green_things_have_little() {
+    fn nuclei_score_high_and_other_colours_low() {
         let haematoxylin = Haematoxylin::new();
         let of = |pixel| f64::from(haematoxylin.of(pixel)) / 128.0;
         assert!(of([90, 70, 140]) > 0.5, "a nucleus: {}", of([90, 70, 140]));

@@ -1,13 +1,13 @@
-//! `nuclei`: how many nuclei there are, and where they are dense.
+//! `nuclei`: counts nuclei and maps their density.
 //!
-//! A nucleus is a blob of haematoxylin that stands out from what is around it. Haematoxylin is smoothed, the mean of its
-//! surroundings taken away, and each peak of what remains is one, if it is large enough and a real valley parts it from a
-//! higher peak beside it. Long nuclei with clumps of chromatin stay one, neighbours that touch are two.
+//! A nucleus is a blob of haematoxylin that stands out from its surroundings. The haematoxylin channel is smoothed and
+//! the local mean is subtracted. Each remaining peak counts if it is large enough and a deep enough valley separates it
+//! from any higher neighbour. Elongated nuclei with chromatin clumps count once, and touching nuclei separately.
 //!
-//! Sizes and limits were chosen on what people have marked: 76 fields of gliomas with 7,000 nuclei (P. Zhang et al., ISBI
-//! 2017). There 96 of 100 that are found are real, and 86 of 100 that are real are found. Twice the resolution was no better;
-//! from a level of 1 µm as files have it, with colours of 2 µm, 77 were found. Horn, hair and folds are dark, too, and some
-//! of their creases are taken for nuclei.
+//! Sizes and thresholds were tuned on a public human-annotated data set: 76 glioma fields with 7,000 nuclei (P. Zhang
+//! et al., ISBI 2017). On it, precision is 96 % and recall is 86 %. Twice the resolution was no better. On a stored 1
+//! µm level, whose chroma resolution is 2 µm, recall was 77 %. Keratin, hair and folds are also dark, and some of their
+//! creases are mistaken for nuclei.
 
 mod band;
 mod blobs;
@@ -29,12 +29,12 @@ use std::{ops::ControlFlow, path::Path};
 
 /// Size of a pixel in µm; all lengths below are in such pixels.
 const PIXEL_UM: f64 = 1.0;
-/// The least share of a place that is tissue where densities are told: of less, one nucleus would be a crowd.
+/// Minimum tissue fraction for reporting a density. With less, a single nucleus would give a very high one.
 const TISSUE_MIN: f64 = 0.1;
-/// Nuclei per mm² from which on a cell is of the next class.
+/// Boundaries between the density classes, in nuclei per mm².
 const STEPS: [f64; 5] = [500.0, 1500.0, 3000.0, 5000.0, 8000.0];
 
-// What is counted in a cell.
+// Indices of the counters in a cell.
 const TISSUE: usize = 0;
 const NUCLEI: usize = 1;
 const COUNTS: usize = 2;
@@ -48,12 +48,12 @@ pub(crate) fn measure(
     survey::measure(Analysis::Nuclei, slide, View::from_finer(slide, PIXEL_UM), share, step, Band::new)
 }
 
-/// See [`Analysis::conclude`].
+/// See [`Analysis::merge`].
 pub(crate) fn conclude(slide: &Slide, parts: Vec<Part>, folder: &Path) -> Result<Made, AnalysisError> {
     let view = View::from_finer(slide, PIXEL_UM);
     let counts = survey::join::<COUNTS>(Analysis::Nuclei, slide, &view, parts)?;
     let grid = Grid::new(slide);
-    // What does not tell its pixels' size has pixels of half a µm, as everywhere here.
+    // As elsewhere, an unknown pixel size defaults to 0.5 µm.
     let pixel_mm2 = (view.scale as f64 * pixel_um(slide) / 1e3).powi(2);
     let density = |[tissue, nuclei]: [f64; COUNTS], pixels: f64| {
         (tissue >= TISSUE_MIN * pixels).then(|| nuclei / (tissue * pixel_mm2))
@@ -98,7 +98,7 @@ pub(crate) fn conclude(slide: &Slide, parts: Vec<Part>, folder: &Path) -> Result
     Ok(Outputs { analysis: Analysis::Nuclei, result, picture, table }.write(folder)?)
 }
 
-/// Counts of each cell with those around it, less the further they are away: single cells have few nuclei.
+/// Smooths the counts with a triangular kernel, because a single cell has few nuclei.
 fn smoothed(counts: &Counts<COUNTS>, grid: Grid) -> Vec<[f64; COUNTS]> {
     const WEIGHTS: [f64; 5] = [1.0, 2.0, 3.0, 2.0, 1.0];
     let (columns, rows) = (grid.columns as usize, grid.rows as usize);

@@ -1,4 +1,4 @@
-//! What is handed back: a result to show, and three files.
+//! The output of an analysis: a JSON result and three files.
 
 mod overlay;
 
@@ -13,44 +13,44 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// What an analysis made.
+/// The output of an analysis.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Made {
-    /// A small JSON object: what the API and the viewer show. The file `summary` says the same.
+    /// A small JSON object shown by the API and the viewer. The `summary` file has the same content.
     pub result: Value,
-    /// The picture to be laid over the slide, the summary and the table.
+    /// The overlay image, the summary and the table.
     pub files: Vec<MadeFile>,
 }
 
 /// A file that was written.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MadeFile {
-    /// What it is: `mask` or `overlay`, `summary`, `table`.
+    /// Name of the output: `mask`, `overlay`, `summary` or `table`.
     pub output: &'static str,
-    /// What is put behind the slide's name to name it: `tissue mask.png`.
+    /// Appended to the slide's name to name the file, for example `tissue mask.png`.
     pub what: &'static str,
     /// Its media type.
     pub media_type: &'static str,
-    /// Where it is.
+    /// Path of the file.
     pub path: PathBuf,
 }
 
-/// The shape of a picture that lies over the whole slide.
+/// Dimensions of an image that covers the whole slide.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
 pub(crate) struct Shape {
     /// Width in its own pixels.
     pub(crate) width: u32,
     /// Height in its own pixels.
     pub(crate) height: u32,
-    /// How many level-0 pixels one of its pixels is wide.
+    /// Width of one image pixel in level-0 pixels.
     pub(crate) downsample: f64,
 }
 
-/// What is to be written.
+/// Outputs that have not been written yet.
 #[derive(Debug)]
 pub(crate) struct Outputs {
     pub(crate) analysis: Analysis,
-    /// An object. What is null is left out.
+    /// A JSON object. Null fields are omitted.
     pub(crate) result: Value,
     /// A PNG.
     pub(crate) picture: Vec<u8>,
@@ -86,13 +86,13 @@ impl Outputs {
     }
 }
 
-/// A number for people, with so many decimals.
+/// Rounds to `decimals` decimal places.
 pub(crate) fn rounded(value: f64, decimals: i32) -> f64 {
     let by = 10_f64.powi(decimals);
     (value * by).round() / by
 }
 
-/// A table's lines, each with its place on the slide and what `tell` says of it: numbers, empty where there is none.
+/// Builds a CSV table with one row per region: its position, then its `values`. `None` gives an empty field.
 pub(crate) fn table<const N: usize>(
     names: [&str; N],
     lines: impl Iterator<Item = Line>,
@@ -103,7 +103,7 @@ pub(crate) fn table<const N: usize>(
     table.push('\n');
     for line in lines {
         let Line { x, y, .. } = &line;
-        // Writing to a text cannot fail.
+        // Writing to a `String` cannot fail.
         let _ = write!(table, "{},{},{},{}", x.start, y.start, x.end - x.start, y.end - y.start);
         for number in tell(&line) {
             let _ = match number {

@@ -1,4 +1,4 @@
-//! Pictures to be laid over a slide: each cell of the grid has the colour of its class, or is see-through.
+//! Overlay images. Each grid cell has the colour of its class or is transparent.
 
 use super::Shape;
 use crate::cells::Grid;
@@ -9,12 +9,12 @@ use image::{
 use serde::Serialize;
 use std::io;
 
-/// How much a colour hides of the slide, which can always be told below it.
+/// Opacity of a class. The slide always remains visible.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Strength {
-    /// What catches the eye.
+    /// Draws attention.
     Full,
-    /// What is only not to be taken for unsaid.
+    /// Just enough to distinguish the class from missing data.
     Faint,
 }
 
@@ -23,7 +23,7 @@ pub(crate) enum Strength {
 pub(crate) struct Class {
     /// `#rrggbb`, without the overlay's opacity.
     colour: String,
-    /// What it stands for.
+    /// Text for the legend.
     label: String,
     #[serde(skip)]
     strength: Strength,
@@ -45,7 +45,7 @@ impl Class {
     }
 }
 
-/// The picture as PNG, and its shape. `class` says which of the classes a cell, by its column and row, is of.
+/// Renders the overlay as PNG and returns it with its shape. `class` maps a cell's column and row to a class index.
 pub(crate) fn overlay(
     grid: Grid,
     classes: &[Class],

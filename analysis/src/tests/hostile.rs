@@ -1,4 +1,4 @@
-//! Parts come from other machines and may be anything.
+//! Partial results come from other machines and are untrusted.
 
 use super::{conclude, drawn, parts};
 use crate::{Analysis, AnalysisError, Part, Share};
@@ -13,7 +13,7 @@ fn refusal(analysis: Analysis, slide: &microtome_slide::Slide, parts: &[Vec<u8>]
 }
 
 #[test]
-fn missing_double_and_foreign_parts_are_refused_with_a_sentence() {
+fn missing_duplicate_and_foreign_parts_are_rejected() {
     let (slide, _) = drawn(1300, 1800, 2);
     let (other, _) = drawn(1300, 1900, 2);
     let three = parts(Analysis::Focus, &slide, 3);
@@ -36,22 +36,22 @@ fn missing_double_and_foreign_parts_are_refused_with_a_sentence() {
 }
 
 #[test]
-fn bytes_that_are_no_part_are_refused() {
+fn malformed_parts_are_rejected() {
     let (slide, _) = drawn(700, 500, 2);
     let good = &parts(Analysis::Nuclei, &slide, 1)[0];
     assert_eq!(&Part::from_bytes(good).unwrap().to_bytes(), good);
     for bytes in [&b""[..], b"microtome part", b"PNG", &good[..good.len() - 1], &[&good[..], b"0"].concat()] {
         assert!(matches!(Part::from_bytes(bytes), Err(AnalysisError::Parts(_))), "{bytes:?}");
     }
-    // Another version is told from damage.
+    // A version mismatch is reported differently from corruption.
     let mut newer = good.clone();
     newer["microtome part".len()] = 9;
     assert!(Part::from_bytes(&newer).unwrap_err().to_string().contains("version"));
 }
 
-/// Whatever is changed on the way: an error or some result, and no panic.
+/// Any corruption must lead to an error or a result, never a panic.
 #[test]
-fn changed_bytes_do_no_harm() {
+fn corrupt_parts_never_panic() {
     let (slide, _) = drawn(700, 500, 2);
     let mut state = 1_u32;
     let mut random = move |below: usize| {
@@ -63,7 +63,7 @@ fn changed_bytes_do_no_harm() {
         let (mut taken, mut refused) = (0, 0);
         for round in 0..400 {
             let mut bytes = good.clone();
-            // Near the start, where counts and places stand, as often as anywhere.
+            // Half of the mutations hit the header, which holds counts and positions.
             let reach = if round % 2 == 0 { 120.min(bytes.len()) } else { bytes.len() };
             for _ in 0..=random(3) {
                 let at = random(reach);

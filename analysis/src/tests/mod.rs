@@ -1,4 +1,4 @@
-//! The analyses from outside: in one piece and in several, on slides of which the truth is known, and on bytes that lie.
+//! Black-box tests of the analyses: sharded and unsharded, against ground truth, and with corrupt input.
 
 mod hostile;
 pub(crate) mod real;
@@ -13,20 +13,20 @@ use microtome_slide::{
 use serde_json::Value;
 use std::{ops::ControlFlow, sync::Arc};
 
-/// A drawn slide, and what is true of it.
+/// Returns a synthetic slide and its ground truth.
 fn drawn(width: u32, height: u32, seed: u64) -> (Slide, Truth) {
     let file = tempfile::NamedTempFile::new().unwrap();
     let truth = synthetic::write(file.path(), &Options { width, height, seed }, &mut |_| {}).unwrap();
     (Slide::open(Arc::new(std::fs::read(file.path()).unwrap())).unwrap(), truth)
 }
 
-/// What several machines find, as it travels.
+/// Returns the serialised partial results of `count` shards.
 fn parts(analysis: Analysis, slide: &Slide, count: u32) -> Vec<Vec<u8>> {
     let measure = |index| analysis.measure(slide, Share { index, count }, &mut |_| ControlFlow::Continue(()));
     (0..count).map(|index| measure(index).unwrap().to_bytes()).collect()
 }
 
-/// The result, and each file: what it is, how it is named, its bytes.
+/// The result, and a description and the bytes of each output file.
 type Made = (Value, Vec<(String, Vec<u8>)>);
 
 fn conclude(analysis: Analysis, slide: &Slide, parts: &[Vec<u8>]) -> Result<Made, AnalysisError> {
@@ -40,7 +40,7 @@ fn conclude(analysis: Analysis, slide: &Slide, parts: &[Vec<u8>]) -> Result<Made
     Ok((made.result.clone(), made.files.iter().map(read).collect()))
 }
 
-/// The result of a slide in one piece.
+/// Returns the result of an unsharded analysis.
 fn found(analysis: Analysis, slide: &Slide) -> Value {
     conclude(analysis, slide, &parts(analysis, slide, 1)).unwrap().0
 }

@@ -1,4 +1,4 @@
-//! However the work is shared, the result is the same to the byte; and who is told to stop does.
+//! Results are byte-identical for any number of shards, and analyses can be cancelled.
 
 use super::{conclude, drawn, parts};
 use crate::{Analysis, AnalysisError, Share};
@@ -13,8 +13,8 @@ use std::{
 };
 
 #[test]
-fn shares_of_any_number_make_the_same_files() {
-    // So wide that several blocks lie side by side.
+fn any_number_of_shards_produces_the_same_files() {
+    // Wide enough for several blocks per row.
     let (slide, _) = drawn(17_500, 1300, 5);
     for &analysis in Analysis::ALL {
         let (result, files) = conclude(analysis, &slide, &parts(analysis, &slide, 1)).unwrap();
@@ -26,14 +26,14 @@ fn shares_of_any_number_make_the_same_files() {
             parts.rotate_left(1);
             parts.reverse();
             let (again, files_again) = conclude(analysis, &slide, &parts).unwrap();
-            assert_eq!(again, result, "{analysis:?} in {count} shares");
-            assert!(files_again == files, "{analysis:?} in {count} shares");
+            assert_eq!(again, result, "{analysis:?} in {count} shards");
+            assert!(files_again == files, "{analysis:?} in {count} shards");
         }
     }
 }
 
 #[test]
-fn files_are_named_and_pictures_have_the_shape_that_the_result_tells() {
+fn output_names_and_image_sizes_match_the_result() {
     let (slide, _) = drawn(1500, 1300, 9);
     let mut names = Vec::new();
     for &analysis in Analysis::ALL {
@@ -50,7 +50,7 @@ fn files_are_named_and_pictures_have_the_shape_that_the_result_tells() {
         let covered = f64::from(picture.width()) * shape["downsample"].as_f64().unwrap();
         assert!((1500.0..1564.0).contains(&covered), "{analysis:?}: {covered}");
         let table = String::from_utf8(files[2].1.clone()).unwrap();
-        // The lines stand for the same places in all of them.
+        // All analyses use the same table rows.
         assert_eq!(table.lines().count(), 1 + 3 * 3, "{table}");
         assert!(table.lines().next().unwrap().starts_with("x,y,width,height,tissue"));
         assert!(table.lines().last().unwrap().starts_with("1024,1024,476,276,"), "{table}");
@@ -69,7 +69,7 @@ fn files_are_named_and_pictures_have_the_shape_that_the_result_tells() {
     assert_eq!(Analysis::named("Tissue"), None);
 }
 
-/// Counts what is read.
+/// Counts the bytes read.
 struct Counted(Vec<u8>, Arc<AtomicU64>);
 
 impl ReadAt for Counted {
@@ -84,7 +84,7 @@ impl ReadAt for Counted {
 }
 
 #[test]
-fn who_is_told_to_stop_ends_with_the_block_at_hand() {
+fn a_cancelled_analysis_stops_after_the_current_block() {
     // A narrow slide of many blocks: however many threads there are, most of it is not read.
     let file = tempfile::NamedTempFile::new().unwrap();
     let options = microtome_slide::synthetic::Options { width: 500, height: 24_000, seed: 3 };

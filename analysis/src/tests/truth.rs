@@ -1,4 +1,4 @@
-//! Slides of which the truth is known.
+//! Tests against slides with a known ground truth.
 
 use super::{drawn, found};
 use crate::{Analysis, drawn};
@@ -7,7 +7,7 @@ use microtome_slide::Slide;
 const GLASS: [u8; 3] = [243, 241, 244];
 
 #[test]
-fn as_many_nuclei_are_found_as_were_drawn() {
+fn the_nucleus_count_matches_the_ground_truth() {
     for (width, height, seed) in
         [(3000, 2400, 4), (1500, 1300, 9), (2400, 3100, 21), (4000, 1500, 77), (2000, 2000, 1234)]
     {
@@ -22,11 +22,11 @@ fn as_many_nuclei_are_found_as_were_drawn() {
         let density = result["nuclei_per_mm2"].as_f64().unwrap();
         assert!((density - result["nuclei"].as_f64().unwrap() / tissue_mm2).abs() < 1.0);
         let tissue = found(Analysis::Tissue, &slide)["tissue_mm2"].as_f64().unwrap();
-        assert!((tissue - tissue_mm2).abs() < 0.01 * tissue, "{tissue_mm2} mm² beside {tissue} mm²");
+        assert!((tissue - tissue_mm2).abs() < 0.01 * tissue, "{tissue_mm2} mm² versus {tissue} mm²");
     }
 }
 
-/// Nuclei lie across each border of tiles and blocks: none may be lost there, and none be counted twice.
+/// Nuclei that cross tile and block borders must be counted exactly once.
 #[test]
 fn nuclei_across_borders_count_once() {
     // One disc in each square of 37 pixels, on pink tissue that reaches to all edges; two blocks side by side.
@@ -37,16 +37,16 @@ fn nuclei_across_borders_count_once() {
         let whole = x / STEP < width / STEP && y / STEP < height / STEP;
         if whole && from_middle(x).hypot(from_middle(y)) < 7.0 { [90, 70, 140] } else { [225, 150, 190] }
     };
-    // With a level of 1 µm, from which nuclei are not counted, and without.
+    // With and without a 1 µm level, which is too coarse for counting nuclei.
     for levels in [&[(width, height)][..], &[(width, height), (width / 2, height / 2)]] {
         let result = found(Analysis::Nuclei, &drawn::slide(levels, paint));
         assert_eq!(result["nuclei"].as_u64(), Some(u64::from((width / STEP) * (height / STEP))));
-        assert_eq!(result.get("tissue_mm2"), None, "the slide does not tell its pixels' size");
+        assert_eq!(result.get("tissue_mm2"), None, "the slide has no pixel size");
     }
 }
 
 #[test]
-fn bare_glass_has_nothing_to_say() {
+fn bare_glass_gives_empty_results() {
     let slide = drawn::slide(&[(900, 700)], |x, y| GLASS.map(|value| value + (x * 7 + y * 3) as u8 % 3));
     assert_eq!(found(Analysis::Nuclei, &slide)["nuclei"], 0);
     let focus = found(Analysis::Focus, &slide);
@@ -55,7 +55,7 @@ fn bare_glass_has_nothing_to_say() {
 }
 
 #[test]
-fn stains_are_told_apart() {
+fn stains_are_separated() {
     // Light through haematoxylin of density 0.6 on the left, through eosin of 0.4 on the right, glass below.
     let through =
         |vector: [f64; 3], density: f64| vector.map(|part| (255.0 * 10_f64.powf(-density * part)).round() as u8);
@@ -82,7 +82,7 @@ fn stains_are_told_apart() {
     near("eosin", "share", 0.75);
 }
 
-/// The mean of squares of `side` pixels around each, twice: near enough to what a lens out of focus does.
+/// Applies a box blur of `side` pixels twice, which approximates a defocused lens.
 fn blurred(pixels: &[[u8; 3]], width: usize, side: usize) -> Vec<[u8; 3]> {
     let pass = |from: &[[u8; 3]], step: usize| -> Vec<[u8; 3]> {
         let at = |at: usize, nth: usize| from[(at + nth * step).saturating_sub(side / 2 * step).min(from.len() - 1)];
@@ -130,7 +130,7 @@ fn the_blurred_part_of_a_slide_is_found() {
 }
 
 #[test]
-fn a_slide_of_one_pixel_is_no_matter() {
+fn a_one_pixel_slide_can_be_analysed() {
     let one: Slide = drawn::slide(&[(1, 1)], |_, _| [90, 70, 140]);
     for &analysis in Analysis::ALL {
         found(analysis, &one);

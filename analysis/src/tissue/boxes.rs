@@ -1,4 +1,4 @@
-//! The level that tissue is looked for on, seen through boxes of pixels, each a pixel of the mask.
+//! Chooses the level for tissue detection and box-filters it to the mask's resolution.
 
 use microtome_slide::{Level, Rgb, Slide, SlideError};
 use std::ops::Range;
@@ -7,10 +7,10 @@ use std::ops::Range;
 const MASK_SIDE_MAX: u64 = 4096;
 /// Pixels are read in blocks of about this side: whole tiles, tens of megabytes at most.
 const BLOCK_SIDE: u64 = 2048;
-/// A pixel that is nearly black has no hue worth the name: a scanner's frame, a crack, ink.
+/// Nearly black pixels, such as scanner frames, cracks and ink, have no meaningful saturation.
 const DARK_MAX: u8 = 24;
 
-/// A level, seen through boxes of `factor` × `factor` pixels.
+/// A level downsampled by averaging boxes of `factor` × `factor` pixels.
 #[derive(Debug)]
 pub(super) struct Boxes {
     pub(super) level: usize,
@@ -32,14 +32,14 @@ pub(super) struct Block {
 }
 
 impl Block {
-    /// How many there are.
+    /// Number of pixels in the block.
     pub(super) fn pixels(&self) -> u64 {
         (self.x.end - self.x.start) * (self.y.end - self.y.start)
     }
 }
 
 impl Boxes {
-    /// The largest level that fits; where none does, the smallest one in boxes.
+    /// Chooses the largest level that fits the mask. If none does, downsamples the smallest.
     pub(super) fn choose(levels: &[Level]) -> Result<Self, SlideError> {
         let side = |level: &Level| level.width.max(level.height);
         let fitting = levels.iter().enumerate().find(|(_, level)| side(level) <= MASK_SIDE_MAX);
@@ -65,7 +65,7 @@ impl Boxes {
         })
     }
 
-    /// How many level-0 pixels a pixel of the mask is wide.
+    /// Width of a mask pixel in level-0 pixels.
     pub(super) fn downsample(&self) -> f64 {
         self.downsample * self.factor as f64
     }
@@ -78,7 +78,7 @@ impl Boxes {
             .collect()
     }
 
-    /// Columns and rows of the mask that a block makes.
+    /// Returns the mask columns and rows that a block covers.
     pub(super) fn cells(&self, block: &Block) -> (Range<usize>, Range<usize>) {
         let cells =
             |pixels: &Range<u64>| (pixels.start / self.factor) as usize..pixels.end.div_ceil(self.factor) as usize;
@@ -111,8 +111,8 @@ impl Boxes {
     }
 }
 
-/// A block's side: a multiple of the box's, and of the tile's too where that stays within bounds, so that no tile is
-/// decoded twice.
+/// Returns a multiple of the box size. Unless that gets too large, it is also a multiple of the tile size, so that no
+/// tile is decoded twice.
 fn block_side(factor: u64, tile_side: u32) -> u64 {
     let aligned = factor * u64::from(tile_side.max(1));
     let unit = if aligned <= 2 * BLOCK_SIDE { aligned } else { factor };

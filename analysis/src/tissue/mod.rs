@@ -1,7 +1,7 @@
 //! `tissue`: how much of a slide is tissue, and where.
 //!
-//! Glass and background are nearly grey, stained tissue has colour: the saturation of a small level is parted by
-//! Otsu's threshold. The other analyses look for tissue in the same way before they look at anything else.
+//! Glass and background are nearly grey while stained tissue is coloured, so Otsu's threshold is applied to the
+//! saturation of a low-resolution level. The other analyses start with the same detection.
 
 mod boxes;
 mod otsu;
@@ -26,25 +26,25 @@ use std::{
     path::Path,
 };
 
-/// Classes whose mean saturations lie closer than this are one: noise on bare glass, or nothing but tissue.
+/// Classes whose mean saturations are closer than this count as one: noisy bare glass, or only tissue.
 const CONTRAST_MIN: f64 = 20.0;
-/// The threshold for a slide with one class: paler is glass, the rest tissue.
+/// Threshold for a slide with a single class.
 const THRESHOLD_ALONE: u8 = 38;
-/// What is kept of Otsu's threshold. Below lies the noise of cameras and of JPEG; above, a slide full of tissue would
-/// be parted into pale and dark tissue.
+/// Otsu's threshold is clamped to this range. Lower values pick up camera and JPEG noise. Higher ones would split a
+/// slide full of tissue into pale and dark tissue.
 const THRESHOLD_RANGE: RangeInclusive<u8> = 15..=64;
 
-/// What was found.
+/// The result of tissue detection.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(crate) struct Tissue {
-    /// Tissue's share of the slide, 0 to 1.
+    /// Fraction of the slide that is tissue, 0 to 1.
     pub(crate) fraction: f64,
-    /// Tissue's area in square millimetres, where the slide tells its pixels' size.
+    /// Tissue area in square millimetres, if the slide's pixel size is known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) tissue_mm2: Option<f64>,
     /// The largest saturation, of 255, that still counts as glass.
     pub(crate) threshold: u8,
-    /// The level that was looked at.
+    /// The level that was analysed.
     pub(crate) level: usize,
     /// Width of the slide in level-0 pixels.
     pub(crate) width: u64,
@@ -75,7 +75,7 @@ pub(crate) fn measure(
     Ok(Part::new(Analysis::Tissue, slide, blocks.len(), range.start, &found))
 }
 
-/// See [`Analysis::conclude`].
+/// See [`Analysis::merge`].
 pub(crate) fn conclude(slide: &Slide, parts: Vec<Part>, folder: &Path) -> Result<Made, AnalysisError> {
     let tissue = Tissue::join(slide, parts)?;
     let Shape { width, height, .. } = tissue.mask;
@@ -89,7 +89,7 @@ pub(crate) fn conclude(slide: &Slide, parts: Vec<Part>, folder: &Path) -> Result
 }
 
 impl Tissue {
-    /// Finds the tissue of a whole slide. `step` is told the progress, 0 to 1, and may end the work.
+    /// Detects the tissue of a whole slide. `step` receives the progress (0 to 1) and can cancel.
     pub(crate) fn find(slide: &Slide, step: &mut dyn FnMut(f64) -> ControlFlow<()>) -> Result<Self, AnalysisError> {
         Self::join(slide, vec![measure(slide, Share::WHOLE, step)?])
     }
@@ -125,7 +125,7 @@ impl Tissue {
         })
     }
 
-    /// The mask's pixel over a pixel of level 0, across or down.
+    /// Converts a level-0 coordinate to a mask coordinate.
     fn over(&self, at: u64, most: u32) -> usize {
         ((at as f64 + 0.5) / self.mask.downsample).min(f64::from(most - 1)) as usize
     }
@@ -147,7 +147,7 @@ impl Tissue {
     fn table(&self, slide: &Slide) -> String {
         let mut table = "x,y,width,height,tissue\n".to_owned();
         for line in lines(slide) {
-            // Pixels of the mask belong where their middle lies; a line that has none is as the nearest one.
+            // Average the mask pixels that the region covers. A very small region uses the nearest one.
             let (x, y) = (&line.x, &line.y);
             let columns = self.over(x.start, self.mask.width)..=self.over(x.end - 1, self.mask.width);
             let rows = self.over(y.start, self.mask.height)..=self.over(y.end - 1, self.mask.height);
@@ -172,7 +172,7 @@ fn threshold(histogram: &Histogram) -> u8 {
     }
 }
 
-/// The 3 × 3 median of a mask of 0 and 255: single specks go, single holes close. Outside counts as the nearest pixel.
+/// Applies a 3 × 3 median to a mask of 0 and 255, removing single specks and holes. Edge pixels are replicated.
 fn median(mask: &mut [u8], columns: usize) {
     let rows = mask.len() / columns.max(1);
     let sums = |row: &[u8]| -> Vec<u8> {

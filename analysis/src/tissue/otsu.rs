@@ -1,14 +1,14 @@
-//! Otsu's threshold: parts a histogram in two classes whose means lie as far apart as can be.
+//! Otsu's threshold: splits a histogram into the two classes with the greatest between-class variance.
 //!
 //! N. Otsu, "A threshold selection method from gray-level histograms", IEEE Trans. SMC 9 (1979) 62–66.
 
 /// How often each of 256 grey values occurs.
 pub(crate) type Histogram = [u64; 256];
 
-/// A histogram parted in two.
+/// A histogram split into two classes.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) struct Split {
-    /// The largest value of the lower class; the upper class lies above.
+    /// The largest value of the lower class.
     pub(crate) threshold: u8,
     /// Mean value of the lower class.
     pub(crate) mean_low: f64,
@@ -16,10 +16,9 @@ pub(crate) struct Split {
     pub(crate) mean_high: f64,
 }
 
-/// The split with the greatest variance between its classes. None where all values are equal or there are none.
+/// Returns the split with the greatest between-class variance, or `None` if there are fewer than two distinct values.
 ///
-/// Where a gap lies between the classes every threshold in it is as good: the middle one is taken, which leaves both
-/// classes the same room.
+/// If there is a gap between the classes, every threshold in it is equally good, and the middle one is used.
 pub(crate) fn split(histogram: &Histogram) -> Option<Split> {
     let total: u64 = histogram.iter().sum();
     let weighted = |(value, count): (usize, &u64)| value as f64 * *count as f64;
@@ -55,7 +54,7 @@ pub(crate) fn split(histogram: &Histogram) -> Option<Split> {
 mod tests {
     use super::*;
 
-    /// The example of a 6 × 6 picture with six grey values that courses use: classes {0, 1, 2} and {3, 4, 5}.
+    /// The textbook example of a 6 × 6 image with six grey values: classes {0, 1, 2} and {3, 4, 5}.
     #[test]
     fn agrees_with_the_textbook() {
         let mut histogram = [0; 256];

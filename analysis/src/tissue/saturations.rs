@@ -1,5 +1,5 @@
-//! A block's saturations as they travel: how often each occurs, from which the threshold follows, and for each pixel where
-//! it lies beside all thresholds that there may be. Most lie above or below all of them, so that runs are long.
+//! Serialises a block's saturations as a histogram, from which the threshold is computed, and run-length encoded
+//! pixels. Pixels are clamped to the range of possible thresholds. Most are outside it, so runs are long.
 
 use super::{Histogram, THRESHOLD_RANGE};
 use crate::{
@@ -8,12 +8,12 @@ use crate::{
 };
 use std::ops::Range;
 
-/// The same for the mask, whatever the threshold will be.
+/// Clamps a value without changing the mask for any possible threshold.
 fn clipped(value: u8) -> u8 {
     value.clamp(*THRESHOLD_RANGE.start(), *THRESHOLD_RANGE.end() + 1)
 }
 
-/// The bytes of a block's saturations.
+/// Serialises a block's saturations.
 pub(super) fn pack(saturations: &[u8]) -> Vec<u8> {
     let mut histogram: Histogram = [0; 256];
     saturations.iter().for_each(|&value| histogram[usize::from(value)] += 1);
@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pixels_come_back_as_far_as_thresholds_tell_them_apart() {
+    fn a_round_trip_preserves_the_mask_for_every_threshold() {
         let saturations: Vec<u8> = (0..35_u8).map(|i| if i < 20 { i } else { i * 7 }).collect();
         let bytes = pack(&saturations);
         let (mut histogram, mut mask) = ([0; 256], vec![1; 10 * 8]);
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_that_nobody_can_have_written_are_refused() {
+    fn malformed_bytes_are_rejected() {
         let good = pack(&[200; 12]);
         let taken = |bytes: &[u8]| unpack(bytes, &mut [0; 256], &mut [0; 12], 4, &(0..4), &(0..3)).is_ok();
         assert!(taken(&good));

@@ -8,7 +8,7 @@ fn found(slide: &Slide) -> Tissue {
     Tissue::find(slide, &mut |_| ControlFlow::Continue(())).unwrap()
 }
 
-/// Noise of ±3 per channel that is the same at every run.
+/// Deterministic noise of ±3 per channel.
 fn noisy(rgb: [u8; 3], x: u32, y: u32) -> [u8; 3] {
     let mut state = x.wrapping_mul(0x9e37_79b1) ^ y.wrapping_mul(0x85eb_ca77);
     rgb.map(|value| {
@@ -18,7 +18,7 @@ fn noisy(rgb: [u8; 3], x: u32, y: u32) -> [u8; 3] {
 }
 
 #[test]
-fn finds_the_share_that_was_drawn() {
+fn the_tissue_fraction_matches_the_ground_truth() {
     // A disc of radius 150 in 640 × 400 pixels.
     let inside = |x: u32, y: u32| (f64::from(x) - 320.0).hypot(f64::from(y) - 200.0) < 150.0;
     let slide = drawn::slide(&[(640, 400)], |x, y| noisy(if inside(x, y) { TISSUE } else { GLASS }, x, y));
@@ -36,7 +36,7 @@ fn finds_the_share_that_was_drawn() {
 fn bare_glass_has_no_tissue_and_a_full_slide_no_glass() {
     let glass = found(&drawn::slide(&[(200, 200)], |x, y| noisy(GLASS, x, y)));
     assert_eq!(glass.fraction, 0.0, "threshold {}", glass.threshold);
-    // The tint of some cameras: coloured, but all over.
+    // Some cameras add a uniform tint.
     let tinted = found(&drawn::slide(&[(200, 200)], |x, y| noisy([236, 232, 218], x, y)));
     assert_eq!(tinted.fraction, 0.0, "threshold {}", tinted.threshold);
     let full = found(&drawn::slide(&[(200, 200)], |x, y| noisy(TISSUE, x, y)));
@@ -47,13 +47,13 @@ fn bare_glass_has_no_tissue_and_a_full_slide_no_glass() {
 }
 
 #[test]
-fn a_black_frame_is_no_tissue() {
+fn a_black_frame_is_not_tissue() {
     let slide = drawn::slide(&[(200, 200)], |x, y| if x < 50 { [9, 3, 14] } else { noisy(GLASS, x, y) });
     assert_eq!(found(&slide).fraction, 0.0);
 }
 
 #[test]
-fn looks_at_the_largest_level_that_fits() {
+fn the_largest_level_that_fits_is_used() {
     let left = |x: u32, _: u32| if x < 2048 { TISSUE } else { GLASS };
     let slide = drawn::slide(&[(8192, 64), (2048, 16), (512, 4)], left);
     let tissue = found(&slide);
@@ -64,7 +64,7 @@ fn looks_at_the_largest_level_that_fits() {
 
 #[test]
 fn a_slide_with_one_huge_level_is_averaged_in_boxes_over_all_blocks() {
-    // Fine stripes that only an average sees as what they are; 3 × 3 boxes, several blocks, a cut off box at the edge.
+    // Fine stripes that require averaging. Covers 3 × 3 boxes, several blocks and a partial box at the edge.
     let paint = |x: u32, y: u32| if x < 5000 && y.is_multiple_of(3) { [150, 60, 140] } else { GLASS };
     let slide = drawn::slide(&[(10_000, 100)], paint);
     let mut steps = Vec::new();
@@ -80,7 +80,7 @@ fn a_slide_with_one_huge_level_is_averaged_in_boxes_over_all_blocks() {
 }
 
 #[test]
-fn stops_when_told_to() {
+fn detection_can_be_cancelled() {
     let slide = drawn::slide(&[(5000, 64)], |_, _| GLASS);
     let mut steps = 0;
     let result = Tissue::find(&slide, &mut |_| {
@@ -92,7 +92,7 @@ fn stops_when_told_to() {
 }
 
 #[test]
-fn the_median_takes_specks_and_closes_holes() {
+fn the_median_removes_specks_and_closes_holes() {
     let mut mask = vec![0; 10 * 10];
     mask[5 * 10 + 8] = 255;
     for y in 0..5 {
@@ -110,7 +110,7 @@ fn the_real_slide_is_mostly_glass() {
     let Some(slide) = crate::tests::real::slide() else { return };
     let tissue = found(&slide);
     assert_eq!((tissue.width, tissue.height, tissue.level), (2220, 2967, 0));
-    // Pillow's decoder and median filter with the same rule give 0.285; nearly two thirds of the picture are bare glass.
+    // Pillow's decoder and median filter with the same rule give 0.285; nearly two thirds of the image are bare glass.
     assert!((0.26..0.30).contains(&tissue.fraction), "{}", tissue.fraction);
     let whole_mm2 = 2220.0 * 2967.0 * 0.499 * 0.499 / 1e6;
     assert!((tissue.tissue_mm2.unwrap() - whole_mm2 * tissue.fraction).abs() < 1e-6);

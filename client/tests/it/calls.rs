@@ -1,4 +1,4 @@
-//! Single calls: redirects, repetition, refusal.
+//! Single requests: redirects, retries and errors.
 
 use crate::fake::{Ask, Fake, id, nobody, ready};
 use microtome_client::{ClientError, Cluster};
@@ -80,7 +80,7 @@ async fn a_redirect_keeps_method_body_token_and_key() {
 }
 
 #[tokio::test]
-async fn a_redirect_that_never_ends_is_given_up() {
+async fn a_redirect_loop_fails() {
     let fake = Fake::start(|ask| {
         let here = format!("http://{}", ask.header("host"));
         ask.redirect(&here);
@@ -90,7 +90,7 @@ async fn a_redirect_that_never_ends_is_given_up() {
 }
 
 #[tokio::test]
-async fn a_try_that_had_no_time_left_does_not_hide_what_was_heard_before() {
+async fn an_attempt_cut_short_by_the_deadline_does_not_hide_an_earlier_error() {
     let asked = AtomicU32::new(0);
     let (hold, held) = std::sync::mpsc::channel::<()>();
     let held = Mutex::new(held);
@@ -98,7 +98,7 @@ async fn a_try_that_had_no_time_left_does_not_hide_what_was_heard_before() {
         if asked.fetch_add(1, Ordering::SeqCst) == 0 {
             ask.refuse(Code::NoLeader);
         } else {
-            let _ = held.lock().unwrap().recv(); // Silent until the test has ended.
+            let _ = held.lock().unwrap().recv(); // No response until the test ends.
         }
     });
     let error = cluster(&[&fake.url]).material(&id()).await.unwrap_err();
@@ -107,7 +107,7 @@ async fn a_try_that_had_no_time_left_does_not_hide_what_was_heard_before() {
 }
 
 #[tokio::test]
-async fn a_server_without_a_leader_is_passed_over_and_the_answering_one_remembered() {
+async fn a_server_without_a_leader_is_skipped_and_the_working_one_preferred() {
     let lost = Fake::start(|ask| ask.refuse(Code::NoLeader));
     let led = Fake::start(answer_material);
     let cluster = cluster(&[&lost.url, &led.url]);
@@ -128,17 +128,17 @@ async fn a_leader_that_dies_is_replaced_by_another_server() {
 }
 
 #[tokio::test]
-async fn a_lasting_refusal_is_told_at_once() {
+async fn a_permanent_error_is_not_retried() {
     let fake = Fake::start(|ask| ask.refuse(Code::NotFound));
     let other = Fake::start(answer_material);
     let error = cluster(&[&fake.url, &other.url]).material(&id()).await.unwrap_err();
     assert_eq!(error.code(), Some(Code::NotFound));
-    assert!(error.to_string().contains("microtome ls"), "a way out: {error}");
+    assert!(error.to_string().contains("microtome ls"), "a remedy: {error}");
     assert_eq!((fake.asked().len(), other.asked().len()), (1, 0));
 }
 
 #[tokio::test]
-async fn a_creation_whose_answer_was_lost_is_repeated_under_the_same_key() {
+async fn a_create_with_a_lost_response_is_retried_with_the_same_key() {
     let keys = Arc::new(Mutex::new(Vec::new()));
     let keep = Arc::clone(&keys);
     let fake = Fake::start(move |mut ask| {
@@ -156,7 +156,7 @@ async fn a_creation_whose_answer_was_lost_is_repeated_under_the_same_key() {
 }
 
 #[tokio::test]
-async fn a_deletion_whose_answer_was_lost_counts_as_done() {
+async fn a_delete_with_a_lost_response_succeeds() {
     let tries = AtomicU32::new(0);
     let fake = Fake::start(move |ask| {
         if tries.fetch_add(1, Ordering::SeqCst) > 0 {
@@ -171,7 +171,7 @@ async fn a_deletion_whose_answer_was_lost_counts_as_done() {
 }
 
 #[tokio::test]
-async fn nobody_there_names_all_servers_and_keeps_to_the_deadline() {
+async fn refused_connections_fail_early_and_name_all_servers() {
     let (a, b) = (nobody(), nobody());
     let begin = Instant::now();
     let patient = cluster(&[&a, &b]).with_deadline(Duration::from_secs(600));
@@ -182,7 +182,7 @@ async fn nobody_there_names_all_servers_and_keeps_to_the_deadline() {
 }
 
 #[tokio::test]
-async fn a_server_that_hangs_up_for_ever_is_given_up_at_the_deadline() {
+async fn dropped_connections_are_retried_until_the_deadline() {
     let fake = Fake::start(drop);
     let cluster = cluster(&[&fake.url]).with_deadline(Duration::from_secs(10));
     let error = cluster.material(&id()).await.unwrap_err();
@@ -191,7 +191,7 @@ async fn a_server_that_hangs_up_for_ever_is_given_up_at_the_deadline() {
 }
 
 #[tokio::test]
-async fn what_is_no_microtome_is_named() {
+async fn a_response_from_another_service_is_a_protocol_error() {
     let fake = Fake::start(|ask| ask.answer(400, &[], b"<html>"));
     let error = cluster(&[&fake.url]).material(&id()).await.unwrap_err();
     assert!(matches!(&error, ClientError::Protocol { server, .. } if *server == fake.url), "{error}");
@@ -201,9 +201,9 @@ async fn what_is_no_microtome_is_named() {
     assert!(matches!(cluster(&["not an address"]).material(&id()).await, Err(ClientError::Address(_))));
 }
 
-/// A server's HTTP layer says no more than the status where a head is too large; nothing tells of a proxy.
+/// Microtome's HTTP layer returns a bare status for oversized headers, so that alone does not imply a proxy.
 #[tokio::test]
-async fn a_bare_refusal_is_not_blamed_on_a_proxy() {
+async fn a_bare_error_status_is_not_blamed_on_a_proxy() {
     let fake = Fake::start(|ask| ask.answer(431, &[], b""));
     let error = cluster(&[&fake.url]).material(&id()).await.unwrap_err();
     assert!(error.code() == Some(Code::HeadTooLarge) && !error.to_string().contains("proxy"), "{error}");
@@ -212,7 +212,7 @@ async fn a_bare_refusal_is_not_blamed_on_a_proxy() {
 }
 
 #[tokio::test]
-async fn further_coordinators_are_learnt_and_asked() {
+async fn discovered_coordinators_are_used_for_failover() {
     let second = Fake::start(answer_material);
     let urls = second.url.clone();
     let first = Fake::start(move |ask| {
@@ -233,7 +233,7 @@ async fn further_coordinators_are_learnt_and_asked() {
     assert_eq!(second.asked(), [format!("GET /v1/materials/{}", id())]);
 }
 
-/// The server stores names as one character, macOS writes some as two.
+/// The server stores keys in NFC, while macOS writes NFD.
 #[tokio::test]
 async fn a_key_is_found_in_both_forms_of_unicode() {
     let (composed, decomposed) = ("Caf\u{e9}", "Cafe\u{301}");

@@ -1,4 +1,4 @@
-//! Download: verified, resumed, from whichever replica has the right bytes.
+//! Downloads: verification, resumption and failover.
 
 use crate::fake::{Ask, Fake, id, nobody, noise, ready, receiving};
 use microtome_client::{ClientError, Cluster};
@@ -12,7 +12,7 @@ use std::{
 
 const SIZE: usize = 2_000_000;
 
-/// Answers a range of `bytes`, hanging up after `cut` bytes of it.
+/// Serves a range of `bytes` and closes the connection after `cut` bytes.
 fn serve(ask: Ask, bytes: &[u8], cut: usize) {
     let range = ask.header("range").strip_prefix("bytes=").unwrap().to_owned();
     let (start, end) = range.split_once('-').unwrap();
@@ -31,7 +31,7 @@ fn files(folder: &Path) -> Vec<PathBuf> {
 }
 
 #[tokio::test]
-async fn a_broken_download_goes_on_at_another_replica() {
+async fn an_interrupted_download_continues_from_another_replica() {
     let starts = Arc::new(Mutex::new(Vec::new()));
     let node = || {
         let starts = Arc::clone(&starts);
@@ -83,7 +83,7 @@ async fn wrong_bytes_are_noticed_and_fetched_from_elsewhere() {
     let right = Fake::start(|ask| serve(ask, &noise(SIZE), SIZE));
     let folder = tempfile::tempdir().unwrap();
     let to = folder.path().join("slide.svs");
-    // The cluster is asked last and sends to a good one.
+    // The client's own server is tried last and has the correct data.
     let material = ready(&noise(SIZE), &[&wrong.url]);
     client(&right.url).download(&material, &to, &|_| ()).await.unwrap();
     assert_eq!(fs::read(&to).unwrap(), noise(SIZE));
@@ -111,10 +111,9 @@ async fn an_empty_material_is_an_empty_file() {
     assert_eq!(fs::read(&to).unwrap(), b"");
 }
 
-/// The length of an upload may be told at its end: until then the material has 0 bytes and no hash, and what was written
-/// to standard output was nothing, and no error.
+/// An upload with a deferred length has size 0 and no hash. It must not be downloaded as an empty file.
 #[tokio::test]
-async fn what_still_arrives_is_refused() {
+async fn an_incomplete_upload_cannot_be_downloaded() {
     let node = Fake::start(|ask| serve(ask, &noise(SIZE), SIZE));
     let deferred = Material { size_unknown: true, ..receiving(0, &node.url) };
     let folder = tempfile::tempdir().unwrap();
@@ -132,7 +131,7 @@ async fn what_still_arrives_is_refused() {
 }
 
 #[tokio::test]
-async fn a_missing_material_is_told_at_once() {
+async fn a_missing_material_fails_without_retries() {
     let fake = Fake::start(|ask| ask.refuse(Code::NotFound));
     let mut out = Vec::new();
     let error = client(&fake.url).fetch(&ready(b"xyz", &[]), None, &mut out).await.unwrap_err();

@@ -1,5 +1,5 @@
-//! A server that does what a test tells it: one thread a connection, one request a connection, blocking, so that a
-//! test may stop in the middle of a body or hang up.
+//! A scriptable HTTP server. It is blocking, with one thread and one request per connection, so that a test can stop in
+//! the middle of a body or close the connection.
 
 use microtome_proto::{
     Code, MaterialId, Problem, Timestamp,
@@ -15,10 +15,10 @@ use std::{
     },
 };
 
-/// A request whose head has arrived.
+/// A request whose headers have been read.
 pub(crate) struct Ask {
     pub(crate) method: String,
-    /// With the query.
+    /// Includes the query.
     pub(crate) path: String,
     pub(crate) headers: HashMap<String, String>,
     stream: BufReader<TcpStream>,
@@ -63,12 +63,12 @@ impl Fake {
 impl Drop for Fake {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::SeqCst);
-        // Wakes the accepting thread, which then lets go of the listener.
+        // Wakes the accepting thread, which then drops the listener.
         let _ = TcpStream::connect(self.url.trim_start_matches("http://"));
     }
 }
 
-/// An address where nothing listens, each time another one: no test gets a port that low.
+/// Returns a new address on which nothing listens. Tests are never assigned such low ports.
 pub(crate) fn nobody() -> String {
     static NEXT: AtomicU16 = AtomicU16::new(1);
     format!("http://127.0.0.1:{}", NEXT.fetch_add(1, Ordering::Relaxed))
@@ -103,7 +103,7 @@ impl Ask {
         body
     }
 
-    /// Reads until the sender stops, whole or not: how many bytes came.
+    /// Reads until the client stops sending and returns the number of bytes.
     pub(crate) fn drain(mut self) -> u64 {
         io::copy(&mut self.stream, &mut io::sink()).unwrap_or(0)
     }
@@ -116,7 +116,7 @@ impl Ask {
         self.answer_cut(status, headers, body, body.len());
     }
 
-    /// Announces the whole body, sends `cut` bytes of it and hangs up.
+    /// Declares the full length, sends `cut` bytes and closes the connection.
     pub(crate) fn answer_cut(mut self, status: u16, headers: &[(&str, &str)], body: &[u8], cut: usize) {
         let mut head = format!("HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {}\r\n", body.len());
         for (name, value) in headers {
@@ -194,7 +194,7 @@ pub(crate) fn ready(bytes: &[u8], nodes: &[&str]) -> Material {
     }
 }
 
-/// Bytes that are everywhere different.
+/// Deterministic pseudo-random bytes.
 pub(crate) fn noise(len: usize) -> Vec<u8> {
     let mut bytes = vec![0; len];
     blake3::Hasher::new().finalize_xof().fill(&mut bytes);

@@ -1,4 +1,4 @@
-//! The client against servers that answer as a test tells them.
+//! Tests of the client against scripted servers.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs)]
 

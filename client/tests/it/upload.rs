@@ -1,4 +1,4 @@
-//! Upload by tus, interrupted in every way.
+//! tus uploads under various interruptions.
 
 use crate::fake::{Ask, Fake, id, noise, ready, receiving};
 use bytes::Bytes;
@@ -17,7 +17,7 @@ use std::{
 
 const SIZE: usize = 3_000_000;
 
-/// What a node holds of an upload.
+/// The bytes that a node has stored for an upload.
 type Held = Arc<Mutex<Vec<u8>>>;
 
 fn offset(ask: Ask, held: &Held) {
@@ -25,7 +25,7 @@ fn offset(ask: Ask, held: &Held) {
     ask.answer(204, &[("upload-offset", &offset), ("tus-resumable", "1.0.0")], b"");
 }
 
-/// Takes at most `take` bytes; answers only where it took all.
+/// Stores at most `take` bytes. Responds only if that is the whole body.
 fn take(mut ask: Ask, held: &Held, take: usize) {
     assert_eq!(ask.header("upload-offset"), held.lock().unwrap().len().to_string());
     assert_eq!(ask.header("content-type"), "application/offset+octet-stream");
@@ -57,7 +57,7 @@ async fn send_within(
 }
 
 #[tokio::test]
-async fn a_file_is_sent_whole_and_its_progress_told() {
+async fn a_file_is_uploaded_and_progress_is_reported() {
     let held = Held::default();
     let node = {
         let held = Arc::clone(&held);
@@ -80,9 +80,9 @@ async fn a_file_is_sent_whole_and_its_progress_told() {
     assert_eq!(durable.into_inner(), SIZE as u64);
 }
 
-/// The node holds fewer bytes after the cut than it had taken: what was not durable yet is sent again.
+/// After the interruption the node has fewer bytes than it received. Those that were not durable are sent again.
 #[tokio::test]
-async fn a_cut_connection_goes_on_from_the_durable_offset() {
+async fn an_interrupted_upload_resumes_from_the_durable_offset() {
     let held = Held::default();
     let node = {
         let held = Arc::clone(&held);
@@ -96,7 +96,7 @@ async fn a_cut_connection_goes_on_from_the_durable_offset() {
             _ => ask.answer_json(&receiving(SIZE, &format!("http://{}/upload", "127.0.0.1:1"))),
         })
     };
-    // The cluster is asked where the upload is by now; here it does not know better.
+    // The client looks up the upload's URL again and gets the same one.
     let url = format!("{}/v1/uploads/{}", node.url, id());
     let coordinator = {
         let url = url.clone();
@@ -134,7 +134,7 @@ async fn a_node_that_comes_back_at_another_address_is_found() {
 }
 
 #[tokio::test]
-async fn another_offset_is_asked_for_and_sent_from() {
+async fn an_offset_mismatch_refetches_the_offset() {
     let held: Held = Arc::new(Mutex::new(noise(SIZE)[..1000].to_vec()));
     let node = {
         let held = Arc::clone(&held);
@@ -153,16 +153,16 @@ async fn another_offset_is_asked_for_and_sent_from() {
 }
 
 #[tokio::test]
-async fn an_upload_that_is_gone_says_so() {
+async fn a_deleted_upload_is_reported_as_gone() {
     let node = Fake::start(|ask| ask.refuse(Code::Gone));
     let url = format!("{}/up", node.url);
     let error = send(&client(&node.url), &receiving(9, &url), &noise(9)).await.unwrap_err();
     assert!(matches!(error, ClientError::UploadGone { url: gone } if gone == url));
 }
 
-/// The last answer is lost: the node knows the upload no more because it became a material.
+/// The final response is lost, and the node no longer knows the upload because it has completed.
 #[tokio::test]
-async fn an_upload_that_was_finished_unheard_is_done() {
+async fn an_upload_with_a_lost_final_response_succeeds() {
     let held = Held::default();
     let node = {
         let held = Arc::clone(&held);
@@ -178,7 +178,7 @@ async fn an_upload_that_was_finished_unheard_is_done() {
 }
 
 #[tokio::test]
-async fn a_refusal_for_good_is_told_as_it_is() {
+async fn a_permanent_error_is_returned_unchanged() {
     let node = Fake::start(|mut ask| match ask.method.as_str() {
         "HEAD" => offset(ask, &Held::default()),
         _ => {
@@ -191,7 +191,7 @@ async fn a_refusal_for_good_is_told_as_it_is() {
 }
 
 #[tokio::test]
-async fn a_node_that_stays_away_ends_the_upload_with_a_way_out() {
+async fn a_stalled_upload_fails_with_a_remedy() {
     let node = Fake::start(|ask| match ask.method.as_str() {
         "HEAD" => offset(ask, &Held::default()),
         "PATCH" => drop(ask),
@@ -206,13 +206,13 @@ async fn a_node_that_stays_away_ends_the_upload_with_a_way_out() {
 }
 
 #[tokio::test]
-async fn an_empty_file_is_told_to_be_whole() {
+async fn an_empty_file_is_completed_by_a_patch() {
     let node = Fake::start(|ask| offset(ask, &Held::default()));
     send(&client(&node.url), &receiving(0, &format!("{}/up", node.url)), b"").await.unwrap();
     assert_eq!(node.asked(), ["HEAD /up", "PATCH /up"]);
 }
 
-/// Says that it is longer than it is, as a file does that is cut while it is sent.
+/// Reports more bytes than it has, like a file that is truncated during the upload.
 struct Shrunk(Bytes);
 
 impl Source for Shrunk {
@@ -239,7 +239,7 @@ async fn a_file_that_shrinks_is_noticed() {
     assert!(matches!(&error, ClientError::SourceChanged { name, .. } if name == "shrunk.svs"), "{error}");
 }
 
-/// All bytes are there and only their check is undecided: a change of the file takes nothing away from them.
+/// All bytes have arrived and only the check is pending, so changing the file does not affect them.
 #[tokio::test]
 async fn a_file_that_changes_after_it_has_arrived_is_stored_as_it_was() {
     let folder = tempfile::tempdir().unwrap();
@@ -265,9 +265,9 @@ async fn a_file_that_changes_after_it_has_arrived_is_stored_as_it_was() {
     assert_eq!(*held.lock().unwrap(), noise(SIZE));
 }
 
-/// Grown, overwritten at the same length, replaced by another file: none of it ever counts, since the last piece is not sent.
+/// The file grows, is overwritten in place, or is replaced. The last chunk is never sent in any of these cases.
 #[tokio::test]
-async fn a_file_that_changes_while_it_is_sent_never_becomes_whole() {
+async fn an_upload_of_a_changing_file_never_completes() {
     const LEN: u64 = 48 << 20;
     type Change = fn(&Path);
     let changes: [Change; 3] = [
@@ -283,7 +283,7 @@ async fn a_file_that_changes_while_it_is_sent_never_becomes_whole() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("slide.svs");
         File::create(&path).unwrap().set_len(LEN).unwrap();
-        // Two writes within one tick of the kernel's clock cannot be told apart.
+        // Two writes within one tick of the kernel's clock cannot be distinguished.
         File::options().write(true).open(&path).unwrap().set_modified(UNIX_EPOCH).unwrap();
         let came = Arc::new(AtomicU64::new(0));
         let node = {

@@ -1,19 +1,18 @@
-//! `audit`: who did what.
+//! `audit`: prints the audit log.
 
 use crate::{commands::Context, terminal::time};
 use clap::Args;
 use comfy_table::Cell;
 use microtome_proto::{limits::PAGE_ITEMS_MAX, page::PageQuery};
 
-/// Shows who did what, the newest first.
+/// Shows the audit log, newest entry first.
 #[derive(Debug, Args)]
 pub(crate) struct Audit {
-    /// So many entries
+    /// Maximum number of entries
     #[arg(long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..))]
     limit: u32,
 }
 
-/// Shows it.
 pub(crate) async fn audit(context: &Context, options: Audit) -> anyhow::Result<()> {
     let mut entries = Vec::new();
     let mut cursor = None;

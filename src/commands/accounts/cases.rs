@@ -1,4 +1,4 @@
-//! `cases`: what a team works on.
+//! `cases`: manages a team's cases.
 
 use crate::{
     commands::{Context, every, materials},
@@ -13,64 +13,63 @@ use microtome_proto::{
 };
 use std::time::Duration;
 
-/// Lists cases, makes them, and deletes them with all that belongs to them.
+/// Lists, creates, updates and deletes cases.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Cases {
     /// List the cases of your teams
     List {
-        /// Of this team only
+        /// List only this team's cases
         #[arg(long, value_name = "TEAM")]
         team: Option<TeamId>,
     },
-    /// Make a case; 'microtome put --case' sends files there
+    /// Create a case; upload to it with 'microtome put --case'
     Add(Add),
     /// Show a case
     Show {
-        /// The case
+        /// Case ID
         case: CaseId,
     },
     /// List the materials of a case
     Ls {
-        /// The case
+        /// Case ID
         case: CaseId,
     },
     /// Change a case's name or description
     Set {
-        /// The case
+        /// Case ID
         case: CaseId,
-        /// Its new name
+        /// New name
         #[arg(long, value_name = "NAME")]
         name: Option<String>,
-        /// What it is about
+        /// New description
         #[arg(long, value_name = "TEXT")]
         description: Option<String>,
     },
-    /// Delete a case, with all its materials
+    /// Delete a case and all its materials
     Rm {
-        /// The case
+        /// Case ID
         case: CaseId,
     },
 }
 
-/// See [`Cases::Add`].
+/// See [`CasesCommand::Add`].
 #[derive(Debug, Args)]
 pub(crate) struct Add {
-    /// Whose it is
+    /// ID of the team that owns the case
     team: TeamId,
-    /// Its name
+    /// Case name
     name: String,
-    /// What it is about
+    /// Description of the case
     #[arg(long, value_name = "TEXT", default_value = "")]
     description: String,
-    /// After how long its materials are deleted: 90s, 30m, 12h, 7d
+    /// Delete materials after this time, such as 90s, 30m, 12h or 7d
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     expires_in: Option<Duration>,
-    /// After how long without a reader they are
+    /// Delete materials that have not been read for this time
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     idle_expires_in: Option<Duration>,
 }
 
-/// Runs one of them.
 pub(crate) async fn run(context: &Context, command: Cases) -> anyhow::Result<()> {
     let cluster = &context.cluster;
     match command {
@@ -96,7 +95,7 @@ pub(crate) async fn run(context: &Context, command: Cases) -> anyhow::Result<()>
         }
         Cases::Rm { case } => {
             cluster.delete_case(&case).await?;
-            note(&format!("{case} is deleted, and its materials are being freed"));
+            note(&format!("deleted {case}; its materials are being removed"));
             Ok(())
         }
     }
@@ -122,11 +121,11 @@ fn shown(context: &Context, case: &Case) -> anyhow::Result<()> {
         ("case", case.id.to_string()),
         ("name", case.name.clone()),
         ("team", case.team.to_string()),
-        ("made by", case.created_by.clone()),
+        ("created by", case.created_by.clone()),
         ("since", time(case.created_at)),
     ];
     pairs.extend(Some(case.description.clone()).filter(|text| !text.is_empty()).map(|text| ("about", text)));
-    pairs.extend(seconds(case.expires_in_s).map(|text| ("materials end after", text)));
-    pairs.extend(seconds(case.idle_expires_in_s).map(|text| ("unread after", text)));
+    pairs.extend(seconds(case.expires_in_s).map(|text| ("materials expire after", text)));
+    pairs.extend(seconds(case.idle_expires_in_s).map(|text| ("idle expiry", text)));
     context.terminal.pairs(&pairs)
 }

@@ -1,4 +1,4 @@
-//! `login`, `register`, `logout`, `whoami`, `passwd`: who one is to the cluster.
+//! `login`, `register`, `logout`, `whoami` and `passwd`: the user's own account.
 
 use super::teams::token_in;
 use crate::{
@@ -17,49 +17,49 @@ use std::{
 /// Logs in.
 #[derive(Debug, Args)]
 pub(crate) struct Login {
-    /// Your name; asked for otherwise
+    /// User name; prompts if omitted
     name: Option<String>,
-    /// A file with the password, which is asked for otherwise
+    /// Read the password from this file instead of prompting
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
 }
 
-/// Changes one's own password.
+/// Changes the user's password.
 #[derive(Debug, Args)]
 pub(crate) struct Passwd {
-    /// A file with the present password, which is asked for otherwise
+    /// Read the current password from this file instead of prompting
     #[arg(long, value_name = "FILE")]
     old_file: Option<PathBuf>,
-    /// A file with the new password, which is asked for otherwise
+    /// Read the new password from this file instead of prompting
     #[arg(long, value_name = "FILE")]
     new_file: Option<PathBuf>,
-    /// You forgot it: have a link sent to the e-mail address of this user
+    /// Send a password reset link to this user's e-mail address
     #[arg(long, value_name = "USER", conflicts_with_all = ["reset", "old_file", "new_file"])]
     forgotten: Option<String>,
-    /// Set a new one by the token of such a link, or by the link itself
+    /// Set a new password using a reset link or its token
     #[arg(long, value_name = "TOKEN", conflicts_with = "old_file")]
     reset: Option<String>,
-    /// Change the e-mail address to which such links go, not the password; "" for none
+    /// Change your e-mail address for reset links instead of the password; "" removes it
     #[arg(long, value_name = "ADDRESS", conflicts_with_all = ["reset", "forgotten", "new_file"])]
     email: Option<String>,
 }
 
-/// Makes one's own account.
+/// Registers an account.
 #[derive(Debug, Args)]
 pub(crate) struct Register {
-    /// The name for logging in
+    /// User name
     #[arg(required_unless_present = "email")]
     name: Option<String>,
-    /// The token of an invitation or of a link that came by e-mail, or the link itself
+    /// Invitation or registration link, or its token
     #[arg(long, value_name = "TOKEN")]
     with: Option<String>,
-    /// Have a link to register sent to this address
+    /// Send a registration link to this address
     #[arg(long, value_name = "ADDRESS", conflicts_with = "name")]
     email: Option<String>,
-    /// The name that others see
+    /// Name shown to other users
     #[arg(long, value_name = "TEXT")]
     display_name: Option<String>,
-    /// A file with the password, which is asked for otherwise
+    /// Read the password from this file instead of prompting
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
 }
@@ -67,13 +67,13 @@ pub(crate) struct Register {
 /// `login`.
 pub(crate) async fn log_in(context: &Context, login: Login) -> anyhow::Result<()> {
     let credentials = Credentials::of_user()
-        .context("there is no home to keep the login in: set HOME, or use MICROTOME_TOKEN instead")?;
+        .context("there is no home folder to save the login in: set HOME, or use MICROTOME_TOKEN instead")?;
     let name = match login.name {
         Some(name) => name,
         None => {
             let input = std::io::stdin();
             if input.is_terminal() {
-                note("your name:");
+                note("user name:");
             }
             let mut line = String::new();
             input.lock().read_line(&mut line)?;
@@ -97,7 +97,7 @@ pub(crate) async fn register(context: &Context, options: Register) -> anyhow::Re
     let Some(name) = name else {
         let email = email.unwrap_or_default();
         cluster.register_by_mail(&email).await?;
-        note(&format!("a link is on its way to {email}"));
+        note(&format!("sending a registration link to {email}"));
         return Ok(());
     };
     let password = password::get_new(options.password_file.as_deref(), "your password: ")?;
@@ -109,7 +109,7 @@ pub(crate) async fn register(context: &Context, options: Register) -> anyhow::Re
         token: options.with.as_deref().map(|token| Confidential(token_in(token).to_owned())),
     };
     cluster.register_account(&wanted).await?;
-    // Where everybody may register, the answer does not tell whether the name was free.
+    // With open registration, the response does not reveal whether the name was available.
     let login = cluster.log_in(&name, &password).await.context("the name may be taken: choose another one")?;
     let user = login.user.clone();
     if let Some(credentials) = Credentials::of_user() {
@@ -127,7 +127,7 @@ pub(crate) async fn log_out(context: &Context) -> anyhow::Result<()> {
     if let Some(credentials) = Credentials::of_user() {
         credentials.forget(&context.servers)?;
     }
-    told.context("the login is forgotten here, and may go on at the cluster")
+    told.context("the saved login was removed, but the session may still be active on the cluster")
 }
 
 /// `whoami`.
@@ -141,7 +141,7 @@ pub(crate) async fn who(context: &Context) -> anyhow::Result<()> {
     let mut pairs = vec![("name", name), ("role", role)];
     pairs.extend(me.space.map(|space| ("space", space)));
     pairs.extend(me.teams.iter().map(|team| ("team", format!("{} {} ({})", team.team, team.name, team.role))));
-    pairs.extend(me.expires_at.map(|at| ("token ends", crate::terminal::time(at))));
+    pairs.extend(me.expires_at.map(|at| ("token expires", crate::terminal::time(at))));
     context.terminal.pairs(&pairs)
 }
 
@@ -149,25 +149,25 @@ pub(crate) async fn who(context: &Context) -> anyhow::Result<()> {
 pub(crate) async fn passwd(context: &Context, options: Passwd) -> anyhow::Result<()> {
     if let Some(user) = options.forgotten {
         context.cluster.forgot_password(&user).await?;
-        note("if there is such a user with an e-mail address, a link is on its way there");
+        note("if this user exists and has an e-mail address, a reset link will be sent to it");
         return Ok(());
     }
     if let Some(token) = options.reset {
         let new = password::get_new(options.new_file.as_deref(), "new password: ")?;
         context.cluster.reset_password(token_in(&token), &new).await?;
-        note("the new password counts; all logins have ended");
+        note("password reset; all sessions were logged out");
         return Ok(());
     }
     if let Some(email) = options.email {
-        let password = Some(Confidential(password::get(options.old_file.as_deref(), "present password: ")?));
+        let password = Some(Confidential(password::get(options.old_file.as_deref(), "current password: ")?));
         let email = Some(Some(email).filter(|email| !email.is_empty()));
         context.cluster.patch_me(&PatchMe { email, password, display_name: None }).await?;
-        note("the address is changed");
+        note("e-mail address changed");
         return Ok(());
     }
-    let old = password::get(options.old_file.as_deref(), "present password: ")?;
+    let old = password::get(options.old_file.as_deref(), "current password: ")?;
     let new = password::get_new(options.new_file.as_deref(), "new password: ")?;
     context.cluster.change_password(&old, &new).await?;
-    note("the password is changed; all other logins have ended");
+    note("password changed; all other sessions were logged out");
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Users, teams and cases, and who did what.
+//! Commands for users, teams, cases and the audit log.
 
 mod audit;
 mod cases;

@@ -1,4 +1,4 @@
-//! `teams`: who works together.
+//! `teams`: manages teams, members and invitations.
 
 use crate::{
     commands::{Context, every},
@@ -13,86 +13,85 @@ use microtome_proto::{
 };
 use std::time::Duration;
 
-/// Lists teams, makes them, and says who belongs to them. USER is a name or an id.
+/// Manages teams and their members. USER is a user name or ID.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Teams {
-    /// List your teams; to administrators of the cluster all
+    /// List your teams, or all teams if you are a cluster administrator
     List,
-    /// Make a team, which you administer
+    /// Create a team with you as its administrator
     Add {
-        /// Its name
+        /// Team name
         name: String,
-        /// Who administers it instead, where you administer the cluster
+        /// Make this user the team's administrator instead (cluster administrators only)
         #[arg(long, value_name = "USER")]
         administrator: Option<String>,
     },
-    /// Show a team and who belongs to it
+    /// Show a team and its members
     Show {
-        /// The team
+        /// Team ID
         team: TeamId,
     },
-    /// Give a team another name
+    /// Rename a team
     Rename {
-        /// The team
+        /// Team ID
         team: TeamId,
-        /// Its new name
+        /// New name
         name: String,
     },
     /// Delete a team that has no cases
     Rm {
-        /// The team
+        /// Team ID
         team: TeamId,
     },
-    /// Take somebody into a team, or give them another role there
+    /// Add a user to a team, or change their role
     Put {
-        /// The team
+        /// Team ID
         team: TeamId,
-        /// Who
+        /// User name or ID
         user: String,
-        /// member or administrator
+        /// Role in the team: member or administrator
         #[arg(long, value_name = "ROLE", default_value = "member")]
         role: TeamRole,
     },
-    /// Invite somebody, who joins when they accept
+    /// Create an invitation to a team
     Invite {
-        /// The team
+        /// Team ID
         team: TeamId,
-        /// The address to send it to; otherwise a link to hand over is printed
+        /// Send the invitation to this address instead of printing its link
         #[arg(long, value_name = "ADDRESS")]
         email: Option<String>,
-        /// member or administrator
+        /// Role in the team: member or administrator
         #[arg(long, value_name = "ROLE", default_value = "member")]
         role: TeamRole,
-        /// How long it is valid; 7 days if left out
+        /// Lifetime of the invitation; defaults to 7 days
         #[arg(long, value_name = "TIME", value_parser = parse_duration)]
         expires_in: Option<Duration>,
     },
-    /// List the invitations that were not accepted yet
+    /// List pending invitations
     Invitations {
-        /// To this team only
+        /// List only invitations to this team
         #[arg(long, value_name = "TEAM")]
         team: Option<TeamId>,
     },
-    /// Take an invitation back
+    /// Revoke an invitation
     Uninvite {
-        /// As 'microtome teams invitations' lists it
+        /// Invitation ID (see 'microtome teams invitations')
         invitation: InvitationId,
     },
-    /// Join the team that you are invited to
+    /// Accept an invitation and join the team
     Accept {
-        /// The invitation's token, or its link
+        /// Invitation link or its token
         token: String,
     },
-    /// Take somebody out of a team; yourself, to leave it
+    /// Remove a user from a team; remove yourself to leave it
     Out {
-        /// The team
+        /// Team ID
         team: TeamId,
-        /// Who
+        /// User name or ID
         user: String,
     },
 }
 
-/// Runs one of them.
 pub(crate) async fn run(context: &Context, command: Teams) -> anyhow::Result<()> {
     let cluster = &context.cluster;
     match command {
@@ -106,7 +105,7 @@ pub(crate) async fn run(context: &Context, command: Teams) -> anyhow::Result<()>
         }
         Teams::Rm { team } => {
             cluster.delete_team(&team).await?;
-            note(&format!("{team} is deleted"));
+            note(&format!("deleted {team}"));
             Ok(())
         }
         Teams::Put { team, user, role } => shown(context, &cluster.put_member(&team, &user, role).await?),
@@ -118,13 +117,13 @@ pub(crate) async fn run(context: &Context, command: Teams) -> anyhow::Result<()>
         Teams::Invitations { team } => invitations(context, team).await,
         Teams::Uninvite { invitation } => {
             cluster.take_back_invitation(&invitation).await?;
-            note(&format!("{invitation} is taken back"));
+            note(&format!("revoked {invitation}"));
             Ok(())
         }
         Teams::Accept { token } => shown(context, &cluster.accept_invitation(token_in(&token)).await?),
         Teams::Out { team, user } => {
             cluster.remove_member(&team, &user).await?;
-            note(&format!("{user} does not belong to {team} any more"));
+            note(&format!("removed {user} from {team}"));
             Ok(())
         }
     }
@@ -172,7 +171,7 @@ async fn invitations(context: &Context, team: Option<TeamId>) -> anyhow::Result<
     context.terminal.table(&["ID", "TEAM", "ROLE", "TO", "UNTIL"], rows.collect(), &[])
 }
 
-/// Prints a new invitation: its link, where it was not sent by e-mail.
+/// Prints a new invitation's link, or its recipient if it is sent by e-mail.
 pub(super) fn show_invited(context: &Context, made: &CreatedInvitation) -> anyhow::Result<()> {
     if context.terminal.json {
         return context.terminal.document(made);
@@ -182,12 +181,12 @@ pub(super) fn show_invited(context: &Context, made: &CreatedInvitation) -> anyho
         (Some(url), _) => context.terminal.line(&url.0),
         (None, email) => {
             let to = email.as_deref().unwrap_or_default();
-            context.terminal.line(&format!("{} is on its way to {to}", invitation.id))
+            context.terminal.line(&format!("sending {} to {to}", invitation.id))
         }
     }
 }
 
-/// The token in a link, or the text itself.
+/// Extracts the token from a link. Returns any other text unchanged.
 pub(super) fn token_in(text: &str) -> &str {
     text.split_once('#').and_then(|(_, rest)| rest.split_once('=')).map_or(text, |(_, token)| token)
 }
@@ -197,7 +196,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_link_is_taken_for_its_token() {
+    fn the_token_is_extracted_from_a_link() {
         assert_eq!(token_in("https://lab.example/#invitation=i-7.ab"), "i-7.ab");
         assert_eq!(token_in("i-7.ab"), "i-7.ab");
     }

@@ -1,4 +1,4 @@
-//! `users`: who may log in, for administrators.
+//! `users`: user management for administrators.
 
 use crate::{
     commands::{Context, accounts::teams::show_invited, every, password},
@@ -15,121 +15,120 @@ use microtome_proto::{
 };
 use std::{path::PathBuf, time::Duration};
 
-/// Lists users, makes them known, changes them and takes them out. USER is a name or an id.
+/// Lists, creates, updates and deletes users. USER is a user name or ID.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Users {
-    /// List the users
+    /// List users
     List {
-        /// Only those who were not active for so long: 12h, 90d
+        /// List only users who have been inactive for this long, such as 12h or 90d
         #[arg(long, value_name = "TIME", value_parser = parse_duration)]
         unused_for: Option<Duration>,
     },
-    /// Find people by a part of their name, to invite them
+    /// Search for users by name, for example to invite them
     Find {
-        /// At least two characters
+        /// Part of a name, at least two characters
         text: String,
     },
-    /// Invite somebody to make an account
+    /// Create an invitation to register an account
     Invite {
-        /// The address to send it to; otherwise a link to hand over is printed
+        /// Send the invitation to this address instead of printing its link
         #[arg(long, value_name = "ADDRESS")]
         email: Option<String>,
-        /// How long it is valid; 7 days if left out
+        /// Lifetime of the invitation; defaults to 7 days
         #[arg(long, value_name = "TIME", value_parser = parse_duration)]
         expires_in: Option<Duration>,
     },
-    /// Make somebody known
+    /// Create a user
     Add(Add),
-    /// Change a name, a password, what somebody may do, or shut them out
+    /// Change a user's name, password or permissions, or disable the user
     Set(Set),
-    /// Take somebody out: their logins end, and they leave their teams
+    /// Delete a user, with their sessions and team memberships
     Rm {
-        /// Who
+        /// User name or ID
         user: String,
-        /// Delete all their files, too, but for those in cases
+        /// Also delete the user's files, except those in cases
         #[arg(long)]
         with_materials: bool,
     },
-    /// Make a token for a service account; it is shown once
+    /// Create a token for a service account; it is shown only once
     Token(Token),
-    /// List somebody's logins, or a service account's tokens
+    /// List a user's sessions or a service account's tokens
     Sessions {
-        /// Whose
+        /// User name or ID
         user: String,
     },
-    /// End a login, or a service account's token
+    /// Revoke a session or a service account's token
     End {
-        /// Whose
+        /// User name or ID
         user: String,
-        /// As 'microtome users sessions' lists it
+        /// Session ID (see 'microtome users sessions')
         session: SessionId,
     },
 }
 
-/// See [`Users::Add`].
+/// See [`UsersCommand::Add`].
 #[derive(Debug, Args)]
 pub(crate) struct Add {
-    /// The name by which they log in
+    /// User name for logging in
     name: String,
-    /// They administer the cluster
+    /// Make the user a cluster administrator
     #[arg(long)]
     administrator: bool,
-    /// It is a program: it has tokens and no password
+    /// Create a service account, which uses tokens instead of a password
     #[arg(long, conflicts_with = "password_file")]
     service: bool,
-    /// A file with the password, which is asked for otherwise
+    /// Read the password from this file instead of prompting
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
-    /// The name that others see beside it
+    /// Name shown to other users
     #[arg(long, value_name = "TEXT")]
     display_name: Option<String>,
-    /// The address to which a link goes when the password is forgotten
+    /// E-mail address for password reset links
     #[arg(long, value_name = "ADDRESS")]
     email: Option<String>,
 }
 
-/// See [`Users::Set`].
+/// See [`UsersCommand::Set`].
 #[derive(Debug, Args)]
 pub(crate) struct Set {
-    /// Who
+    /// User name or ID
     user: String,
-    /// The new name
+    /// New user name
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
-    /// Whether they administer the cluster
+    /// Whether the user is a cluster administrator
     #[arg(long, value_name = "BOOL")]
     administrator: Option<bool>,
-    /// Whether they are shut out
+    /// Whether the user is disabled
     #[arg(long, value_name = "BOOL")]
     disabled: Option<bool>,
-    /// Give them a new password, which is asked for
+    /// Prompt for a new password
     #[arg(long)]
     password: bool,
-    /// The same from a file
+    /// Read a new password from this file
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
-    /// The name that others see beside it; "" for none
+    /// Name shown to other users; "" removes it
     #[arg(long, value_name = "TEXT")]
     display_name: Option<String>,
-    /// The address to which a link goes when the password is forgotten; "" for none
+    /// E-mail address for password reset links; "" removes it
     #[arg(long, value_name = "ADDRESS")]
     email: Option<String>,
 }
 
-/// See [`Users::Token`].
+/// See [`UsersCommand::Token`].
 #[derive(Debug, Args)]
 pub(crate) struct Token {
-    /// The service account
+    /// Name or ID of the service account
     user: String,
-    /// What it is for
+    /// Description of the token's purpose
     #[arg(long, value_name = "TEXT")]
     label: String,
-    /// How long it is valid: 90s, 30m, 12h, 7d
+    /// Token lifetime, such as 90s, 30m, 12h or 7d
     #[arg(long, value_name = "TIME", default_value = "90d", value_parser = parse_duration)]
     expires_in: Duration,
 }
 
-/// Runs one of them.
 pub(crate) async fn run(context: &Context, command: Users) -> anyhow::Result<()> {
     match command {
         Users::List { unused_for } => list(context, unused_for).await,
@@ -155,7 +154,7 @@ pub(crate) async fn run(context: &Context, command: Users) -> anyhow::Result<()>
         Users::Add(add) => {
             let password = match add.service {
                 true => None,
-                false => Some(Confidential(password::get_new(add.password_file.as_deref(), "their password: ")?)),
+                false => Some(Confidential(password::get_new(add.password_file.as_deref(), "password for the new user: ")?)),
             };
             let Add { name, administrator, service, display_name, email, .. } = add;
             let wanted = CreateUser { name, password, service, administrator, display_name, email };
@@ -163,7 +162,7 @@ pub(crate) async fn run(context: &Context, command: Users) -> anyhow::Result<()>
         }
         Users::Set(set) => {
             let password = match set.password || set.password_file.is_some() {
-                true => Some(Confidential(password::get_new(set.password_file.as_deref(), "their new password: ")?)),
+                true => Some(Confidential(password::get_new(set.password_file.as_deref(), "new password for the user: ")?)),
                 false => None,
             };
             let id = find(context, &set.user).await?;
@@ -182,11 +181,11 @@ pub(crate) async fn run(context: &Context, command: Users) -> anyhow::Result<()>
             let id = find(context, &user).await?;
             if with_materials {
                 context.cluster.delete_user_with_materials(&id).await?;
-                note(&format!("{user} is shut out and goes with the last file: their files are being deleted"));
+                note(&format!("{user} is disabled and will be removed once all their files have been deleted"));
                 return Ok(());
             }
             context.cluster.delete_user(&id).await?;
-            note(&format!("{user} is taken out"));
+            note(&format!("deleted {user}"));
             Ok(())
         }
         Users::Token(token) => {
@@ -218,7 +217,7 @@ pub(crate) async fn run(context: &Context, command: Users) -> anyhow::Result<()>
         Users::End { user, session } => {
             let id = find(context, &user).await?;
             context.cluster.end_session(&id, &session).await?;
-            note(&format!("{session} has ended"));
+            note(&format!("revoked {session}"));
             Ok(())
         }
     }
@@ -238,7 +237,7 @@ async fn list(context: &Context, unused_for: Option<Duration>) -> anyhow::Result
             (user.issuer.is_some(), "identity provider"),
             (user.administrator, "administrator"),
             (user.removing_since.is_some(), "being removed"),
-            (user.disabled && user.removing_since.is_none(), "shut out"),
+            (user.disabled && user.removing_since.is_none(), "disabled"),
         ];
         let kind: Vec<_> = kind.into_iter().filter(|(is_so, _)| *is_so).map(|(_, text)| text).collect();
         let last_login = user.last_login_at.or(user.last_active_at).map(time).unwrap_or_default();
@@ -260,15 +259,15 @@ fn shown(context: &Context, user: &User) -> anyhow::Result<()> {
     }
 }
 
-/// A user by id or name.
+/// Resolves a user ID or a case-insensitive user name.
 async fn find(context: &Context, text: &str) -> anyhow::Result<UserId> {
     if let Ok(id) = text.parse() {
         return Ok(id);
     }
-    let users = every(async |query| context.cluster.users(&query).await).await.context("looking for the user")?;
+    let users = every(async |query| context.cluster.users(&query).await).await.context("cannot look up the user")?;
     let wanted = text.to_lowercase();
     match users.into_iter().find(|user| user.name.to_lowercase() == wanted) {
         Some(user) => Ok(user.id),
-        None => Err(NotFound(format!("there is no user '{text}': 'microtome users list' lists them")).into()),
+        None => Err(NotFound(format!("there is no user '{text}': list them with 'microtome users list'")).into()),
     }
 }

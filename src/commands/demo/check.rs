@@ -1,5 +1,4 @@
-//! `demo --check`: looks at the slide as a viewer does, kills the node that it looks at, and sees the tiles go on and
-//! the copies come back.
+//! `demo --check`: reads tiles like a viewer, kills the node that serves them, and verifies failover and repair.
 
 use super::{super::copies, Shown, fleet::Fleet};
 use crate::progress::Progress;
@@ -16,43 +15,42 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// Tiles looked at, spread over all levels.
+/// Maximum number of sampled tiles, spread over all levels.
 const TILES_MAX: usize = 96;
-/// After this a tile will not come. How long the slowest one took is told in the end: a crowded machine stalls for long.
+/// Generous, because a loaded machine can stall for a long time. The report shows the slowest tile.
 const TILE_WITHIN: Duration = Duration::from_secs(60);
-/// How long it waits for one replica.
+/// Timeout of a request to one replica.
 const REPLICA_WITHIN: Duration = Duration::from_secs(2);
-/// After this the copies will not come back, but for a slow disk's time for the bytes.
+/// Time limit for the repair, in addition to the transfer time on a slow disk.
 const HEAL_WITHIN: Duration = Duration::from_secs(180);
 const HEAL_BYTES_PER_S_MIN: u64 = 10_000_000;
 
-/// A tile's place.
+/// Level, column and row.
 type Place = (usize, u32, u32);
 
-/// What was seen.
 #[derive(Debug, Serialize)]
 pub(crate) struct Seen {
-    /// Tiles looked at before the kill.
+    /// Number of tiles read before the kill.
     tiles: usize,
-    /// Those of them that were the file's own bytes.
+    /// Number of these that were served without re-encoding.
     native: usize,
-    /// Who served the first tile and was killed.
+    /// The node that served the first tile and was killed.
     killed: String,
-    /// Who went on.
+    /// The node that took over.
     went_on: String,
     /// Time from the kill to the next tile.
     gap_ms: u64,
-    /// Tiles fetched while the copies came back, each compared with what it was before.
+    /// Number of tiles read during the repair. Each is compared with its earlier content.
     tiles_meanwhile: usize,
-    /// Longest that any of them took.
+    /// Highest latency of these tiles.
     slowest_ms: u64,
-    /// Time from the kill until the wanted number of copies lived again.
+    /// Time from the kill until the material was fully replicated again.
     healed_ms: u64,
-    /// Who holds the copies now.
+    /// Nodes that hold the replicas after the repair.
     holders: Vec<String>,
 }
 
-/// What OpenSeadragon does with several sources: stays with a replica until it fails, then takes the next one.
+/// Behaves like OpenSeadragon with several sources: uses one replica until it fails, then the next.
 struct Viewer<'a> {
     cluster: &'a Cluster,
     id: &'a MaterialId,
@@ -62,7 +60,7 @@ struct Viewer<'a> {
 impl Viewer<'_> {
     async fn tile(&mut self, (level, column, row): Place) -> anyhow::Result<Tile> {
         let begin = Instant::now();
-        // A dead node is left at once; that is what the other replicas are for.
+        // Fail over immediately instead of retrying a dead node.
         let hasty = self.cluster.with_deadline(REPLICA_WITHIN).with_refused_max(Duration::ZERO);
         loop {
             let mut failure = None;
@@ -77,7 +75,7 @@ impl Viewer<'_> {
             }
             if begin.elapsed() > TILE_WITHIN {
                 let place = format!("tile {level}/{column}_{row}");
-                return Err(failure.map_or_else(|| anyhow::anyhow!("no replica lives"), Into::into)).context(place);
+                return Err(failure.map_or_else(|| anyhow::anyhow!("no live replica"), Into::into)).context(place);
             }
             if let Ok(material) = hasty.material(self.id).await {
                 self.replicas = living(&material).map(|replica| replica.url.clone()).collect();
@@ -87,12 +85,12 @@ impl Viewer<'_> {
     }
 }
 
-/// Verified copies on nodes that answer.
+/// Returns the verified replicas on reachable nodes.
 pub(crate) fn living(material: &Material) -> impl Iterator<Item = &Replica> {
     material.replicas.iter().filter(|replica| replica.live && replica.state == ReplicaState::Verified)
 }
 
-/// Goes through all of it; an error tells what did not hold.
+/// Runs the check. An error names the expectation that failed.
 pub(crate) async fn run(cluster: &Cluster, fleet: &mut Fleet, shown: &Shown) -> anyhow::Result<Seen> {
     let (id, slide) = (&shown.material.id, &shown.slide);
     let places = places(slide);
@@ -105,7 +103,7 @@ pub(crate) async fn run(cluster: &Cluster, fleet: &mut Fleet, shown: &Shown) -> 
     let served_first = viewer.tile(first).await?.server;
     for place in &places {
         let tile = viewer.tile(*place).await?;
-        ensure!(tile.jpeg.starts_with(&[0xff, 0xd8]), "the tile {place:?} is no JPEG");
+        ensure!(tile.jpeg.starts_with(&[0xff, 0xd8]), "the tile {place:?} is not a JPEG");
         native += usize::from(tile.native);
         before.insert(*place, tile.jpeg);
     }
@@ -114,7 +112,7 @@ pub(crate) async fn run(cluster: &Cluster, fleet: &mut Fleet, shown: &Shown) -> 
     let kill = Instant::now();
     let next = viewer.tile(first).await.with_context(|| format!("after {killed} was killed"))?;
     let gap_ms = millis(kill.elapsed());
-    ensure!(next.server != served_first, "the killed node goes on answering");
+    ensure!(next.server != served_first, "the killed node is still responding");
     let heal_within = HEAL_WITHIN + Duration::from_secs(shown.material.size / HEAL_BYTES_PER_S_MIN);
     let (mut tiles_meanwhile, mut slowest) = (0, Duration::ZERO);
     let mut looked = Instant::now();
@@ -135,7 +133,7 @@ pub(crate) async fn run(cluster: &Cluster, fleet: &mut Fleet, shown: &Shown) -> 
             }
             if kill.elapsed() > heal_within {
                 bail!(
-                    "{elsewhere} copies {} s after {killed} was killed, not {}",
+                    "{elsewhere} replicas {} s after {killed} was killed, expected {}",
                     kill.elapsed().as_secs(),
                     material.population
                 );
@@ -147,12 +145,12 @@ pub(crate) async fn run(cluster: &Cluster, fleet: &mut Fleet, shown: &Shown) -> 
     drop(progress);
     let healed_ms = millis(kill.elapsed());
 
-    // Every copy, the new one too, answers what the killed one did.
+    // Every replica, including the new one, must serve the same bytes as the killed node.
     let holders: Vec<_> = living(&healed).filter(|replica| replica.url != served_first).collect();
     for replica in &holders {
         for place in &places {
             let tile = cluster.tile(Some(&replica.url), id, place.0, place.1, place.2).await?;
-            ensure!(tile.server == replica.url, "{} sends on instead of answering", replica.url);
+            ensure!(tile.server == replica.url, "{} redirected the request instead of serving it", replica.url);
             same(&before, *place, &tile)?;
         }
     }
@@ -173,13 +171,13 @@ fn same(before: &BTreeMap<Place, bytes::Bytes>, place: Place, tile: &Tile) -> an
     let (level, column, row) = place;
     ensure!(
         before.get(&place) == Some(&tile.jpeg),
-        "the tile {level}/{column}_{row} from {} is not what it was before",
+        "the tile {level}/{column}_{row} from {} has changed",
         tile.server
     );
     Ok(())
 }
 
-/// Tiles spread evenly over all levels, beginning with the first.
+/// Samples tiles evenly across all levels, starting with the first tile.
 fn places(slide: &SlideInfo) -> Vec<Place> {
     let count = |level: &microtome_proto::slide::Level| u64::from(level.columns) * u64::from(level.rows);
     let total: u64 = slide.levels.iter().map(count).sum();
@@ -203,7 +201,7 @@ fn millis(duration: Duration) -> u64 {
 }
 
 impl Seen {
-    /// For people.
+    /// Returns the report as labelled lines.
     pub(crate) fn pairs(&self) -> Vec<(&'static str, String)> {
         let seconds = |millis: u64| format!("{:.1} s", millis as f64 / 1000.0);
         vec![
@@ -212,7 +210,7 @@ impl Seen {
             ("went on", format!("{} after {} ms", self.went_on, self.gap_ms)),
             (
                 "meanwhile",
-                format!("{} tiles, all as before, the slowest in {} ms", self.tiles_meanwhile, self.slowest_ms),
+                format!("{} tiles, all unchanged, the slowest in {} ms", self.tiles_meanwhile, self.slowest_ms),
             ),
             ("healed", format!("after {}: {} hold it", seconds(self.healed_ms), self.holders.join(" and "))),
         ]
@@ -256,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn tiles_are_spread_over_the_slide_and_lie_within_it() {
+    fn sampled_tiles_cover_the_slide_and_are_in_bounds() {
         let places = places(&slide(&[(200, 100), (50, 25), (3, 2)]));
         assert!(places.len() <= TILES_MAX && places.len() > TILES_MAX / 2);
         assert_eq!(places[0], (0, 0, 0));

@@ -1,4 +1,4 @@
-//! The demonstration's servers: real processes of this same program, which end when it ends.
+//! The demo's servers: child processes of this binary that exit with it.
 
 use super::ports::{Listeners, ports};
 use anyhow::{Context as _, bail};
@@ -14,8 +14,8 @@ use std::{
 };
 use tokio::process::{Child, Command};
 
-/// Short times, so that healing can be watched; but all servers share one disk here, and a busy one holds up heartbeats
-/// for a second or two.
+/// Short timeouts make repair quick to watch. They are no shorter because all servers share one disk, which can delay
+/// heartbeats by a second or two.
 const CONFIG: &str = "\
 [cluster]
 name = \"demo\"
@@ -27,17 +27,15 @@ down_after_ms = 6000
 /// How long a server may take to stop.
 const STOP_WITHIN: Duration = Duration::from_secs(8);
 
-/// One server.
 pub(crate) struct Server {
     pub(crate) name: String,
     pub(crate) url: String,
     log: PathBuf,
     child: Child,
-    /// Whether its end was asked for or told already.
+    /// Whether the exit was requested or has already been reported.
     ended: bool,
 }
 
-/// All servers.
 pub(crate) struct Fleet {
     servers: Vec<Server>,
     coordinators: Vec<String>,
@@ -46,7 +44,7 @@ pub(crate) struct Fleet {
 impl Fleet {
     /// Starts three coordinators and three nodes with their data and logs in `folder`.
     pub(crate) fn start(folder: &Path, listeners: Listeners) -> anyhow::Result<Self> {
-        let program = env::current_exe().context("cannot find this program's own file")?;
+        let program = env::current_exe().context("cannot find the current executable")?;
         let config = folder.join("cluster.toml");
         let coordinators = ports(&listeners.coordinators)?.map(|port| format!("http://127.0.0.1:{port}")).to_vec();
         let entries =
@@ -74,7 +72,7 @@ impl Fleet {
         let address = listener.local_addr()?;
         let log = folder.join(format!("{name}.log"));
         let file = File::create(&log).with_context(|| format!("cannot write {}", log.display()))?;
-        // What is set for servers of ours does not concern these.
+        // The user's server settings must not affect the demo.
         for (variable, _) in env::vars_os() {
             if variable.to_str().is_some_and(|name| name.starts_with("MICROTOME_") && name != "MICROTOME_LOG") {
                 command.env_remove(variable);
@@ -88,7 +86,7 @@ impl Fleet {
             .stdin(Stdio::from(OwnedFd::from(listener)))
             .stdout(file.try_clone()?)
             .stderr(file)
-            // Ctrl-C is for us: we stop them in order.
+            // Only the demo receives Ctrl-C, so that it can stop the servers in order.
             .process_group(0)
             .kill_on_drop(true);
         let child = command.spawn().with_context(|| format!("cannot start {name}"))?;
@@ -107,19 +105,19 @@ impl Fleet {
         self.servers.iter().find(|server| server.url == url).map_or(url, |server| server.name.as_str())
     }
 
-    /// Servers that have ended since this was last asked, with the last line of their logs.
+    /// Returns a message with the last log line for each server that has exited since the previous call.
     pub(crate) fn ended(&mut self) -> anyhow::Result<Vec<String>> {
         let mut ended = Vec::new();
         for server in self.servers.iter_mut().filter(|server| !server.ended) {
             if let Some(status) = server.child.try_wait()? {
                 server.ended = true;
-                ended.push(format!("{} has ended ({status}): {}", server.name, last_line(&server.log)));
+                ended.push(format!("{} exited ({status}): {}", server.name, last_line(&server.log)));
             }
         }
         Ok(ended)
     }
 
-    /// An error where a server has ended that should run.
+    /// Returns an error if a server has exited unexpectedly.
     pub(crate) fn check(&mut self) -> anyhow::Result<()> {
         match self.ended()?.into_iter().next() {
             Some(ended) => bail!(ended),
@@ -127,22 +125,22 @@ impl Fleet {
         }
     }
 
-    /// Kills the server at this address with SIGKILL; answers with its name.
+    /// Sends SIGKILL to the server at `url` and returns its name.
     pub(crate) async fn kill(&mut self, url: &str) -> anyhow::Result<String> {
         let server = self.servers.iter_mut().find(|server| server.url == url);
-        let server = server.with_context(|| format!("no server of the demonstration is at {url}"))?;
+        let server = server.with_context(|| format!("there is no demo server at {url}"))?;
         server.ended = true;
         server.child.kill().await.with_context(|| format!("cannot kill {}", server.name))?;
         Ok(server.name.clone())
     }
 
-    /// Stops all servers: nodes first, who tell the coordinators.
+    /// Stops all servers. Nodes go first, so that they can notify the coordinators.
     pub(crate) async fn stop(&mut self) {
         for server in self.servers.iter_mut().rev() {
             server.ended = true;
             let pid = server.child.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
             if let Some(pid) = pid {
-                // It may have ended just now.
+                // The process may have just exited.
                 let _ = kill_process(pid, Signal::TERM);
             }
         }
@@ -156,10 +154,10 @@ impl Fleet {
     }
 }
 
-/// The last line of a log, which tells why a server has ended.
+/// Returns the last line of a log, which explains why the server exited.
 fn last_line(log: &Path) -> String {
     let text = fs::read(log).unwrap_or_default();
     let text = String::from_utf8_lossy(&text);
     let line = text.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("its log is empty");
-    format!("{line} (all of it in {})", log.display())
+    format!("{line} (full log: {})", log.display())
 }

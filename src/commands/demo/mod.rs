@@ -1,4 +1,4 @@
-//! `demo`: the whole thing on this machine. A cluster of real processes, a slide, its copies, an analysis, the viewer.
+//! `demo`: starts a local cluster of real processes, uploads and analyses a slide, and prints the viewer URL.
 
 mod check;
 mod fleet;
@@ -28,31 +28,31 @@ use std::{
 };
 use tokio::signal::unix::{SignalKind, signal};
 
-/// The slide that is drawn, in pixels.
+/// Size of the synthetic slide, in pixels.
 const DRAWN: synthetic::Options = synthetic::Options { width: 12_000, height: 9_000, seed: 1 };
 const POPULATION: u32 = 2;
 const NODES: u64 = 3;
-/// How long the servers may take to find each other.
+/// Time limit for the cluster to form.
 const START_WITHIN: Duration = Duration::from_secs(180);
-/// How long they may take for one answer before it is looked whether one of them has ended.
+/// Timeout of one status request, after which the demo checks for exited servers.
 const QUESTION_WITHIN: Duration = Duration::from_secs(5);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// Runs everything on this machine.
+/// Runs a local demo cluster.
 #[derive(Debug, Args)]
 pub(crate) struct Demo {
-    /// The slide to show; one is drawn otherwise
+    /// Slide to upload; by default a synthetic slide is generated
     #[arg(long, value_name = "FILE")]
     slide: Option<PathBuf>,
-    /// Where to keep everything; otherwise in a temporary folder that is deleted at the end, unless something fails
+    /// Folder for data and logs; defaults to a temporary folder that is deleted on exit unless the demo fails
     #[arg(long, value_name = "FOLDER")]
     data: Option<PathBuf>,
-    /// Do it all, kill the node that serves the tiles, see them go on and the copies come back, and end
+    /// Run a self-test and exit: kill the node that serves the tiles, then verify failover and repair
     #[arg(long)]
     check: bool,
 }
 
-/// What is there to be looked at.
+/// The uploaded slide and its analysis.
 pub(crate) struct Shown {
     material: Material,
     slide: SlideInfo,
@@ -60,25 +60,25 @@ pub(crate) struct Shown {
     truth: Option<synthetic::Truth>,
 }
 
-/// Runs the demonstration until it is interrupted or, with `--check`, done.
+/// Runs the demo until it is interrupted or, with `--check`, until the check is done.
 pub(crate) async fn run(terminal: Terminal, options: Demo) -> anyhow::Result<()> {
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
-    // Comes when the terminal is closed.
+    // Sent when the terminal is closed.
     let mut hangup = signal(SignalKind::hangup())?;
     let mut temporary = match &options.data {
         Some(_) => None,
-        None => Some(tempfile::Builder::new().prefix("microtome-demo-").tempdir().context("no temporary folder")?),
+        None => Some(tempfile::Builder::new().prefix("microtome-demo-").tempdir().context("cannot create a temporary folder")?),
     };
     let folder = match (&options.data, &temporary) {
         (Some(folder), _) => folder.clone(),
         (None, Some(temporary)) => temporary.path().to_owned(),
         (None, None) => bail!("no folder for the data"),
     };
-    fs::create_dir_all(&folder).with_context(|| format!("cannot make the folder {}", folder.display()))?;
+    fs::create_dir_all(&folder).with_context(|| format!("cannot create the folder {}", folder.display()))?;
     let mut fleet = Fleet::start(&folder, Listeners::bind(&folder)?)?;
     let outcome = tokio::select! {
         outcome = Box::pin(all(terminal, &options, &folder, &mut fleet)) => {
-            // What failed is told with the name of a log: it must be there when somebody looks.
+            // Errors refer to log files, so keep them.
             if let (Err(error), Some(temporary)) = (&outcome, &mut temporary)
                 && !error.is::<Closed>()
             {
@@ -141,14 +141,14 @@ async fn wait_for_servers(cluster: &Cluster, fleet: &mut Fleet) -> anyhow::Resul
             return Ok(());
         }
         if begin.elapsed() > START_WITHIN {
-            bail!("only {up} of {NODES} nodes are there after {} s", START_WITHIN.as_secs());
+            bail!("only {up} of {NODES} nodes are up after {} s", START_WITHIN.as_secs());
         }
         progress.set_fraction(up as f64 / NODES as f64, &format!("{up} of {NODES} nodes"));
         tokio::time::sleep(LOOK_EVERY).await;
     }
 }
 
-/// Draws the slide, unless the folder has it from an earlier time.
+/// Generates the synthetic slide, unless an earlier run left it in the folder.
 async fn draw(folder: &Path) -> anyhow::Result<(PathBuf, Option<synthetic::Truth>)> {
     let path = folder.join("synthetic.svs");
     if path.exists() {
@@ -156,16 +156,16 @@ async fn draw(folder: &Path) -> anyhow::Result<(PathBuf, Option<synthetic::Truth
     }
     let (half, whole) = (folder.join("synthetic.svs.part"), path.clone());
     let truth = tokio::task::spawn_blocking(move || -> std::io::Result<synthetic::Truth> {
-        let progress = Progress::of_fraction("drawing a slide");
+        let progress = Progress::of_fraction("generating a slide");
         let truth = synthetic::write(&half, &DRAWN, &mut |done| progress.set_fraction(done, ""))?;
         fs::rename(&half, &whole)?;
         Ok(truth)
     });
-    let truth = truth.await?.context("cannot draw a slide")?;
+    let truth = truth.await?.context("cannot generate a slide")?;
     Ok((path, Some(truth)))
 }
 
-/// Uploads the slide and waits for its copies; one that is there from an earlier time stays.
+/// Uploads the slide, unless an earlier run did, and waits for its replicas.
 async fn upload(cluster: &Cluster, fleet: &mut Fleet, path: &Path) -> anyhow::Result<Material> {
     let source = Arc::new(FileSource::open(path)?);
     let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
@@ -199,13 +199,13 @@ async fn analyse(cluster: &Cluster, material: &Material) -> anyhow::Result<Run> 
     Ok(run)
 }
 
-/// What the run has found, where, and at what cost.
+/// Summarises the run: its result, its node and the bytes moved.
 fn analysis(fleet: &Fleet, shown: &Shown) -> String {
     let run = &shown.run;
     let fraction = run.result.as_ref().and_then(|result| result.get("fraction")).and_then(serde_json::Value::as_f64);
     let found = fraction.map_or_else(String::new, |found| format!("{:.1} % of the slide is tissue", found * 100.0));
     let drawn = shown.truth.as_ref();
-    let drawn = drawn.map(|truth| format!(" ({:.1} % was drawn)", truth.tissue_fraction * 100.0)).unwrap_or_default();
+    let drawn = drawn.map(|truth| format!(" (ground truth: {:.1} %)", truth.tissue_fraction * 100.0)).unwrap_or_default();
     let node = shown.material.replicas.iter().find(|replica| Some(&replica.node) == run.node.as_ref());
     let node = node.map(|node| format!(", computed on {}", fleet.name_of(&node.url))).unwrap_or_default();
     format!("{found}{drawn}{node}, {} bytes moved", run.bytes_moved)
@@ -223,7 +223,7 @@ fn print(terminal: Terminal, options: &Demo, folder: &Path, fleet: &Fleet, shown
         }));
     }
     let kept = if options.data.is_some() { "" } else { ", deleted at the end" };
-    terminal.line("\n 3 coordinators and 3 nodes run on this machine, each a process of its own.\n")?;
+    terminal.line("\n 3 coordinators and 3 nodes are running on this machine as separate processes.\n")?;
     terminal.pairs(&[
         ("viewer", viewer),
         ("console", format!("{base}/")),
@@ -233,10 +233,10 @@ fn print(terminal: Terminal, options: &Demo, folder: &Path, fleet: &Fleet, shown
         ("data", format!("{}{kept}", folder.display())),
     ])?;
     let server = if base == "http://127.0.0.1:7400" { String::new() } else { format!(" --server {base}") };
-    terminal.line(&format!("\n Look around: microtome ls{server}, microtome nodes{server}. Stop with Ctrl-C.\n"))
+    terminal.line(&format!("\n Try: microtome ls{server}, microtome nodes{server}. Stop with Ctrl-C.\n"))
 }
 
-/// Waits for ever; says when a server ends, which somebody may do to see what happens.
+/// Runs forever and reports servers that exit. Users may kill one to watch the failover.
 async fn watch(fleet: &mut Fleet) -> anyhow::Result<()> {
     loop {
         for ended in fleet.ended()? {

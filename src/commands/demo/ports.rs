@@ -1,5 +1,5 @@
-//! The demonstration's listening sockets. They are bound here and passed to the servers: no other program can take a port
-//! in between.
+//! The demo's listening sockets. They are bound here and passed to the servers, so that no other program can take a
+//! port in between.
 
 use anyhow::{Context as _, bail};
 use serde::{Deserialize, Serialize};
@@ -12,13 +12,13 @@ use std::{
 const COORDINATORS: [u16; 3] = [7400, 7401, 7402];
 const NODES: [u16; 3] = [7500, 7501, 7502];
 
-/// The sockets on loopback of all servers.
+/// Loopback sockets for all servers.
 pub(crate) struct Listeners {
     pub(crate) coordinators: [TcpListener; 3],
     pub(crate) nodes: [TcpListener; 3],
 }
 
-/// `ports.json` in the demonstration's folder: the coordinators know each other by their ports.
+/// `ports.json` in the demo folder. Ports must be stable because the coordinators store each other's addresses.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Ports {
     version: u32,
@@ -27,19 +27,18 @@ struct Ports {
 }
 
 impl Listeners {
-    /// Binds the ports that the folder was used with; for a new folder the default ports, or free ones where one of them is
-    /// taken.
+    /// Binds the ports recorded in the folder. A new folder gets the default ports, or free ones if any is taken.
     pub(crate) fn bind(folder: &Path) -> anyhow::Result<Self> {
         let file = folder.join("ports.json");
         if file.exists() {
             let read = fs::read(&file).with_context(|| format!("cannot read {}", file.display()))?;
             let ports: Ports = serde_json::from_slice(&read)
-                .with_context(|| format!("{} is not understood; take another folder", file.display()))?;
+                .with_context(|| format!("cannot parse {}; use another folder", file.display()))?;
             let bind_again = |ports| match bind(ports) {
                 Ok(listeners) => Ok(listeners),
                 Err((port, error)) => bail!(
-                    "cannot listen on port {port}, which the demonstration in {} uses ({error}): stop the program that has \
-                     it, or take another folder",
+                    "cannot listen on port {port}, which the demo in {} uses ({error}): stop the program that \
+                     occupies it, or use another folder",
                     folder.display()
                 ),
             };

@@ -1,12 +1,12 @@
-//! Users and groups of this machine, by name or number.
+//! Looks up local users and groups by name or number.
 
 use crate::failure::WrongUsage;
 use std::{fs, process::Command};
 
-/// Stands for the name of the space.
+/// Placeholder for the space name.
 const OF_SPACE: &str = "{space}";
 
-/// A list of accounts, as the system names it.
+/// A system account database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Accounts {
     Users,
@@ -14,10 +14,10 @@ pub(super) enum Accounts {
 }
 
 impl Accounts {
-    /// The number of a user or a group; that of the space where `{space}` is its name.
+    /// Returns the UID or GID for `name`, after substituting `{space}`.
     ///
     /// # Errors
-    /// Where this machine has none of that name.
+    /// Fails if there is no such user or group.
     pub(super) fn find(self, name: &str, space: &str) -> Result<u32, WrongUsage> {
         let name = name.replace(OF_SPACE, space);
         if let Ok(id) = name.parse() {
@@ -27,7 +27,7 @@ impl Accounts {
             Self::Users => ("passwd", "user"),
             Self::Groups => ("group", "group"),
         };
-        // It knows those of directory services, too.
+        // `getent` also covers directory services.
         let asked = Command::new("getent").args([database, "--", &name]).output();
         let text = match asked {
             Ok(output) => output.stdout,

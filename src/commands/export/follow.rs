@@ -1,7 +1,7 @@
-//! `export --follow`: trees that are kept up to date as files arrive.
+//! `export --follow`: keeps exported folders up to date.
 //!
-//! A first comparison makes them what the spaces are; then the cluster's events tell what changes. Where some were missed, because
-//! a connection was lost, all is compared again.
+//! After an initial full synchronisation, cluster events drive the updates. If events may have been missed, for example
+//! after a lost connection, everything is synchronised again.
 
 use super::{Export, space::SpaceTree};
 use crate::{
@@ -22,18 +22,18 @@ use tokio::{
     time::{Instant, sleep, timeout, timeout_at},
 };
 
-/// Servers end streams of events after five minutes: another one is opened before.
+/// Servers close event streams after five minutes, so a new one is opened earlier.
 const RENEW_AFTER: Duration = Duration::from_secs(200);
-/// How long the one before is still read then.
+/// How long the old stream is still read after a renewal.
 const OVERLAP: Duration = Duration::from_secs(5);
 const RETRY_AFTER: Duration = Duration::from_secs(2);
-/// Changes within this time are made together.
+/// Changes within this interval are applied together.
 const GATHER: Duration = Duration::from_millis(200);
 const EVENTS_AHEAD: usize = 1024;
-/// After a failure all is compared again after this.
+/// Delay of the full synchronisation that follows a failure.
 const AGAIN_AFTER: Duration = Duration::from_secs(60);
 
-/// Follows the spaces until the user ends it.
+/// Follows the spaces until interrupted.
 pub(super) async fn run(context: &Context, options: &Export) -> anyhow::Result<()> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let (sender, events) = mpsc::channel(EVENTS_AHEAD);
@@ -41,7 +41,7 @@ pub(super) async fn run(context: &Context, options: &Export) -> anyhow::Result<(
     let ended = tokio::select! {
         ended = follow(context, options, events) => ended,
         _ = interrupt.recv() => {
-            let text = format!("{} is no longer followed: the same command goes on", options.dir().display());
+            let text = format!("stopped updating {}: run the same command to resume", options.dir().display());
             Err(Interrupted(text).into())
         }
     };
@@ -49,7 +49,7 @@ pub(super) async fn run(context: &Context, options: &Export) -> anyhow::Result<(
     ended
 }
 
-/// Tells the cluster's events, and [`Event::Missed`] where some may be missing.
+/// Forwards cluster events. Sends [`Event::Missed`] whenever some may have been lost.
 async fn listen(cluster: Cluster, sender: mpsc::Sender<Result<Event, ClientError>>) {
     let mut is_first = true;
     loop {
@@ -64,12 +64,12 @@ async fn listen(cluster: Cluster, sender: mpsc::Sender<Result<Event, ClientError
                 return;
             }
         };
-        // All is compared after the first connection, too.
+        // This also triggers the initial synchronisation.
         if sender.send(Ok(Event::Missed)).await.is_err() {
             return;
         }
         if !is_first {
-            tracing::debug!("events are heard again");
+            tracing::debug!("event stream reconnected");
         }
         is_first = false;
         while timeout(RENEW_AFTER, heard.pass_on(&sender)).await.is_err() {
@@ -80,10 +80,9 @@ async fn listen(cluster: Cluster, sender: mpsc::Sender<Result<Event, ClientError
     }
 }
 
-/// A stream of events.
 struct Heard {
     events: BoxStream<'static, Event>,
-    /// An event had to wait for those before it: whoever ends the wait loses it, and what was not read yet.
+    /// Set once the channel was full. Cancelling the blocked send loses that event and all unread ones.
     is_late: bool,
 }
 
@@ -96,7 +95,7 @@ impl Heard {
         Ok(Self { events: events.boxed(), is_late: false })
     }
 
-    /// Ends with the stream.
+    /// Forwards events until the stream ends.
     async fn pass_on(&mut self, sender: &mpsc::Sender<Result<Event, ClientError>>) {
         while let Some(event) = self.events.next().await {
             if !matches!(event, Event::Material(_) | Event::MaterialDeleted(_) | Event::Missed) {
@@ -116,7 +115,7 @@ impl Heard {
         }
     }
 
-    /// Reads what still comes after the next stream was opened.
+    /// Drains this stream after its successor was opened.
     async fn finish(mut self, sender: mpsc::Sender<Result<Event, ClientError>>) {
         let _ = timeout(OVERLAP, self.pass_on(&sender)).await;
         if self.is_late {
@@ -137,7 +136,7 @@ async fn follow(
             Some(at) => timeout_at(at, events.recv()).await.unwrap_or(Some(Ok(Event::Missed))),
             None => events.recv().await,
         };
-        let Some(first) = first else { anyhow::bail!("events are no longer heard") };
+        let Some(first) = first else { anyhow::bail!("the event stream has stopped") };
         let changes = gather(first?, &mut events).await?;
         if changes.iter().any(|change| matches!(change, Event::Missed)) {
             let is_whole = compare(context, options, &mut trees).await?;
@@ -153,13 +152,13 @@ async fn follow(
     }
 }
 
-/// The first event, and those that follow it closely.
+/// Collects `first` and the events that closely follow it.
 async fn gather(
     first: Event,
     events: &mut mpsc::Receiver<Result<Event, ClientError>>,
 ) -> Result<Vec<Event>, ClientError> {
     let mut changes = vec![first];
-    // In this order: what is received is no longer in the channel.
+    // Check the length first, or a received event would be dropped.
     while changes.len() < EVENTS_AHEAD
         && let Ok(Some(more)) = timeout(GATHER, events.recv()).await
     {
@@ -168,7 +167,7 @@ async fn gather(
     Ok(changes)
 }
 
-/// Of each material the last change.
+/// Keeps only the last change of each material.
 fn latest(changes: Vec<Event>) -> impl Iterator<Item = (MaterialId, Option<Box<Material>>)> {
     let mut last = BTreeMap::new();
     for change in changes {
@@ -181,7 +180,7 @@ fn latest(changes: Vec<Event>) -> impl Iterator<Item = (MaterialId, Option<Box<M
     last.into_iter()
 }
 
-/// Compares all spaces with their trees. Whether that succeeded for each.
+/// Synchronises all spaces. Returns true if all succeeded.
 async fn compare<'a>(
     context: &'a Context,
     options: &'a Export,
@@ -219,7 +218,7 @@ async fn compare<'a>(
     Ok(is_whole)
 }
 
-/// Does what one change asks for.
+/// Applies one change.
 async fn apply<'a>(
     context: &'a Context,
     options: &'a Export,
@@ -266,11 +265,11 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn all_is_compared_after_a_renewal_that_lost_events() {
+    async fn a_renewal_that_loses_events_triggers_a_full_sync() {
         let heard = |events: Vec<Event>| Heard { events: stream::iter(events).boxed(), is_late: false };
         let (sender, mut events) = mpsc::channel(1);
         let mut before = heard(vec![gone(1), gone(2)]);
-        // The second one waits for room when the time is over.
+        // The second event is still blocked on the full channel at the timeout.
         assert!(timeout(Duration::from_millis(20), before.pass_on(&sender)).await.is_err());
         tokio::spawn(before.finish(sender));
         assert_eq!(events.recv().await.unwrap().unwrap(), gone(1));

@@ -1,5 +1,5 @@
-//! `export`: spaces as trees of plain files, for programs that know nothing else. A second run does what has changed, and
-//! `--follow` does it as files arrive.
+//! `export`: writes spaces to folders of plain files, for programs that cannot use the API. Repeated exports are
+//! incremental, and `--follow` exports files as they arrive.
 
 mod accounts;
 mod follow;
@@ -32,52 +32,52 @@ use std::{
                             microtome export [OPTIONS] --follow <DIR>"
 )]
 pub(crate) struct Export {
-    /// The space, and the folder that becomes its tree; of several spaces the folder has one for each
+    /// Spaces to export, followed by the target folder; several spaces get one subfolder each
     #[arg(required = true, value_names = ["SPACE", "DIR"], num_args = 1..)]
     words: Vec<PathBuf>,
-    /// All spaces that you may read, with a folder for each
+    /// Export all spaces that you can read, each to a subfolder
     #[arg(long)]
     all: bool,
-    /// Go on, and write files as they arrive; of all spaces where none is named
+    /// Keep running and export files as they arrive; covers all spaces if none is given
     #[arg(long)]
     follow: bool,
-    /// Where the files lie
+    /// Layout of the exported files
     #[arg(long, value_enum, default_value_t)]
     layout: Layout,
-    /// A node's data folder on this machine: what lies there is linked, not copied
+    /// Data folder of a local node; files stored there are hard-linked instead of copied
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
-    /// Who owns the files, by name or number; {space} stands for the name of each space
+    /// Owner of the files, by name or UID; {space} is replaced with the space name
     #[arg(long, value_name = "USER")]
     owner: Option<String>,
-    /// Their group, likewise
+    /// Group of the files, by name or GID; {space} is replaced with the space name
     #[arg(long, value_name = "GROUP")]
     group: Option<String>,
-    /// Their mode, without write bits, since a link is the node's own file
-    /// [default: 0440; of links without --owner and --group 0644]
+    /// File mode; write bits are not allowed because hard links share the node's file [default: 0440, or 0644 for links
+    /// without --owner and --group]
     #[arg(long, value_name = "OCTAL", value_parser = parse_mode)]
     mode: Option<u32>,
-    /// The mode of folders: 0750 hides the files' names from all others
+    /// Folder mode; 0750 hides file names from other users
     #[arg(long, value_name = "OCTAL", value_parser = parse_folder_mode)]
     folder_mode: Option<u32>,
-    /// Remove what earlier exports of a space have written and it has no more
+    /// Delete previously exported files that are no longer in the space
     #[arg(long)]
     delete: bool,
-    /// Allow --delete to remove more than half of the exported files, or all
+    /// Allow --delete to remove more than half of the exported files
     #[arg(long, requires = "delete")]
     force: bool,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
 enum Layout {
-    /// Under their keys or names, with NAME.info beside each
+    /// Files at their keys or names, each with a NAME.info file
     #[default]
     Names,
-    /// As tusd and goup have them: tusd/ID.bin with ID.info, and links in a folder for each space
+    /// As in tusd and goup: tusd/ID.bin and ID.info, with hard links in one folder per space
     Tusd,
 }
 
-/// What stands in the `.info` file beside each file.
+/// Contents of the `.info` file next to each exported file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Info {
     id: MaterialId,
@@ -89,19 +89,19 @@ struct Info {
     blake3: String,
     media_type: String,
     created_at: Timestamp,
-    /// What its sender has said of it.
+    /// Metadata supplied by the uploader.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     metadata: BTreeMap<String, String>,
 }
 
-/// What a run did.
+/// File counts of one export.
 #[derive(Debug, Default, Serialize)]
 struct Report {
     linked: u64,
     copied: u64,
     unchanged: u64,
     removed: u64,
-    /// Files of an earlier run that the space has no more, and that stay.
+    /// Previously exported files that are no longer in the space and were kept.
     gone: u64,
 }
 
@@ -116,25 +116,25 @@ fn parse_mode(text: &str) -> Result<u32, String> {
     match u32::from_str_radix(text, 8) {
         Ok(mode) if mode & !0o555 == 0 && mode & 0o400 != 0 => Ok(mode),
         Ok(mode) if mode & 0o222 != 0 => {
-            Err("a mode with write bits: a link is the node's own file, which nobody else may change".to_owned())
+            Err("write bits are not allowed: hard links share the node's file, which only the node may change".to_owned())
         }
-        _ => Err("a mode is octal, of read and execute bits, and its owner reads: 0440".to_owned()),
+        _ => Err("expected an octal mode with only read and execute bits, readable by the owner, such as 0440".to_owned()),
     }
 }
 
 fn parse_folder_mode(text: &str) -> Result<u32, String> {
     match u32::from_str_radix(text, 8) {
         Ok(mode) if mode & !0o7777 == 0 && mode & 0o700 == 0o700 => Ok(mode),
-        _ => Err("a folder's mode is octal, and its owner may do everything: 0750".to_owned()),
+        _ => Err("expected an octal mode with full access for the owner, such as 0750".to_owned()),
     }
 }
 
-/// Makes the trees what the spaces are.
+/// Synchronises the folders with the spaces.
 pub(crate) async fn run(context: &Context, options: Export) -> anyhow::Result<()> {
     if let Some(data_dir) = &options.data_dir
         && !data_dir.join("materials").is_dir()
     {
-        return Err(WrongUsage("--data-dir is no node's data folder: it has no folder 'materials'".to_owned()).into());
+        return Err(WrongUsage("--data-dir is not a node's data folder: it has no 'materials' subfolder".to_owned()).into());
     }
     options.check()?;
     if options.follow {
@@ -176,7 +176,7 @@ pub(crate) async fn run(context: &Context, options: Export) -> anyhow::Result<()
 
 fn note_gone(of: &str, report: &Report) {
     if report.gone > 0 {
-        note(&format!("{of}{} files are no more in the space; --delete removes them", report.gone));
+        note(&format!("{of}{} files are no longer in the space; --delete removes them", report.gone));
     }
 }
 
@@ -184,29 +184,29 @@ impl Export {
     fn check(&self) -> Result<(), WrongUsage> {
         let wrong = |what: &str| Err(WrongUsage(what.to_owned()));
         if self.words.len() == 1 && !self.all && !self.follow {
-            return wrong("name a space and a folder: 'microtome export SPACE DIR'; --all exports all spaces to DIR");
+            return wrong("specify a space and a folder ('microtome export SPACE DIR'), or use --all to export all spaces");
         }
         if self.words.len() > 1 && self.all {
-            return wrong("--all exports all spaces: name the folder alone, or spaces without --all");
+            return wrong("--all exports all spaces: pass only the folder, or omit --all");
         }
         if self.words.iter().any(|word| word.to_str().is_none() && word != self.dir()) {
-            return wrong("a space's name is UTF-8");
+            return wrong("space names must be valid UTF-8");
         }
         Ok(())
     }
 
-    /// The folder that is exported to.
+    /// The target folder.
     fn dir(&self) -> &Path {
         self.words.last().map_or(Path::new(""), PathBuf::as_path)
     }
 
-    /// The spaces that are named.
+    /// The spaces given on the command line.
     fn named(&self) -> impl Iterator<Item = &str> {
         let (_, spaces) = self.words.split_last().unzip();
         spaces.unwrap_or_default().iter().filter_map(|space| space.to_str())
     }
 
-    /// Whether the files of one space lie in the folder itself.
+    /// Whether a single space is exported directly into the target folder.
     fn is_single(&self) -> bool {
         self.named().count() == 1 && self.layout == Layout::Names
     }
@@ -215,7 +215,7 @@ impl Export {
         self.named().next().is_none() || self.named().any(|named| named == space)
     }
 
-    /// The spaces that are exported.
+    /// Returns the spaces to export.
     async fn spaces(&self, context: &Context) -> anyhow::Result<BTreeSet<String>> {
         if self.named().next().is_some() {
             return Ok(self.named().map(str::to_owned).collect());
@@ -223,7 +223,7 @@ impl Export {
         let spaces = every(async |query| context.cluster.spaces(&query).await).await?;
         let mut spaces: BTreeSet<String> = spaces.into_iter().map(|space| space.name).collect();
         if self.delete {
-            // A space ends with its last file, and its folder is still there.
+            // An implicit space disappears with its last file, but its folder still needs cleaning up.
             let folders = fs::read_dir(self.dir()).into_iter().flatten().flatten();
             let written = folders.filter_map(|folder| place::find_space(&folder.path()));
             spaces.extend(written.filter(|space| self.dir_of(space).is_dir()));
@@ -264,7 +264,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_mode_lets_anybody_write() {
+    fn modes_with_write_bits_are_rejected() {
         assert_eq!((parse_mode("0440"), parse_mode("444")), (Ok(0o440), Ok(0o444)));
         assert!(parse_mode("0640").unwrap_err().contains("write bits"));
         for wrong in ["4440", "0040", "x", "", "0888"] {

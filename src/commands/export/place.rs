@@ -1,5 +1,5 @@
-//! One file's place in the tree: linked to the node's, or copied, with what is told of it beside. Each appears whole or not at
-//! all, and what is as it should be is left alone.
+//! Writes exported files, as hard links or copies, each with an `.info` file. Files appear atomically, and up-to-date
+//! files are left alone.
 
 use super::{Info, Layout, tree::INFO, tusd};
 use crate::commands::Context;
@@ -14,24 +14,23 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-/// The mode of links where none is named: the node goes on writing to its file when it mends it.
+/// Default mode of hard links. The node needs write access to repair its file.
 const LINK_MODE: u32 = 0o644;
-/// The mode of copies where none is named: read by their owner and group.
+/// Default mode of copies: readable by owner and group.
 const COPY_MODE: u32 = 0o440;
-/// Where files are made before they have their names.
+/// Folder for incomplete files.
 pub(super) const MAKING: &str = ".microtome-export";
 
-/// Whose the files are to be.
+/// Requested owner, group and modes.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Owned {
     pub(super) owner: Option<u32>,
     pub(super) group: Option<u32>,
     pub(super) mode: Option<u32>,
-    /// The mode of folders.
     pub(super) folder_mode: Option<u32>,
 }
 
-/// What became of a file.
+/// How a file was exported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Placed {
     Linked,
@@ -39,16 +38,16 @@ pub(super) enum Placed {
     Unchanged,
 }
 
-/// A tree that is being made.
+/// Writes files into one export folder.
 #[derive(Debug, Default)]
 pub(super) struct Placing {
     pub(super) dir: PathBuf,
     pub(super) data_dir: Option<PathBuf>,
     pub(super) owned: Owned,
     pub(super) layout: Layout,
-    /// The folder is one of several in an export's own folder, and has the owner and mode of those in it.
+    /// Whether this is a per-space subfolder, which always gets the requested owner and mode.
     pub(super) is_part: bool,
-    /// Folders that have their owner and mode already.
+    /// Folders whose owner and mode have already been set.
     pub(super) checked: Mutex<HashSet<PathBuf>>,
 }
 
@@ -61,12 +60,12 @@ enum Written {
 }
 
 impl Placing {
-    /// Makes the tree's root, and forgets what an earlier run has not finished.
+    /// Creates the root folder and deletes incomplete files of an earlier export.
     pub(super) fn begin(&self) -> anyhow::Result<()> {
         let failed = || format!("cannot write to {}", self.dir.display());
         let is_new = !self.dir.exists();
         fs::create_dir_all(&self.dir).with_context(failed)?;
-        // One that was there before is somebody else's.
+        // Do not change the ownership of a root that already existed.
         if is_new || self.is_part {
             self.own_folder(&self.dir)?;
         }
@@ -76,7 +75,7 @@ impl Placing {
         }
     }
 
-    /// Puts a material in its place.
+    /// Exports a material to `path`.
     pub(super) async fn place(
         &self,
         context: &Context,
@@ -92,7 +91,7 @@ impl Placing {
             && present.len() == material.size
             && read(&told).as_ref() == Some(info)
         {
-            // A copy is linked from now on where that has become possible.
+            // Replace a copy with a link once linking is possible.
             let is_as_wanted = linkable.as_ref().is_none_or(|from| is_one_file(from, &present));
             if is_as_wanted {
                 self.own(&to, self.mode_of(linkable.is_some()))?;
@@ -119,18 +118,19 @@ impl Placing {
         };
         fs::write(&new_told, content)?;
         self.own(&new_told, Some(self.owned.mode.unwrap_or(COPY_MODE)))?;
-        // What is told comes last: a file without it is made anew.
+        // The `.info` file comes last: a file without one is exported again.
         fs::rename(&new, &to)?;
-        // Where both are links of one file, renaming does nothing.
+        // `rename` does nothing if both paths are links to the same file.
         let _ = fs::remove_file(&new);
         fs::rename(&new_told, &told)?;
         let _ = fs::remove_dir(&making);
         Ok(placed)
     }
 
-    /// The node's file, where it is whole and may be linked. A link is the same file: its owner and mode are the node's,
-    /// too. So it is linked where the node reads and mends its files whatever those are, since root runs it, or where they
-    /// stay as they are and let nobody else write.
+    /// Returns the node's file if it is intact and safe to hard-link.
+    ///
+    /// A link shares its owner and mode with the node's file. They may only change if the node runs as root and can
+    /// still read and repair the file. If they do not change, the file must be writable only by its owner.
     fn linkable(&self, material: &Material) -> Option<PathBuf> {
         let folder = self.data_dir.as_ref()?.join("materials").join(material.id.as_str());
         let file = folder.join("file");
@@ -144,7 +144,7 @@ impl Placing {
 
     fn mode_of(&self, is_link: bool) -> Option<u32> {
         match self.owned.mode {
-            // The node's file is its owner's alone in a folder that nobody else enters; here others may read it.
+            // The node's file is private, inside a private folder. In the export, others may read it.
             None if is_link && self.owned.owner.is_none() && self.owned.group.is_none() => Some(LINK_MODE),
             mode => Some(mode.unwrap_or(COPY_MODE)),
         }
@@ -155,7 +155,7 @@ impl Placing {
         let present = fs::symlink_metadata(path)?;
         let differs = |wanted: Option<u32>, present: u32| wanted.is_some_and(|wanted| wanted != present);
         if differs(owner, present.uid()) || differs(group, present.gid()) {
-            chown(path, owner, group).with_context(|| format!("cannot give {} away", path.display()))?;
+            chown(path, owner, group).with_context(|| format!("cannot change the owner of {}", path.display()))?;
         }
         if let Some(mode) = mode.filter(|mode| present.mode() & 0o7777 != *mode) {
             fs::set_permissions(path, fs::Permissions::from_mode(mode))?;
@@ -163,28 +163,28 @@ impl Placing {
         Ok(())
     }
 
-    /// The folders above a file. One that is a link to elsewhere is none of ours.
+    /// Creates the parent folders of a file. Rejects symbolic links.
     fn make_folders(&self, path: &Path) -> anyhow::Result<()> {
         let mut folder = self.dir.clone();
         for part in path.parent().into_iter().flat_map(Path::components) {
             folder.push(part);
             match fs::symlink_metadata(&folder) {
                 Ok(found) if found.is_dir() => {}
-                Ok(_) => bail!("{} is in the way: it is no folder", folder.display()),
-                Err(_) => fs::create_dir(&folder).with_context(|| format!("cannot make {}", folder.display()))?,
+                Ok(_) => bail!("{} is in the way: it is not a folder", folder.display()),
+                Err(_) => fs::create_dir(&folder).with_context(|| format!("cannot create {}", folder.display()))?,
             }
             self.own_folder(&folder)?;
         }
         Ok(())
     }
 
-    /// Gives a folder the owner, group and mode that folders are to have. Each is looked at once.
+    /// Sets a folder's owner, group and mode, once per folder.
     pub(super) fn own_folder(&self, folder: &Path) -> anyhow::Result<()> {
         let is_new = self.checked.lock().unwrap_or_else(PoisonError::into_inner).insert(folder.to_owned());
         if is_new { self.own(folder, self.owned.folder_mode) } else { Ok(()) }
     }
 
-    /// The file that tells of another one.
+    /// Returns the path of a file's `.info` file.
     fn info_of(&self, path: &Path) -> PathBuf {
         match self.layout {
             Layout::Names => info_of(path),
@@ -192,7 +192,7 @@ impl Placing {
         }
     }
 
-    /// The file that the file `NAME.info` tells of.
+    /// Returns the path of the file that `NAME.info` describes.
     fn told_of(&self, name: &str) -> PathBuf {
         match self.layout {
             Layout::Names => PathBuf::from(name),
@@ -200,8 +200,7 @@ impl Placing {
         }
     }
 
-    /// All files in the tree that exports of this space have written, as the `.info` file beside each says, and that nobody has
-    /// changed since.
+    /// Returns the unmodified files that earlier exports of this space wrote, according to their `.info` files.
     pub(super) fn find_written(&self, space: &str) -> anyhow::Result<Vec<PathBuf>> {
         let (mut written, mut folders) = (Vec::new(), vec![PathBuf::new()]);
         while let Some(folder) = folders.pop() {
@@ -216,7 +215,7 @@ impl Placing {
                 }
                 let Some(name) = path.to_str().and_then(|name| name.strip_suffix(INFO)) else { continue };
                 let file = self.told_of(name);
-                // A file of the space may look as if it told of another one, which nobody has exported.
+                // An exported file may itself look like the `.info` file of a file that was never exported.
                 let is_file_itself = read(&self.dir.join(info_of(&path))).is_some();
                 let told = entry.path();
                 let info = if kind.is_file() && !is_file_itself { read(&told) } else { None };
@@ -229,8 +228,8 @@ impl Placing {
         Ok(written)
     }
 
-    /// Whether the file is the exported one, or gone. What is told of it was written after it: a file that is newer is
-    /// somebody's work, or a link to a file that its node has mended.
+    /// Whether the file is unmodified or missing. The `.info` file is written last, so a newer file was either edited
+    /// or is a link that the node has repaired. The hash distinguishes the two.
     fn is_as_written(&self, file: &Path, info: &Info, told: &Path) -> bool {
         let path = self.dir.join(file);
         match (fs::symlink_metadata(&path), fs::symlink_metadata(told)) {
@@ -244,7 +243,7 @@ impl Placing {
         }
     }
 
-    /// Removes a file, what is told of it, and the folders that are empty then.
+    /// Removes a file, its `.info` file and any parent folders that become empty.
     pub(super) fn remove(&self, path: &Path) -> anyhow::Result<()> {
         for path in [path.to_owned(), self.info_of(path)] {
             match fs::remove_file(self.dir.join(&path)) {
@@ -263,7 +262,7 @@ impl Placing {
     }
 }
 
-/// The space whose files an export has written to this folder, where it has any.
+/// Returns the space that was exported to this folder, if any.
 pub(super) fn find_space(folder: &Path) -> Option<String> {
     let mut folders = vec![folder.to_owned()];
     while let Some(folder) = folders.pop() {
@@ -328,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_an_export_of_the_space_has_written_counts_as_its_own() {
+    fn only_unmodified_exports_of_the_space_are_found() {
         let dir = tempfile::tempdir().unwrap();
         let placing = Placing { dir: dir.path().to_owned(), ..Placing::default() };
         let write = |path: &str, bytes: &[u8]| fs::write(dir.path().join(path), bytes).unwrap();
@@ -345,7 +344,7 @@ mod tests {
         write_info("longer.info", "lab", 1);
         write("newer", b"1");
         write_info("newer.info", "lab", 1);
-        // Its node has written to the file behind the link, and given it back the bytes that it had.
+        // The node repaired the linked file, restoring its original bytes.
         write("mended", b"1");
         let mended = Info { blake3: blake3::hash(b"1").to_hex().to_string(), ..info("lab", 1) };
         write("mended.info", &serde_json::to_vec(&mended).unwrap());
@@ -353,7 +352,7 @@ mod tests {
         for name in ["newer", "mended"] {
             File::options().write(true).open(dir.path().join(name)).unwrap().set_modified(later).unwrap();
         }
-        // Whoever sends files chooses their names and their bytes.
+        // Uploaders control both file names and contents.
         write_info("notes.info", "lab", 25);
         let made_up = fs::metadata(dir.path().join("notes.info")).unwrap().len();
         write_info("notes.info.info", "lab", made_up);

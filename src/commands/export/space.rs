@@ -1,4 +1,4 @@
-//! One space's tree: made what the space is, and then kept so, file by file.
+//! Export of one space: a full synchronisation, then per-file updates.
 
 use super::{
     Export, Info, Layout, Report,
@@ -22,7 +22,7 @@ use std::{
     sync::Arc,
 };
 
-/// What decides on a file's path.
+/// The fields that determine a file's path.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Placement {
     key: Option<String>,
@@ -30,13 +30,13 @@ struct Placement {
     created_at: Timestamp,
 }
 
-/// The tree of a space.
+/// The exported folder of a space.
 pub(super) struct SpaceTree<'a> {
     context: &'a Context,
     options: &'a Export,
     pub(super) space: String,
     placing: Placing,
-    /// The folder with all files, in the layout of tusd.
+    /// The shared folder of the tusd layout.
     store: Option<PathBuf>,
     files: BTreeMap<MaterialId, Placement>,
     paths: BTreeMap<MaterialId, PathBuf>,
@@ -54,12 +54,12 @@ impl<'a> SpaceTree<'a> {
         Self { context, options, space: space.to_owned(), placing, store, files, paths }
     }
 
-    /// Compares the whole tree with the space, and does what has changed.
+    /// Compares the whole folder with the space and applies the differences.
     pub(super) async fn make(&mut self) -> anyhow::Result<Report> {
         let (space, options) = (&self.space, self.options);
         let wanted = match find_files(self.context, space).await? {
             Some(files) => files,
-            // A space that nobody has described ends with its last file.
+            // An implicit space disappears with its last file.
             None if self.placing.dir.is_dir() && !self.placing.find_written(space)?.is_empty() => Vec::new(),
             None => {
                 let what =
@@ -72,23 +72,23 @@ impl<'a> SpaceTree<'a> {
         self.paths = self.find_paths();
         self.placing.begin()?;
         if let Some(store) = &self.store {
-            std::fs::create_dir_all(store).with_context(|| format!("cannot make {}", store.display()))?;
+            std::fs::create_dir_all(store).with_context(|| format!("cannot create {}", store.display()))?;
             self.placing.own_folder(store)?;
         }
         let written = self.placing.find_written(space)?;
         let is_wanted: BTreeSet<&Path> = self.paths.values().map(PathBuf::as_path).collect();
         let left_over: Vec<_> = written.iter().filter(|path| !is_wanted.contains(path.as_path())).collect();
         if options.delete && !options.force && left_over.len() * 2 > written.len() {
-            // Before anything is changed: a wrong name or an empty cluster would empty the folder.
+            // Checked before any change, because a wrong name or an empty cluster would empty the folder.
             let (removed, written, dir) = (left_over.len(), written.len(), self.placing.dir.display());
             let what = format!(
-                "--delete would remove {removed} of the {written} files that exports of '{space}' have written to {dir}: add --force \
-                 where that is meant. Nothing was changed"
+                "--delete would remove {removed} of the {written} files exported from '{space}' to {dir}: add \
+                 --force to confirm. Nothing was changed"
             );
             return Err(Refused(what).into());
         }
         let mut report = Report::default();
-        // First: a new file may need the place, where only the case of its name was changed or a folder has that name now.
+        // Delete first: the path may be needed by a name that differs only in case, or by a folder.
         for path in left_over {
             if options.delete {
                 self.remove(path)?;
@@ -115,7 +115,7 @@ impl<'a> SpaceTree<'a> {
         Ok(report)
     }
 
-    /// A material of the space has changed or is new: the path of its file, where that was written.
+    /// Handles a new or changed material. Returns its path if the file was written.
     pub(super) async fn update(&mut self, material: &Material) -> anyhow::Result<Option<PathBuf>> {
         if material.blake3.is_none() || material.state == MaterialState::Deleting {
             return Ok(None);
@@ -136,7 +136,7 @@ impl<'a> SpaceTree<'a> {
         let paths = self.find_paths();
         let before = std::mem::replace(&mut self.paths, paths);
         self.place(material, &|_| {}).await?;
-        // Others may have had its place.
+        // The new file may have displaced others.
         for (id, path) in &before {
             if *id != material.id && self.paths.get(id).is_some_and(|now| now != path) {
                 let other = self.context.cluster.material(id).await?;
@@ -146,7 +146,7 @@ impl<'a> SpaceTree<'a> {
         Ok(self.paths.get(&material.id).map(|path| self.placing.dir.join(path)))
     }
 
-    /// A material was deleted: the path of its file, where that was removed.
+    /// Handles a deleted material. Returns its path if the file was removed.
     pub(super) fn forget(&mut self, id: &MaterialId) -> anyhow::Result<Option<PathBuf>> {
         self.files.remove(id);
         let Some(path) = self.paths.remove(id).filter(|_| self.options.delete) else { return Ok(None) };

@@ -1,5 +1,5 @@
-//! Where in the tree each file lies. Names came from outside: none leads out of the tree, takes another's place, or is too
-//! long for a file system.
+//! Assigns paths to exported files. Names are untrusted, so paths are made unique, kept inside the export folder and
+//! shortened to fit the file system.
 
 use super::place::MAKING;
 use microtome_proto::{MaterialId, Timestamp};
@@ -8,12 +8,12 @@ use std::{
     path::PathBuf,
 };
 
-/// The ending of what is told of a file.
+/// Suffix of the metadata file next to each exported file.
 pub(super) const INFO: &str = ".info";
-/// Longest name of a file or folder, in bytes: file systems take 255, with the ending.
+/// Maximum name length in bytes: the file system limit of 255, minus the `.info` suffix.
 const NAME_LEN_MAX: usize = 250;
 
-/// A file of the tree to be.
+/// A file that needs a path.
 #[derive(Debug, Clone)]
 pub(super) struct Leaf<'a> {
     pub(super) id: &'a MaterialId,
@@ -22,8 +22,8 @@ pub(super) struct Leaf<'a> {
     pub(super) created_at: Timestamp,
 }
 
-/// Each file's path in the tree: its key, or its name where it has none. Who comes later and finds the place taken gets the
-/// id into its name. What a file is told by does not hang on those that come after it.
+/// Assigns each file its key as the path, or its name if it has no key. On a collision, the later file gets its ID
+/// added to its name, so earlier files keep their paths.
 pub(super) fn tree<'a>(leaves: impl Iterator<Item = Leaf<'a>>) -> BTreeMap<MaterialId, PathBuf> {
     let mut leaves: Vec<Leaf<'_>> = leaves.collect();
     leaves.sort_by_key(|leaf| (leaf.key.is_none(), leaf.key, leaf.created_at, leaf.id));
@@ -48,7 +48,7 @@ pub(super) fn tree<'a>(leaves: impl Iterator<Item = Leaf<'a>>) -> BTreeMap<Mater
     tree
 }
 
-/// The folder of a space in an export of several. `reserved` is the name of a folder that is none of a space.
+/// Returns a space's subfolder name in a multi-space export. The result is never `reserved`.
 pub(super) fn folder_of(space: &str, reserved: &str) -> String {
     let plain: String = space.chars().map(|c| if c == '/' || c.is_control() { '_' } else { c }).collect();
     let is_own = plain == space && !matches!(space, "" | "." | ".." | MAKING) && space != reserved;
@@ -75,7 +75,7 @@ fn parts(leaf: &Leaf<'_>) -> Vec<String> {
     }
 }
 
-/// A name that is one, and nothing else to a file system.
+/// Turns a name into a single safe path component.
 fn safe(name: &str, id: &MaterialId) -> String {
     let plain: String = name.chars().map(|c| if c == '/' || c.is_control() { '_' } else { c }).collect();
     match plain.as_str() {
@@ -85,7 +85,7 @@ fn safe(name: &str, id: &MaterialId) -> String {
     }
 }
 
-/// The name with the id in it, before its ending.
+/// Inserts the ID before the name's extension.
 fn marked(name: &str, id: &MaterialId) -> String {
     let (stem, ending) = match name.rfind('.') {
         Some(at) if at > 0 && name.len() - at <= 16 => name.split_at(at),
@@ -113,12 +113,12 @@ mod tests {
     }
 
     #[test]
-    fn files_lie_at_their_keys_and_others_by_their_names() {
+    fn paths_come_from_keys_or_else_from_names() {
         assert_eq!(placed(&[("m-1", Some("P/6/a.pdf"), "x"), ("m-2", None, "slide.svs")]), ["P/6/a.pdf", "slide.svs"]);
     }
 
     #[test]
-    fn no_name_leads_elsewhere_or_is_too_long() {
+    fn names_cannot_escape_the_folder_or_exceed_the_length_limit() {
         let long = "é".repeat(200);
         let names = ["..", ".", "../../etc/passwd", "/etc", "a\0b\n", "", &long];
         let leaves: Vec<_> = ["m-1", "m-2", "m-3", "m-4", "m-5", "m-6", "m-7"]
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn each_space_has_a_folder_of_its_own() {
+    fn each_space_gets_a_distinct_folder() {
         assert_eq!(folder_of("Partner \u{e4}", "tusd"), "Partner \u{e4}");
         let names = ["partners/bob", "partners_bob", "..", "tusd"].map(|space| folder_of(space, "tusd"));
         assert!(names[0].starts_with("partners_bob~") && names[1] == "partners_bob", "{names:?}");
@@ -140,13 +140,13 @@ mod tests {
     }
 
     #[test]
-    fn no_name_is_that_of_the_folder_in_which_files_are_made() {
+    fn names_cannot_collide_with_the_staging_folder() {
         let folder = format!("{MAKING}/a");
         assert_eq!(placed(&[("m-1", None, MAKING), ("m-2", Some(&folder), "")]), ["m-1", "m-2/a"]);
     }
 
     #[test]
-    fn what_would_lie_in_one_place_is_told_apart() {
+    fn colliding_paths_are_made_unique() {
         assert_eq!(
             placed(&[
                 ("m-1", Some("a"), ""),

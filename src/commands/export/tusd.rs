@@ -1,4 +1,4 @@
-//! The layout of tusd and goup: `tusd/ID.bin` with `ID.info`, and the same files once more in a folder for each space.
+//! The layout of tusd and goup: `tusd/ID.bin` and `ID.info`, also hard-linked into one folder per space.
 
 use super::Info;
 use crate::commands::import::tusd::TusInfo;
@@ -7,12 +7,12 @@ use microtome_proto::space::PUBLIC;
 use serde::Serialize;
 use std::{collections::BTreeMap, fs, io, os::unix::fs::MetadataExt as _, path::Path};
 
-/// The folder that has all files.
+/// The shared folder that contains all files.
 pub(super) const STORE: &str = "tusd";
-/// What the files' names end with.
+/// Extension of data files.
 pub(super) const ENDING: &str = "bin";
 
-/// The form of tusd, with what exports themselves need to know.
+/// tusd's `.info` format, extended with the export's own fields.
 #[derive(Serialize)]
 struct Document<'a> {
     #[serde(flatten)]
@@ -41,7 +41,7 @@ pub(super) fn info(info: &Info, path: &Path) -> serde_json::Result<Vec<u8>> {
     serde_json::to_vec_pretty(&Document { tusd, microtome: info })
 }
 
-/// Has a file of a space's folder in the common one, too.
+/// Hard-links a file from a space's folder into the shared folder.
 pub(super) fn link(folder: &Path, store: &Path, name: &Path) -> anyhow::Result<()> {
     for name in [name.to_owned(), name.with_extension("info")] {
         let (from, to) = (folder.join(&name), store.join(&name));
@@ -56,7 +56,7 @@ pub(super) fn link(folder: &Path, store: &Path, name: &Path) -> anyhow::Result<(
     Ok(())
 }
 
-/// Removes a file from the common folder.
+/// Removes a file from the shared folder.
 pub(super) fn unlink(store: &Path, name: &Path) -> anyhow::Result<()> {
     remove(&store.join(name))?;
     remove(&store.join(name.with_extension("info")))

@@ -1,4 +1,4 @@
-//! Single addresses, and lists of them.
+//! Imports single URLs and lists of URLs.
 
 use super::{
     Import, read_text,
@@ -18,21 +18,21 @@ use reqwest::Url;
 use std::{path::Path, sync::Arc};
 use tokio::signal::unix::Signal;
 
-/// A line of a list: what it says, and the address with the key that its file is to have.
+/// A line of a list: its label for messages, and its URL and target key or a parse error.
 pub(super) type Line = (String, Result<(Url, String), String>);
 
-/// All lines of a list but empty ones and those that begin with '#'.
+/// Reads a list, skipping empty lines and lines that start with `#`.
 pub(super) fn read(path: &Path) -> anyhow::Result<Vec<Line>> {
     let lines: Vec<_> = read_text(path)?.lines().map(str::trim).filter(|line| !line.is_empty()).map(parse).collect();
     if !lines.is_empty() && lines.iter().all(|(_, parsed)| parsed.is_err()) {
         let path = path.display();
-        let what = format!("{path} is no list of addresses: write one on each line, https://HOST/PATH for example");
-        return Err(WrongUsage(format!("{what}. 'microtome put {path}' stores the file itself")).into());
+        let what = format!("{path} is not a list of URLs: expected one per line, such as https://HOST/PATH");
+        return Err(WrongUsage(format!("{what}. To upload the file itself, use 'microtome put {path}'")).into());
     }
     Ok(lines.into_iter().filter(|(line, _)| !line.starts_with('#')).collect())
 }
 
-/// The address, and behind a blank the key; without one its path is the key.
+/// Parses a URL and an optional key, separated by whitespace. The key defaults to the URL's path.
 pub(super) fn parse(line: &str) -> Line {
     let (address, key) = line.split_once([' ', '\t']).unwrap_or((line, ""));
     let parsed = match Url::parse(address) {
@@ -40,13 +40,13 @@ pub(super) fn parse(line: &str) -> Line {
             let path = percent_decode_str(url.path()).decode_utf8_lossy().into_owned();
             let key = if key.trim().is_empty() { path } else { key.trim().to_owned() };
             match key.trim_matches('/') {
-                "" => Err("its address has no path that could be its key: write a key behind the address".to_owned()),
+                "" => Err("the URL has no path to use as a key: add a key after the URL".to_owned()),
                 _ => Ok((url, key)),
             }
         }
-        _ => Err("this is no address: write https://HOST/PATH".to_owned()),
+        _ => Err("invalid URL: expected https://HOST/PATH".to_owned()),
     };
-    // What stands in a query may be a secret.
+    // The query may contain a secret.
     (address.split('?').next().unwrap_or_default().to_owned(), parsed)
 }
 
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_has_comments_and_is_no_other_text() {
+    fn a_list_may_have_comments_but_must_contain_a_url() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("list.txt");
         std::fs::write(&path, "\u{feff}# documents\r\nhttps://a.example/b\r\n\r\nnonsense\r\n").unwrap();

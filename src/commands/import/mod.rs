@@ -1,4 +1,4 @@
-//! `import`: brings files over from other systems. The same command goes on where it stopped, and sends nothing twice.
+//! `import`: copies files from other systems. Repeating the command resumes it and skips files already stored.
 
 mod addresses;
 mod remote;
@@ -29,38 +29,38 @@ const MARKERS: &str = "folder markers";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Kind {
-    /// A folder with files
+    /// A folder of plain files
     Folder,
-    /// A folder of tusd or goup: ID or ID.bin with ID.info beside it
+    /// A tusd or goup folder: ID or ID.bin next to ID.info
     Tusd,
-    /// A text file with an address on each line
+    /// A text file with one URL per line
     List,
 }
 
-/// Brings files over.
+/// Imports files.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Sources:
-  DIR                           a folder with files, or one of tusd or goup (ID.bin with ID.info)
-  FILE                          a list: an address on each line, and a key behind it if it is to be another one
+  DIR                           a folder of plain files, or a tusd or goup folder (ID.bin with ID.info)
+  FILE                          a list with one URL per line, each optionally followed by a key
   https://HOST/PATH             one file
   s3://BUCKET/PREFIX            an S3 bucket, with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, AWS_REGION
   swift+https://HOST/v1/ACCOUNT/CONTAINER/PREFIX
   swift://CONTAINER/PREFIX      a Swift container, with OS_AUTH_URL, OS_USERNAME, OS_PASSWORD, OS_PROJECT_NAME and so on,
                                 ST_AUTH, ST_USER and ST_KEY, or OS_AUTH_TOKEN")]
 pub(crate) struct Import {
-    /// Where the files are
+    /// Folder, list file or URL to import from (see Sources below)
     source: PathBuf,
-    /// The space that they are to lie in; of goup's files their own otherwise
+    /// Target space; files from goup default to their original space
     #[arg(long, value_name = "NAME")]
     space: Option<String>,
-    /// What their keys are to begin with, with a slash at its end
+    /// Prefix for the keys of the imported files, ending in a slash
     #[arg(long, value_name = "PREFIX/")]
     key: Option<String>,
-    /// The server of an S3 bucket, where it is not Amazon's
+    /// S3 endpoint; defaults to Amazon S3
     #[arg(long, value_name = "URL", env = "AWS_ENDPOINT_URL")]
     endpoint: Option<Url>,
-    /// What the source is; told from its content otherwise
+    /// Type of the source; detected automatically by default
     #[arg(long = "as", value_name = "KIND", value_enum)]
     kind: Option<Kind>,
     #[command(flatten)]
@@ -90,7 +90,7 @@ pub(crate) async fn run(context: &Context, options: Import) -> anyhow::Result<()
             Box::pin(addresses::import(context, &options, lines, &mut interrupt)).await?
         }
         Some(source) if source.contains("://") => {
-            let what = format!("'{source}' is no source: 'microtome help import' lists them");
+            let what = format!("unsupported source '{source}': see 'microtome help import'");
             return Err(WrongUsage(what).into());
         }
         _ => Box::pin(import_path(context, &options, &mut interrupt)).await?,
@@ -113,7 +113,7 @@ async fn import_path(
         None => Kind::Folder,
     };
     if is_folder != (kind != Kind::List) {
-        let what = if is_folder { "a folder, and a list is a file" } else { "a file, and not a folder" };
+        let what = if is_folder { "a folder, but a list must be a file" } else { "a file, not a folder" };
         return Err(WrongUsage(format!("{shown} is {what}")).into());
     }
     match kind {
@@ -122,7 +122,7 @@ async fn import_path(
             addresses::import(context, options, lines, interrupt).await
         }
         Kind::Tusd => {
-            note(&format!("{shown} is taken as a folder of tusd (--as folder takes its files as they are)"));
+            note(&format!("importing {shown} as a tusd folder (use --as folder to import it as plain files)"));
             tusd::import(context, options, interrupt).await
         }
         Kind::Folder => {
@@ -140,24 +140,24 @@ async fn import_path(
     }
 }
 
-/// An object as a store lists it.
+/// An entry of an object store's listing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Object {
     key: String,
     size: u64,
     /// The ETag without its quotes.
     version: String,
-    /// It stands for a folder and has no content.
+    /// Whether this is an empty placeholder for a folder.
     is_marker: bool,
 }
 
 impl Import {
     fn space(&self) -> Result<Arc<str>, WrongUsage> {
-        let missing = || WrongUsage("name the space that the files are to lie in: --space NAME".to_owned());
+        let missing = || WrongUsage("specify the target space with --space NAME".to_owned());
         self.space.as_deref().map(Arc::from).ok_or_else(missing)
     }
 
-    /// The key here of a file that stands under `key` there.
+    /// Maps a source key to its target key.
     fn key_of(&self, key: &str) -> Result<String, String> {
         let prefix = self.key.as_deref().unwrap_or_default();
         let slash = if prefix.is_empty() || prefix.ends_with('/') { "" } else { "/" };
@@ -165,8 +165,8 @@ impl Import {
     }
 }
 
-/// Imports what an object store lists, under the keys that it has there. The list is read twice: once for the files, and once
-/// to know how much there is.
+/// Imports the objects of an object store, keeping their keys. The listing is read twice: once for the files and once
+/// for the progress totals.
 async fn import_store<S: Stream<Item = anyhow::Result<Vec<Object>>>>(
     context: &Context,
     options: &Import,
@@ -178,7 +178,7 @@ async fn import_store<S: Stream<Item = anyhow::Result<Vec<Object>>>>(
     let space = options.space()?;
     let source = options.source.display().to_string();
     let mut transfer = Transfer::new(context, &options.store, &source, &source).with_options(&options.folder)?;
-    // A prefix may end within a name, and stands in a cleaned form here.
+    // The prefix may end in the middle of a name, and target keys are normalised, so list its whole folder.
     let folder = prefix.rsplit_once('/').map(|(folder, _)| folder).unwrap_or_default();
     let listed = options.key_of(folder).unwrap_or_default();
     transfer.compare_keys(&space, &listed).await?;
@@ -213,35 +213,35 @@ async fn import_store<S: Stream<Item = anyhow::Result<Vec<Object>>>>(
     }
 }
 
-/// The part of a source's address behind its scheme, up to the first slash, and what follows.
+/// Splits a source URL into its bucket and prefix.
 fn split_bucket<'a>(source: &'a str, scheme: &str, example: &str) -> Result<(&'a str, &'a str), WrongUsage> {
     let rest = source.strip_prefix(scheme).unwrap_or_default();
     let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
     if bucket.is_empty() {
-        return Err(WrongUsage(format!("'{source}' names no bucket: write {example}")));
+        return Err(WrongUsage(format!("'{source}' has no bucket: expected {example}")));
     }
     Ok((bucket, prefix))
 }
 
-/// A path in a URL, with all encoded that stores and signatures want to be.
+/// Percent-encodes a URL path as object stores and their signatures require.
 pub(in crate::commands) fn encode_path(path: &str) -> String {
     path.split('/').map(encode).collect::<Vec<_>>().join("/")
 }
 
-/// A name or a value, as RFC 3986 wants it within a path or a query.
+/// Percent-encodes a path segment or query value according to RFC 3986.
 fn encode(text: &str) -> String {
     const SET: &percent_encoding::AsciiSet =
         &percent_encoding::NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
     percent_encoding::utf8_percent_encode(text, SET).to_string()
 }
 
-/// An address to which `path` is appended, and which has no query.
+/// Appends `path` to a URL that has no query.
 fn join(base: &Url, path: &str) -> anyhow::Result<Url> {
     let base = base.as_str().trim_end_matches('/');
-    Url::parse(&format!("{base}/{path}")).with_context(|| format!("{base}/{path} is no address"))
+    Url::parse(&format!("{base}/{path}")).with_context(|| format!("{base}/{path} is not a valid URL"))
 }
 
-/// Reads a whole text file with a length that a list may have.
+/// Reads and decodes a text file.
 fn read_text(path: &Path) -> anyhow::Result<String> {
     let bytes = std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
     microtome_proto::text::decode(bytes).with_context(|| path.display().to_string())

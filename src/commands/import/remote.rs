@@ -1,5 +1,4 @@
-//! Files on other servers: read piece by piece while they are sent on, gone on with after an interruption, and held against the
-//! hash that their server announces.
+//! Streams files from other servers, resumes interrupted reads and verifies the checksum that the server provides.
 
 use crate::commands::put::transfer::{Opened, Remote};
 use anyhow::{Context as _, bail};
@@ -22,38 +21,37 @@ use std::{
 };
 use tokio::runtime::Handle;
 
-/// How often a request is tried.
+/// Maximum number of attempts per request.
 const TRIES: u32 = 6;
-/// Longest pause between two tries.
+/// Maximum delay between attempts.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 const CONNECT_WITHIN: Duration = Duration::from_secs(20);
-/// Longest silence of a server.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
-/// Longest part of a refusal that is looked at, in bytes.
+/// Maximum number of bytes read from an error response.
 const REFUSAL_LEN_MAX: usize = 16 << 10;
 
-/// A server that has files.
+/// A server to import files from.
 pub(super) trait Site: Send + Sync {
     fn client(&self) -> &Client;
-    /// Where the file with this key is.
+    /// Returns the URL of the file with this key.
     fn address(&self, key: &str) -> anyhow::Result<Url>;
-    /// Puts into a request what proves who asks.
+    /// Adds credentials to a request.
     fn sign<'a>(&'a self, request: &'a mut Request) -> BoxFuture<'a, anyhow::Result<()>>;
-    /// The server no longer believes the proof: whether there is a new one.
+    /// Renews credentials that the server rejected. Returns true if there are new ones.
     fn renew(&self) -> BoxFuture<'_, anyhow::Result<bool>> {
         Box::pin(async { Ok(false) })
     }
-    /// Whether the ETag of this answer is the MD5 of the file.
+    /// Whether the ETag of this response is the file's MD5.
     fn has_md5_etag(&self, headers: &HeaderMap) -> bool;
 }
 
-/// The client for all servers that are no cluster's.
+/// Builds the HTTP client for external servers.
 pub(super) fn client() -> anyhow::Result<Client> {
     let client = Client::builder().connect_timeout(CONNECT_WITHIN).read_timeout(SILENCE_MAX);
-    client.user_agent(concat!("microtome/", env!("CARGO_PKG_VERSION"))).build().context("cannot make connections")
+    client.user_agent(concat!("microtome/", env!("CARGO_PKG_VERSION"))).build().context("cannot create an HTTP client")
 }
 
-/// A server that anybody may ask.
+/// A web server that needs no credentials.
 pub(super) struct PlainSite(Client);
 
 impl PlainSite {
@@ -80,7 +78,7 @@ impl Site for PlainSite {
     }
 }
 
-/// Sends a GET until it is answered, or refused for good.
+/// Sends a GET request and retries temporary failures.
 pub(super) async fn get(site: &dyn Site, url: &Url, from: u64) -> anyhow::Result<Response> {
     let (mut tries, mut renewed) = (0, false);
     loop {
@@ -118,13 +116,13 @@ pub(super) async fn get(site: &dyn Site, url: &Url, from: u64) -> anyhow::Result
     }
 }
 
-/// An error without the address, whose query may have a secret.
+/// Strips the URL from an error, because its query may contain a secret.
 fn broken(error: reqwest::Error) -> anyhow::Error {
     let host = error.url().and_then(Url::host_str).unwrap_or("the server").to_owned();
     anyhow::Error::new(error.without_url()).context(format!("cannot read from {host}"))
 }
 
-/// What a server says why it refuses: of S3 a code and a message in XML, of others the beginning of a short text.
+/// Converts an error response, including the code and message of an S3 error document.
 async fn refusal(mut response: Response) -> anyhow::Error {
     let (status, headers) = (response.status(), response.headers().clone());
     let mut body = Vec::new();
@@ -148,11 +146,11 @@ async fn refusal(mut response: Response) -> anyhow::Error {
             format!(": the bucket is in the region {0}, set AWS_REGION={0}", region.unwrap_or_default())
         }
         StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {
-            ": check the credentials ('microtome help import' names their variables)".to_owned()
+            ": check the credentials ('microtome help import' lists the environment variables)".to_owned()
         }
         _ => String::new(),
     };
-    anyhow::anyhow!("the server answered {status}{why}{hint}")
+    anyhow::anyhow!("the server returned {status}{why}{hint}")
 }
 
 /// A file on another server.
@@ -187,7 +185,7 @@ impl Remote for RemoteFile {
             let length = response.content_length();
             let version = match (etag.or_else(|| text(LAST_MODIFIED)), length) {
                 (Some(version), _) => version.to_owned(),
-                // Nothing tells whether it will be the same the next time.
+                // Without a validator, assume that the file differs every time.
                 _ => format!("{:?}", std::time::SystemTime::now()),
             };
             let expected = announced(headers, self.site.has_md5_etag(headers));
@@ -220,7 +218,7 @@ fn bare(etag: &str) -> &str {
     etag.trim_start_matches("W/").trim_matches('"')
 }
 
-/// Servers that know nothing of a file call it an octet stream; then its name tells more.
+/// Whether a media type is valid and specific. For octet streams, the file name is a better guide.
 fn says_something(kind: &str) -> bool {
     let essence = kind.split(';').next().unwrap_or_default().trim();
     let is_one = essence.split_once('/').is_some_and(|(kind, subtype)| !kind.is_empty() && !subtype.is_empty());
@@ -230,18 +228,18 @@ fn says_something(kind: &str) -> bool {
         && kind.bytes().all(|byte| matches!(byte, b' '..=b'~'))
 }
 
-/// A hash that the server says the file has.
+/// A checksum provided by the server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Announced {
     Md5(Vec<u8>),
     Sha256(Vec<u8>),
 }
 
-/// The strongest hash of the whole file that an answer announces.
+/// Returns the strongest whole-file checksum in the response headers.
 fn announced(headers: &HeaderMap, has_md5_etag: bool) -> Option<Announced> {
     let text = |name: &str| headers.get(name)?.to_str().ok();
     let decode = |text: &str, len: usize| BASE64_STANDARD.decode(text).ok().filter(|bytes| bytes.len() == len);
-    // RFC 9530 writes the value between colons, RFC 3230 plain.
+    // RFC 9530 encloses the value in colons; RFC 3230 does not.
     let listed = |name: &str| {
         let entries = text(name)?.split(',').filter_map(|entry| entry.trim().split_once('='));
         let mut sha256 = entries.filter(|(algorithm, _)| algorithm.eq_ignore_ascii_case("sha-256"));
@@ -259,7 +257,7 @@ fn announced(headers: &HeaderMap, has_md5_etag: bool) -> Option<Announced> {
     md5.or_else(etag).map(Announced::Md5)
 }
 
-/// Hashes what is read, and knows what must come out.
+/// A running hash and its expected value.
 struct Checksum {
     expected: Vec<u8>,
     hasher: Hasher,
@@ -301,12 +299,12 @@ impl Checksum {
     }
 }
 
-/// A file that is read from its server as it is needed.
+/// A file that is streamed from its server on demand.
 struct RemoteSource {
     site: Arc<dyn Site>,
     url: Url,
     etag: Option<String>,
-    /// When it was changed last, as the server writes it.
+    /// The `Last-Modified` header.
     modified: Option<String>,
     size: u64,
     runtime: Handle,
@@ -315,19 +313,18 @@ struct RemoteSource {
 
 struct Reading {
     response: Option<Response>,
-    /// Where in the file the next byte of the response stands.
+    /// File offset of the next byte of the response.
     position: u64,
-    /// Of the response, what was received and not read yet.
+    /// Bytes received but not yet consumed.
     piece: Bytes,
-    /// Absent where the server announces no hash.
+    /// `None` if the server provides no checksum.
     digest: Option<Checksum>,
-    /// How many of the first bytes are hashed.
+    /// Length of the hashed prefix.
     hashed: u64,
 }
 
 impl RemoteSource {
-    /// Asks for the rest of the file from `offset` on. An error where it is another file by now: its bytes would be joined to
-    /// those of the former one.
+    /// Requests the file from `offset`. Fails if the file has changed, to avoid mixing two versions.
     async fn open_at(&self, reading: &mut Reading, offset: u64) -> io::Result<()> {
         reading.response = None;
         reading.piece = Bytes::new();
@@ -346,13 +343,13 @@ impl RemoteSource {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
         let range = text(CONTENT_RANGE).and_then(|range| range.strip_prefix("bytes ")?.split_once('-')?.0.parse().ok());
-        // A server without ranges sends all of it again.
+        // A server without range support sends the whole file again.
         reading.position = if is_part { range.unwrap_or(offset) } else { 0 };
         reading.response = Some(response);
         Ok(())
     }
 
-    /// The next bytes from `offset` on, at most `len`; none only at the end of the file.
+    /// Reads up to `len` bytes at `offset`. The result is empty only at the end of the file.
     async fn next(&self, reading: &mut Reading, offset: u64, len: usize) -> io::Result<Bytes> {
         if offset >= self.size {
             return Ok(Bytes::new());
@@ -377,7 +374,7 @@ impl RemoteSource {
                     reading.response = None;
                     failures += 1;
                     if failures == TRIES {
-                        let why = ended.err().map_or_else(|| anyhow::anyhow!("it ends too early"), broken);
+                        let why = ended.err().map_or_else(|| anyhow::anyhow!("the response ended early"), broken);
                         return Err(io::Error::other(format!("{why:#}")));
                     }
                     tokio::time::sleep(Duration::from_millis(250) * failures).await;
@@ -398,7 +395,7 @@ impl Source for RemoteSource {
         self.size
     }
 
-    /// What an earlier run has sent is read once more where the server announces a hash: that is one of the whole file.
+    /// The checksum covers the whole file, so a resumed upload also reads the bytes that were already sent.
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
         let mut reading = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let reading = &mut *reading;
@@ -423,7 +420,7 @@ impl Source for RemoteSource {
         })
     }
 
-    /// The server told its version with each answer; here the hash is checked, as soon as all of it was read.
+    /// Verifies the checksum once the whole file has been read. The version is already checked on every response.
     fn is_unchanged(&self) -> io::Result<bool> {
         let reading = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         match &reading.digest {
@@ -434,7 +431,7 @@ impl Source for RemoteSource {
     }
 }
 
-/// A file whose server does not tell its length: it is written to a temporary file first.
+/// A file of unknown length, downloaded to a temporary file before the upload.
 struct Spooled {
     address: String,
     inner: FileSource,
@@ -443,13 +440,13 @@ struct Spooled {
 
 impl Spooled {
     async fn fetch(mut response: Response, url: &Url) -> anyhow::Result<Self> {
-        let mut file = tempfile::NamedTempFile::new().context("cannot make a temporary file")?;
+        let mut file = tempfile::NamedTempFile::new().context("cannot create a temporary file")?;
         while let Some(piece) = response.chunk().await.map_err(broken)? {
             file.write_all(&piece).context("cannot write to a temporary file")?;
         }
         let path = file.into_temp_path();
         if path.metadata()?.len() == 0 {
-            bail!("the server sent nothing");
+            bail!("the server sent an empty response");
         }
         let mut address = url.clone();
         address.set_query(None);
@@ -479,7 +476,7 @@ mod tests {
         net::{Ipv4Addr, TcpListener},
     };
 
-    /// Reads a file of six bytes whose connection breaks after three, and whose rest comes with these headers.
+    /// Reads a six-byte file whose connection breaks after three bytes. The rest is served with `headers`.
     async fn read_on(headers: &str) -> io::Result<Vec<u8>> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
         let url = Url::parse(&format!("http://{}/a", listener.local_addr().unwrap())).unwrap();
@@ -511,7 +508,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_rest_of_another_file_is_not_joined() {
+    async fn a_changed_file_is_not_resumed() {
         let same = "Last-Modified: Mon, 06 Jul 2026 08:00:00 GMT\r\nContent-Range: bytes 3-5/6";
         assert_eq!(read_on(same).await.unwrap(), b"abcdef");
         for other in [same.replace("08:00", "09:00"), same.replace("/6", "/7")] {
@@ -525,7 +522,7 @@ mod tests {
     }
 
     #[test]
-    fn the_strongest_hash_of_the_whole_file_counts() {
+    fn the_strongest_whole_file_checksum_is_used() {
         let md5 = || Announced::Md5(Md5::digest(b"a").to_vec());
         let sha256 = || Announced::Sha256(digest::digest(&digest::SHA256, b"a").as_ref().to_vec());
         let etag = ("etag", "\"0cc175b9c0f1b6a831c399e269772661\"");
@@ -537,7 +534,7 @@ mod tests {
         assert_eq!(announced(&headers(&[etag, ("x-amz-checksum-sha256", sha)]), true), Some(sha256()));
         assert_eq!(announced(&headers(&[("repr-digest", &format!("sha-256=:{sha}:"))]), false), Some(sha256()));
         assert_eq!(announced(&headers(&[("digest", &format!("SHA-256={sha}"))]), false), Some(sha256()));
-        // Of the parts that an object was put together from.
+        // A checksum over the parts of a multipart object.
         assert_eq!(announced(&headers(&[("x-amz-checksum-sha256", &format!("{sha}-3"))]), false), None);
         let mut wrong = Checksum::new(md5());
         wrong.update(b"b");
@@ -545,7 +542,7 @@ mod tests {
     }
 
     #[test]
-    fn media_types_that_say_nothing_are_left_to_the_name() {
+    fn generic_media_types_are_ignored() {
         assert!(says_something("application/pdf") && says_something("text/plain; charset=utf-8"));
         assert!(!says_something("binary/octet-stream") && !says_something("pdf") && !says_something(""));
     }

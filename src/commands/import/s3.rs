@@ -1,6 +1,6 @@
-//! S3 buckets: listed and read with signatures of version 4.
+//! Lists and reads S3 buckets, using Signature Version 4.
 //!
-//! The few calls are made here: keys may have empty names ('a//b'), with which libraries refuse the whole list.
+//! The few calls are hand-written because libraries reject a whole listing if a key has an empty segment (`a//b`).
 
 use super::{
     Object, encode, encode_path, join,
@@ -18,11 +18,11 @@ use reqwest::{
 use roxmltree::Document;
 use std::{env, sync::Arc};
 
-/// The SHA-256 of no bytes: what a GET sends.
+/// SHA-256 of the empty body of a GET request.
 const EMPTY: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 const EXAMPLE: &str = "s3://BUCKET/PREFIX";
 
-/// A bucket, and what the keys of the wanted files begin with.
+/// A bucket and the key prefix to import.
 pub(super) struct Bucket {
     pub(super) site: S3,
     pub(super) prefix: String,
@@ -31,10 +31,10 @@ pub(super) struct Bucket {
 /// A bucket's server.
 pub(super) struct S3 {
     client: Client,
-    /// The address of the bucket itself.
+    /// URL of the bucket.
     base: Url,
     region: String,
-    /// None where anybody may read.
+    /// `None` for anonymous access.
     credentials: Option<Credentials>,
 }
 
@@ -83,7 +83,7 @@ impl Site for S3 {
         })
     }
 
-    /// Not where the object was sent in parts (then it has a dash), nor where keys of a customer or of KMS encrypt it.
+    /// The ETag is not an MD5 for multipart uploads (it then contains a dash) or with SSE-C or SSE-KMS encryption.
     fn has_md5_etag(&self, headers: &HeaderMap) -> bool {
         let encryption = headers.get("x-amz-server-side-encryption");
         encryption.is_none_or(|kind| kind == "AES256")
@@ -111,7 +111,7 @@ impl Credentials {
         signed.sort();
         let names = signed.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(";");
         let lines: String = signed.iter().map(|(name, value)| format!("{name}:{value}\n")).collect();
-        // The address was made with its query in order, and encoded as signatures want it.
+        // The query is already sorted and encoded in canonical form.
         let canonical = format!("GET\n{}\n{}\n{lines}\n{names}\n{EMPTY}", url.path(), url.query().unwrap_or_default());
         let day = now.get(..8).unwrap_or_default();
         let scope = format!("{day}/{region}/s3/aws4_request");
@@ -133,7 +133,7 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// All objects whose keys begin with `prefix`, page after page.
+/// Streams the pages of objects whose keys start with `prefix`.
 pub(super) fn list(site: Arc<S3>, prefix: String) -> impl Stream<Item = anyhow::Result<Vec<Object>>> {
     stream::try_unfold(Some(String::new()), move |token| {
         let (site, prefix) = (Arc::clone(&site), prefix.clone());
@@ -141,21 +141,21 @@ pub(super) fn list(site: Arc<S3>, prefix: String) -> impl Stream<Item = anyhow::
             let Some(token) = token else { return Ok(None) };
             let mut url = site.base.clone();
             let token = if token.is_empty() { token } else { format!("continuation-token={}&", encode(&token)) };
-            // In the order in which it is signed.
+            // Parameters are in canonical order for signing.
             url.set_query(Some(&format!("{token}encoding-type=url&list-type=2&prefix={}", encode(&prefix))));
             let page = get(&*site, &url, 0).await.with_context(|| format!("cannot list {}", site.base))?;
             let (objects, next) =
-                parse_list(&page.text().await?).with_context(|| format!("the list of {}", site.base))?;
+                parse_list(&page.text().await?).with_context(|| format!("cannot parse the listing of {}", site.base))?;
             Ok(Some((objects, next)))
         }
     })
 }
 
-/// The objects of a page, and what the next one is asked for with.
+/// Returns a page's objects and its continuation token.
 fn parse_list(text: &str) -> anyhow::Result<(Vec<Object>, Option<String>)> {
     let document = Document::parse(text)?;
     let root = document.root_element();
-    anyhow::ensure!(root.tag_name().name() == "ListBucketResult", "it is no list of an S3 bucket");
+    anyhow::ensure!(root.tag_name().name() == "ListBucketResult", "not an S3 bucket listing");
     let child = |node: roxmltree::Node<'_, '_>, name: &str| {
         let found = node.children().find(|child| child.tag_name().name() == name);
         found.map(|child| child.text().unwrap_or_default().to_owned())
@@ -177,8 +177,8 @@ fn parse_list(text: &str) -> anyhow::Result<(Vec<Object>, Option<String>)> {
         return Ok((objects, None));
     }
     let next = child(root, "NextContinuationToken").filter(|token| !token.is_empty()).context(
-        "it goes on, and the server does not tell where (NextContinuationToken): import it in parts that fit into one \
-         answer, s3://BUCKET/PREFIX for each",
+        "the listing is truncated but has no NextContinuationToken: import the bucket in parts that fit into one \
+         response, using s3://BUCKET/PREFIX",
     )?;
     Ok((objects, Some(next)))
 }
@@ -187,7 +187,7 @@ fn parse_list(text: &str) -> anyhow::Result<(Vec<Object>, Option<String>)> {
 mod tests {
     use super::*;
 
-    /// The examples that Amazon publishes with its description of the signature.
+    /// Uses the examples from Amazon's signature documentation.
     #[test]
     fn requests_are_signed_as_amazon_does() {
         let credentials = Credentials {
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_tells_keys_sizes_and_where_it_goes_on() {
+    fn a_listing_has_keys_sizes_and_a_continuation_token() {
         let page = r#"<?xml version="1.0"?><ListBucketResult xmlns="http://s3.amazonaws.com/doc/2006-03-01/">
             <EncodingType>url</EncodingType><IsTruncated>true</IsTruncated><NextContinuationToken>a=</NextContinuationToken>
             <Contents><Key>P/a+b%2Bc%C3%BC</Key><Size>7</Size><ETag>&quot;12ab&quot;</ETag></Contents>
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_that_goes_on_nowhere_is_not_taken_for_whole() {
+    fn a_truncated_listing_without_a_token_is_an_error() {
         let page = |rest: &str| parse_list(&format!("<ListBucketResult>{rest}</ListBucketResult>"));
         assert_eq!(page("<IsTruncated>false</IsTruncated>").unwrap(), (Vec::new(), None));
         for token in ["", "<NextContinuationToken></NextContinuationToken>"] {

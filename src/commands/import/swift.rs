@@ -1,4 +1,4 @@
-//! Containers of OpenStack Swift, and of stores that speak as it does.
+//! Lists and reads containers of OpenStack Swift and compatible stores.
 
 use super::{
     Object, encode, encode_path, join,
@@ -20,10 +20,10 @@ use std::{
 };
 
 const EXAMPLE: &str = "swift+https://HOST/v1/ACCOUNT/CONTAINER/PREFIX, or swift://CONTAINER/PREFIX";
-/// What a container has for a folder.
+/// Media type of folder markers.
 const FOLDER: &str = "application/directory";
 
-/// A container, and what the names of the wanted files begin with.
+/// A container and the name prefix to import.
 pub(super) struct Container {
     pub(super) site: Swift,
     pub(super) prefix: String,
@@ -32,7 +32,7 @@ pub(super) struct Container {
 /// A container's server.
 pub(super) struct Swift {
     client: Client,
-    /// The address of the container itself.
+    /// URL of the container.
     base: Url,
     token: RwLock<Option<String>>,
 }
@@ -47,20 +47,20 @@ impl Container {
             None => {
                 let (container, prefix) = split_bucket(source, "swift://", EXAMPLE)?;
                 let missing = || {
-                    let what = "nothing tells where the container is: set OS_AUTH_URL or ST_AUTH, or OS_STORAGE_URL";
-                    WrongUsage(format!("{what}; or write swift+https://HOST/v1/ACCOUNT/{container}"))
+                    let what = "the container's URL is unknown: set OS_AUTH_URL, ST_AUTH or OS_STORAGE_URL";
+                    WrongUsage(format!("{what}, or use swift+https://HOST/v1/ACCOUNT/{container}"))
                 };
                 let storage = variable("OS_STORAGE_URL").or_else(|| login?.storage).ok_or_else(missing)?;
-                (join(&Url::parse(&storage).context("the storage's address")?, &encode(container))?, prefix.to_owned())
+                (join(&Url::parse(&storage).context("invalid storage URL")?, &encode(container))?, prefix.to_owned())
             }
         };
         Ok(Self { site: Swift { client, base, token: RwLock::new(token) }, prefix })
     }
 }
 
-/// The address of the container, and the rest. RADOS gateways have no account in theirs.
+/// Splits a URL into the container URL and the prefix. RADOS gateway URLs have no account.
 fn split(address: &str) -> anyhow::Result<(Url, String)> {
-    let wrong = || WrongUsage(format!("'{address}' names no container: write {EXAMPLE}"));
+    let wrong = || WrongUsage(format!("'{address}' has no container: expected {EXAMPLE}"));
     let mut url = Url::parse(address).map_err(|_| wrong())?;
     let path = percent_encoding::percent_decode_str(url.path()).decode_utf8().map_err(|_| wrong())?.into_owned();
     let parts: Vec<_> = path.trim_start_matches('/').split('/').collect();
@@ -82,11 +82,11 @@ fn variable(name: &str) -> Option<String> {
 
 struct Login {
     token: String,
-    /// The address of the account.
+    /// URL of the account.
     storage: Option<String>,
 }
 
-/// A token, as the environment tells how to get it; none where it says nothing.
+/// Logs in with the credentials from the environment. Returns `None` if there are none.
 async fn log_in(client: &Client) -> anyhow::Result<Option<Login>> {
     if let Some(token) = variable("OS_AUTH_TOKEN") {
         return Ok(Some(Login { token, storage: None }));
@@ -96,7 +96,7 @@ async fn log_in(client: &Client) -> anyhow::Result<Option<Login>> {
         let answer = asked.map_err(reqwest::Error::without_url).with_context(|| format!("cannot log in at {auth}"))?;
         let header = |name: &str| answer.headers().get(name)?.to_str().ok().map(str::to_owned);
         let Some(token) = header("x-auth-token") else {
-            bail!("cannot log in at {auth}: it answered {} (ST_USER and ST_KEY say who you are)", answer.status());
+            bail!("cannot log in at {auth}: the server returned {} (check ST_USER and ST_KEY)", answer.status());
         };
         return Ok(Some(Login { token, storage: header("x-storage-url") }));
     }
@@ -110,12 +110,12 @@ async fn log_in(client: &Client) -> anyhow::Result<Option<Login>> {
     let body: Value = answer.json().await.unwrap_or_default();
     let Some(token) = token.filter(|_| status.is_success()) else {
         let why = body["error"]["message"].as_str().unwrap_or_default().to_owned();
-        bail!("cannot log in at {url}: it answered {status} {why}");
+        bail!("cannot log in at {url}: the server returned {status} {why}");
     };
     Ok(Some(Login { token, storage: object_store(&body, variable("OS_REGION_NAME").as_deref()) }))
 }
 
-/// What Keystone wants to know, from the variables that OpenStack's own programs read.
+/// Builds a Keystone authentication request from the standard OpenStack variables.
 fn keystone_request() -> Result<Value, WrongUsage> {
     if let (Some(id), Some(secret)) =
         (variable("OS_APPLICATION_CREDENTIAL_ID"), variable("OS_APPLICATION_CREDENTIAL_SECRET"))
@@ -129,7 +129,7 @@ fn keystone_request() -> Result<Value, WrongUsage> {
         (None, Some(name)) => json!({ "name": name }),
         (None, None) => json!({ "id": "default" }),
     };
-    let missing = || WrongUsage("OS_AUTH_URL is set, and OS_USERNAME or OS_PASSWORD is not".to_owned());
+    let missing = || WrongUsage("OS_AUTH_URL is set, but OS_USERNAME or OS_PASSWORD is not".to_owned());
     let (name, password) = variable("OS_USERNAME").zip(variable("OS_PASSWORD")).ok_or_else(missing)?;
     let user =
         json!({ "name": name, "password": password, "domain": domain("OS_USER_DOMAIN_NAME", "OS_USER_DOMAIN_ID") });
@@ -146,7 +146,7 @@ fn keystone_request() -> Result<Value, WrongUsage> {
     Ok(json!({ "auth": auth }))
 }
 
-/// The public address of the object store in Keystone's catalogue.
+/// Returns the object store's public URL from Keystone's catalogue.
 fn object_store(answer: &Value, region: Option<&str>) -> Option<String> {
     let catalog = answer["token"]["catalog"].as_array()?;
     let service = catalog.iter().find(|service| service["type"] == "object-store")?;
@@ -175,7 +175,7 @@ impl Site for Swift {
         })
     }
 
-    /// Tokens end after some hours.
+    /// Tokens expire after a few hours.
     fn renew(&self) -> BoxFuture<'_, anyhow::Result<bool>> {
         Box::pin(async {
             let Some(login) = log_in(&self.client).await? else { return Ok(false) };
@@ -186,7 +186,7 @@ impl Site for Swift {
         })
     }
 
-    /// Not where the object is made of others.
+    /// The ETag of a segmented large object is not its MD5.
     fn has_md5_etag(&self, headers: &HeaderMap) -> bool {
         !headers.contains_key("x-static-large-object") && !headers.contains_key("x-object-manifest")
     }
@@ -204,7 +204,7 @@ struct Entry {
     content_type: String,
 }
 
-/// All objects whose names begin with `prefix`, page after page.
+/// Streams the pages of objects whose names start with `prefix`.
 pub(super) fn list(site: Arc<Swift>, prefix: String) -> impl Stream<Item = anyhow::Result<Vec<Object>>> {
     stream::try_unfold(String::new(), move |marker| {
         let (site, prefix) = (Arc::clone(&site), prefix.clone());
@@ -213,7 +213,7 @@ pub(super) fn list(site: Arc<Swift>, prefix: String) -> impl Stream<Item = anyho
             url.set_query(Some(&format!("format=json&marker={}&prefix={}", encode(&marker), encode(&prefix))));
             let page = get(&*site, &url, 0).await.with_context(|| format!("cannot list {}", site.base))?;
             let text = page.text().await?;
-            // An empty container may answer with nothing.
+            // An empty container may return an empty body.
             let page: Vec<Entry> = if text.is_empty() { Vec::new() } else { serde_json::from_str(&text)? };
             let Some(last) = page.last().map(|entry| entry.name.clone()) else { return Ok(None) };
             let object = |entry: Entry| Object {

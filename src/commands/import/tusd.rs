@@ -1,5 +1,4 @@
-//! The folders of tusd, and of goup, which is made of it: `ID` or `ID.bin`, and beside it `ID.info` with all that is known of
-//! the file.
+//! Imports folders of tusd and of goup, which is built on it: data in `ID` or `ID.bin`, metadata in `ID.info`.
 
 use super::Import;
 use crate::{
@@ -24,19 +23,19 @@ use std::{
 };
 use tokio::signal::unix::Signal;
 
-/// Longest `.info` file that is read, in bytes.
+/// Maximum size of an `.info` file, in bytes.
 const INFO_LEN_MAX: u64 = 1 << 20;
 const UNFINISHED: &str = "unfinished uploads";
 const PARTS: &str = "parts of uploads that were put together";
 const UNTOLD: &str = "files without an .info file";
 
-/// The content of an `.info` file. What else stands there says where tusd keeps its files.
+/// Contents of a tusd `.info` file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(in crate::commands) struct TusInfo {
     #[serde(rename = "ID")]
     pub(in crate::commands) id: String,
-    /// The announced length in bytes.
+    /// Declared length in bytes.
     pub(in crate::commands) size: u64,
     pub(in crate::commands) size_is_deferred: bool,
     pub(in crate::commands) offset: u64,
@@ -60,14 +59,14 @@ impl TusInfo {
         serde_json::from_slice::<Self>(&bytes).ok().filter(|info| !info.id.is_empty())
     }
 
-    /// The space that goup has put the file into.
+    /// Returns the space in which goup stored the file.
     fn space(&self) -> Result<&str, String> {
         let private = self.meta_data.get("private").map(String::as_str);
         let own = self.meta_data.get("goup-path").map(String::as_str).filter(|path| !path.is_empty());
         match (private, own) {
             (Some("true"), Some(own)) => Ok(own),
             (Some("true"), None) | (None, None) => {
-                Err("it has no 'goup-path', which would tell its space: name one with --space".to_owned())
+                Err("it has no 'goup-path' to derive its space from: pass --space".to_owned())
             }
             _ => Ok(PUBLIC),
         }
@@ -92,34 +91,34 @@ impl TusInfo {
     }
 }
 
-/// The folder itself, or the one in it that goup has.
+/// Returns goup's `tusd` subfolder if there is one, otherwise the folder itself.
 fn store_of(folder: &Path) -> PathBuf {
     let own = folder.join("tusd");
     if own.is_dir() { own } else { folder.to_owned() }
 }
 
-/// Whether a folder has files as tusd keeps them.
+/// Whether a folder has tusd's layout.
 pub(super) fn is_tree(folder: &Path) -> bool {
     let is_info = |path: &PathBuf| path.extension().is_some_and(|ending| ending == "info");
     let entries = fs::read_dir(store_of(folder)).into_iter().flatten().flatten().map(|entry| entry.path());
     entries.filter(is_info).take(10).any(|path| TusInfo::read(&path).is_some())
 }
 
-/// A file of the folder, with all that is known of it.
+/// A data file and its metadata.
 struct Upload {
     info: TusInfo,
     data: PathBuf,
-    /// Bytes that are there.
+    /// Size on disk, in bytes.
     len: u64,
 }
 
-/// What a folder has.
+/// Result of scanning a tusd folder.
 #[derive(Default)]
 struct Contents {
     uploads: Vec<Upload>,
-    /// `.info` files that tell of no upload.
+    /// `.info` files that are invalid or have no data file.
     unread: Vec<PathBuf>,
-    /// Files that no `.info` file tells of.
+    /// Files without an `.info` file.
     untold: BTreeSet<PathBuf>,
 }
 
@@ -140,7 +139,7 @@ fn find_uploads(folder: &Path) -> anyhow::Result<Contents> {
             }
             let data = [path.with_extension("bin"), path.with_extension("")].into_iter().find(|data| data.is_file());
             told.extend(data.clone());
-            // With these tusd keeps others from an upload that is being written.
+            // tusd's lock files for uploads in progress.
             told.extend(["lock", "stop"].map(|ending| path.with_extension(ending)));
             match (TusInfo::read(&path), data) {
                 (Some(info), Some(data)) => uploads.push(Upload { info, len: fs::metadata(&data)?.len(), data }),
@@ -184,13 +183,13 @@ pub(super) async fn import(context: &Context, options: &Import, interrupt: &mut 
             } else {
                 upload.info.size.to_string()
             };
-            note(&format!("{label} is unfinished and left out: it has {} of {size} bytes", upload.len));
+            note(&format!("{label} is unfinished and was skipped: it has {} of {size} bytes", upload.len));
             return Found::LeftOut(UNFINISHED);
         }
         let found = space_of(&upload.info).map_err(|why| anyhow!(why)).and_then(|space| {
             if upload.len > upload.info.size {
                 let (len, size) = (upload.len, upload.info.size);
-                return Err(anyhow!("it has {len} bytes, and {size} were announced: something else has written to it"));
+                return Err(anyhow!("it has {len} bytes, but {size} were declared: another program has written to it"));
             }
             let about = upload.info.about();
             let key = options.key.as_ref().map(|_| options.key_of(&upload.info.name())).transpose();
@@ -201,11 +200,11 @@ pub(super) async fn import(context: &Context, options: &Import, interrupt: &mut 
         found.map_or_else(|error| Found::Failed(label, error), Found::File)
     });
     let unread = unread.into_iter().map(|path| {
-        let what = anyhow!("it is no .info file of tusd, or the file that it tells of is missing");
+        let what = anyhow!("not a tusd .info file, or its data file is missing");
         Found::Failed(path.display().to_string(), what)
     });
     let untold = untold.into_iter().map(|path| {
-        note(&format!("{} has no .info file and is left out (--as folder takes files as they are)", path.display()));
+        note(&format!("{} has no .info file and was skipped (use --as folder to import plain files)", path.display()));
         Found::LeftOut(UNTOLD)
     });
     transfer.run_until(stream::iter(files.chain(unread).chain(untold).map(Ok)), interrupt, &shown).await
@@ -224,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn metadata_tells_space_name_and_type() {
+    fn space_name_and_type_come_from_the_metadata() {
         let private = info(
             r#"{"batch":"1903","filename":"a\nb.csv","filetype":"text/csv","goup-path":"user1","private":"true"}"#,
         );

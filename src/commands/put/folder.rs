@@ -1,4 +1,4 @@
-//! A folder with all files in it, under keys that are their paths.
+//! Uploads a folder recursively, using the files' paths as keys.
 
 use super::{
     Put, StoreOptions,
@@ -27,19 +27,20 @@ const IGNORED: &str = "hidden or unfinished files and folders";
 const LINKS: &str = "symbolic links (--follow-links stores what they lead to)";
 const SPECIAL: &str = "devices, sockets and pipes";
 
-/// How the files of folders are found and sent.
+/// Options for uploading folders.
 #[derive(Debug, Clone, Args)]
 pub(in crate::commands) struct FolderOptions {
-    /// Of folders, skip files and folders that match, such as *.log; with '!' in front, take them up
+    /// Skip matching files and subfolders, such as *.log; a leading '!' includes them instead
     #[arg(long, value_name = "GLOB")]
     pub(in crate::commands) ignore: Vec<IgnoreRule>,
-    /// Of folders, store what symbolic links lead to
+    /// Follow symbolic links in folders
     #[arg(long)]
     pub(in crate::commands) follow_links: bool,
-    /// How many files are sent at the same time
+    /// Number of concurrent uploads
     #[arg(long, value_name = "N", default_value_t = JOBS, value_parser = clap::value_parser!(u8).range(1..=64))]
     pub(in crate::commands) jobs: u8,
-    /// The data folder of a node on this machine: it takes files by a hard link, without a copy; do not write to them later
+    /// Data folder of a local node; files are hard-linked into it instead of copied, and must not be modified
+    /// afterwards
     #[arg(long, value_name = "DIR")]
     pub(in crate::commands) data_dir: Option<PathBuf>,
 }
@@ -52,7 +53,7 @@ impl Default for FolderOptions {
     }
 }
 
-/// Stores a folder that 'put' was given.
+/// Uploads a folder passed to `put`.
 pub(super) async fn run(context: &Context, options: &Put, path: &Path, interrupt: &mut Signal) -> anyhow::Result<()> {
     let folder = Folder {
         path,
@@ -66,11 +67,12 @@ pub(super) async fn run(context: &Context, options: &Put, path: &Path, interrupt
     store_folder(context, &folder, interrupt).await?.finish(context)
 }
 
-/// A folder, and where its files are to be.
+/// A folder and the destination of its files.
 pub(in crate::commands) struct Folder<'a> {
     pub(in crate::commands) path: &'a Path,
     pub(in crate::commands) space: Option<&'a str>,
-    /// As with 'cp -r': with a slash at its end, what the folder's name stands behind; without one, what takes its place.
+    /// Like the target of `cp -r`: with a trailing slash it is prepended to the folder's name, otherwise it replaces
+    /// it.
     pub(in crate::commands) key: Option<&'a str>,
     pub(in crate::commands) store: &'a StoreOptions,
     pub(in crate::commands) options: &'a FolderOptions,
@@ -79,7 +81,7 @@ pub(in crate::commands) struct Folder<'a> {
 }
 
 impl Folder<'_> {
-    /// What the keys of all its files begin with.
+    /// Returns the key prefix of the folder's files.
     pub(in crate::commands) fn prefix(&self) -> Result<String, WrongUsage> {
         let is_content_alone = self.path.as_os_str().as_encoded_bytes().ends_with(b"/.");
         let name = self.path.file_name().filter(|_| !is_content_alone).map(|name| text_of(Path::new(name)));
@@ -92,7 +94,7 @@ impl Folder<'_> {
             return Ok(String::new());
         }
         let key =
-            clean_key(&prefix).map_err(|why| WrongUsage(format!("'{prefix}' is no beginning of a key: {why}")))?;
+            clean_key(&prefix).map_err(|why| WrongUsage(format!("'{prefix}' is not a valid key prefix: {why}")))?;
         Ok(format!("{key}/"))
     }
 }
@@ -106,8 +108,8 @@ pub(in crate::commands) async fn store_folder(
     let shown = folder.path.display().to_string();
     if folder.space.is_none() && folder.store.case.is_none() {
         let what = format!(
-            "{shown} is a folder: 'microtome put {shown} --space NAME' stores its files in a space, under their paths as keys; \
-             'microtome watch {shown} --once' stores them without keys"
+            "{shown} is a folder: use 'microtome put {shown} --space NAME' to upload its files with their paths as \
+             keys, or 'microtome watch {shown} --once' to upload them without keys"
         );
         return Err(WrongUsage(what).into());
     }
@@ -151,19 +153,19 @@ pub(in crate::commands) async fn store_folder(
     transfer.run_until(stream::iter(items), interrupt, &shown).await
 }
 
-/// What is met in a folder.
+/// A result of scanning a folder.
 #[derive(Debug)]
 enum Entry {
-    /// A file's path below the folder, and its length in bytes.
+    /// Relative path and size in bytes.
     File(PathBuf, u64),
     Failed(PathBuf, io::Error),
     LeftOut(&'static str),
 }
 
-/// All files below the folder, by their paths.
+/// Scans a folder recursively. Files are sorted by path.
 fn find_files(root: &Path, ignored: &IgnoreList, follow_links: bool) -> Vec<Entry> {
     let (mut found, mut left) = (Vec::new(), Vec::new());
-    // With the folders above each, which a link may lead back to.
+    // Each folder carries its ancestors, to detect symbolic link cycles.
     let mut folders = vec![(PathBuf::new(), Vec::<(u64, u64)>::new())];
     while let Some((below, mut above)) = folders.pop() {
         let folder = root.join(&below);
@@ -203,7 +205,7 @@ fn find_files(root: &Path, ignored: &IgnoreList, follow_links: bool) -> Vec<Entr
                 }
                 Ok(metadata) if metadata.is_file() => found.push((path, metadata.len())),
                 Ok(_) => left.push(Entry::LeftOut(SPECIAL)),
-                // It was removed since.
+                // Deleted during the scan.
                 Err(error) if error.kind() == io::ErrorKind::NotFound && !follow_links => {}
                 Err(error) => left.push(Entry::Failed(path, error)),
             }
@@ -226,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_begin_as_copied_paths_do() {
+    fn key_prefixes_follow_the_rules_of_cp() {
         assert_eq!(prefix("/data/scans/", None), "scans/");
         assert_eq!(prefix("scans", Some("2026/")), "2026/scans/");
         assert_eq!(prefix("scans", Some("2026/may")), "2026/may/");

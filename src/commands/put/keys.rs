@@ -1,49 +1,49 @@
-//! Keys made of the names that files have elsewhere.
+//! Derives keys and material names from external file names.
 
 use microtome_proto::limits::{FILE_KEY_LEN_MAX, NAME_LEN_MAX};
 use std::path::Path;
 use unicode_normalization::UnicodeNormalization as _;
 
-/// The key under which the cluster keeps what stands elsewhere under this one: without empty names, in one form of Unicode.
+/// Normalises a key: removes empty segments and converts it to Unicode NFC.
 ///
 /// # Errors
-/// A sentence where it cannot be a key.
+/// Returns a message if the result is not a valid key.
 pub(in crate::commands) fn clean_key(key: &str) -> Result<String, String> {
     let parts: Vec<&str> = key.split('/').filter(|part| !part.is_empty()).collect();
     let key: String = parts.join("/").nfc().collect();
     if let Some(part) = parts.iter().find(|part| matches!(**part, "." | "..")) {
-        return Err(format!("a key has no part '{part}'"));
+        return Err(format!("a key must not contain the segment '{part}'"));
     }
     if key.chars().any(char::is_control) {
-        return Err("its name has a control character, a line break for example: rename it".to_owned());
+        return Err("its name contains a control character, such as a line break: rename it".to_owned());
     }
     match key.len() {
         0 => Err("it has no name".to_owned()),
         len if len > FILE_KEY_LEN_MAX => {
-            Err(format!("its key would have {len} bytes, and a key has at most {FILE_KEY_LEN_MAX}"))
+            Err(format!("its key would be {len} bytes long, but the limit is {FILE_KEY_LEN_MAX}"))
         }
         _ => Ok(key),
     }
 }
 
-/// The last name in a key, as far as a name may be long.
+/// Returns the last segment of a key as a material name.
 pub(super) fn name_of(key: &str) -> String {
     cut_name(key.rsplit('/').next().unwrap_or_default())
 }
 
-/// A name as materials have them: without control characters, and not too long.
+/// Truncates a name to the length limit and replaces control characters.
 pub(in crate::commands) fn cut_name(name: &str) -> String {
     let end = (0..=NAME_LEN_MAX.min(name.len())).rev().find(|end| name.is_char_boundary(*end)).unwrap_or(0);
     name[..end].chars().map(|c| if c.is_control() { '_' } else { c }).collect()
 }
 
-/// A name for messages: in one line, whatever it has in it.
+/// Escapes control characters, so that a name prints on one line.
 pub(super) fn printable(name: &str) -> String {
     name.chars().map(|c| if c.is_control() { c.escape_debug().to_string() } else { c.to_string() }).collect()
 }
 
-/// A path below a folder, with slashes between its names. Names that are not UTF-8 are taken for Latin-1, which older Windows
-/// and NAS systems have written.
+/// Converts a relative path to a slash-separated string. Names that are not UTF-8 are decoded as Latin-1, which older
+/// Windows and NAS systems use.
 pub(super) fn text_of(path: &Path) -> String {
     let names = path.iter().map(|name| {
         let bytes = name.as_encoded_bytes();
@@ -58,7 +58,7 @@ mod tests {
     use std::{ffi::OsStr, os::unix::ffi::OsStrExt as _};
 
     #[test]
-    fn a_key_has_one_form_and_no_empty_names() {
+    fn keys_are_normalised_and_validated() {
         assert_eq!(clean_key("/P//6/a b.pdf").unwrap(), "P/6/a b.pdf");
         assert_eq!(clean_key("Cafe\u{301}").unwrap(), "Caf\u{e9}");
         assert!(clean_key("a/../b").unwrap_err().contains("'..'"));

@@ -1,4 +1,4 @@
-//! What lies in a space already, to be compared with what is to be stored there.
+//! The existing files of a space, used to skip redundant uploads.
 
 use crate::commands::Context;
 use microtome_client::ClientError;
@@ -8,10 +8,10 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-/// A file in the space: its size in bytes and its content's hash.
+/// Size in bytes and content hash of a stored file.
 pub(super) type Present = (u64, blake3::Hash);
 
-/// The files of a space, by key or, of those without one, by name.
+/// The files of a space, indexed by key, or by name if they have no key.
 #[derive(Debug, Default)]
 pub(super) struct Listing {
     by_key: HashMap<String, Present>,
@@ -19,7 +19,7 @@ pub(super) struct Listing {
 }
 
 impl Listing {
-    /// The files whose keys begin with `prefix`; `None` where the user may not see what lies there.
+    /// Lists the files whose keys start with `prefix`. Returns `None` if the user cannot list the space.
     pub(super) async fn of_keys(context: &Context, space: &str, prefix: &str) -> Result<Option<Self>, ClientError> {
         let mut query =
             FilesQuery { prefix: Some(prefix.to_owned()), limit: Some(PAGE_ITEMS_MAX), ..FilesQuery::default() };
@@ -38,7 +38,7 @@ impl Listing {
         }
     }
 
-    /// The files that have names and no keys.
+    /// Lists the files that have no key.
     pub(super) async fn of_names(context: &Context, space: &str) -> Result<Option<Self>, ClientError> {
         let mut query = PageQuery { limit: Some(PAGE_ITEMS_MAX), cursor: None };
         let mut by_name = HashMap::<_, Vec<_>>::new();
@@ -59,7 +59,7 @@ impl Listing {
         }
     }
 
-    /// The hashes of those files that one with this key, or name, and size may be equal to.
+    /// Returns the hashes of stored files with the same size and key, or the same size and name.
     pub(super) fn candidates(&self, key: Option<&str>, name: &str, size: u64) -> Vec<blake3::Hash> {
         let has_size = |present: &&Present| present.0 == size;
         match key {
@@ -71,7 +71,7 @@ impl Listing {
         }
     }
 
-    /// Another one without a key is there.
+    /// Records a newly stored file that has no key.
     pub(super) fn add_named(&self, name: &str, present: Present) {
         self.by_name.lock().unwrap_or_else(PoisonError::into_inner).entry(name.to_owned()).or_default().push(present);
     }
@@ -81,7 +81,7 @@ pub(super) fn parse_hash(text: &str) -> Option<blake3::Hash> {
     blake3::Hash::from_hex(text).ok()
 }
 
-/// A space begins with its first file; and senders may be allowed to see nothing.
+/// A missing space is empty, since its first file creates it. Uploaders may not be allowed to list a space.
 fn may_be_unseen(error: ClientError) -> Result<Option<Listing>, ClientError> {
     match error.code() {
         Some(Code::NotFound) => Ok(Some(Listing::default())),

@@ -1,4 +1,4 @@
-//! A node on this machine, whose data folder takes files by a hard link instead of a copy.
+//! Uploads to a local node by hard-linking files into its data folder.
 
 use crate::terminal::note;
 use anyhow::Context as _;
@@ -17,7 +17,7 @@ use std::{
 
 const PROGRESS_EVERY: Duration = Duration::from_millis(100);
 
-/// The node, and whether the user knows that files are copied all the same.
+/// A local node. Warns only once about falling back to copying.
 pub(super) struct LocalNode {
     folder: Arc<DataFolder>,
     has_told: AtomicBool,
@@ -30,14 +30,14 @@ pub(super) struct Linkable<'a> {
 }
 
 impl LocalNode {
-    /// The node with this data folder.
+    /// Opens a node's data folder.
     pub(super) fn open(data_dir: &Path) -> anyhow::Result<Self> {
         let folder = DataFolder::open(data_dir)
             .with_context(|| format!("{} cannot be used as the data folder of a node", data_dir.display()))?;
         Ok(Self { folder: Arc::new(folder), has_told: AtomicBool::new(false) })
     }
 
-    /// The request with this node in it, where none is named.
+    /// Targets the request at this node, unless it already names one.
     pub(super) fn prefer(&self, new: CreateMaterial) -> CreateMaterial {
         let node = new.node.unwrap_or_else(|| self.folder.node().to_string());
         CreateMaterial { node: Some(node), ..new }
@@ -45,7 +45,7 @@ impl LocalNode {
 }
 
 impl Linkable<'_> {
-    /// Links the file where that can be done; it is sent otherwise. `progress` is told how many bytes are hashed.
+    /// Tries to hard-link the file. If that fails, it is uploaded normally. `progress` receives the bytes hashed.
     pub(super) async fn link(&self, upload: &MaterialId, progress: &(dyn Fn(u64) + Send + Sync)) {
         let hashed = Arc::new(AtomicU64::new(0));
         let (folder, upload, path) = (Arc::clone(&self.node.folder), upload.clone(), PathBuf::from(self.path));
@@ -64,7 +64,7 @@ impl Linkable<'_> {
             && !self.node.has_told.swap(true, Ordering::Relaxed)
         {
             let path = self.path.display();
-            note(&format!("{path} is copied, and not linked: {error}. Others may be, too"));
+            note(&format!("{path} is copied instead of linked: {error}. This may also affect other files"));
         }
     }
 }

@@ -1,4 +1,4 @@
-//! `put`: uploads files and folders straight to nodes and goes on where an earlier `put` of the same was stopped.
+//! `put`: uploads files and folders directly to nodes, and resumes interrupted uploads.
 
 mod folder;
 mod keys;
@@ -37,28 +37,28 @@ use upload::Upload;
 /// Uploads files.
 #[derive(Debug, Default, Args)]
 pub(crate) struct Put {
-    /// The files; a folder is stored with those in it, and needs --space or --case
+    /// Files or folders to upload; folders are uploaded recursively and require --space or --case
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// The files' media type, told from their names otherwise
+    /// Media type of the files; by default inferred from their names
     #[arg(long, value_name = "TYPE")]
     media_type: Option<String>,
-    /// The space that they are to lie in
+    /// Space to upload to
     #[arg(long, value_name = "NAME")]
     space: Option<String>,
-    /// The key under which the space serves the file; what stands there is overwritten when the new one is whole. With a slash
-    /// at its end, the beginning of the keys of all files and folders
+    /// Key of the file in the space, or a prefix for all keys if it ends in a slash; an existing file is replaced once
+    /// the upload is complete
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
-    /// To be seen in your own space only, and not in 'public'
+    /// Make the files visible only in your own space, not in 'public'
     #[arg(long)]
     private: bool,
-    /// Hash the files first, and send none that is there already; folders are always compared so
+    /// Hash the files first and skip those that are already stored; always enabled for folders
     #[arg(long)]
     once: bool,
     #[command(flatten)]
     store: StoreOptions,
-    /// Wait until all wanted copies are verified, not only the first
+    /// Wait until all replicas are verified, not only the first
     #[arg(long)]
     wait: bool,
     #[command(flatten)]
@@ -69,10 +69,10 @@ pub(crate) struct Put {
 pub(crate) async fn run(context: &Context, options: Put) -> anyhow::Result<()> {
     let is_one_key = options.key.as_ref().is_some_and(|key| !key.ends_with('/'));
     if is_one_key && options.files.len() > 1 {
-        let what = "one file stands under a key: with a slash at its end, it is the beginning of the keys of them all";
+        let what = "a key identifies a single file: end it with a slash to use it as a prefix for several files";
         return Err(WrongUsage(what.to_owned()).into());
     }
-    // From here on SIGINT no longer ends the process by itself: whatever takes long must listen for it.
+    // From here on SIGINT does not terminate the process, so long operations must listen for it.
     let mut interrupt = signal(SignalKind::interrupt())?;
     let [path] = options.files.as_slice() else {
         let mut tally = Tally::default();
@@ -88,7 +88,7 @@ pub(crate) async fn run(context: &Context, options: Put) -> anyhow::Result<()> {
     store(context, &options, path, &mut interrupt).await
 }
 
-/// Uploads one of the files, or a folder, and prints what became of it.
+/// Uploads one file or folder and prints the result.
 async fn store(context: &Context, options: &Put, path: &Path, interrupt: &mut Signal) -> anyhow::Result<()> {
     if path.is_dir() {
         return Box::pin(folder::run(context, options, path, interrupt)).await;
@@ -99,7 +99,7 @@ async fn store(context: &Context, options: &Put, path: &Path, interrupt: &mut Si
             whole = copies::made(&context.cluster, &material, || Ok(())) => whole?,
             _ = interrupt.recv() => {
                 let path = path.display();
-                let text = format!("interrupted: {path} is stored as {}, and its copies go on being made", material.id);
+                let text = format!("interrupted: {path} is stored as {}, and replication continues in the background", material.id);
                 return Err(Interrupted(text).into());
             }
         };
@@ -110,12 +110,12 @@ async fn store(context: &Context, options: &Put, path: &Path, interrupt: &mut Si
     }
 }
 
-/// Uploads a file that another command needs.
+/// Uploads a file on behalf of another command.
 pub(super) async fn one(context: &Context, path: &Path) -> anyhow::Result<Material> {
     one_into(context, path, None, None).await
 }
 
-/// The same, into a space or a case.
+/// Like [`upload_file`], but into a space or a case.
 pub(super) async fn one_into(
     context: &Context,
     path: &Path,
@@ -136,7 +136,7 @@ async fn put_or_interrupt(
     let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let progress = Progress::of_bytes(&name, source.size());
     let key = options.key.clone().map(|key| if key.ends_with('/') { format!("{key}{name}") } else { key });
-    // What was begun for another place is another upload.
+    // An upload is only resumed for the same destination.
     let place = [&options.space, &key].map(|part| part.as_deref().unwrap_or_default());
     let place = if place.concat().is_empty() { String::new() } else { format!(" {}", place.join("/")) };
     let private = if options.private { " private" } else { "" };
@@ -166,13 +166,13 @@ async fn put_or_interrupt(
         stored = upload.run() => {
             let stored = stored.with_context(|| path.display().to_string())?;
             if stored.was_there {
-                note(&format!("{name} is there already, as {}: nothing was sent", stored.material.id));
+                note(&format!("{name} is already stored as {}: nothing was sent", stored.material.id));
             }
             Ok(stored.material)
         }
         _ = interrupt.recv() => {
             let percent = progress.percent();
-            let text = format!("{} was interrupted at {percent} %: the same command goes on from there", path.display());
+            let text = format!("{} was interrupted at {percent} %: run the same command to resume", path.display());
             Err(Interrupted(text).into())
         }
     }

@@ -1,7 +1,7 @@
-//! Which files were stored by earlier runs, so that they are neither sent nor hashed again.
+//! Per-user cache of uploaded files, so that they are not sent or hashed again.
 //!
-//! Only a hint, kept for each user: a line with a digest of the file's state and place, and the BLAKE3 of its content. Without it
-//! the same command hashes and compares; of another server's files it fetches them again.
+//! Each line has a digest of a file's state and destination, and the BLAKE3 of its content. The cache is only an
+//! optimisation: without it, local files are hashed and compared, and remote files are fetched again.
 
 use crate::terminal::note;
 use microtome_client::{FileKey, state_folder};
@@ -14,26 +14,26 @@ use std::{
     time::Duration,
 };
 
-/// Lists that were not written to for so long are removed.
+/// Cache files that have not been written for this long are deleted.
 const KEPT_FOR: Duration = Duration::from_secs(180 * 86_400);
-/// Stands for the hash where the user's token may not see it.
+/// Placeholder for a hash that the user's token is not allowed to read.
 const UNKNOWN: &str = "-";
 
-/// What earlier runs have stored from one source.
+/// Files previously uploaded from one source.
 #[derive(Debug, Default)]
 pub(super) struct SentFiles {
-    /// By the digests of [`FileKey`]; the hash is absent where it could not be seen.
+    /// Content hashes by [`FileKey`] digest. `None` if the hash could not be read.
     known: Mutex<HashMap<[u8; 16], Option<blake3::Hash>>>,
     file: Option<File>,
 }
 
 impl SentFiles {
-    /// Of a source with this name: a folder, an address.
+    /// Opens the user's cache for a source, which is a folder path or a URL.
     pub(super) fn of_user(source: &str) -> Self {
         let Some(folder) = state_folder().map(|state| state.join("sent")) else { return Self::default() };
         let name = blake3::hash(source.as_bytes()).to_hex();
         Self::open(&folder, &name[..32]).unwrap_or_else(|error| {
-            note(&format!("{}: {error}. Files that are there already will be hashed again", folder.display()));
+            note(&format!("{}: {error}. Files that are already stored will be hashed again", folder.display()));
             Self::default()
         })
     }
@@ -47,7 +47,7 @@ impl SentFiles {
             text => text?,
         };
         let known: HashMap<_, _> = text.lines().filter_map(parse).collect();
-        // Lines of files that have changed since are left behind.
+        // Compact the file once most of its lines are superseded.
         if text.lines().count() > 2 * known.len() {
             let beside = PathBuf::from(format!("{}.new", path.display()));
             fs::write(&beside, known.iter().map(|(digest, hash)| line(digest, hash.as_ref())).collect::<String>())?;
@@ -60,19 +60,19 @@ impl SentFiles {
         Ok(Self { known: Mutex::new(known), file: Some(file) })
     }
 
-    /// The hash of a file in this state that was stored; the inner one is absent where it could not be seen.
+    /// Returns the hash if this version of the file was uploaded. The inner value is `None` if the hash is unknown.
     pub(super) fn get(&self, file: &FileKey) -> Option<Option<blake3::Hash>> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner).get(&file.digest()).copied()
     }
 
-    /// Writes down that the file is stored.
+    /// Records that the file is stored.
     pub(super) fn add(&self, file: &FileKey, hash: Option<blake3::Hash>) {
         let digest = file.digest();
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
         if known.insert(digest, hash) != Some(hash)
             && let Some(mut file) = self.file.as_ref()
         {
-            // A line that is missing costs some time only.
+            // A missing line only costs time.
             let _ = file.write_all(line(&digest, hash.as_ref()).as_bytes());
         }
     }
@@ -104,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_is_known_until_it_changes_also_behind_a_torn_line() {
+    fn a_file_stays_cached_until_it_changes_even_after_a_torn_write() {
         let folder = tempfile::tempdir().unwrap();
         let file = |version: &str| FileKey::of_address("https://a/b.pdf", 7, version, "http://c:1 lab");
         let hash = blake3::hash(b"content");

@@ -1,4 +1,4 @@
-//! Many files into spaces: several at a time, none that is there already, with progress over the whole and a report.
+//! Uploads many files concurrently, skips those already stored, and reports overall progress and a summary.
 
 use super::{
     FolderOptions, StoreOptions,
@@ -30,31 +30,30 @@ use std::{
 };
 use tokio::signal::unix::Signal;
 
-/// Interrupted uploads of files from this length on are gone on with; shorter ones begin anew, which is quicker.
+/// Minimum size for resumable uploads. Restarting a smaller upload is faster.
 const RESUMED_FROM: u64 = 8 << 20;
-/// How often a material is looked at whose copies are waited for.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
-/// How long the coordinators may take to know of a file that its node has.
+/// Time limit for the coordinators to learn that a node has received a file.
 const KNOWN_WITHIN: Duration = Duration::from_secs(30);
 
 /// A file to be stored.
 pub(in crate::commands) struct Item {
-    /// How messages name it: its path below the folder, its address.
+    /// Path or URL of the file, for messages.
     pub(in crate::commands) label: String,
-    /// The space; that of the user's token otherwise.
+    /// Target space. Defaults to the space of the user's token.
     pub(in crate::commands) space: Option<Arc<str>>,
-    /// The key, of a space that serves it under one.
+    /// Key in the space, if any.
     pub(in crate::commands) key: Option<String>,
-    /// Its length in bytes, as far as it is known before it is opened.
+    /// Size in bytes, if known before the file is opened.
     pub(in crate::commands) size: u64,
     pub(in crate::commands) content: Content,
     pub(in crate::commands) about: Option<Box<About>>,
 }
 
-/// What is said of a file beside its key.
+/// Optional name, media type and metadata of a file.
 #[derive(Debug, Default)]
 pub(in crate::commands) struct About {
-    /// Its name, where that is not the end of the key.
+    /// Defaults to the last segment of the key.
     pub(in crate::commands) name: Option<String>,
     pub(in crate::commands) media_type: Option<String>,
     pub(in crate::commands) metadata: BTreeMap<String, String>,
@@ -69,40 +68,40 @@ pub(in crate::commands) enum Content {
 /// A file on another server.
 pub(in crate::commands) trait Remote: Send + Sync {
     fn address(&self) -> &str;
-    /// A text that is another one when the content is: an ETag. `None` where that is known only when it is opened.
+    /// A value that changes with the content, such as an ETag. `None` if it is only known after opening.
     fn version(&self) -> Option<&str>;
     fn open(&self) -> BoxFuture<'_, anyhow::Result<Opened>>;
 }
 
-/// A file on another server, being read.
+/// An open remote file.
 pub(in crate::commands) struct Opened {
     pub(in crate::commands) source: Arc<dyn Source>,
     pub(in crate::commands) version: String,
     pub(in crate::commands) media_type: Option<String>,
 }
 
-/// What is met while the files of a source are looked for.
+/// A result of scanning a source.
 pub(in crate::commands) enum Found {
     File(Item),
-    /// One that cannot be stored, and why.
+    /// Label and error of a file that cannot be stored.
     Failed(String, anyhow::Error),
-    /// One that is not to be stored, for a reason that is counted.
+    /// A skipped file. Skipped files are counted by reason.
     LeftOut(&'static str),
 }
 
-/// What became of all files.
+/// Summary of a transfer.
 #[derive(Debug, Default, Serialize)]
 pub(in crate::commands) struct Report {
-    /// Files that were sent.
+    /// Number of uploaded files.
     pub(in crate::commands) stored: u64,
-    /// Their bytes.
+    /// Total size of the uploaded files.
     pub(in crate::commands) bytes: u64,
-    /// Files that were there already, with the same content.
+    /// Number of files that were already stored with the same content.
     pub(in crate::commands) already_there: u64,
     pub(in crate::commands) failed: u64,
-    /// By reason, files that were not to be stored.
+    /// Number of skipped files, by reason.
     pub(in crate::commands) left_out: BTreeMap<&'static str, u64>,
-    /// Bytes of all files that are there now.
+    /// Total size of the uploaded and the already stored files.
     pub(in crate::commands) all_bytes: u64,
     #[serde(skip)]
     tally: Tally,
@@ -111,23 +110,23 @@ pub(in crate::commands) struct Report {
 }
 
 impl Report {
-    /// Prints it; an error where not all files are stored.
+    /// Prints the summary. Returns an error if any file failed.
     pub(in crate::commands) fn finish(self, context: &Context) -> anyhow::Result<()> {
         if context.terminal.json {
             context.terminal.document(&self)?;
         } else {
             for (reason, count) in &self.left_out {
-                note(&format!("left out: {count} {reason}"));
+                note(&format!("skipped: {count} {reason}"));
             }
             let Self { stored, bytes, already_there, failed, .. } = &self;
             let failed = if *failed > 0 { format!(", {failed} failed") } else { String::new() };
-            let line = format!("{stored} stored ({}), {already_there} there already{failed}", size(*bytes));
+            let line = format!("{stored} stored ({}), {already_there} already present{failed}", size(*bytes));
             context.terminal.line(&line)?;
         }
         self.into_result()
     }
 
-    /// An error where not all files are stored.
+    /// Returns an error if any file failed.
     pub(in crate::commands) fn into_result(self) -> anyhow::Result<()> {
         self.tally.finish(self.total, "stored")
     }
@@ -139,14 +138,14 @@ enum Outcome {
     LeftOut(&'static str),
 }
 
-/// Where and how files are stored.
+/// An upload of many files from one source.
 pub(in crate::commands) struct Transfer<'a> {
     context: &'a Context,
     store: &'a StoreOptions,
     sent: SentFiles,
-    /// What lies in each space already; `None` where the user may not see it.
+    /// Existing files of each space. `None` if the user cannot list the space.
     listings: HashMap<Arc<str>, Option<Listing>>,
-    /// Keys that files of this source have, as hashes.
+    /// Hashes of the keys used so far, to detect duplicates.
     keys: Mutex<HashSet<u64>>,
     total: Arc<Total>,
     jobs: usize,
@@ -156,7 +155,7 @@ pub(in crate::commands) struct Transfer<'a> {
 }
 
 impl<'a> Transfer<'a> {
-    /// `source` is what the same command names the next time: a folder's path, an address.
+    /// `source` identifies the source across invocations: a folder path or a URL.
     pub(in crate::commands) fn new(context: &'a Context, store: &'a StoreOptions, source: &str, name: &str) -> Self {
         Self {
             context,
@@ -172,42 +171,42 @@ impl<'a> Transfer<'a> {
         }
     }
 
-    /// How many files are sent at the same time, and whether a node on this machine takes them by links.
+    /// Sets the concurrency and the local node for hard links.
     pub(in crate::commands) fn with_options(self, options: &FolderOptions) -> anyhow::Result<Self> {
         let local_node = options.data_dir.as_deref().map(LocalNode::open).transpose()?;
         Ok(Self { jobs: usize::from(options.jobs), local_node, ..self })
     }
 
-    /// To be seen in the sender's own space only.
+    /// Makes the files visible only in the uploader's space.
     pub(in crate::commands) fn with_private(self, private: bool) -> Self {
         Self { private, ..self }
     }
 
-    /// Waits for all wanted copies of each file.
+    /// Waits for each file to be fully replicated.
     pub(in crate::commands) fn with_wait(self, wait: bool) -> Self {
         Self { wait, ..self }
     }
 
-    /// Lists what a space has under keys that begin so, to send nothing twice.
+    /// Loads the space's files with this key prefix, so that they are not uploaded again.
     pub(in crate::commands) async fn compare_keys(&mut self, space: &Arc<str>, prefix: &str) -> anyhow::Result<()> {
         let listing = Listing::of_keys(self.context, space, prefix).await?;
         self.listings.insert(Arc::clone(space), listing);
         Ok(())
     }
 
-    /// The same for files that have names only.
+    /// Loads the space's files that have no key, so that they are not uploaded again.
     pub(in crate::commands) async fn compare_names(&mut self, space: &Arc<str>) -> anyhow::Result<()> {
         let listing = Listing::of_names(self.context, space).await?;
         self.listings.insert(Arc::clone(space), listing);
         Ok(())
     }
 
-    /// So much is known to come; otherwise files count when they are found.
+    /// Sets the progress totals. Without this, they grow as files are found.
     pub(in crate::commands) fn expect(&self, files: usize, bytes: u64) {
         self.total.expect(files as u64, bytes);
     }
 
-    /// Stores all files, and ends when the user wants it to.
+    /// Uploads all files, unless the user interrupts.
     pub(in crate::commands) async fn run_until(
         &self,
         files: impl Stream<Item = anyhow::Result<Found>>,
@@ -218,12 +217,12 @@ impl<'a> Transfer<'a> {
             report = self.run(files) => report,
             _ = interrupt.recv() => {
                 let done = self.total.describe();
-                Err(Interrupted(format!("{name} was interrupted ({done}): the same command goes on from there")).into())
+                Err(Interrupted(format!("{name} was interrupted ({done}): run the same command to resume")).into())
             }
         }
     }
 
-    /// Stores all files. An error where `files` ends in one, or the user no longer reads the output.
+    /// Uploads all files. Fails if `files` yields an error or standard output is closed.
     pub(in crate::commands) async fn run(
         &self,
         files: impl Stream<Item = anyhow::Result<Found>>,
@@ -341,7 +340,7 @@ impl<'a> Transfer<'a> {
                 Some(linkable) => linkable.node.prefer(new),
                 None => new,
             },
-            // There is nothing to compare it with but what the cluster finds.
+            // Without a space there is no listing to compare with, so let the cluster deduplicate by hash.
             once: item.space.is_none() && matches!(item.content, Content::File(_)),
             source: Arc::clone(&source) as _,
             unfinished: journal.map(|journal| (journal, file.clone())),
@@ -349,7 +348,7 @@ impl<'a> Transfer<'a> {
             progress: &|sent| share.set(sent),
         };
         let stored = upload.run().await?;
-        // A link changes what a file is known by.
+        // Hard-linking changes the metadata that the file's key is derived from.
         let file = match &item.content {
             Content::File(path) if self.local_node.is_some() => FileKey::of(&FileSource::open(path)?, &target.place())?,
             _ => file,
@@ -371,7 +370,7 @@ impl<'a> Transfer<'a> {
         Ok(if stored.was_there { Outcome::WasThere(size) } else { Outcome::Stored(size) })
     }
 
-    /// Two files of a source may come to the same key: in both forms of Unicode, say.
+    /// Rejects a duplicate key, for example from names that differ only in Unicode normalisation.
     fn check_key(&self, space: Option<&str>, key: Option<&str>) -> anyhow::Result<()> {
         let Some(key) = key else { return Ok(()) };
         let mut hasher = DefaultHasher::new();
@@ -381,7 +380,7 @@ impl<'a> Transfer<'a> {
         Ok(())
     }
 
-    /// The hash of a file of which only a part was sent by this run.
+    /// Fetches the hash from the cluster, for files that this process did not read completely.
     async fn hash_of(&self, material: &Material) -> Option<blake3::Hash> {
         let begin = Instant::now();
         while begin.elapsed() < KNOWN_WITHIN {
@@ -405,7 +404,7 @@ impl<'a> Transfer<'a> {
     }
 }
 
-/// Where a file is to be.
+/// Destination of a file.
 struct Target<'a> {
     transfer: &'a Transfer<'a>,
     space: Option<&'a Arc<str>>,
@@ -414,7 +413,7 @@ struct Target<'a> {
 }
 
 impl Target<'_> {
-    /// What was begun for another place is another upload.
+    /// Identifies the destination. An upload is only resumed for the same one.
     fn place(&self) -> String {
         let space = self.space.map(|space| &**space).unwrap_or_default();
         let case = self.transfer.store.case.as_ref().map(|case| format!(" {case}")).unwrap_or_default();
@@ -431,21 +430,21 @@ impl Target<'_> {
         self.transfer.listings.get(self.space?)?.as_ref()
     }
 
-    /// Whether an earlier run has stored the file, and it is there still.
+    /// Whether the file was uploaded earlier and is still stored.
     fn is_stored(&self, file: &FileKey, size: u64) -> bool {
         let Some(known) = self.transfer.sent.get(file) else { return false };
         match self.space.map(|space| self.transfer.listings.get(space)) {
             Some(Some(Some(listing))) => {
                 known.is_some_and(|hash| listing.candidates(self.key, self.name, size).contains(&hash))
             }
-            // They are not shown to this user.
+            // The user cannot list the space, so trust the cache.
             Some(Some(None)) => true,
-            // The cluster finds it by its hash.
+            // The cluster deduplicates by hash.
             Some(None) | None => false,
         }
     }
 
-    /// The hash of a file of this machine, where one with the same content is there.
+    /// Returns the hash of a local file if the destination already has the same content.
     async fn find_equal(&self, source: &Arc<dyn Source>, share: &Share) -> anyhow::Result<Option<blake3::Hash>> {
         let candidates = self.listing().map(|listing| listing.candidates(self.key, self.name, source.size()));
         let Some(candidates) = candidates.filter(|candidates| !candidates.is_empty()) else { return Ok(None) };
@@ -463,12 +462,12 @@ impl Target<'_> {
 /// A source whose content is hashed while it is sent.
 struct HashedSource {
     inner: Arc<dyn Source>,
-    /// And how many bytes are hashed.
+    /// The hasher and the number of bytes hashed.
     hashed: Mutex<(blake3::Hasher, u64)>,
 }
 
 impl HashedSource {
-    /// `None` where not all of it was read.
+    /// Returns `None` unless the whole source was read.
     fn hash(&self) -> Option<blake3::Hash> {
         let hashed = self.hashed.lock().unwrap_or_else(PoisonError::into_inner);
         (hashed.1 == self.inner.size()).then(|| hashed.0.finalize())
@@ -487,7 +486,7 @@ impl Source for HashedSource {
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
         let read = self.inner.read_at(buf, offset)?;
         let mut hashed = self.hashed.lock().unwrap_or_else(PoisonError::into_inner);
-        // Bytes that are sent again were hashed before.
+        // Skip retransmitted bytes, which are already hashed.
         if let Some(known) = hashed.1.checked_sub(offset).filter(|known| *known < read as u64) {
             hashed.0.update(&buf[known as usize..read]);
             hashed.1 = offset + read as u64;

@@ -1,4 +1,4 @@
-//! One file's upload: found again where it was interrupted, and ended where the file changes.
+//! Uploads one file. Resumes an interrupted upload and aborts if the file changes.
 
 use super::local_node::Linkable;
 use crate::{commands::Context, terminal::note};
@@ -11,23 +11,22 @@ use std::sync::Arc;
 
 pub(super) struct Upload<'a> {
     pub(super) context: &'a Context,
-    /// The material to be made; its size and hash are added.
+    /// The material to create. Size and hash are filled in.
     pub(super) new: CreateMaterial,
-    /// Hash the file first, and send nothing where it is there already.
+    /// Hash the file first and skip it if it is already stored.
     pub(super) once: bool,
     pub(super) source: Arc<dyn Source>,
-    /// What the upload is found again by after an interruption, and where that is written down.
+    /// Journal and key for resuming after an interruption.
     pub(super) unfinished: Option<(Journal, FileKey)>,
-    /// Where a node on this machine may take the file by a link.
+    /// Set if the file may be hard-linked into a local node.
     pub(super) linkable: Option<Linkable<'a>>,
-    /// Is told how many bytes are sent.
+    /// Receives the number of bytes sent.
     pub(super) progress: &'a (dyn Fn(u64) + Send + Sync),
 }
 
-/// A file that is stored.
 pub(super) struct Stored {
     pub(super) material: Material,
-    /// It was there already: nothing was sent.
+    /// True if the file was already stored and nothing was sent.
     pub(super) was_there: bool,
 }
 
@@ -38,7 +37,7 @@ impl Upload<'_> {
         if let Some(material) = self.begun_before().await? {
             match self.send(&material).await {
                 Err(ClientError::UploadGone { .. }) => {
-                    note(&format!("{} is uploaded from its start again", self.new.name));
+                    note(&format!("restarting the upload of {} from the beginning", self.new.name));
                 }
                 other => return other.map(sent),
             }
@@ -54,7 +53,7 @@ impl Upload<'_> {
         }
         let remembered = self.unfinished.as_ref().map(|(journal, file)| journal.remember(file, &material.id));
         if let Some(Err(error)) = remembered {
-            note(&format!("{error}. An interrupted upload will begin anew"));
+            note(&format!("{error}. The upload cannot be resumed if it is interrupted"));
         }
         self.send(&material).await.map(sent)
     }
@@ -83,34 +82,34 @@ impl Upload<'_> {
             note(&error.to_string());
         }
         if is_unusable {
-            // It never became whole. Where the token may not delete, its node ends it in some days.
+            // The upload is incomplete. If the token cannot delete it, the node expires it after a few days.
             let _ = self.context.cluster.delete_material(&material.id).await;
         }
         sent?;
         self.check_stored(material).await?;
         match self.context.cluster.material(&material.id).await {
-            // Who only drops files off does not see them again.
+            // Upload-only users cannot read their files back.
             Err(error) if error.code() == Some(Code::Forbidden) => Ok(material.clone()),
             shown => shown,
         }
     }
 
-    /// All bytes are there. Where the file has grown since the last one was read, they are only a part of it, and are deleted.
+    /// Checks a finished upload. If the file has grown since it was read, the material is truncated and is deleted.
     async fn check_stored(&self, material: &Material) -> Result<(), ClientError> {
         if self.source.is_unchanged().unwrap_or(true) {
             return Ok(());
         }
         let changed = ClientError::SourceChanged { name: self.source.name(), expected: self.source.size() };
-        // Under a key it has taken the place of an earlier file, which nothing brings back.
+        // Keep a material that has a key: it has irreversibly replaced the previous file.
         let ends = self.new.key.is_none() && self.source.has_grown();
         if !ends || self.context.cluster.delete_material(&material.id).await.is_err() {
-            note(&format!("{} has the file as it was before that change", material.id));
+            note(&format!("{} contains the file as it was before the change", material.id));
         }
         Err(changed)
     }
 
-    /// Ends interrupted uploads of the file as it was before it changed: nobody will go on with them. One that has arrived
-    /// completely stays, also while its check is undecided; but under a key it could overwrite the new one.
+    /// Deletes interrupted uploads of earlier versions of the file, which can never be resumed. A fully received upload
+    /// is kept, even if its check is pending, unless it has a key and could overwrite the new version.
     async fn end_outdated(&self) {
         let outdated = self.unfinished.as_ref().and_then(|(journal, file)| journal.find_outdated(file).ok());
         for id in outdated.unwrap_or_default() {
@@ -118,13 +117,13 @@ impl Upload<'_> {
             let ends = |material: &Material| self.new.key.is_some() || is_partial(material);
             if found.is_ok_and(|material| material.state == MaterialState::Receiving && ends(&material)) {
                 let name = &self.new.name;
-                note(&format!("{name} has changed since its upload was interrupted: it is sent from its start"));
+                note(&format!("{name} has changed since its upload was interrupted: restarting from the beginning"));
                 let _ = self.context.cluster.delete_material(&id).await;
             }
         }
     }
 
-    /// The material of an upload of the same file that was interrupted.
+    /// Returns the material of an interrupted upload of the same file.
     async fn begun_before(&self) -> Result<Option<Material>, ClientError> {
         let id = match self.unfinished.as_ref().map(|(journal, file)| journal.find(file)) {
             Some(Ok(Some(id))) => id,
@@ -145,13 +144,13 @@ impl Upload<'_> {
     }
 }
 
-/// Whether bytes of an upload are surely missing: every node that has some of them answers, and says so.
+/// Whether an upload is definitely incomplete: all its nodes are live and report missing bytes.
 fn is_partial(material: &Material) -> bool {
     let lacks_bytes = |replica: &Replica| replica.live && replica.offset.is_some_and(|offset| offset < material.size);
     material.replicas.iter().all(lacks_bytes)
 }
 
-/// A file's BLAKE3. `progress` is told how many bytes are read.
+/// Computes a file's BLAKE3 hash. `progress` receives the number of bytes read.
 pub(super) fn hash(source: &dyn Source, progress: &(dyn Fn(u64) + Sync)) -> std::io::Result<blake3::Hash> {
     let (mut hasher, mut piece, mut offset) = (blake3::Hasher::new(), vec![0; 1 << 20], 0);
     loop {

@@ -1,16 +1,16 @@
-//! Whether a file is complete, as far as that can be seen from here.
+//! Heuristics for whether a file has been written completely.
 
 use super::{files::FileVersion, tiff};
 use std::{fs, io, os::unix::fs::MetadataExt as _, path::Path};
 
-/// What can be said of a file that has not changed for a while.
+/// Verdict on a file that has settled.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Completeness {
-    /// Its own structure says that all of it is there.
+    /// The file's structure shows that it is complete.
     Complete,
-    /// Nothing speaks against it.
+    /// There is no evidence that it is incomplete.
     Unknown,
-    /// More is to come, for this reason.
+    /// The file is incomplete, for the given reason.
     Incomplete(String),
 }
 
@@ -23,13 +23,13 @@ impl Completeness {
             None => Self::Unknown,
             Some(end) if end <= version.size => Self::Complete,
             Some(_) => Self::Incomplete(
-                "it is a TIFF file whose end is missing ('microtome put' stores it as it is)".to_owned(),
+                "it is a truncated TIFF file (use 'microtome put' to upload it anyway)".to_owned(),
             ),
         })
     }
 }
 
-/// A process of this machine that has the file open for writing, where there is one and it may be looked at.
+/// Returns a local process that has the file open for writing, among those that the user may inspect.
 fn find_writer(path: &Path, version: &FileVersion) -> Option<String> {
     let (name, device) = (path.file_name()?, fs::metadata(path).ok()?.dev());
     let processes = fs::read_dir("/proc").ok()?.flatten();
@@ -37,7 +37,7 @@ fn find_writer(path: &Path, version: &FileVersion) -> Option<String> {
     for process in processes.filter(numbered) {
         let process = process.path();
         for open in fs::read_dir(process.join("fd")).into_iter().flatten().flatten() {
-            // The name first: asking a file system that hangs for a file's metadata hangs, too.
+            // Compare the name first, because `stat` blocks on a hung file system.
             let is_named_so = fs::read_link(open.path()).is_ok_and(|target| target.file_name() == Some(name));
             let is_it =
                 || fs::metadata(open.path()).is_ok_and(|open| (open.dev(), open.ino()) == (device, version.inode));
@@ -64,7 +64,7 @@ mod tests {
     use std::fs::File;
 
     #[test]
-    fn whoever_has_a_file_open_for_writing_is_named() {
+    fn a_process_writing_the_file_is_reported() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("scan.dcm");
         fs::write(&path, "some of it").unwrap();

@@ -1,4 +1,4 @@
-//! The files of a watched folder, and how one state of a file is told from another.
+//! Scans a watched folder and identifies versions of its files.
 
 use super::ignored::IgnoreList;
 use crate::terminal::note;
@@ -10,14 +10,14 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Pieces of a file that its fingerprint is made of.
+/// Number of samples in a fingerprint.
 const PIECES: u64 = 16;
-/// The length of each, in bytes.
+/// Length of a sample, in bytes.
 const PIECE_LEN: u64 = 4096;
-/// The first bytes of a file, which writers change last: a TIFF's header leads to its directories.
+/// Leading bytes excluded from the fingerprint. Writers update a TIFF header's directory offset last.
 const HEADER_LEN: u64 = 16;
 
-/// A state of a file: another one where any of it differs. One that was moved has another path only.
+/// Identifies one version of a file. Renaming the file does not change it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct FileVersion {
     pub(super) inode: u64,
@@ -33,8 +33,8 @@ impl FileVersion {
     }
 }
 
-/// All plain files below the folder that have content and are not ignored, by their paths in it. Folders that cannot be read
-/// are for the next look.
+/// Returns the non-empty regular files that are not ignored, sorted by relative path. Unreadable folders are left for
+/// the next scan.
 pub(super) fn find_files(folder: &Path, ignored: &IgnoreList) -> Vec<(PathBuf, FileVersion)> {
     let mut found = Vec::new();
     let mut folders = vec![PathBuf::new()];
@@ -56,7 +56,7 @@ pub(super) fn find_files(folder: &Path, ignored: &IgnoreList) -> Vec<(PathBuf, F
                 Ok(metadata) if metadata.is_file() && metadata.len() > 0 => {
                     found.push((path, FileVersion::of(&metadata)));
                 }
-                // A link, a device, an empty file, or gone since.
+                // A link, a device, an empty file, or a file deleted during the scan.
                 _ => {}
             }
         }
@@ -65,8 +65,8 @@ pub(super) fn find_files(folder: &Path, ignored: &IgnoreList) -> Vec<(PathBuf, F
     found
 }
 
-/// What the first `size` bytes of a file are known by when it has grown: a hash of some pieces of them, without the header.
-/// `None` where these say nothing, being all the same byte.
+/// Hashes samples of the first `size` bytes, excluding the header, to recognise the file after it has grown. Returns
+/// `None` if all sampled bytes are equal.
 pub(super) fn fingerprint(path: &Path, size: u64) -> io::Result<Option<String>> {
     let Some(len) = size.checked_sub(HEADER_LEN).filter(|len| *len > 0) else { return Ok(None) };
     let file = File::open(path)?;
@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_that_has_grown_is_told_from_one_that_took_its_place() {
+    fn the_fingerprint_distinguishes_a_grown_file_from_a_replaced_one() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("a.svs");
         let bytes: Vec<u8> = (0..300_000_u32).flat_map(u32::to_le_bytes).collect();

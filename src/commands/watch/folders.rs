@@ -1,5 +1,5 @@
-//! `watch --as-folders`: each folder in the watched one is taken as a whole, a sequencer's run for example. It is stored when it is
-//! complete, with its paths as keys; then there is one run of the pipeline, and one message, for all of it.
+//! `watch --as-folders`: treats each subfolder as a unit, such as a sequencer run. A complete subfolder is uploaded
+//! with its paths as keys, followed by one pipeline run and one notification.
 
 use super::{AGAIN_AFTER, IgnoreList, LOOK_EVERY, Watch, not_taken_up};
 use crate::{
@@ -27,44 +27,43 @@ use tokio::signal::unix::{SignalKind, signal};
 
 /// Written by Illumina's sequencers when a run has ended.
 const MARKER: &str = "RTAComplete.txt";
-/// They write it when a run begins.
+/// Written by Illumina's sequencers when a run starts.
 const BEGUN: &str = "RunInfo.xml";
-/// Where a marker is there, nothing may have changed for this time: copying programs may bring it before other files.
+/// Settling time once the marker exists. Copy tools may deliver the marker before other files.
 const QUIET_WITH_MARKER: Duration = Duration::from_secs(10);
-/// What was taken up, a line of JSON for each folder.
+/// Log of processed folders, with one JSON line each.
 const FILE_NAME: &str = ".microtome-taken-folders";
 
-/// A folder that was taken up.
 #[derive(Debug, Serialize, Deserialize)]
 struct Taken {
     folder: String,
     inode: u64,
     files: u64,
-    /// Bytes of all of them.
+    /// Total size of the files.
     bytes: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     batch: Option<BatchId>,
-    /// Where it can be looked at.
+    /// URL of the folder in the web interface.
     #[serde(default)]
     page: String,
 }
 
-/// What is there of a folder: another one where any file in it was added, removed or written to.
+/// Summary of a folder that changes whenever a file is added, removed or modified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct State {
     files: u64,
     digest: u64,
 }
 
-/// A folder in the watched one: its path, and its inode.
+/// Relative path and inode of a subfolder.
 type Unit = (PathBuf, u64);
 
-/// Takes up folders for ever, or those that are there.
+/// Processes subfolders until interrupted or, with `--once`, until the existing ones are done.
 pub(super) async fn run(context: &Context, options: &Watch) -> anyhow::Result<()> {
     let (root, space) = (&options.folder, options.space.as_deref());
     let space = space.ok_or_else(|| WrongUsage("--as-folders needs --space".to_owned()))?;
     let mut taken = TakenFolders::open(root)?;
-    let ends = if options.once { "" } else { ". Ctrl-C ends it" };
+    let ends = if options.once { "" } else { ". Press Ctrl-C to stop" };
     note(&format!("watching the folders in {}{ends}", root.display()));
     let mut changing = HashMap::<Unit, (State, Instant)>::new();
     let mut failed = HashMap::<Unit, Instant>::new();
@@ -115,7 +114,7 @@ pub(super) async fn run(context: &Context, options: &Watch) -> anyhow::Result<()
                 }
                 Ok(None) => {
                     note(&format!(
-                        "{} has changed while it was sent: the rest follows when it has settled",
+                        "{} changed during the upload: the rest will be uploaded once it has settled",
                         path.display()
                     ));
                     *since = Instant::now();
@@ -124,7 +123,7 @@ pub(super) async fn run(context: &Context, options: &Watch) -> anyhow::Result<()
                 Err(error) => {
                     tally.count(&unit.0.display().to_string(), Err(error))?;
                     if !options.once {
-                        note(&format!("{} is tried again in a minute", path.display()));
+                        note(&format!("retrying {} in a minute", path.display()));
                     }
                     failed.insert(unit, Instant::now());
                     if tally.is_cut_off() {
@@ -140,14 +139,14 @@ pub(super) async fn run(context: &Context, options: &Watch) -> anyhow::Result<()
                 tally.count(&path.display().to_string(), outcome)?;
             }
             let total = total.max(tally.counted());
-            return tally.finish(total, "taken up");
+            return tally.finish(total, "processed");
         }
-        // Folders with many files on a network disk take long to look through.
+        // Pause at least as long as the scan took, since large folders on network disks are slow to scan.
         tokio::time::sleep(LOOK_EVERY.min(options.settled).max(begin.elapsed())).await;
     }
 }
 
-/// How long nothing in a folder must have changed for it to be complete, or why that does not make it so.
+/// Returns how long a folder must be unchanged to count as complete, or a reason if its marker is missing.
 fn quiet_time(folder: &Path, options: &Watch) -> Result<Duration, String> {
     let marker = options.marker.as_deref();
     if marker == Some("") {
@@ -163,7 +162,7 @@ fn quiet_time(folder: &Path, options: &Watch) -> Result<Duration, String> {
     Ok(options.settled)
 }
 
-/// Stores a folder, begins its run, and has people told. `None` where it has changed meanwhile.
+/// Uploads a folder, then starts its run or sends its notification. Returns `None` if the folder changed meanwhile.
 async fn take(
     context: &Context,
     options: &Watch,
@@ -197,13 +196,13 @@ async fn take(
                 ..CreateBatch::of(pipeline, Vec::new())
             };
             let batch = context.cluster.create_batch(&wanted).await;
-            Some(batch.with_context(|| format!("{}, and not analysed", stored()))?.id)
+            Some(batch.with_context(|| format!("{}, but its run could not be started", stored()))?.id)
         }
         None => {
             if !notify.is_empty() {
                 let notice = ArrivalNotice { prefix: prefix.clone(), files, bytes, notify };
                 let told = context.cluster.tell_arrival(space, &notice).await;
-                told.with_context(|| format!("{}, and nobody was told", stored()))?;
+                told.with_context(|| format!("{}, but the notification failed", stored()))?;
             }
             None
         }
@@ -221,7 +220,7 @@ fn tell(context: &Context, taken: &Taken) -> anyhow::Result<()> {
     context.terminal.line(&format!("{folder}  {files} files, {}{batch}  {page}", size(*bytes)))
 }
 
-/// All folders in the watched one that are not ignored.
+/// Returns the subfolders that are not ignored.
 fn find_units(root: &Path, ignored: &IgnoreList) -> io::Result<Vec<Unit>> {
     let mut units = Vec::new();
     for entry in fs::read_dir(root)? {
@@ -238,7 +237,7 @@ fn find_units(root: &Path, ignored: &IgnoreList) -> io::Result<Vec<Unit>> {
     Ok(units)
 }
 
-/// Hidden files count, too: copying programs write to them first. What cannot be read is met when it is sent.
+/// Includes hidden files, because copy tools write to them first. Read errors are left for the upload to report.
 fn state_of(folder: &Path) -> State {
     let mut state = State { files: 0, digest: 0 };
     let mut folders = vec![folder.to_owned()];
@@ -247,7 +246,7 @@ fn state_of(folder: &Path) -> State {
             let Ok(metadata) = entry.metadata() else { continue };
             let path = entry.path();
             state.files += 1;
-            // In whatever order they are found.
+            // Addition makes the digest independent of the order.
             state.digest = state.digest.wrapping_add(digest(&path, &metadata));
             if metadata.is_dir() {
                 folders.push(path);
@@ -259,13 +258,13 @@ fn state_of(folder: &Path) -> State {
 
 fn digest(path: &Path, metadata: &Metadata) -> u64 {
     let mut hasher = DefaultHasher::new();
-    // Reading a folder may change its time on some systems; what is in it counts for itself.
+    // Ignore the times of folders, which some systems update on read. Their entries are hashed separately.
     let content = metadata.is_file().then(|| (metadata.len(), metadata.mtime(), metadata.mtime_nsec()));
     (path, content).hash(&mut hasher);
     hasher.finish()
 }
 
-/// Which folders were taken up before.
+/// The log of processed folders.
 struct TakenFolders {
     known: HashSet<(String, u64)>,
     file: File,
@@ -281,7 +280,7 @@ impl TakenFolders {
         let lines = text.lines().filter_map(|line| serde_json::from_str::<Taken>(line).ok());
         let known = lines.map(|taken| (taken.folder, taken.inode)).collect();
         let mut file = File::options().create(true).append(true).open(&path).with_context(|| {
-            format!("cannot write to {}: it keeps folders from being taken up twice", path.display())
+            format!("cannot write to {}, which records the processed folders", path.display())
         })?;
         if !text.is_empty() && !text.ends_with('\n') {
             file.write_all(b"\n")?;
@@ -306,7 +305,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_folder_is_another_one_when_anything_in_it_has_changed() {
+    fn any_change_in_a_folder_changes_its_state() {
         let folder = tempfile::tempdir().unwrap();
         let path = |name: &str| folder.path().join(name);
         fs::create_dir(path("Data")).unwrap();

@@ -1,9 +1,9 @@
-//! What is left out of a watched folder: files that other programs keep for themselves or have not finished.
+//! Ignore rules for folders. By default they cover other programs' private and temporary files.
 
 use glob::{MatchOptions, Pattern};
 use std::{ffi::OsStr, path::Path, str::FromStr};
 
-/// Left out unless it is said otherwise.
+/// Patterns that are ignored by default.
 const DEFAULTS: [&str; 11] = [
     "Thumbs.db",
     "desktop.ini",
@@ -25,7 +25,7 @@ const OPTIONS: MatchOptions =
 #[derive(Debug, Clone)]
 pub(in crate::commands) struct IgnoreRule {
     pattern: Pattern,
-    /// Written with '!' in front: takes up what an earlier rule leaves out.
+    /// Set by a leading `!`: includes files that an earlier rule ignores.
     is_exception: bool,
 }
 
@@ -36,9 +36,9 @@ impl FromStr for IgnoreRule {
         let rest = text.strip_prefix('!');
         let pattern = rest.unwrap_or(text).trim_end_matches('/');
         if pattern.is_empty() {
-            return Err("it is empty: write a name with * and ?, *.log for example".to_owned());
+            return Err("the pattern is empty: expected a glob such as *.log".to_owned());
         }
-        let pattern = Pattern::new(pattern).map_err(|error| format!("'{text}' is no pattern: {}", error.msg))?;
+        let pattern = Pattern::new(pattern).map_err(|error| format!("'{text}' is not a valid pattern: {}", error.msg))?;
         Ok(Self { pattern, is_exception: rest.is_some() })
     }
 }
@@ -54,11 +54,10 @@ impl IgnoreList {
         Self(defaults.chain(more.iter().cloned()).collect())
     }
 
-    /// Whether the file or folder at this path below the watched folder is left out. A pattern with a slash means the whole
-    /// path, one without the name.
+    /// Whether a relative path is ignored. A pattern with a slash matches the whole path, any other only the name.
     pub(in crate::commands) fn contains(&self, path: &Path) -> bool {
         let name = path.file_name().unwrap_or_default();
-        // What begins with a dot is hidden: half written, or other programs' own.
+        // Hidden files are usually incomplete or private to another program.
         if name.as_encoded_bytes().starts_with(b".") {
             return true;
         }
@@ -70,7 +69,7 @@ impl IgnoreList {
         last.is_some_and(|rule| !rule.is_exception)
     }
 
-    /// For people.
+    /// Formats the rules for display.
     pub(in crate::commands) fn describe(&self) -> String {
         let shown = |rule: &IgnoreRule| format!("{}{}", if rule.is_exception { "not " } else { "" }, rule.pattern);
         self.0.iter().map(shown).collect::<Vec<_>>().join(" ")
@@ -82,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn other_programs_files_are_left_out_and_rules_can_be_added_and_taken_back() {
+    fn default_rules_can_be_extended_and_overridden() {
         let rules =
             |texts: &[&str]| IgnoreList::new(&texts.iter().map(|text| text.parse().unwrap()).collect::<Vec<_>>());
         let defaults = rules(&[]);

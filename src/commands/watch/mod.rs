@@ -1,7 +1,6 @@
-//! `watch`: a folder whose files are uploaded when they are complete, and analysed.
+//! `watch`: uploads the files in a folder once they are complete, and optionally runs a pipeline on them.
 //!
-//! The folder is looked through again and again, and not by the system's notices: these are lost when many files come, and
-//! do not come from network disks at all.
+//! The folder is polled, because file system notifications are dropped under load and do not work on network disks.
 
 mod complete;
 mod files;
@@ -33,63 +32,62 @@ use std::{
 };
 use tokio::signal::unix::{SignalKind, signal};
 
-/// How often the folder is looked through.
 const LOOK_EVERY: Duration = Duration::from_secs(2);
-/// A file that could not be taken up is tried again after this.
+/// Delay before retrying a file that failed.
 const AGAIN_AFTER: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Args)]
 pub(crate) struct Watch {
-    /// The folder, with those in it
+    /// Folder to watch, including its subfolders
     folder: PathBuf,
-    /// The pipeline to run on each file
+    /// Pipeline to run on each file
     #[arg(long, value_name = "PIPELINE")]
     run: Option<String>,
-    /// How long a file must not have changed; longer than your scanner pauses
+    /// Time a file must be unchanged before it is uploaded; must exceed your scanner's longest pause
     #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "30s")]
     settled: Duration,
-    /// Skip files and folders that match, such as *.log; with '!' in front, take them up
+    /// Skip matching files and subfolders, such as *.log; a leading '!' includes them instead
     #[arg(long, value_name = "GLOB")]
     ignore: Vec<IgnoreRule>,
-    /// The space that the files are to lie in
+    /// Space to upload to
     #[arg(long, value_name = "NAME")]
     space: Option<String>,
-    /// The case that they belong to
+    /// Case to add the files to
     #[arg(long, value_name = "CASE", conflicts_with = "space")]
     case: Option<CaseId>,
-    /// Whom to tell when a run has ended: mailto:ADDRESS, or a webhook's address. With --as-folders also without --run, when a
-    /// folder is stored
-    #[arg(long, value_name = "WHOM")]
+    /// Notify mailto:ADDRESS or a webhook URL when a run finishes, or, with --as-folders and no --run, when a folder
+    /// has been uploaded
+    #[arg(long, value_name = "RECIPIENT")]
     notify: Vec<String>,
-    /// Take each folder in it as a whole, a sequencer's run for example: its paths become keys, and there is one run of the
-    /// pipeline and one message for all of it
+    /// Treat each subfolder as a unit, such as a sequencer run: its paths become keys, and it gets one pipeline run and
+    /// one notification
     #[arg(long, requires = "space", conflicts_with = "case")]
     as_folders: bool,
-    /// The file that tells that a folder is complete; with '' none does
-    /// [default: RTAComplete.txt, where the folder has one or a RunInfo.xml]
+    /// File that marks a folder as complete; '' disables markers [default: RTAComplete.txt, if the folder contains it
+    /// or RunInfo.xml]
     #[arg(long, value_name = "NAME", requires = "as_folders")]
     marker: Option<String>,
-    /// What the keys are to begin with, with a slash at its end
+    /// Prefix for the keys, ending in a slash
     #[arg(long, value_name = "PREFIX/", requires = "as_folders")]
     key: Option<String>,
-    /// Take up what is there, and end
+    /// Process the existing files and exit
     #[arg(long)]
     once: bool,
 }
 
-/// Takes up files for ever, or those that are there.
+/// Processes files until interrupted or, with `--once`, until the existing ones are done.
 pub(crate) async fn run(context: &Context, options: Watch) -> anyhow::Result<()> {
     if let Some(pipeline) = &options.run {
         context.cluster.pipeline(pipeline).await?;
     }
     if !options.notify.is_empty() && options.run.is_none() && !options.as_folders {
         return Err(
-            WrongUsage("--notify tells when a run has ended: it needs --run, or --as-folders".to_owned()).into()
+            WrongUsage("--notify requires --run or --as-folders".to_owned()).into()
         );
     }
     let folder = options.folder.display().to_string();
     let mut interrupt = signal(SignalKind::interrupt())?;
-    let no_longer = || Interrupted(format!("no longer watching {folder}: the same command goes on from here"));
+    let no_longer = || Interrupted(format!("stopped watching {folder}: run the same command to resume"));
     if options.as_folders {
         return tokio::select! {
             ended = Box::pin(folders::run(context, &options)) => ended,
@@ -111,10 +109,10 @@ struct Watching<'a> {
     records: Records,
 }
 
-/// What became of a file that has not changed for a while.
+/// Result of processing a file that has settled.
 enum Outcome {
     Done,
-    /// It is uploaded, and analysed if it does not change for as long again.
+    /// Uploaded. The pipeline starts if the file stays unchanged for another settling period.
     Uploaded,
     Incomplete(String),
 }
@@ -122,9 +120,9 @@ enum Outcome {
 impl Watching<'_> {
     async fn run(mut self) -> anyhow::Result<()> {
         let folder = self.options.folder.clone();
-        let ends = if self.options.once { "" } else { ". Ctrl-C ends it" };
+        let ends = if self.options.once { "" } else { ". Press Ctrl-C to stop" };
         note(&format!(
-            "watching {}, without hidden and empty files and {}{ends}",
+            "watching {}, ignoring hidden and empty files and {}{ends}",
             folder.display(),
             self.ignored.describe()
         ));
@@ -134,7 +132,7 @@ impl Watching<'_> {
         let mut tally = Tally::default();
         loop {
             if !self.options.once {
-                // Nobody waits for a sum, and the list would grow for ever.
+                // No summary is printed, so keep the list of failures from growing.
                 tally = Tally::default();
             }
             let (looked, ignored) = (folder.clone(), Arc::clone(&self.ignored));
@@ -171,16 +169,16 @@ impl Watching<'_> {
                         }
                         incomplete.insert(path, why);
                     }
-                    // It was not complete after all.
+                    // The file was still being written.
                     Err(error) if has_changed(&error) => {
-                        note(&format!("{}. It is taken up when it has settled", describe(&error)));
+                        note(&format!("{}. It will be uploaded once it has settled", describe(&error)));
                         *since = Instant::now();
                         is_waiting = true;
                     }
                     Err(error) => {
                         tally.count(&path.display().to_string(), Err(error))?;
                         if !self.options.once {
-                            note(&format!("{} is tried again in a minute", path.display()));
+                            note(&format!("retrying {} in a minute", path.display()));
                         }
                         incomplete.remove(&path);
                         failed.insert(path, Instant::now());
@@ -198,7 +196,7 @@ impl Watching<'_> {
                     tally.count(&path.display().to_string(), outcome)?;
                 }
                 let total = tally.counted() + there.len();
-                return tally.finish(total, "taken up");
+                return tally.finish(total, "processed");
             }
             tokio::time::sleep(LOOK_EVERY.min(self.options.settled)).await;
         }
@@ -210,7 +208,7 @@ impl Watching<'_> {
         self.records.get(version).is_some_and(is_done)
     }
 
-    /// Does what was not done with a file yet.
+    /// Performs the remaining steps for a file.
     async fn take(&mut self, path: &Path, version: FileVersion) -> anyhow::Result<Outcome> {
         let whole = self.options.folder.join(path);
         let (looked, looked_version) = (whole.clone(), version.clone());
@@ -226,7 +224,7 @@ impl Watching<'_> {
         if let Some(part) = record.replaces.take() {
             self.delete_part(&part)
                 .await
-                .with_context(|| format!("cannot delete {part}, which has a part of {}", path.display()))?;
+                .with_context(|| format!("cannot delete {part}, an incomplete upload of {}", path.display()))?;
             note(&format!("{} has grown since it was sent: {} replaces {part}", path.display(), record.material));
             self.records.write(record.clone())?;
         }
@@ -239,7 +237,7 @@ impl Watching<'_> {
             let notify = self.options.notify.clone();
             let wanted = CreateRun { notify, ..CreateRun::of(pipeline, vec![material.clone()]) };
             let run = self.context.cluster.create_run(&wanted).await;
-            let run = run.with_context(|| format!("{} is stored as {material}, and not analysed", whole.display()))?.id;
+            let run = run.with_context(|| format!("{} is stored as {material}, but its run could not be started", whole.display()))?.id;
             told = format!("{told}  {run}");
             record.run = Some(run);
             self.records.write(record.clone())?;
@@ -257,9 +255,9 @@ impl Watching<'_> {
         let Watch { space, case, .. } = &self.options;
         let material = put::one_into(self.context, whole, space.as_deref(), case.as_ref()).await?.id;
         let fingerprint = fingerprint(whole, version.size).unwrap_or_default();
-        // 'put' has seen no change since it opened the file, but the file may have changed before that.
+        // `put` only detects changes after it opens the file, so check for earlier ones too.
         if fs::metadata(whole).ok().as_ref().map(FileVersion::of).as_ref() != Some(&version) {
-            // A token that only uploads may delete nothing.
+            // This fails with an upload-only token.
             let _ = self.context.cluster.delete_material(&material).await;
             return Err(ClientError::SourceChanged { name: whole.display().to_string(), expected: version.size }.into());
         }
@@ -268,10 +266,10 @@ impl Watching<'_> {
         Ok(record)
     }
 
-    /// Ends what was made of a file before it was complete.
+    /// Deletes the material that was uploaded while the file was incomplete, and cancels its run.
     async fn delete_part(&self, part: &MaterialId) -> Result<(), ClientError> {
         if let Some(run) = self.records.find_run(part) {
-            // One that has ended stays as it is.
+            // This fails harmlessly if the run has finished.
             let _ = self.context.cluster.cancel_run(run).await;
         }
         match self.context.cluster.delete_material(part).await {
@@ -282,7 +280,7 @@ impl Watching<'_> {
 }
 
 fn not_taken_up(file: &Path, why: &str) -> String {
-    format!("{} is not taken up yet: {why}", file.display())
+    format!("{} is not ready yet: {why}", file.display())
 }
 
 fn has_changed(error: &anyhow::Error) -> bool {

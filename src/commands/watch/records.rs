@@ -1,4 +1,4 @@
-//! What was taken up from a watched folder, written down in it, so that nothing is done twice: a line of JSON for each step.
+//! Log of processed files, stored in the watched folder so that no step is repeated. It has one JSON line per step.
 
 use super::files::{FileVersion, fingerprint};
 use crate::terminal::note;
@@ -14,25 +14,25 @@ use std::{
 
 const FILE_NAME: &str = ".microtome-taken";
 
-/// What was done with a file. A later line about the same version of it replaces the earlier one.
+/// Processing state of a file. A later line for the same file version supersedes earlier ones.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Record {
-    /// Its path below the folder.
+    /// Path relative to the watched folder.
     pub(super) path: String,
     #[serde(flatten)]
     pub(super) version: FileVersion,
     pub(super) material: MaterialId,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) run: Option<RunId>,
-    /// By this the file is known again when it has grown.
+    /// Used to recognise the file after it has grown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) fingerprint: Option<String>,
-    /// The material with a part of this file, until that one is deleted.
+    /// An incomplete earlier upload of this file that has yet to be deleted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) replaces: Option<MaterialId>,
 }
 
-/// All records, and the file that they are in.
+/// All records and their log file.
 pub(super) struct Records {
     by_version: HashMap<FileVersion, Record>,
     file: File,
@@ -44,7 +44,7 @@ impl Records {
         let by_version = read(folder).with_context(named)?;
         let file = File::options().create(true).append(true).open(folder.join(FILE_NAME)).with_context(|| {
             format!(
-                "{}: what is taken up is written down there, in {FILE_NAME}, so that it is not taken up twice",
+                "{}: cannot write {FILE_NAME}, which records the processed files",
                 named()
             )
         })?;
@@ -67,7 +67,7 @@ impl Records {
         self.by_version.values().find(|record| record.material == *material)?.run.as_ref()
     }
 
-    /// The record of the same file when it was shorter: the new one has all that was sent then.
+    /// Returns the record of an earlier, shorter version of the file whose content is a prefix of this one.
     pub(super) fn find_part(&self, whole: &Path, path: &str, version: &FileVersion) -> io::Result<Option<&Record>> {
         let shorter = |record: &&Record| record.path == path && record.version.size < version.size;
         let Some(last) = self.by_version.values().filter(shorter).max_by_key(|record| record.version.modified) else {
@@ -93,7 +93,7 @@ fn read(folder: &Path) -> io::Result<HashMap<FileVersion, Record>> {
     }
     if unread > 0 {
         let path = folder.join(FILE_NAME);
-        note(&format!("{unread} lines of {} cannot be read: their files are taken up again", path.display()));
+        note(&format!("{unread} lines of {} cannot be read: their files will be processed again", path.display()));
     }
     Ok(records)
 }
@@ -106,7 +106,7 @@ mod tests {
     };
 
     #[test]
-    fn a_file_is_known_again_until_it_changes() {
+    fn a_file_is_recognised_until_it_changes() {
         let folder = tempfile::tempdir().unwrap();
         let path = |name: &str| folder.path().join(name);
         fs::create_dir(path("scanner")).unwrap();
@@ -120,7 +120,7 @@ mod tests {
             found.iter().map(|(path, _)| path.to_str().unwrap()).collect::<Vec<_>>(),
             ["a.svs", "scanner/b.svs"]
         );
-        // As 0.6.0 has written them.
+        // The format written by 0.6.0.
         let lines = found.iter().map(|(path, FileVersion { inode, size, modified })| {
             let path = path.display();
             format!("{{\"path\":\"{path}\",\"inode\":{inode},\"size\":{size},\"modified\":{modified},\"material\":\"m-1\"}}\n")

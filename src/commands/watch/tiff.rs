@@ -1,19 +1,18 @@
-//! Where a TIFF file ends by its own directories: one that is still being written ends earlier.
+//! Computes the expected length of a TIFF file from its directories, to detect files that are still being written.
 
 use std::{collections::HashSet, fs::File, io, os::unix::fs::FileExt as _, path::Path};
 
-/// Most directories looked at.
+/// Maximum number of directories to read.
 const DIRECTORIES_MAX: usize = 4096;
-/// Most entries of a directory; more are a sign of something else.
+/// Maximum number of entries per directory. More suggest that the file is not a TIFF.
 const ENTRIES_MAX: u64 = 4096;
-/// Longest list of tiles that is read, in bytes.
+/// Maximum size of an offset or length array, in bytes.
 const LIST_LEN_MAX: u64 = 64 << 20;
-/// Where strips and tiles are, and how long they are.
+/// Tags with the offsets and the byte counts of strips and tiles.
 const OFFSETS: [u16; 2] = [273, 324];
 const LENGTHS: [u16; 2] = [279, 325];
 
-/// The length that the file has at least by its directories and their tiles; `None` where it is no TIFF, or one that this does
-/// not understand.
+/// Returns the minimum file length implied by the directories and tiles, or `None` if the file is not a supported TIFF.
 pub(super) fn find_end(path: &Path) -> io::Result<Option<u64>> {
     let file = File::open(path)?;
     let len = file.metadata()?.len();
@@ -28,7 +27,7 @@ pub(super) fn find_end(path: &Path) -> io::Result<Option<u64>> {
         b"MM\0+" => (true, true),
         _ => return Ok(None),
     };
-    // 32 bits do not reach beyond: what is longer counts on in ways of its own.
+    // Classic TIFF files over 4 GiB use vendor-specific offset extensions.
     if !is_big && len > u64::from(u32::MAX) {
         return Ok(None);
     }
@@ -36,7 +35,7 @@ pub(super) fn find_end(path: &Path) -> io::Result<Option<u64>> {
     let first = if is_big { tiff.number(&head[8..16]) } else { tiff.number(&head[4..8]) };
     match tiff.end(first) {
         Ok(end) => Ok(end),
-        // A directory that is not there yet.
+        // The directory has not been written yet.
         Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(Some(u64::MAX)),
         Err(error) => Err(error),
     }
@@ -49,7 +48,7 @@ struct Tiff {
     is_big: bool,
 }
 
-/// The values of an entry: so many numbers of so many bytes.
+/// The raw values of an entry, each `width` bytes long.
 struct Values {
     bytes: Vec<u8>,
     width: usize,
@@ -121,7 +120,7 @@ impl Tiff {
     }
 }
 
-/// Bytes of a value of this type.
+/// Returns the size in bytes of a TIFF field type.
 fn width(kind: u64) -> Option<u64> {
     Some(match kind {
         1 | 2 | 6 | 7 => 1,
@@ -139,7 +138,7 @@ mod tests {
     use std::fs;
 
     #[test]
-    fn a_slide_of_which_anything_is_missing_ends_too_early() {
+    fn a_truncated_slide_is_detected() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("a.svs");
         synthetic::write(&path, &synthetic::Options { width: 700, height: 500, seed: 7 }, &mut |_| {}).unwrap();
