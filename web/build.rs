@@ -1,7 +1,7 @@
-//! Builds the console with npm and lists its files for the program to carry.
+//! Builds the console with npm and generates the list of files to embed.
 //!
-//! Nothing is written outside Cargo's output folder: the sources are copied there, and npm installs and builds there.
-//! Where npm is missing or fails, the program gets a plain page that says so, and Cargo prints one line.
+//! The sources are copied to Cargo's output folder and built there, so nothing is written elsewhere. If npm is missing
+//! or fails, a fallback page is embedded and Cargo prints a warning.
 
 use std::{
     env,
@@ -11,12 +11,12 @@ use std::{
     process::{Command, Output},
 };
 
-/// What the page is built from.
+/// Inputs of the npm build.
 const SOURCES: &[&str] =
     &["app", "public", "index.html", "package.json", "package-lock.json", "tsconfig.json", "vite.config.ts", ".npmrc"];
-/// What is carried where the page cannot be built.
+/// Folder of the fallback page.
 const WITHOUT_NPM: &str = "without_npm";
-/// Written by us into the installed packages: the lock file that they were installed from.
+/// Copy of the lock file that the packages were installed from.
 const INSTALLED: &str = "node_modules/.microtome-installed";
 
 fn main() -> io::Result<()> {
@@ -29,7 +29,7 @@ fn main() -> io::Result<()> {
         Ok(files) => files,
         Err(why) => {
             println!("cargo:warning=the program is built without its web console: {why}");
-            // Try again with the next build: the reason lies outside the sources.
+            // Retry on the next build, because the cause may be outside the sources.
             println!("cargo:rerun-if-changed=always-missing");
             sources.join(WITHOUT_NPM)
         }
@@ -37,7 +37,7 @@ fn main() -> io::Result<()> {
     fs::write(out.join("assets.rs"), list(&files)?)
 }
 
-/// Builds the page in `work` and tells where its files are.
+/// Builds the page in `work` and returns the output folder.
 fn build(sources: &Path, work: &Path) -> Result<PathBuf, String> {
     let copy = |name: &&str| copy_fresh(&sources.join(name), &work.join(name));
     SOURCES.iter().try_for_each(copy).map_err(|error| format!("its sources cannot be copied: {error}"))?;
@@ -48,7 +48,7 @@ fn build(sources: &Path, work: &Path) -> Result<PathBuf, String> {
     }
     let files = work.join("dist");
     if !files.join("index.html").exists() {
-        return Err(format!("'npm run build' in {} made no page: {}", sources.display(), gist(&output)));
+        return Err(format!("'npm run build' in {} produced no page: {}", sources.display(), gist(&output)));
     }
     Ok(files)
 }
@@ -79,14 +79,14 @@ fn npm(folder: &Path, arguments: &[&str]) -> Result<Output, String> {
     })
 }
 
-/// npm's own word for what went wrong: `npm error code ENOTFOUND`.
+/// Extracts the code from a line such as `npm error code ENOTFOUND`.
 fn error_code(output: &Output) -> Option<String> {
     let text = String::from_utf8_lossy(&output.stderr);
     let line = text.lines().find(|line| line.starts_with("npm ") && line.contains(" code "))?;
     line.rsplit(' ').next().map(str::to_owned)
 }
 
-/// The last thing said that may tell why, in one line.
+/// Returns the first error line of the output, or else its last line.
 fn gist(output: &Output) -> String {
     let said = [&output.stderr, &output.stdout].map(|bytes| String::from_utf8_lossy(bytes).into_owned()).concat();
     let telling = |line: &&str| line.to_lowercase().contains("error") && !line.contains("complete log");
@@ -94,7 +94,7 @@ fn gist(output: &Output) -> String {
     line.map_or_else(|| output.status.to_string(), |line| line.trim().chars().take(300).collect())
 }
 
-/// Copies a file, or a folder with all that is in it and nothing that is there no more.
+/// Copies a file or folder, replacing the destination.
 fn copy_fresh(from: &Path, to: &Path) -> io::Result<()> {
     if from.is_dir() {
         if to.exists() {
@@ -112,7 +112,7 @@ fn copy_fresh(from: &Path, to: &Path) -> io::Result<()> {
     fs::copy(from, to).map(|_| ())
 }
 
-/// The files as a Rust array; one with `.gz` behind its name is the compressed form of the one without.
+/// Generates a Rust array of the files. `NAME.gz` becomes the compressed variant of `NAME`.
 fn list(folder: &Path) -> io::Result<String> {
     let mut files = Vec::new();
     walk(folder, &mut files)?;

@@ -1,7 +1,7 @@
 import { gzipSync } from "node:zlib";
 import { defineConfig, type Plugin } from "vite";
 
-/** Puts a compressed copy beside every text file: the program serves it to browsers that take it. */
+/** Emits a gzipped copy of each text file, which the server sends to browsers that accept it. */
 function compressed(): Plugin {
   return {
     name: "microtome-compressed",
@@ -22,6 +22,6 @@ function compressed(): Plugin {
 export default defineConfig({
   build: { target: "es2022", modulePreload: { polyfill: false }, chunkSizeWarningLimit: 700 },
   plugins: [compressed()],
-  // `npm run dev` shows the page of the working tree over a running cluster.
+  // `npm run dev` serves the working tree and proxies the API to a running cluster.
   server: { proxy: { "/v1": process.env["MICROTOME_SERVER"] ?? "http://127.0.0.1:7400" } },
 });

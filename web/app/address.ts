@@ -1,23 +1,23 @@
-// Which part of the page its address names.
+// Client-side routing.
 
-/** The parts beside the slides. */
+/** Sections of the console other than the slides. */
 export const BOARDS = ["spaces", "runs", "pipelines", "batches", "schedules"] as const;
 export type Board = (typeof BOARDS)[number];
 
-/** Nothing of these: all slides. */
+/** An empty route shows all slides. */
 export interface Place {
   material?: string;
   board?: Board;
-  /** What is looked at on the board. */
+  /** The selected item on the board. */
   item?: string;
 }
 
 const VIEW = /^\/view\/([a-z0-9-]+)\/?$/;
-/** Behind it may stand a space and folders in it. */
+/** Optionally followed by a space and a folder path. */
 const SPACES = /^\/spaces(?:\/(.*))?$/;
 const BOARD = /^\/([a-z]+)(?:\/([a-z0-9-]+))?\/?$/;
 
-/** Nothing where the path is none of the page's. */
+/** Returns undefined if the path is not a console route. */
 export function placeInAddress(path: string): Place | undefined {
   if (path === "/") return {};
   const material = VIEW.exec(path)?.[1];
@@ -30,7 +30,7 @@ export function placeInAddress(path: string): Place | undefined {
   return item === undefined ? { board } : { board, item };
 }
 
-/** Follows clicks on links to the page's parts, and back and forward, without loading the page anew. */
+/** Handles internal links and history navigation without reloading the page. */
 export function followAddress(show: (place: Place) => void): { go: (path: string) => void } {
   const showThis = (): void => show(placeInAddress(location.pathname) ?? {});
   const go = (path: string): void => {

@@ -1,4 +1,4 @@
-// The few lines that build elements.
+// DOM helpers.
 
 export type Child = Node | string | false | null | undefined;
 type Listener = (event: never) => void;
@@ -20,14 +20,14 @@ export function h<K extends keyof HTMLElementTagNameMap>(
   return element;
 }
 
-/** Writes only what changed: screen readers and selections stay undisturbed. */
+/** Skips unchanged text, to avoid disturbing screen readers and selections. */
 export function setText(element: Element, text: string): void {
   if (element.textContent !== text) element.textContent = text;
 }
 
 const shownData = new WeakMap<Element, string>();
 
-/** Builds an element's children anew only where the data behind them has changed: focus and selections stay. */
+/** Rebuilds the children only if `data` has changed, which preserves focus and selections. */
 export function refill(element: Element, data: unknown, build: () => Child[]): void {
   const key = JSON.stringify(data);
   if (shownData.get(element) === key) return;
@@ -35,7 +35,6 @@ export function refill(element: Element, data: unknown, build: () => Child[]): v
   element.replaceChildren(...build().filter((child): child is Node | string => child !== false && child != null));
 }
 
-/** Shows or hides. */
 export function setShown(element: HTMLElement, shown: boolean): void {
   if (element.hidden === shown) element.hidden = !shown;
 }

@@ -1,4 +1,4 @@
-// Numbers for people: SI units, a thin gap between thousands, no more digits than matter.
+// Number formatting: SI units, a thin space between thousands, and few significant digits.
 
 const GAP = "\u202f";
 
@@ -26,12 +26,12 @@ export function bytes(value: number): string {
   return `${short(scaled)} ${units[unit]}`;
 }
 
-/** A material's length, where its sender has told it. */
+/** A material's size, or a placeholder if it is not known yet. */
 export function fileSize(material: { size: number; size_unknown?: boolean }): string {
   return material.size_unknown ? "size not known yet" : bytes(material.size);
 }
 
-/** A share of one: 34.2 %, <0.1 %. */
+/** A fraction as a percentage: 34.2 %, <0.1 %. */
 export function percent(share: number, digits = 0): string {
   const least = 10 ** -digits;
   const value = share * 100;
@@ -48,7 +48,7 @@ export function duration(seconds: number): string {
   return days === 1 ? "1 day" : `${count(days)} days`;
 }
 
-/** How long ago: just now, 3 min ago; the date for what is older than a month. */
+/** Relative time: just now, 3 min ago. Uses the date after a month. */
 export function age(then: string, now: number): string {
   const seconds = (now - Date.parse(then)) / 1000;
   if (!Number.isFinite(seconds)) return "";
@@ -57,12 +57,12 @@ export function age(then: string, now: number): string {
   return `${duration(seconds)} ago`;
 }
 
-/** When a material is deleted: ends in 3 min, ends when unread for 2 h; nothing where it is not said. */
+/** A material's expiry: expires in 3 min, expires when unread for 2 h. Empty if it never expires. */
 export function ending(material: { expires_at?: string; idle_s?: number }, now: number): string {
   const parts: string[] = [];
   if (material.expires_at) parts.push(`in ${duration((Date.parse(material.expires_at) - now) / 1000)}`);
   if (material.idle_s) parts.push(`when unread for ${duration(material.idle_s)}`);
-  return parts.length === 0 ? "" : `ends ${parts.join(" or ")}`;
+  return parts.length === 0 ? "" : `expires ${parts.join(" or ")}`;
 }
 
 /** A length on the slide, from micrometres: 250 nm, 50 µm, 1.2 mm. */
@@ -84,7 +84,7 @@ export function magnification(value: number): string {
   return `${value.toFixed(digits).replace(/\.0$/, "")}×`;
 }
 
-/** One thing, two things. */
+/** A count with its noun: 1 file, 2 files. */
 export function plural(number: number, one: string, many = `${one}s`): string {
   return `${count(number)} ${number === 1 ? one : many}`;
 }

@@ -1,10 +1,10 @@
-// The page's frame: bar on top, list on the left, stage, panels on the right. Both sides can be folded away; on a
-// narrow screen they lie over the stage and start folded.
+// Page layout: top bar, list on the left, viewer, and panels on the right. Both sidebars can be collapsed. On narrow
+// screens they overlap the viewer and start collapsed.
 
 import { h } from "./dom.ts";
 import { type IconName, icon } from "./icons.ts";
 
-/** Below this width the sides lie over the stage; the style sheet says the same. */
+/** Width below which the sidebars overlap the viewer. Must match the style sheet. */
 const NARROW = "(max-width: 1100px)";
 
 export type Side = "list" | "side";
@@ -12,10 +12,10 @@ export type Side = "list" | "side";
 export interface FrameParts {
   /** The cluster's health, in the bar. */
   cluster: HTMLElement;
-  /** The way to the console's other parts, in the bar. */
+  /** Navigation links, in the bar. */
   links: HTMLElement;
   list: HTMLElement;
-  /** What covers all below the bar while it is shown. */
+  /** Covers everything below the bar while visible. */
   boards: HTMLElement;
   help: () => void;
 }
@@ -28,7 +28,7 @@ export interface Frame {
   toggle: (side: Side) => void;
 }
 
-/** Builds the frame and puts it into the page: what is placed in it can be measured at once. */
+/** Builds the layout and attaches it to the document, so that its contents can be measured immediately. */
 export function createFrame(parts: FrameParts): Frame {
   const { list, boards } = parts;
   const stage = h("main", { class: "stage", "aria-label": "Viewer" });
@@ -38,7 +38,7 @@ export function createFrame(parts: FrameParts): Frame {
     h("button", { type: "button", class: kind, title: label, "aria-label": label, onclick }, icon(name));
   const buttons = {
     list: button("list", "List of slides (L)", () => toggle("list")),
-    side: button("panel", "Facts, analysis and nodes (I)", () => toggle("side")),
+    side: button("panel", "Details, analysis and nodes (I)", () => toggle("side")),
   };
   const folded = { list: false, side: false };
   const show = (): void => {

@@ -31,7 +31,7 @@ export type IconName = keyof typeof SHAPES;
 
 const NAMESPACE = "http://www.w3.org/2000/svg";
 
-/** An icon; it takes the text's colour and is silent for screen readers. */
+/** Creates an icon in the current text colour, hidden from screen readers. */
 export function icon(name: IconName): SVGSVGElement {
   const svg = document.createElementNS(NAMESPACE, "svg");
   svg.setAttribute("viewBox", "0 0 24 24");

@@ -1,4 +1,4 @@
-// Puts the page together.
+// Entry point: creates and connects the components.
 
 import "./style/theme.css";
 import "./style/frame.css";
@@ -69,7 +69,7 @@ const leaflets = new Leaflets(api);
 
 const show = (place: Place): void => {
   store.patch({ place });
-  if (place.material === store.state.openId) return; // Another place on the same slide.
+  if (place.material === store.state.openId) return; // Only the position changed.
   if (place.material === undefined) open.close();
   else open.open(place.material);
 };
@@ -78,14 +78,14 @@ const { go } = followAddress(show);
 const copyLink = async (): Promise<void> => {
   try {
     await navigator.clipboard.writeText(location.href);
-    notices.tell("A link to this view is copied.");
+    notices.tell("Link copied.");
   } catch {
-    notices.tell("The browser does not let this page copy; the address above is the link.");
+    notices.tell("Could not copy the link. Copy it from the address bar instead.");
   }
 };
 
 const uploads = new Uploads(api, store, {
-  // Who looks at something else is not taken away from it.
+  // A finished upload does not navigate away from another slide or a board.
   show: (material, arrived) => {
     const { openId, place } = store.state;
     if (!arrived || (openId === undefined && place.board === undefined)) go(`/view/${material}`);
@@ -103,13 +103,13 @@ const dialog = new SubmitDialog({
   runs,
   batches,
   pipelines,
-  // On a slide one sees what comes of it.
+  // Stay on the slide, where the results will appear.
   begun: (text, address) => {
     if (store.state.place.board !== undefined) go(address);
-    else notices.tell(text, "plain", address, { label: "Look", run: () => go(address) });
+    else notices.tell(text, "plain", address, { label: "View", run: () => go(address) });
   },
 });
-/** On the open slide, where nothing else is said. */
+/** The input defaults to the open slide. */
 const submit = (preset: Preset = {}): void => {
   const { openId } = store.state;
   dialog.open({ ...(openId !== undefined && { inputs: [openId] }), ...preset });
@@ -148,7 +148,7 @@ frame.side.append(
   createRunsPanel({ store, runs, overlays, notices, startOther: () => submit() }),
   createNodesPanel(store, health),
 );
-// Notes are where one looks.
+// Move the notices to the visible area.
 store.watch(["place"], ({ place }) =>
   (place.board === undefined ? frame.stage : boards.element).append(notices.element),
 );

@@ -1,4 +1,4 @@
-// What the keys do.
+// Keyboard shortcut definitions.
 
 import { BOARDS } from "./address.ts";
 import type { State, Store } from "./live/store.ts";
@@ -25,9 +25,9 @@ export interface ShortcutParts {
   list: MaterialList;
   overlays: Overlays;
   go: (path: string) => void;
-  /** Opens the form that begins work, on what is looked at. */
+  /** Opens the submit dialog for the open slide. */
   submit: () => void;
-  /** Goes to the search of the board that is shown; whether there is one. */
+  /** Focuses the current board's search. Returns false if no board is open. */
   searchBoard: () => boolean;
   choose: () => void;
   copyLink: () => void;
@@ -62,7 +62,7 @@ export function createShortcuts(parts: ShortcutParts): Shortcut[] {
     onKey("0", "Whole slide", ["0", "Home"], () => viewer.home()),
     {
       keys: "1 … 9",
-      label: "Magnification, by its place in the row",
+      label: "Select a magnification button",
       matches: (event) => /^[1-9]$/.test(event.key),
       run: (event) => {
         const zoom = stepZoom(viewer, Number(event.key) - 1);
@@ -72,17 +72,17 @@ export function createShortcuts(parts: ShortcutParts): Shortcut[] {
     onKey("R", "Rotate right", ["r"], () => viewer.rotateBy(90)),
     onKey("Shift R", "Rotate left", ["R"], () => viewer.rotateBy(-90)),
     onKey("A", "Start an analysis", ["a", "A"], parts.submit),
-    onKey("M", "What was found on or off", ["m", "M"], () => viewer.slide && parts.overlays.toggle(runsOnOpen(parts.store.state))),
+    onKey("M", "Show or hide analysis results", ["m", "M"], () => viewer.slide && parts.overlays.toggle(runsOnOpen(parts.store.state))),
     onKey("C", "Copy a link to this view", ["c", "C"], parts.copyLink),
     onKey("F", "Full screen", ["f", "F"], () => viewer.slide && parts.stage.toggleFullscreen()),
-    onKey("[", "Slide before in the list", ["["], () => neighbour(-1)),
+    onKey("[", "Previous slide in the list", ["["], () => neighbour(-1)),
     onKey("]", "Next slide in the list", ["]"], () => neighbour(1)),
     onKey("U", "Upload files", ["u", "U"], parts.choose),
     onKey("/", "Search", ["/"], () => parts.searchBoard() || parts.list.focusSearch()),
-    onKey("B", "Slides, runs, pipelines, batches, schedules in turn", ["b"], () => nextBoard(1)),
-    onKey("Shift B", "The same backwards", ["B"], () => nextBoard(-1)),
+    onKey("B", "Next section", ["b"], () => nextBoard(1)),
+    onKey("Shift B", "Previous section", ["B"], () => nextBoard(-1)),
     onKey("L", "List of slides", ["l", "L"], () => parts.toggle("list")),
-    onKey("I", "Facts, analysis and nodes", ["i", "I"], () => parts.toggle("side")),
+    onKey("I", "Details, analysis and nodes", ["i", "I"], () => parts.toggle("side")),
     onKey("?", "This help", ["?"], parts.help),
   ];
 }

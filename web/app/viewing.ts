@@ -1,5 +1,5 @@
-// Joins what is known of the open material to the viewer: opens and closes slides, keeps the address in step with the
-// view, and tells when another node or coordinator takes over.
+// Connects the open material to the viewer: opens and closes slides, keeps the URL in sync with the view, and reports
+// failovers.
 
 import type { Api } from "./api/api.ts";
 import type { OpenMaterial } from "./live/open_material.ts";
@@ -35,10 +35,10 @@ function openSlides({ store, open, stage }: ViewingParts): void {
   store.watch(["material", "openId", "place"], ({ material, openId, place }) => {
     const name = openId === undefined ? undefined : material?.name;
     stage.setTitle(name ?? "");
-    if (place.board !== undefined) return; // The board has a title of its own.
+    if (place.board !== undefined) return; // The board sets the title.
     document.title = name === undefined ? "Microtome" : `${name} · Microtome`;
   });
-  // Copies may have moved: tiles that no node gave may be had now.
+  // Replicas may have moved, so failed tiles may be available now.
   store.watch(["material"], () => stage.viewer.retryMissing());
 }
 
@@ -60,15 +60,15 @@ function tellOfFailover({ store, api, health, open, notices }: ViewingParts): vo
     const { material } = store.state;
     if (!material?.replicas.some((replica) => replica.url === url)) return;
     if (well) {
-      notices.tell(`${nodeName(url)} answers again.`, "plain", url);
+      notices.tell(`${nodeName(url)} is back online.`, "plain", url);
       return;
     }
     const next = material.replicas.find((replica) => {
       return replica.state === "verified" && replica.live && health.isWell(replica.url);
     });
-    const now = next ? `now served by ${nodeName(next.url)}.` : "no other copy answers yet; this page goes on trying.";
-    notices.tell(`${nodeName(url)} does not answer; ${now}`, "warn", url);
+    const now = next ? `switched to ${nodeName(next.url)}. You can keep working.` : "no other server has the slide available yet. Retrying.";
+    notices.tell(`${nodeName(url)} is not responding; ${now}`, "warn", url);
   };
-  api.onMoved = (from, to) => notices.tell(`The coordinator at ${from} does not answer; now asking ${to}.`, "warn", "api");
+  api.onMoved = (from, to) => notices.tell(`The coordinator at ${from} is not responding; switched to ${to}.`, "warn", "api");
   window.addEventListener("online", () => health.forgive());
 }

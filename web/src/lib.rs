@@ -1,7 +1,7 @@
-//! The viewer and the console, built into the program.
+//! The viewer and console, embedded in the binary.
 //!
-//! It owns the page's files and how browsers may keep them. It knows nothing of the cluster: the page itself asks the
-//! API, with the token of whoever looks at it.
+//! This crate serves the page's files and sets their caching headers. It does not access the cluster: the page calls
+//! the API with the user's token.
 
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
@@ -15,23 +15,23 @@ use axum::{
 
 /// A file of the page.
 struct Asset {
-    /// Its path without a leading slash.
+    /// Path without a leading slash.
     path: &'static str,
-    /// Changes with its content.
+    /// Content hash, used as the ETag.
     tag: &'static str,
     bytes: &'static [u8],
-    /// The same, compressed, where that pays.
+    /// Compressed content, for text files.
     gzip: Option<&'static [u8]>,
 }
 
 static ASSETS: &[Asset] = include!(concat!(env!("OUT_DIR"), "/assets.rs"));
 
-/// The page that every address of the console answers with.
+/// The file served for every console route.
 const INDEX: &str = "index.html";
 
-/// Scripts come from the program alone; OpenSeadragon writes a style of its own into the page. Tiles, pictures and
-/// answers come from nodes and coordinators, whose addresses the page learns from the cluster. The page's address may
-/// carry a token: it is told to nobody.
+/// Scripts load only from this server. Inline styles are allowed for OpenSeadragon. Images and API responses can come
+/// from any host, because node and coordinator URLs are discovered at run time. No referrer is sent, because the page's
+/// URL may contain a token.
 const PAGE_HEADERS: [(header::HeaderName, HeaderValue); 2] = [
     (
         header::CONTENT_SECURITY_POLICY,
@@ -44,7 +44,7 @@ const PAGE_HEADERS: [(header::HeaderName, HeaderValue); 2] = [
     (header::REFERRER_POLICY, HeaderValue::from_static("no-referrer")),
 ];
 
-/// Its addresses: all slides and one of them, then the console's other parts, each with one thing that is looked at.
+/// The console's client-side routes.
 const PAGES: &[&str] = &[
     "/",
     "/view/{id}",
@@ -60,7 +60,7 @@ const PAGES: &[&str] = &[
     "/schedules/{id}",
 ];
 
-/// The console: its addresses and the files that they need. Where the program was built without npm, a plain page says so.
+/// Returns the router for the console's pages and assets. A build without npm serves a fallback page.
 pub fn console() -> Router {
     let index = |headers: HeaderMap| async move { answer(find(INDEX), &headers) };
     let router = PAGES.iter().fold(Router::new(), |router, page| router.route(page, get(index)));
@@ -77,7 +77,7 @@ fn find(path: &str) -> Option<&'static Asset> {
 fn answer(asset: Option<&'static Asset>, request: &HeaderMap) -> Response {
     let Some(asset) = asset else { return StatusCode::NOT_FOUND.into_response() };
     let gzip = asset.gzip.filter(|_| accepts_gzip(request));
-    // The two forms are different bytes, and a strong tag speaks of bytes.
+    // A strong ETag identifies exact bytes, so each encoding needs a different one.
     let tag = if gzip.is_some() { format!("\"{}-gz\"", asset.tag) } else { format!("\"{}\"", asset.tag) };
     let mut response = if is_known(request, &tag) {
         StatusCode::NOT_MODIFIED.into_response()
@@ -101,7 +101,7 @@ fn answer(asset: Option<&'static Asset>, request: &HeaderMap) -> Response {
     response
 }
 
-/// Whether gzip is named, and not with a weight of nought.
+/// Whether `Accept-Encoding` allows gzip with a non-zero weight.
 fn accepts_gzip(request: &HeaderMap) -> bool {
     list_items(request, header::ACCEPT_ENCODING).any(|item| {
         let mut parts = item.split(';').map(str::trim);
@@ -111,7 +111,7 @@ fn accepts_gzip(request: &HeaderMap) -> bool {
     })
 }
 
-/// Whether the browser has these very bytes already.
+/// Whether `If-None-Match` matches the ETag.
 fn is_known(request: &HeaderMap, tag: &str) -> bool {
     list_items(request, header::IF_NONE_MATCH).any(|item| item == "*" || item.trim_start_matches("W/") == tag)
 }
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn the_page_is_there_and_is_asked_for_again_each_time() {
+    fn the_index_page_is_always_revalidated() {
         let response = answer(find(INDEX), &HeaderMap::new());
         assert_eq!(response.status(), StatusCode::OK);
         assert_eq!(response.headers()[header::CONTENT_TYPE], "text/html; charset=utf-8");
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn hashed_files_are_kept_for_good() {
+    fn hashed_files_are_cached_as_immutable() {
         let response = answer(Some(&SCRIPT), &HeaderMap::new());
         assert_eq!(response.headers()[header::CONTENT_TYPE], "text/javascript; charset=utf-8");
         assert_eq!(response.headers()[header::CACHE_CONTROL], "public, max-age=31536000, immutable");
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn each_form_has_a_tag_of_its_own() {
+    fn each_encoding_has_a_different_etag() {
         let plain = answer(Some(&SCRIPT), &request(&[(header::ACCEPT_ENCODING, "br, gzip;q=0")]));
         assert!(!plain.headers().contains_key(header::CONTENT_ENCODING));
         assert_eq!(plain.headers()[header::ETAG], "\"77\"");
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_browser_has_is_not_sent_again() {
+    fn a_matching_etag_returns_not_modified() {
         for known in ["\"77\"", "W/\"77\"", "\"1\", \"77\"", "*"] {
             let response = answer(Some(&SCRIPT), &request(&[(header::IF_NONE_MATCH, known)]));
             assert_eq!(response.status(), StatusCode::NOT_MODIFIED, "{known}");

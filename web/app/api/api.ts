@@ -1,20 +1,19 @@
-// The control API. Any coordinator answers; when one does not, the next is asked, and the one that answered stays first.
+// Client for the control API. Fails over between coordinators and stays with the last one that responded.
 
 import { Problem, asProblem, problemFrom } from "./problem.ts";
 import { authorization } from "./token.ts";
 
-/** Time that one coordinator gets for one answer. */
+/** Timeout per request and coordinator. */
 const ANSWER_WITHIN_MS = 8_000;
-/** Answers remembered, to hand out the very same object while nothing changes. */
+/** Number of responses cached so that unchanged ones keep their object identity. */
 const REMEMBERED_MAX = 64;
 
-/** How a server failed a call: without any answer, or with one that says no. */
+/** How a call failed: with no response, or with an error response. */
 type Failure = "silent" | "refused";
 
-/** What only some calls have. */
 interface More {
   body?: unknown;
-  /** The same for the same write, however often it is sent. */
+  /** Idempotency key, shared by all retries of a write. */
   key?: string;
   signal?: AbortSignal;
 }
@@ -22,12 +21,12 @@ interface More {
 const asText = (answer: Response): Promise<string> => answer.text();
 
 export class Api {
-  /** Told when another coordinator has taken over from one that does not answer. */
+  /** Called after failing over from an unresponsive coordinator. */
   onMoved: (from: string, to: string) => void = () => {};
   private servers: string[];
-  /** Counts what happens, so that it can be told what came after what. */
+  /** Logical clock that orders responses relative to calls. */
   private turn = 0;
-  /** The turn at which a server last answered anything at all, a refusal too. */
+  /** Sequence number of each server's last response, including error responses. */
   private readonly heard = new Map<string, number>();
   private readonly remembered = new Map<string, { text: string; value: unknown }>();
 
@@ -35,19 +34,19 @@ export class Api {
     this.servers = [first];
   }
 
-  /** The coordinator that is asked first. */
+  /** The preferred coordinator. */
   get server(): string {
     return this.servers[0] ?? "";
   }
 
-  /** Takes over the cluster's own list of coordinators; the one in use stays first. */
+  /** Replaces the list of coordinators, keeping the current one first. */
   learn(urls: string[]): void {
     const others = urls.map((url) => url.replace(/\/+$/, "")).filter((url) => url !== this.server);
     this.servers = [this.server, ...new Set(others)];
     for (const url of this.heard.keys()) if (!this.servers.includes(url)) this.heard.delete(url);
   }
 
-  /** Reads; the same object as last time while the answer is the same. */
+  /** Returns the same object as the previous call if the response is unchanged. */
   async get<T>(path: string): Promise<T> {
     const text = await this.call("GET", path, asText);
     const known = this.remembered.get(path);
@@ -64,7 +63,7 @@ export class Api {
     return value;
   }
 
-  /** Writes; the key makes it safe to send the same again to another coordinator. */
+  /** Sends an idempotency key, so that a retry on another coordinator is safe. */
   async post<T>(path: string, body?: unknown): Promise<T> {
     const text = await this.call("POST", path, asText, { body, key: randomKey() });
     return (text === "" ? undefined : JSON.parse(text)) as T;
@@ -78,7 +77,7 @@ export class Api {
     await this.call("DELETE", path, asText);
   }
 
-  /** Reads an answer that goes on for as long as somebody listens. Only its beginning has to come in time. */
+  /** Opens a streaming response. The timeout applies only to the headers. */
   async stream(path: string, signal: AbortSignal): Promise<ReadableStream<Uint8Array>> {
     return this.call("GET", path, async ({ body }) => body ?? new Blob().stream(), { signal });
   }
@@ -88,7 +87,7 @@ export class Api {
     const headers: Record<string, string> = { Accept: "application/json, */*;q=0.5", ...authorization() };
     if (body !== undefined) headers["Content-Type"] = "application/json";
     if (key !== undefined) headers["Idempotency-Key"] = key;
-    let last = new Problem(0, "unreachable", "No server is known", "this page knows no coordinator", "Load it again.");
+    let last = new Problem(0, "unreachable", "No server available", "no coordinator is known", "Reload the page.");
     const began = this.turn;
     const failed = new Map<string, Failure>();
     for (const server of [...this.servers]) {
@@ -119,19 +118,19 @@ export class Api {
     throw last;
   }
 
-  /** Puts the server first that has answered a call, if the one that stands there has failed the same call. */
+  /** Makes `server` the preferred coordinator if the current one failed the same call. */
   private prefer(server: string, failed: ReadonlyMap<string, Failure>, began: number): void {
     const before = this.server;
     const failure = failed.get(before);
     if (server === before || failure === undefined) return;
-    // Another call has heard from it in the meantime: it is there.
+    // It has responded to another call since, so it is still up.
     if (failure === "silent" && (this.heard.get(before) ?? 0) > began) return;
     this.servers = [server, ...this.servers.filter((other) => other !== server)];
     if (failure === "silent") this.onMoved(before, server);
   }
 }
 
-/** `crypto.randomUUID` is there on secure pages only; a console in a hospital's network may be on plain HTTP. */
+/** Avoids `crypto.randomUUID`, which needs a secure context. The console may be served over plain HTTP. */
 function randomKey(): string {
   const bytes = crypto.getRandomValues(new Uint8Array(16));
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");

@@ -1,5 +1,5 @@
-// Server-sent events out of a text that comes in pieces, as the HTML standard reads them. The browser's own EventSource
-// cannot say who asks but in the address, where the page's token must not stand.
+// Incremental parser for server-sent events, following the HTML standard. EventSource cannot set headers, so it would
+// expose the page's token in the URL.
 
 export interface ServerEvent {
   kind: string;
@@ -11,10 +11,10 @@ export class EventParser {
   private kind = "";
   private data: string[] = [];
 
-  /** The events that are whole with this piece. */
+  /** Returns the events that this chunk completes. */
   feed(piece: string): ServerEvent[] {
     const text = this.rest + piece;
-    // A line's end may have come by half: "\r" now, "\n" with the next piece.
+    // A "\r\n" may be split across two chunks.
     const lines = text.split(/\r\n|\n|\r(?!$)/);
     this.rest = lines.pop() ?? "";
     return lines.flatMap((line) => this.take(line) ?? []);
@@ -32,6 +32,6 @@ export class EventParser {
     const value = colon < 0 ? "" : line.slice(colon + 1).replace(/^ /, "");
     if (field === "event") this.kind = value;
     if (field === "data") this.data.push(value);
-    return undefined; // A comment, or what only EventSource needs.
+    return undefined; // Ignores comments and the fields that only EventSource needs.
   }
 }

@@ -1,16 +1,15 @@
-// A login with name and password: its access token is the page's token, and is changed for the next one while the page is open.
+// Password login. The session's access token is the page's token, and is refreshed while the page is open.
 
 import { problemFrom } from "./problem.ts";
 import { LOGIN_KEY as KEY, authorization, forgetToken, keepToken } from "./token.ts";
 
-/** Time that the coordinator gets for an answer. */
 const ANSWER_WITHIN_MS = 8_000;
-/** An access token is changed so long before it ends. */
+/** An access token is refreshed this long before it expires. */
 const MARGIN_MS = 120_000;
-/** Where no coordinator answers, it is tried again after this. */
+/** Delay before retrying a failed refresh. */
 const AGAIN_AFTER_MS = 5_000;
 
-/** What is kept of a login, for this tab only. */
+/** Session data, stored per tab. */
 interface Kept {
   name: string;
   refresh: string;
@@ -24,7 +23,7 @@ interface Answer {
   user: { name: string };
 }
 
-/** What one tab tells the others: a tab that was made as a copy of another has the same login. */
+/** Broadcast after a refresh, because duplicated tabs share a session. */
 interface News {
   old: string;
   answer: Answer;
@@ -32,13 +31,13 @@ interface News {
 
 const LINK_KINDS = ["register", "invitation", "reset"] as const;
 
-/** A link of the cluster's e-mails: `/#register=TOKEN`. */
+/** A link from an account e-mail: `/#register=TOKEN`. */
 export interface Link {
   kind: (typeof LINK_KINDS)[number];
   token: string;
 }
 
-/** `GET /v1/register`: how people get an account. */
+/** The registration policy, from `GET /v1/register`. */
 export interface Registration {
   mode: "closed" | "invitation" | "domain" | "open";
   domains?: string[];
@@ -50,7 +49,7 @@ export interface NewAccount {
   name: string;
   password: string;
   email?: string;
-  /** Of a link or an invitation. */
+  /** Token from a registration link or an invitation. */
   token?: string;
 }
 
@@ -63,14 +62,14 @@ export function linkIn(hash: string): Link | undefined {
   return undefined;
 }
 
-/** Reads a link and removes its token from the address, so that neither history nor a copied address has it. */
+/** Parses a link and removes its token from the URL, to keep it out of the history and of copied URLs. */
 export function takeLinkFromAddress(): Link | undefined {
   const link = linkIn(location.hash);
   if (link) history.replaceState(history.state, "", location.pathname + location.search);
   return link;
 }
 
-/** Throws the server's problem where it refuses. */
+/** Throws a `Problem` if the server rejects the login. */
 export async function logIn(name: string, password: string): Promise<void> {
   keep(await ask("/v1/login", { name, password }));
 }
@@ -79,7 +78,9 @@ export function getRegistration(): Promise<Registration> {
   return ask("/v1/register");
 }
 
-/** The e-mail address of the new account. Without a token the server does not tell whether it made one. */
+/**
+ * Returns the new account's e-mail address. Without a token, the server does not reveal whether it created an account.
+ */
 export async function register(account: NewAccount): Promise<string | undefined> {
   return (await ask<{ email?: string } | undefined>("/v1/register", account))?.email;
 }
@@ -88,7 +89,7 @@ export function registerByMail(email: string): Promise<void> {
   return ask("/v1/register/mail", { email });
 }
 
-/** Has a link for a new password sent to the user with this name or e-mail address. */
+/** Requests a password reset link for the user with this name or e-mail address. */
 export function forgotPassword(user: string): Promise<void> {
   return ask("/v1/login/forgotten", { user });
 }
@@ -108,19 +109,19 @@ export async function ownTeams(): Promise<string[]> {
   return (teams ?? []).map((team) => team.name);
 }
 
-/** Who is logged in by name and password; nobody where the token came from elsewhere. */
+/** Returns the user's name, or undefined if the token is not from a password login. */
 export function loggedInAs(): string | undefined {
   return kept()?.name;
 }
 
-/** The login ends, here and at the cluster. */
+/** Ends the session locally and on the cluster. */
 export async function logOut(authorization: Record<string, string>): Promise<void> {
   forget();
-  // Where nobody answers, it ends there by itself.
+  // If the request fails, the session eventually expires.
   await fetch("/v1/logout", { method: "POST", headers: authorization }).catch(() => undefined);
 }
 
-/** Keeps the login fresh while the page is open. What has ended by now is refreshed first. */
+/** Refreshes the session while the page is open. An expired token is refreshed before this resolves. */
 export async function keepLoggedIn(): Promise<void> {
   const others = new BroadcastChannel(KEY);
   others.onmessage = ({ data }: MessageEvent<News>) => {
@@ -133,11 +134,11 @@ export async function keepLoggedIn(): Promise<void> {
   await look();
 }
 
-/** When it is to be looked again. */
+/** Returns the delay until the next check, in milliseconds. */
 async function refreshWhereDue(others: BroadcastChannel): Promise<number> {
   const login = kept();
   const left = (login?.endsAtMs ?? Infinity) - MARGIN_MS - Date.now();
-  // A machine that slept wakes with timers that come late: it is looked often.
+  // Check often, because timers fire late after the machine has been suspended.
   if (login === undefined || left > 0) return Math.min(Math.max(left, 1_000), 30_000);
   try {
     const answer = await ask<Answer>("/v1/login/refresh", { refresh_token: login.refresh });
@@ -153,7 +154,7 @@ async function refreshWhereDue(others: BroadcastChannel): Promise<number> {
   }
 }
 
-/** Posts the body; reads where there is none. */
+/** Sends a POST if there is a body, and a GET otherwise. */
 async function ask<T>(path: string, body?: unknown, headers: Record<string, string> = {}): Promise<T> {
   const response = await fetch(path, {
     ...(body !== undefined && { method: "POST", body: JSON.stringify(body) }),

@@ -1,4 +1,4 @@
-// Everything that can go wrong, as one kind of error: the server's problem+json, or a server that does not answer.
+// The page's error type, for both problem+json responses and network failures.
 
 export class Problem extends Error {
   constructor(
@@ -12,13 +12,13 @@ export class Problem extends Error {
     this.name = "Problem";
   }
 
-  /** Whether the same request may well succeed a little later or from another server. */
+  /** Whether the request may succeed later or on another server. */
   get retryable(): boolean {
     return this.status === 0 || [408, 423, 429, 500, 502, 503, 504].includes(this.status);
   }
 }
 
-/** The problem that an answer which is no success tells of. */
+/** Converts an error response to a `Problem`. */
 export async function problemFrom(response: Response): Promise<Problem> {
   const body = await readJson(response);
   const text = (key: string, otherwise: string): string => {
@@ -28,9 +28,9 @@ export async function problemFrom(response: Response): Promise<Problem> {
   return new Problem(
     response.status,
     text("code", `http_${response.status}`),
-    text("title", "The server refused the request"),
+    text("title", "The server rejected the request"),
     text("detail", `${response.status} ${response.statusText}`.trim()),
-    text("way_out", "Try it again in a moment."),
+    text("way_out", "Try again in a moment."),
   );
 }
 
@@ -39,19 +39,19 @@ async function readJson(response: Response): Promise<Record<string, unknown>> {
     const value: unknown = await response.json();
     return typeof value === "object" && value !== null ? (value as Record<string, unknown>) : {};
   } catch {
-    return {}; // Something between here and the server answered with a page of its own.
+    return {}; // Probably a proxy's error page.
   }
 }
 
-/** Whatever was thrown, as a problem. `who` is the server that was asked. */
+/** Converts a thrown value to a `Problem`. `server` is named in the message. */
 export function asProblem(thrown: unknown, who: string): Problem {
   if (thrown instanceof Problem) return thrown;
   const late = thrown instanceof DOMException && thrown.name === "TimeoutError";
   return new Problem(
     0,
     late ? "timeout" : "unreachable",
-    late ? "The server takes too long" : "The server does not answer",
-    late ? `${who} has not answered in time` : `${who} cannot be reached`,
-    "This page goes on trying by itself. Check that the server runs and that the network reaches it.",
+    late ? "The request timed out" : "The server is not responding",
+    late ? `${who} did not respond in time` : `${who} cannot be reached`,
+    "Retrying automatically. Check that the server is running and reachable.",
   );
 }

@@ -1,34 +1,33 @@
-// Tokens that read one material each, for the addresses of tiles and pictures: what stands in an address is seen by others,
-// and this one's own token, which may do everything, must not be.
+// Read-only tokens for single materials, used in tile and image URLs. URLs can leak, so they must not contain the
+// user's own token.
 
 import type { Api } from "./api.ts";
 import { Problem } from "./problem.ts";
 import { authorization, token } from "./token.ts";
 
-/** The longest life that coordinators give, in seconds. */
+/** The maximum lifetime that coordinators allow. */
 const LIFE_S = 900;
-/** A new one is asked for this long before: a cluster without coordinators for minutes goes on being looked at. */
+/** Renews early, so that viewing survives a coordinator outage of several minutes. */
 const RENEW_AFTER_MS = 300_000;
-/** Clocks and requests under way take their time. */
+/** Allows for clock skew and requests in flight. */
 const MARGIN_MS = 30_000;
-/** Where coordinators give none, they are asked again after this. */
+/** Delay before retrying a failed renewal. */
 const AGAIN_AFTER_MS = 5_000;
 const KEPT_MAX = 500;
 
-/** What a request carries that says who asks. */
 export interface Carried {
-  /** For the address: of no use to anybody for anything but this material. */
+  /** Token for the URL, valid only for this material. */
   token?: string;
   headers: Record<string, string>;
 }
 
 export interface Ticket {
   carried(): Promise<Carried>;
-  /** The token for an address, where there is one just now. */
+  /** Returns the URL token, if a valid one is cached. */
   token(): string | undefined;
 }
 
-/** Where tokens are not checked. */
+/** For clusters without authentication. */
 export const FREE: Ticket = { carried: () => Promise.resolve({ headers: {} }), token: () => undefined };
 
 interface Entry {
@@ -53,7 +52,7 @@ export class Tickets {
     if (known === undefined) await this.ask(id);
     else if (Date.now() >= known.renewAtMs) void this.ask(id);
     const given = this.valid(id)?.token;
-    // The browser asks the node first whether it may send the header: slower, and better than not at all.
+    // Fall back to the header, which costs a CORS preflight.
     return given === undefined ? { headers: authorization() } : { token: given, headers: {} };
   }
 
@@ -62,7 +61,7 @@ export class Tickets {
     return entry !== undefined && Date.now() < entry.untilMs ? entry : undefined;
   }
 
-  /** Asks once for all who wait. */
+  /** Coalesces concurrent renewals. */
   private ask(id: string): Promise<void> {
     let asked = this.asking.get(id);
     if (asked === undefined) {
@@ -80,7 +79,7 @@ export class Tickets {
       const made = await this.api.post<{ token: string }>(`/v1/materials/${id}/tokens`, { expires_in_s: LIFE_S });
       entry = { token: made.token, renewAtMs: began + RENEW_AFTER_MS, untilMs };
     } catch (thrown) {
-      // Whoever may not ask for one has one already, or is told by the node what is wrong.
+      // After a 403, either the page's token is already a material token, or the node will report the error.
       const own = thrown instanceof Problem && thrown.status === 403;
       const again = began + AGAIN_AFTER_MS;
       const known = this.valid(id);

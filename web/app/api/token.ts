@@ -1,16 +1,16 @@
-// The access token, where the cluster asks for one. It comes once in the page's address (`?token=…`), is kept for this
-// tab only, and leaves the address bar, so that a copied link does not give it away.
+// The page's access token. A token passed as `?token=…` is stored for this tab and removed from the address bar, so
+// that copied links do not leak it.
 
 const KEY = "microtome.token";
-/** What is kept of a login, whose access token it is then. */
+/** Storage key of the session, if the token comes from a login. */
 export const LOGIN_KEY = "microtome.login";
 
-/** Moves a token from the page's address into this tab's storage. */
+/** Moves a token from the URL into this tab's storage. */
 export function takeTokenFromAddress(): void {
   const address = new URL(location.href);
   const given = address.searchParams.get("token");
   if (given === null) return;
-  // Whose token it is, nothing of a login before goes on.
+  // The token may belong to another user, so drop any earlier session.
   sessionStorage.removeItem(LOGIN_KEY);
   keepToken(given);
   address.searchParams.delete("token");
@@ -29,7 +29,7 @@ export function token(): string | undefined {
   return sessionStorage.getItem(KEY) || undefined;
 }
 
-/** The address with a token in its query: for tiles and images, which then need no preflight request. */
+/** Adds a token to the URL's query, so that tile and image requests need no CORS preflight. */
 export function withToken(url: string, given: string | undefined): string {
   if (given === undefined) return url;
   return `${url}${url.includes("?") ? "&" : "?"}token=${encodeURIComponent(given)}`;

@@ -1,4 +1,4 @@
-// The API's JSON, as the program's `proto` crate writes it. Only what the page reads is named here.
+// JSON types of the API, as defined in the `proto` crate. Only the fields that the page reads are listed.
 
 export interface Page<T> {
   items: T[];
@@ -14,11 +14,11 @@ export interface Replica {
   generation: number;
   /** Base URL of the node. */
   url: string;
-  /** Whether the node answers, as the leader sees it. */
+  /** Whether the leader considers the node reachable. */
   live: boolean;
-  /** Bytes that are there while it is receiving or copying, as its node last told. */
+  /** Bytes received or cloned so far, as last reported by the node. */
   offset?: number;
-  /** What it waits for though all of it has come: its check. */
+  /** Status of the check that a complete upload is waiting for. */
   check?: string;
 }
 
@@ -27,7 +27,7 @@ export interface Material {
   name: string;
   /** Bytes. */
   size: number;
-  /** Its sender tells the size later, and has not yet. */
+  /** True while the upload's length is deferred. */
   size_unknown?: boolean;
   media_type: string;
   blake3?: string;
@@ -36,13 +36,13 @@ export interface Material {
   population_live: number;
   replicas: Replica[];
   created_at: string;
-  /** When it is deleted, used or not. */
+  /** Expiry time, regardless of use. */
   expires_at?: string;
-  /** After how many seconds without a reader it is deleted. */
+  /** Seconds without a read after which the material expires. */
   idle_s?: number;
-  /** When somebody read it last, where that decides. */
+  /** Time of the last read, if idle expiry is set. */
   used_at?: string;
-  /** The run that made it; absent for what a person uploaded. */
+  /** The run that produced the material; absent for uploads. */
   origin?: { run: string };
   view: string;
 }
@@ -50,9 +50,9 @@ export interface Material {
 export interface NodeReport {
   disk_total: number;
   disk_free: number;
-  /** Somebody else filled the disk. */
+  /** Another process has filled the disk. */
   disk_full?: boolean;
-  /** Copies of which something is damaged and not mended yet. */
+  /** Number of replicas with unrepaired damage. */
   damaged?: number;
   scrub?: Scrub;
   stored: number;
@@ -65,7 +65,7 @@ export interface NodeReport {
   tiles_served: number;
 }
 
-/** A walk over all bytes: the present one, or else the last. */
+/** The current scrub, or the last one. */
 export interface Scrub {
   started_at: string;
   finished_at?: string;
@@ -75,7 +75,7 @@ export interface Scrub {
   damaged: number;
 }
 
-/** What a draining node still has. */
+/** Work remaining on a draining node. */
 export interface Drain {
   copies: number;
   uploads: number;
@@ -114,12 +114,12 @@ export interface Cluster {
   coordinators: Coordinator[];
   nodes: number;
   nodes_up: number;
-  /** Whether tokens are checked; versions before did not say. */
+  /** Whether authentication is enabled. Older versions omit it. */
   auth?: "on" | "off";
   materials: number;
   bytes: number;
   healing: { materials: number; copies: number; bytes_left: number; bytes_per_s: number; seconds_left?: number };
-  /** Copies are being moved until the nodes are equally full. */
+  /** Present during a rebalance. */
   rebalance?: { copies: number; bytes_left: number; seconds_left?: number };
 }
 

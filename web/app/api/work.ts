@@ -1,19 +1,19 @@
-// The API's JSON about work: pipelines, runs, batches, schedules. Only what the page reads is named here.
+// JSON types for pipelines, runs, batches and schedules. Only the fields that the page reads are listed.
 
 export type RunState = "waiting" | "initializing" | "running" | "finalizing" | "paused" | "done" | "error" | "canceled";
 
-/** A pipeline's parameters, and what it found: whatever its author likes. */
+/** Parameters or results, in a format that the pipeline defines. */
 export type Values = Record<string, unknown>;
 
 export interface Output {
-  /** What it is to the pipeline: `mask`, `summary`. */
+  /** The output's name in the pipeline: `mask`, `summary`. */
   name: string;
   material: string;
 }
 
 export interface Run {
   id: string;
-  /** With its version where it was installed: `count-cells@1.4.0`. */
+  /** Includes the version for installed pipelines: `count-cells@1.4.0`. */
   pipeline: string;
   name: string;
   inputs: string[];
@@ -21,20 +21,20 @@ export interface Run {
   state: RunState;
   progress: { value: number; label: string };
   node?: string;
-  /** Changes when it begins anew. */
+  /** Changes when the run restarts. */
   attempt: number;
   attempts: number;
   outputs: Output[];
   result?: Values;
   /** Why it failed, or what it waits for. */
   reason?: string;
-  /** The last lines that its program wrote, once it has ended. */
+  /** The last lines of the program's output, once the run has ended. */
   logs?: { stdout?: string; stderr?: string };
   bytes_moved: number;
   priority: number;
-  /** The runs that work on its shares. */
+  /** Ids of the shards of a split run. */
   parts?: string[];
-  /** The run that it is a part of. */
+  /** The split run that this shard belongs to. */
   part_of?: string;
   batch?: string;
   created_at: string;
@@ -52,12 +52,11 @@ export interface NewRun {
   notify?: string[];
 }
 
-/** Whether nothing happens to the run any more. */
 export function isFinal(state: RunState): boolean {
   return state === "done" || state === "error" || state === "canceled";
 }
 
-/** JSON Schema of one parameter, as far as the page draws it. */
+/** The subset of a parameter's JSON Schema that the page renders. */
 export interface ParameterSchema {
   type?: string | string[];
   title?: string;
@@ -84,9 +83,9 @@ export interface Manifest {
   inputs?: { min: number; max: number };
   licence?: string;
   contacts?: string[];
-  /** The interface that it was written for. */
+  /** The API version that the package targets. */
   api?: string;
-  /** Hosts that it connects to, where the operator grants them. */
+  /** Hosts that the pipeline needs the operator to grant. */
   network?: string[];
   /** Paths in its package. */
   icon?: string;
@@ -95,7 +94,7 @@ export interface Manifest {
 
 export interface Pipeline {
   id: string;
-  /** What runs are submitted with; empty until it is known. */
+  /** The name used to submit runs; empty until it is known. */
   name: string;
   version: string;
   description: string;
@@ -106,12 +105,12 @@ export interface Pipeline {
   reason?: string;
   manifest?: Manifest;
   form: FormSchema;
-  /** The material that it came as. */
+  /** Id of the package's material. */
   package?: string;
   created_at?: string;
 }
 
-/** `POST /v1/batches`: either `inputs` or `space` says what to work on. */
+/** `POST /v1/batches`. Either `inputs` or `space` selects the files. */
 export interface NewBatch {
   pipeline: string;
   name?: string;
@@ -129,7 +128,7 @@ export interface Tally {
   done: number;
   failed: number;
   canceled: number;
-  /** Of those that are done or failed: by an earlier batch. */
+  /** Number of done or failed runs that come from an earlier batch. */
   earlier: number;
 }
 
@@ -147,7 +146,7 @@ export interface Batch {
   parameters: Values;
   state: "running" | "done" | "canceled";
   runs: Tally;
-  /** The first of those that failed. */
+  /** The first few failures. */
   failures?: BatchFailure[];
   schedule?: string;
   created_at: string;
@@ -157,11 +156,10 @@ export interface Batch {
 /** `POST /v1/schedules` */
 export interface NewSchedule {
   name: string;
-  /** In UTC. */
-  /** Empty where it begins on something else. */
+  /** In UTC. Empty if the schedule has another trigger. */
   cron: string;
   on_arrival?: boolean;
-  /** The schedule whose batches it begins after. */
+  /** The schedule whose finished batches trigger this one. */
   after?: string;
   batch: NewBatch;
   overlap: "skip" | "queue" | "replace";
@@ -173,7 +171,7 @@ export interface Schedule extends NewSchedule {
   enabled: boolean;
   next_at?: string;
   last_batch?: string;
-  /** Why nothing was begun the last time. */
+  /** Why the last trigger started no batch. */
   reason?: string;
   created_at: string;
 }

@@ -1,4 +1,4 @@
-// All batches: what became of each one's runs, and what failed.
+// Lists batches with their progress and failures.
 
 import type { Batch, BatchFailure } from "../api/work.ts";
 import { KeyedList, h, refill, setShown, setText } from "../dom.ts";
@@ -12,13 +12,13 @@ import { FilterBar } from "./filter_bar.ts";
 import { type TallyShare, tallyShares, tallyWords } from "./tally.ts";
 
 const KINDS: [string, string][] = [
-  ["running", "Under way"],
+  ["running", "In progress"],
   ["failed", "With failures"],
   ["done", "Done"],
   ["canceled", "Cancelled"],
 ];
 const CHIPS: Record<string, [Tone, string]> = {
-  running: ["busy", "Under way"],
+  running: ["busy", "In progress"],
   failed: ["bad", "With failures"],
   done: ["good", "Done"],
   canceled: ["quiet", "Cancelled"],
@@ -65,14 +65,14 @@ export class BatchesBoard {
     const picked = this.filter.pick(batches ?? [], kindOf, ({ id, name, pipeline, schedule }) =>
       [id, name, pipeline, schedule].join(" "),
     );
-    // The one that a link names comes first.
+    // The batch named in the URL comes first.
     const sorted = picked.toSorted((a, b) => Number(b.id === place.item) - Number(a.id === place.item));
     this.list.show(sorted.slice(0, SHOWN_MAX));
     const cut = picked.length > SHOWN_MAX ? `The newest ${SHOWN_MAX} of ${count(picked.length)} are listed.` : "";
     const none =
       batches?.length === 0
-        ? "No batches yet: choose several slides for an analysis, and each has a run of its own."
-        : "No batch is like this.";
+        ? "No batches yet. Start an analysis on several slides to create one."
+        : "No matching batches.";
     setText(this.note, batches === undefined ? "" : picked.length === 0 ? none : cut);
   }
 }
@@ -93,11 +93,11 @@ class BatchCard {
     "button",
     { type: "button", class: "button", onclick: () => void this.startAgain() },
     icon("again"),
-    "Run again what failed",
+    "Retry failed runs",
   );
   private readonly failures = h("ul", { class: "failures" });
   private batch: Batch;
-  /** As it was last told with what failed: lists leave that out. */
+  /** The last version of the batch that included its failures, which list responses omit. */
   private told: Batch | undefined;
   private looking = false;
 
@@ -108,8 +108,8 @@ class BatchCard {
   ) {
     this.batch = batch;
     const refuse = (thrown: unknown): void => parts.notices.refuse(thrown);
-    this.cancel = confirmButton("Cancel", "End all its runs?", () => void parts.batches.cancel(batch.id).catch(refuse));
-    const runs = h("button", { type: "button", class: "button", onclick: () => showRuns(batch.id) }, "Its runs");
+    this.cancel = confirmButton("Cancel", "Cancel all its runs?", () => void parts.batches.cancel(batch.id).catch(refuse));
+    const runs = h("button", { type: "button", class: "button", onclick: () => showRuns(batch.id) }, "View runs");
     const head = h("div", { class: "row-head" }, this.name, this.chip);
     this.element = h(
       "article",
@@ -133,7 +133,7 @@ class BatchCard {
     setText(this.chip, text);
     this.chip.className = `chip ${tone}`;
     const by =
-      batch.schedule && `begun by ${schedules?.find(({ id }) => id === batch.schedule)?.name ?? batch.schedule}`;
+      batch.schedule && `started by ${schedules?.find(({ id }) => id === batch.schedule)?.name ?? batch.schedule}`;
     const about = [
       batch.id,
       batch.name !== batch.pipeline && pipelineTitle(batch.pipeline),
@@ -152,7 +152,7 @@ class BatchCard {
       const left = batch.runs.failed - failures.length;
       return [
         ...failures.map((failure) => this.failure(failure)),
-        left > 0 && h("li", { class: "muted" }, `and ${count(left)} more, among its runs`),
+        left > 0 && h("li", { class: "muted" }, `and ${count(left)} more in the run list`),
       ];
     });
   }
@@ -175,7 +175,7 @@ class BatchCard {
     this.looking = true;
     const end = (told: Batch | undefined): void => {
       this.looking = false;
-      if (!told) return; // It is asked for again with the next change.
+      if (!told) return; // Retried on the next update.
       this.told = told;
       this.update(this.batch);
     };

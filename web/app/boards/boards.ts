@@ -1,5 +1,5 @@
-// The parts of the console beside the slides: files, runs, pipelines, batches, schedules. One of them at a time covers the page
-// below the bar.
+// The console's sections other than the slides: files, runs, pipelines, batches and schedules. The active board fills
+// the page below the top bar.
 
 import { BOARDS, type Board } from "../address.ts";
 import type { Api } from "../api/api.ts";
@@ -22,7 +22,7 @@ import { PipelinesBoard } from "./pipelines_board.ts";
 import { RunsBoard } from "./runs_board.ts";
 import { SchedulesBoard } from "./schedules_board.ts";
 
-/** What all boards share. */
+/** Services shared by all boards. */
 export interface BoardParts {
   api: Api;
   store: Store<State>;
@@ -34,9 +34,9 @@ export interface BoardParts {
   leaflets: Leaflets;
   notices: Notices;
   go: (path: string) => void;
-  /** Opens the form that begins work. */
+  /** Opens the submit dialog. */
   submit: (preset: Preset) => void;
-  /** Opens the run's slide with what it made laid over it. */
+  /** Opens the run's slide with its overlays. */
   showOnSlide: (run: Run) => void;
 }
 
@@ -50,7 +50,7 @@ const TITLES: Record<Board, string> = {
 
 export class Boards {
   readonly element: HTMLElement;
-  /** Which part of the console is shown, and the way to the others. */
+  /** The navigation links. */
   readonly links: HTMLElement;
   private readonly boards: Record<Board, { element: HTMLElement; filter: FilterBar }>;
 
@@ -70,14 +70,14 @@ export class Boards {
     this.element = h("div", { class: "boards", hidden: true }, ...BOARDS.map((board) => this.boards[board].element));
     this.links = this.createLinks();
     parts.store.watch(["place", "offline"], ({ place, offline }) => {
-      // Who has to log in is asked on the stage.
+      // The login form is in the viewer area, so do not cover it.
       setShown(this.element, place.board !== undefined && !wantsLogin(offline));
       for (const board of BOARDS) setShown(this.boards[board].element, board === place.board);
       if (place.board !== undefined) document.title = `${TITLES[place.board]} · Microtome`;
     });
   }
 
-  /** Whether there was a board to search on. */
+  /** Returns false if no board is open. */
   focusSearch(): boolean {
     const { board } = this.parts.store.state.place;
     if (board !== undefined) this.boards[board].filter.focus();
@@ -99,9 +99,9 @@ export class Boards {
       }
       const count = runs.filter((run) => !isFinal(run.state)).length;
       setText(active, String(count));
-      active.title = `${count} under way`;
+      active.title = `${count} in progress`;
       setShown(active, count > 0);
     });
-    return h("nav", { class: "places", "aria-label": "Parts of the console" }, slides, ...links);
+    return h("nav", { class: "places", "aria-label": "Sections" }, slides, ...links);
   }
 }

@@ -1,4 +1,4 @@
-// A button for what cannot be undone: it asks once more, in its own place.
+// A button for irreversible actions, which needs a second click to confirm.
 
 import { h, setText } from "../dom.ts";
 

@@ -1,4 +1,4 @@
-// The files of spaces by their keys, one folder at a time. Messages about files that have arrived lead here.
+// Browses the files of a space, one folder at a time. Upload notifications link here.
 
 import type { Page } from "../api/types.ts";
 import { asProblem } from "../api/problem.ts";
@@ -25,16 +25,16 @@ interface SpaceFiles extends Page<SpaceFile> {
   prefixes?: string[];
 }
 
-/** What one line leads to: a space, a folder or a file. */
+/** A row for a space, folder or file. */
 interface Entry {
   name: string;
   address: string;
   about: string;
-  /** Of a file. */
+  /** Set only for files. */
   material?: string;
 }
 
-/** How the address of a space's folder names it: `/spaces/lab/2026/`. */
+/** Parses the part after `/spaces/` in a path such as `/spaces/lab/2026/`. */
 export function folderInAddress(item: string): { space: string; prefix: string } | undefined {
   const [space = "", ...folders] = item.split("/").map((part) => decodeURIComponent(part));
   return space === "" ? undefined : { space, prefix: folders.join("/") };
@@ -75,7 +75,7 @@ export class FilesBoard {
     const folder = folderInAddress(item);
     this.path.replaceChildren(...trail(folder?.space, folder?.prefix ?? ""));
     this.rows.replaceChildren();
-    setText(this.note, "Looking …");
+    setText(this.note, "Loading …");
     try {
       const found = folder === undefined ? await this.spaces() : await this.files(folder.space, folder.prefix);
       if (this.shown !== item) return;
@@ -116,7 +116,7 @@ export class FilesBoard {
   private show(): void {
     const picked = this.filter.pick(this.entries, () => "", ({ name }) => name);
     this.rows.replaceChildren(...picked.map((entry) => this.row(entry)));
-    setText(this.note, picked.length > 0 ? "" : this.entries.length > 0 ? "Nothing of that name." : "Nothing is here.");
+    setText(this.note, picked.length > 0 ? "" : this.entries.length > 0 ? "No matches." : "No files.");
   }
 
   private row({ name, address, about, material }: Entry): HTMLElement {
@@ -142,7 +142,6 @@ export class FilesBoard {
   }
 }
 
-/** All pages of a list. */
 async function every<T extends Page<unknown>>(page: (query: string) => Promise<T>): Promise<T[]> {
   const pages: T[] = [];
   let cursor: string | undefined;
@@ -154,7 +153,6 @@ async function every<T extends Page<unknown>>(page: (query: string) => Promise<T
   return pages;
 }
 
-/** Where one is, each part a link. */
 function trail(space: string | undefined, prefix: string): (Node | string)[] {
   const all = h("a", { href: "/spaces" }, "Files");
   if (space === undefined) return [all];

@@ -1,17 +1,16 @@
-// Finds things on a board: by a part of their text, and by kind, with how many there are of each.
+// Filters a board by text and kind, and shows a count for each kind.
 
 import { h, setShown, setText } from "../dom.ts";
 import { icon } from "../icons.ts";
 
 export class FilterBar {
   readonly element: HTMLElement;
-  /** Told after each change. */
   onChange: () => void = () => {};
   private kind = "";
   private readonly search: HTMLInputElement;
   private readonly buttons = new Map<string, { button: HTMLButtonElement; count: HTMLElement }>();
 
-  /** @param kinds what things are told apart by: key and label */
+  /** @param kinds key and label of each filter button */
   constructor(placeholder: string, kinds: readonly [key: string, label: string][]) {
     this.search = h("input", {
       type: "search",
@@ -35,7 +34,7 @@ export class FilterBar {
       "div",
       { class: "filter" },
       h("label", { class: "search" }, icon("search"), this.search),
-      h("div", { class: "kinds", role: "group", "aria-label": "Which" }, ...buttons),
+      h("div", { class: "kinds", role: "group", "aria-label": "Filter" }, ...buttons),
     );
   }
 
@@ -44,13 +43,13 @@ export class FilterBar {
     this.search.select();
   }
 
-  /** Looks for this text, among all kinds. */
+  /** Sets the search text and clears the kind filter. */
   look(text: string): void {
     this.search.value = text;
     this.turn("");
   }
 
-  /** Those that are looked for. All words must stand in a thing's text. */
+  /** Returns the items of the selected kind that contain all search words, and updates the counts. */
   pick<T>(items: readonly T[], kindOf: (item: T) => string, textOf: (item: T) => string): T[] {
     const words = this.search.value.toLowerCase().split(/\s+/).filter(Boolean);
     const named = words.length === 0 ? items : items.filter((item) => hasAll(textOf(item).toLowerCase(), words));
@@ -58,7 +57,7 @@ export class FilterBar {
     for (const item of named) counts.set(kindOf(item), (counts.get(kindOf(item)) ?? 0) + 1);
     for (const [key, { button, count }] of this.buttons) {
       setText(count, String(counts.get(key) ?? 0));
-      // What there is none of is not in the way.
+      // Hide empty kinds.
       setShown(button, key === "" || key === this.kind || counts.has(key));
     }
     return this.kind === "" ? [...named] : named.filter((item) => kindOf(item) === this.kind);

@@ -1,13 +1,13 @@
-// A package's text as its author meant it: the part of Markdown that such texts use. What it does not know stays as it is
-// written. It makes elements, never markup: the text is somebody else's.
+// Renders the subset of Markdown used in package documents; other syntax stays literal. The text is untrusted, so this
+// creates elements and never parses HTML.
 
 import { type Child, h } from "../dom.ts";
 
 export interface Block {
   kind: "heading" | "paragraph" | "list" | "table" | "code";
-  /** Of a heading, from 1. */
+  /** Heading level, from 1. */
   level?: number;
-  /** A list's entries, a table's rows, else one. */
+  /** List items, table rows or code lines; otherwise a single line. */
   lines: string[];
 }
 
@@ -70,7 +70,7 @@ function element({ kind, level = 1, lines }: Block): HTMLElement {
   }
 }
 
-/** Code, what is strong, and links to other pages. */
+/** Renders inline code, bold text and external links. */
 function inline(text: string): Child[] {
   const parts = text.split(/(`[^`]+`|\*\*[^*]+\*\*|\[[^\]]+\]\(https?:\/\/[^\s)]+\))/);
   return parts.map((part) => {

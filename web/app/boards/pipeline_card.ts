@@ -1,4 +1,4 @@
-// One pipeline: what it does, who answers for it, under which licence, and what stands in its package.
+// A pipeline's card: description, contacts, licence and documents.
 
 import type { Pipeline } from "../api/work.ts";
 import { type Child, h, refill, setShown, setText } from "../dom.ts";
@@ -13,7 +13,7 @@ import { confirmButton } from "./confirm.ts";
 import { fromMarkdown } from "./markdown.ts";
 
 const KINDS = { process: "Program", wasm: "WebAssembly", container: "Container" };
-/** Documents that are shown in the page; others are saved. */
+/** Documents that are displayed in the page. Others are downloaded. */
 const TEXTS = /(^|\/)[^./]+(\.(md|txt))?$/i;
 const SAVED_WITHIN_MS = 120_000;
 
@@ -67,7 +67,7 @@ export class PipelineCard {
     this.chip.className = `chip ${tone}`;
     setText(
       this.does,
-      state === "error" ? failureWords(reason) : description || failureWords(reason ?? "A node examines the package"),
+      state === "error" ? failureWords(reason) : description || failureWords(reason ?? "Checking the package"),
     );
     this.does.classList.toggle("bad", state === "error");
     showBar(this.bar, isOnItsWay(pipeline) ? (state === "initializing" ? "unknown" : progress) : undefined);
@@ -82,7 +82,7 @@ export class PipelineCard {
     refill(this.about, [manifest, version, file], () => this.facts(this.pipeline));
   }
 
-  /** Once. Without one there is a picture of the page's own. */
+  /** Loads the icon once. Packages without one keep the default. */
   private showIcon(): void {
     if (this.looked) return;
     this.looked = true;
@@ -94,7 +94,7 @@ export class PipelineCard {
     );
   }
 
-  /** Shows a text in the page, and saves any other document. */
+  /** Displays a text document, or downloads any other kind. */
   private async openDocument(path: string): Promise<void> {
     const document = await this.parts.leaflets.read(this.pipeline.id, path);
     if (TEXTS.test(path)) {
@@ -115,7 +115,7 @@ export class PipelineCard {
   private facts({ manifest, version, package: file }: Pipeline): Child[] {
     const facts: Child[] = [manifest ? KINDS[manifest.kind] : version && `Version ${version}`];
     const { licence, contacts = [], documents = [], api, network = [] } = manifest ?? {};
-    if (api !== undefined) facts.push(`Interface ${api}`);
+    if (api !== undefined) facts.push(`API ${api}`);
     if (network.length > 0) facts.push(`Connects to ${network.join(", ")}`);
     if (licence) facts.push(licenceLink(licence));
     facts.push(...contacts.map(contactLink));
@@ -138,7 +138,7 @@ function nameOf(path: string): string {
   return path.split("/").pop() ?? path;
 }
 
-/** A package's own text. */
+/** Shows a package document in a dialog. */
 function showText(title: string, text: string): void {
   const close = h(
     "button",
@@ -158,23 +158,23 @@ function showText(title: string, text: string): void {
 function stateWords({ state, built_in: builtIn, progress }: Pipeline): [Tone, string] {
   switch (state) {
     case "initializing":
-      return ["quiet", "Waits for a node"];
+      return ["quiet", "Waiting for a node"];
     case "installing":
       return ["busy", `Installing, ${percent(progress)}`];
     case "ready":
-      return builtIn ? ["quiet", "Part of the program"] : ["good", "Ready"];
+      return builtIn ? ["quiet", "Built-in"] : ["good", "Ready"];
     case "error":
-      return ["bad", "Refused"];
+      return ["bad", "Rejected"];
   }
 }
 
-/** A single licence of SPDX's list has a page there; a choice of several, or one of the author's own, has none. */
+/** Links single SPDX identifiers. Licence expressions and custom licences have no page. */
 function licenceLink(licence: string): Child {
   if (!/^[A-Za-z0-9.+-]+$/.test(licence) || licence.startsWith("LicenseRef")) return licence;
   return h("a", { href: `https://spdx.org/licenses/${licence}.html`, target: "_blank", rel: "noopener" }, licence);
 }
 
-/** `Ada Lovelace <ada@lab.example>`, an address alone, or a page. */
+/** Accepts `Ada Lovelace <ada@lab.example>`, a bare e-mail address or a URL. */
 export function contactLink(contact: string): Child {
   const page = /^https?:\/\/\S+$/.exec(contact)?.[0];
   if (page !== undefined) return h("a", { href: page, target: "_blank", rel: "noopener" }, new URL(page).host);

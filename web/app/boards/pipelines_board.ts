@@ -1,4 +1,4 @@
-// All pipelines: the program's own, installed ones, and packages on their way.
+// Lists built-in and installed pipelines, and packages being installed.
 
 import type { Pipeline } from "../api/work.ts";
 import { KeyedList, h, setShown, setText } from "../dom.ts";
@@ -13,15 +13,15 @@ import { FilterBar } from "./filter_bar.ts";
 import { PipelineCard } from "./pipeline_card.ts";
 
 const KINDS: [string, string][] = [
-  ["own", "Part of the program"],
+  ["own", "Built-in"],
   ["installed", "Installed"],
-  ["arriving", "On their way"],
-  ["refused", "Refused"],
+  ["arriving", "Installing"],
+  ["refused", "Rejected"],
 ];
 
 export class PipelinesBoard {
   readonly element: HTMLElement;
-  readonly filter = new FilterBar("Find a pipeline by name or what it does", KINDS);
+  readonly filter = new FilterBar("Find a pipeline by name or description", KINDS);
   private readonly list: KeyedList<Pipeline, PipelineCard>;
   private readonly packages: KeyedList<Progress, PackageRow>;
   private readonly note = h("p", { class: "muted board-note" });
@@ -49,9 +49,9 @@ export class PipelinesBoard {
     const hint = h(
       "p",
       { class: "muted" },
-      "A package is a .zip, .tar.gz, .tar.xz or .tar.zst; drop it here. ",
+      "Drop a package here (.zip, .tar.gz, .tar.xz or .tar.zst). ",
       h("code", {}, "microtome pipeline new"),
-      " makes one to begin with.",
+      " creates a template.",
     );
     this.element = h(
       "section",
@@ -77,7 +77,7 @@ export class PipelinesBoard {
       [id, name, description, reason].join(" "),
     );
     this.list.show(picked.toSorted(byNameNewestFirst));
-    setText(this.note, pipelines !== undefined && picked.length === 0 ? "No pipeline is like this." : "");
+    setText(this.note, pipelines !== undefined && picked.length === 0 ? "No matching pipelines." : "");
   }
 }
 
@@ -87,7 +87,7 @@ function kindOf(pipeline: Pipeline): string {
   return pipeline.state === "ready" ? "installed" : "refused";
 }
 
-/** What is on its way, or was refused, wants to be seen; then installed ones, then the program's own. */
+/** Pending and rejected packages come first, then installed pipelines, then built-in ones. */
 function byNameNewestFirst(a: Pipeline, b: Pipeline): number {
   const rank = (pipeline: Pipeline): number => ["arriving", "refused", "installed", "own"].indexOf(kindOf(pipeline));
   const [first, second] = [a, b].map(({ name }) => name.split("@")[0] ?? "");
@@ -98,7 +98,7 @@ function byNameNewestFirst(a: Pipeline, b: Pipeline): number {
   );
 }
 
-/** A package that is being sent, or was not taken. */
+/** A package that is uploading or was rejected. */
 class PackageRow {
   readonly element: HTMLElement;
   private readonly line = h("p", { class: "muted" });

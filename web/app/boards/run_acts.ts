@@ -1,4 +1,4 @@
-// The buttons that halt a run, let it go on, end it or do it again: those that its state allows.
+// Buttons to pause, resume, cancel or repeat a run, depending on its state.
 
 import type { Run } from "../api/work.ts";
 import { h, setShown } from "../dom.ts";
@@ -9,7 +9,7 @@ import { pipelineTitle, runActs } from "../panels/run_words.ts";
 
 const BUTTONS: [RunAct | "again", IconName, string][] = [
   ["pause", "pause", "Pause"],
-  ["resume", "play", "Go on"],
+  ["resume", "play", "Resume"],
   ["cancel", "close", "Cancel"],
   ["again", "again", "Run again"],
 ];
@@ -19,7 +19,6 @@ export class RunActs {
   private readonly buttons: [RunAct | "again", HTMLButtonElement][];
   private run: Run | undefined;
 
-  /** @param spelled with their names beside the icons */
   constructor(
     private readonly runs: Runs,
     private readonly notices: Notices,

@@ -1,4 +1,4 @@
-// All that is known of one run: how it stands, what it was given, what it made, what its program wrote.
+// Details of a run: state, inputs, results and log.
 
 import { type Run, isFinal } from "../api/work.ts";
 import { type Child, h, refill, setShown, setText } from "../dom.ts";
@@ -97,7 +97,7 @@ export class RunDetails {
     const last = logs?.stderr || logs?.stdout;
     refill(this.failure, [reason, last], () => [
       h("p", {}, failureWords(reason)),
-      last !== undefined && h("p", { class: "muted" }, "The last that it wrote:"),
+      last !== undefined && h("p", { class: "muted" }, "Last output:"),
       last !== undefined && h("pre", {}, last.split("\n").slice(-8).join("\n")),
     ]);
   }
@@ -107,7 +107,7 @@ export class RunDetails {
     setShown(this.found, found.length > 0);
     const overlaid = state === "done" && inputs.length === 1 && outputs.some(isOverlay);
     refill(this.found, [found, overlaid, this.run?.id], () => [
-      h("h3", {}, "Found"),
+      h("h3", {}, "Results"),
       h("dl", { class: "facts" }, ...factRows(found.map(({ label, value }) => [capital(label), value]))),
       overlaid &&
         h(
@@ -122,7 +122,7 @@ export class RunDetails {
       .map(({ name, material }) => ({ name, material, file: this.parts.names.of(material) }));
     setShown(this.made, outputs.length > 0);
     refill(this.made, [named, outputs.length], () => [
-      h("h3", {}, "Made"),
+      h("h3", {}, "Output files"),
       h("ul", { class: "files" }, ...named.map(({ name, material, file }) => this.output(name, material, file))),
       outputs.length > LISTED_MAX && h("p", { class: "muted" }, `and ${plural(outputs.length - LISTED_MAX, "other")}`),
     ]);
@@ -148,15 +148,15 @@ export class RunDetails {
     const { names, store } = this.parts;
     const inputs = run.inputs.slice(0, LISTED_MAX).map((id) => ({ id, name: names.of(id) }));
     const parameters = Object.entries(run.parameters);
-    const facts: [string, string][] = [["Number", run.id]];
+    const facts: [string, string][] = [["ID", run.id]];
     const named = ownName(run, inputs[0]?.name ?? "");
     if (named !== undefined) facts.push(["Name", named]);
     const node = nodeName(this.parts, run.node);
     if (node) facts.push(["Node", node]);
     facts.push(["Priority", String(run.priority)], ["Submitted", clock(run.created_at)]);
-    if (run.started_at) facts.push(["Begun", clock(run.started_at)]);
+    if (run.started_at) facts.push(["Started", clock(run.started_at)]);
     if (run.ended_at)
-      facts.push(["Took", took(run) ?? ""], ["Bytes moved", run.bytes_moved === 0 ? "None" : bytes(run.bytes_moved)]);
+      facts.push(["Duration", took(run) ?? ""], ["Data transferred", run.bytes_moved === 0 ? "None" : bytes(run.bytes_moved)]);
     if (run.attempts > 1) facts.push(["Attempts", String(run.attempts)]);
     const batch = store.state.batches?.find((candidate) => candidate.id === run.batch);
     refill(this.facts, [facts, inputs, parameters, batch?.name], () => {
@@ -174,7 +174,7 @@ export class RunDetails {
         typeof value === "string" ? value : JSON.stringify(value),
       ]);
       return [
-        h("h3", {}, "On"),
+        h("h3", {}, "Inputs"),
         h("ul", { class: "files" }, ...links),
         run.inputs.length > LISTED_MAX &&
           h("p", { class: "muted" }, `and ${plural(run.inputs.length - LISTED_MAX, "other")}`),
@@ -198,7 +198,6 @@ export class RunDetails {
   }
 }
 
-/** In the reader's own time. */
 export function clock(time: string): string {
   return new Date(time).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "short" });
 }

@@ -1,4 +1,4 @@
-// A run's log as it is written. It scrolls along with what comes, unless its reader has scrolled up.
+// A run's live log. Scrolls automatically unless the user has scrolled up.
 
 import { asProblem } from "../api/problem.ts";
 import { type Run, isFinal } from "../api/work.ts";
@@ -9,7 +9,7 @@ import { nodeName } from "./run_row.ts";
 
 /** Characters that are kept on the page. */
 const SHOWN_MAX = 400_000;
-/** So near to its end, in pixels, a reader counts as being there. */
+/** Distance from the bottom within which automatic scrolling stays on. */
 const NEAR_PX = 24;
 
 export class RunLog {
@@ -23,11 +23,11 @@ export class RunLog {
   });
   private readonly note = h("p", { class: "muted" });
   private readonly tabs: HTMLButtonElement[];
-  private readonly of = h("select", { "aria-label": "Log of", onchange: () => this.restart() });
+  private readonly of = h("select", { "aria-label": "Log source", onchange: () => this.restart() });
   private readonly down = h(
     "button",
     { type: "button", class: "button to-end", onclick: () => this.toEnd() },
-    "To the end",
+    "Jump to end",
   );
   private which: LogStream = "stdout";
   private run: Run | undefined;
@@ -43,13 +43,13 @@ export class RunLog {
         { type: "button", title, "aria-pressed": String(which === this.which), onclick: () => this.turn(which) },
         which,
       );
-    this.tabs = [tab("stdout", "What its program tells"), tab("stderr", "What its program complains of")];
+    this.tabs = [tab("stdout", "Standard output"), tab("stderr", "Standard error")];
     const head = h(
       "div",
       { class: "log-head" },
       h("h3", {}, "Log"),
       this.of,
-      h("div", { class: "tabs", role: "group", "aria-label": "Which" }, ...this.tabs),
+      h("div", { class: "tabs", role: "group", "aria-label": "Log stream" }, ...this.tabs),
     );
     this.element = h(
       "div",
@@ -69,7 +69,7 @@ export class RunLog {
     this.begin();
   }
 
-  /** The parts of the run, which write logs of their own. */
+  /** Sets the run's shards, each of which has a separate log. */
   offer(shares: readonly Run[]): void {
     this.shares = shares;
     setShown(this.of, shares.length > 0);
@@ -78,9 +78,9 @@ export class RunLog {
       shares.map((share) => [share.id, share.node]),
       () => {
         const parts = shares.map((share, index) =>
-          h("option", { value: share.id }, `Part ${index + 1}, ${nodeName(this.parts, share.node) ?? "waiting"}`),
+          h("option", { value: share.id }, `Shard ${index + 1}, ${nodeName(this.parts, share.node) ?? "waiting"}`),
         );
-        return [...parts, h("option", { value: "" }, "What joins the parts")];
+        return [...parts, h("option", { value: "" }, "Merge step")];
       },
     );
     this.begin();
@@ -102,11 +102,11 @@ export class RunLog {
     return this.shares.find((share) => share.id === this.of.value) ?? this.run;
   }
 
-  /** Reads the log that is wanted, if that is not done already. Each attempt has one of its own. */
+  /** Starts following the selected log, unless it is already shown. Each attempt has a separate log. */
   private begin(): void {
     const run = this.read;
     const key = run && (run.node !== undefined || isFinal(run.state)) ? `${run.id} ${run.attempt} ${this.which}` : "";
-    if (key === "" && run && !isFinal(run.state)) setText(this.note, "It has not begun yet.");
+    if (key === "" && run && !isFinal(run.state)) setText(this.note, "The run has not started yet.");
     if (key === this.shown) return;
     this.shown = key;
     this.abort.abort();
@@ -123,7 +123,7 @@ export class RunLog {
     const silent = (): void =>
       setText(
         this.note,
-        tail.text !== "" ? "" : isFinal(now().state) ? "It has written nothing." : "It has written nothing yet.",
+        tail.text !== "" ? "" : isFinal(now().state) ? "No output." : "No output yet.",
       );
     silent();
     try {
@@ -132,7 +132,7 @@ export class RunLog {
         if (tail.add(text)) this.text.append(text);
         else this.text.textContent = tail.text;
         if (this.follows) this.text.scrollTop = this.text.scrollHeight;
-        setText(this.note, tail.cut ? "The beginning is left out here; 'microtome logs' has all of it." : "");
+        setText(this.note, tail.cut ? "Earlier output is hidden. Use 'microtome logs' to see it." : "");
       });
       if (!signal.aborted && tail.text === "") silent();
     } catch (thrown) {
@@ -152,7 +152,7 @@ export class RunLog {
   }
 }
 
-/** The program's own analyses, which are named without a version, write nothing. */
+/** Built-in analyses, whose names have no version, write no log. */
 function writes(run: Run | undefined): boolean {
   return run?.pipeline.includes("@") === true;
 }

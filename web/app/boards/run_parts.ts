@@ -1,5 +1,4 @@
-// The parts of a run that is parted among nodes, each with its own progress. No event tells of them: they are asked for
-// while somebody looks.
+// Progress of a split run's shards. Shards have no events, so they are polled while displayed.
 
 import { type Run, isFinal } from "../api/work.ts";
 import { KeyedList, h, setShown, setText } from "../dom.ts";
@@ -21,7 +20,6 @@ export class RunParts {
   private whole: Run | undefined;
   private shares: Run[] = [];
 
-  /** @param known is told them whenever they have changed */
   constructor(
     private readonly parts: BoardParts,
     private readonly known: (shares: Run[]) => void,
@@ -32,7 +30,7 @@ export class RunParts {
       (run) => run.id,
       () => new PartRow(parts),
     );
-    this.element = h("div", { class: "section", hidden: true }, h("h3", {}, "Parted among nodes"), rows);
+    this.element = h("div", { class: "section", hidden: true }, h("h3", {}, "Processed by"), rows);
   }
 
   show(whole: Run | undefined): void {

@@ -1,4 +1,4 @@
-// One run in the list: what it is, where it stands, how long still, and what can be done about it.
+// A row in the run list: name, state, remaining time and actions.
 
 import { type Run, isFinal } from "../api/work.ts";
 import { h, setShown, setText } from "../dom.ts";

@@ -1,4 +1,4 @@
-// All runs: found by state and text, with the one that is looked at beside them.
+// The filterable run list, next to the selected run's details.
 
 import { asProblem } from "../api/problem.ts";
 import { type Run, type RunState } from "../api/work.ts";
@@ -10,11 +10,11 @@ import { FilterBar } from "./filter_bar.ts";
 import { RunDetails } from "./run_details.ts";
 import { RunRow } from "./run_row.ts";
 
-/** More rows are shown when they are wanted. */
+/** Rows added by "Show more". */
 const SHOWN_STEP = 60;
 const AGES_EVERY_MS = 30_000;
 
-/** What the states are found by. */
+/** The filter kind of each state. */
 const KINDS: Record<RunState, string> = {
   waiting: "waiting",
   initializing: "active",
@@ -36,7 +36,7 @@ const LABELS: [string, string][] = [
 
 export class RunsBoard {
   readonly element: HTMLElement;
-  readonly filter = new FilterBar("Find a run by name, slide or number", LABELS);
+  readonly filter = new FilterBar("Find a run by name, slide or ID", LABELS);
   private readonly rows = h("div", { class: "rows" });
   private readonly list: KeyedList<Run, RunRow>;
   private readonly note = h("p", { class: "muted board-note" });
@@ -48,9 +48,9 @@ export class RunsBoard {
   private readonly details: RunDetails;
   private readonly missing = h("p", { class: "muted board-note" });
   private shownMax = SHOWN_STEP;
-  /** What is looked at where the address names none: it stays while others come. */
+  /** Keeps the selection stable as new runs arrive, if the URL names no run. */
   private standing: string | undefined;
-  /** Asked for once: a link may name a run that is old, or none. */
+  /** The unlisted run that was last requested, so that an old or invalid link is fetched only once. */
   private sought: string | undefined;
 
   constructor(private readonly parts: BoardParts) {
@@ -96,8 +96,8 @@ export class RunsBoard {
       (run) => this.textOf(run),
     );
     this.list.show(picked.slice(0, this.shownMax));
-    const none = listed.length === 0 ? "No runs yet: start one here, or from a slide." : "No run is like this.";
-    const cut = runsCut ? `Among the newest ${plural(listed.length, "run")}.` : "";
+    const none = listed.length === 0 ? "No runs yet: start one here, or from a slide." : "No matching runs.";
+    const cut = runsCut ? `Only searching the newest ${plural(listed.length, "run")}.` : "";
     setText(this.note, runs === undefined ? "" : picked.length === 0 ? `${none} ${cut}`.trim() : cut);
     setShown(this.more, picked.length > this.shownMax || runsCut);
     const stands = picked.some((run) => run.id === this.standing);
@@ -105,7 +105,7 @@ export class RunsBoard {
     for (const row of this.rows.children)
       row.toggleAttribute("data-current", (row as HTMLElement).dataset["id"] === this.standing);
     this.showOne(this.standing, runs);
-    // Where there is room for one of the two only, the address says which.
+    // On narrow screens, the URL decides whether the list or the details are shown.
     this.element.classList.toggle("one", place.item !== undefined);
   }
 
@@ -123,7 +123,7 @@ export class RunsBoard {
   }
 
   private textOf(run: Run): string {
-    // Names that are not known are not asked for: there may be thousands.
+    // Use only cached names, because there may be thousands to fetch.
     const [first = ""] = run.inputs;
     return [run.id, run.name, run.pipeline, run.batch, this.parts.names.known(first), ...run.inputs].join(" ");
   }

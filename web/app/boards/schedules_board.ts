@@ -1,4 +1,4 @@
-// What begins by the calendar: when, on what, and whether it does so just now.
+// Lists schedules with their trigger, inputs and enabled state.
 
 import type { NewBatch, Schedule } from "../api/work.ts";
 import { KeyedList, h, refill, setShown, setText } from "../dom.ts";
@@ -58,8 +58,8 @@ export class SchedulesBoard {
     this.list.show(picked);
     const none =
       schedules?.length === 0
-        ? "No schedules yet: one begins a pipeline each night on what has come, say."
-        : "No schedule is like this.";
+        ? "No schedules yet. A schedule can analyse new slides every night."
+        : "No matching schedules.";
     setText(this.note, schedules !== undefined && picked.length === 0 ? none : "");
   }
 }
@@ -87,7 +87,7 @@ class ScheduleCard {
       "button",
       { type: "button", class: "button", onclick: () => void this.fire() },
       icon("play"),
-      "Begin now",
+      "Run now",
     );
     const remove = confirmButton(
       "Delete",
@@ -123,15 +123,15 @@ class ScheduleCard {
       enabled && nextAt
         ? `Next ${clock(nextAt)}, in ${duration((Date.parse(nextAt) - Date.now()) / 1000)}`
         : enabled && cron === ""
-          ? "Begins by itself"
-          : "It begins nothing by itself",
+          ? "Starts automatically"
+          : "Does not start automatically",
     );
     this.next.classList.toggle("muted", !enabled);
     setText(this.on, `${pipelineTitle(batch.pipeline)} on ${targetWords(batch)}`);
     setShown(this.last, last !== undefined || reason !== undefined);
     refill(this.last, [last, reason], () => [
-      reason !== undefined && `Nothing was begun the last time: ${failureWords(reason)} `,
-      last !== undefined && h("a", { href: `/batches/${last}` }, "The last batch"),
+      reason !== undefined && `No batch was started last time: ${failureWords(reason)} `,
+      last !== undefined && h("a", { href: `/batches/${last}` }, "Last batch"),
     ]);
   }
 
@@ -143,7 +143,7 @@ class ScheduleCard {
   private async fire(): Promise<void> {
     try {
       const { last_batch: begun, reason } = await this.parts.batches.fire(this.schedule.id);
-      if (reason !== undefined) this.parts.notices.tell(`Nothing was begun: ${failureWords(reason)}`, "warn");
+      if (reason !== undefined) this.parts.notices.tell(`No batch was started: ${failureWords(reason)}`, "warn");
       else if (begun !== undefined) this.parts.go(`/batches/${begun}`);
     } catch (thrown) {
       this.parts.notices.refuse(thrown);
@@ -151,8 +151,7 @@ class ScheduleCard {
   }
 }
 
-/** all files of scanner that begin with day/ */
 function targetWords({ space, prefix, inputs = [] }: NewBatch): string {
   if (space === undefined) return plural(inputs.length, "slide");
-  return prefix ? `the files of '${space}' whose keys begin with '${prefix}'` : `all files of '${space}'`;
+  return prefix ? `the files of '${space}' whose names begin with '${prefix}'` : `all files of '${space}'`;
 }

@@ -1,4 +1,4 @@
-// What became of a batch's runs, as shares of one bar.
+// Segments of a batch's progress bar.
 
 import { type Batch, type Run, isFinal } from "../api/work.ts";
 import { count } from "../format.ts";
@@ -8,7 +8,7 @@ export type TallyKind = "done" | "failed" | "canceled" | "running" | "waiting";
 export interface TallyShare {
   kind: TallyKind;
   count: number;
-  /** Of all: 0 to 1. */
+  /** Fraction of all runs, 0 to 1. */
   share: number;
 }
 
@@ -20,7 +20,10 @@ const LABELS: Record<TallyKind, string> = {
   waiting: "waiting",
 };
 
-/** Those that there are, in the order of the bar. `runs` are all that the page knows: a batch counts only what has ended. */
+/**
+ * Returns the non-empty segments in display order. A batch counts only finished runs, so active ones are counted from
+ * `runs`.
+ */
 export function tallyShares({ id, runs: tally }: Pick<Batch, "id" | "runs">, runs: readonly Run[]): TallyShare[] {
   const open = Math.max(0, tally.total - tally.done - tally.failed - tally.canceled);
   const begun = runs.filter((run) => run.batch === id && !isFinal(run.state) && run.state !== "waiting").length;

@@ -1,14 +1,13 @@
-// A field of a form with its name, what it may be and, where the server refused it, why.
+// Form fields with labels, hints and validation errors.
 
 import { h, setShown, setText } from "../dom.ts";
 import { type Field, valueOf } from "./schema.ts";
 
 let count = 0;
 
-/** Where something is typed or chosen. */
 export type Control = HTMLInputElement | HTMLSelectElement | HTMLTextAreaElement;
 
-/** A control with its label, a hint below it and room for a fault. */
+/** A control with a label, a hint and an error message. */
 export class LabelledControl {
   readonly element: HTMLElement;
   private readonly fault = h("p", { class: "fault" });
@@ -33,7 +32,7 @@ export class LabelledControl {
     this.element = h("div", { class: "field" }, ...parts, below, this.fault);
   }
 
-  /** Says what is wrong with it, or that nothing is. */
+  /** Shows an error, or clears it if undefined. */
   tell(fault: string | undefined): void {
     setText(this.fault, fault ?? "");
     setShown(this.fault, fault !== undefined);

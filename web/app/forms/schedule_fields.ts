@@ -1,20 +1,20 @@
-// When a schedule begins its batch, and what it does when that cannot be.
+// Fields for a schedule's times, and its policies for overlapping and missed batches.
 
 import type { NewSchedule } from "../api/work.ts";
 import { h } from "../dom.ts";
 import { LabelledControl } from "./field.ts";
 
-/** What is wanted most, as cron has it, in UTC. */
+/** Common cron expressions, in UTC. */
 const OFTEN: [string, string][] = [
-  ["30 2 * * *", "Each night at 2:30"],
-  ["30 2 * * 1-5", "Each working day at 2:30"],
-  ["0 * * * *", "Each hour"],
-  ["*/15 * * * *", "Each quarter of an hour"],
+  ["30 2 * * *", "Every night at 2:30"],
+  ["30 2 * * 1-5", "Every weekday at 2:30"],
+  ["0 * * * *", "Every hour"],
+  ["*/15 * * * *", "Every 15 minutes"],
   ["0 6 * * 1", "Mondays at 6:00"],
   ["0 6 1 * *", "On the first of each month at 6:00"],
 ];
 
-/** In words, where it is one of those that are offered. */
+/** Returns the label of a preset expression. */
 export function cronWords(cron: string): string | undefined {
   return OFTEN.find(([text]) => text === cron)?.[1];
 }
@@ -25,16 +25,16 @@ export class ScheduleFields {
   private readonly cron: LabelledControl;
   private readonly overlap = new LabelledControl(
     select([
-      ["skip", "Leave this time out"],
-      ["queue", "Begin when it has ended"],
-      ["replace", "End it and begin"],
+      ["skip", "Skip"],
+      ["queue", "Wait for it to finish"],
+      ["replace", "Cancel it and start"],
     ]),
-    "While the last one is under way",
+    "If the previous batch is still running",
   );
   private readonly missed = new LabelledControl(
     select([
-      ["skip", "Leave them out"],
-      ["once", "Make up for them once"],
+      ["skip", "Skip"],
+      ["once", "Run once afterwards"],
     ]),
     "Missed while the cluster was down",
   );
@@ -48,7 +48,7 @@ export class ScheduleFields {
       class: "cron",
     });
     this.cron = new LabelledControl(text, "When, in UTC *", "Minute, hour, day of the month, month, day of the week");
-    const often = select([...OFTEN, ["", "Otherwise"]]);
+    const often = select([...OFTEN, ["", "Other times"]]);
     often.addEventListener("change", () => {
       if (often.value !== "") text.value = often.value;
       this.cron.tell(undefined);
@@ -76,7 +76,7 @@ export class ScheduleFields {
     return { name, cron, overlap, missed } as Omit<NewSchedule, "batch">;
   }
 
-  /** Shows what the server says against one of these fields; whether it is one's fault. */
+  /** Shows a server error at the field it refers to. Returns false if it refers to none. */
   tell(fault: string): boolean {
     const field = /\bcron\b/.test(fault) ? this.cron : /^name\b/.test(fault) ? this.name : undefined;
     field?.tell(fault);

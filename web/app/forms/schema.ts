@@ -1,5 +1,5 @@
-// From a pipeline's form, which is JSON Schema, to the fields that a person fills in, and back. Whether values fit is for
-// the server to say: it knows all of JSON Schema.
+// Converts a pipeline's parameter schema to form fields, and their text back to values. Validation is left to the
+// server, which implements all of JSON Schema.
 
 import type { FormSchema, ParameterSchema, Values } from "../api/work.ts";
 
@@ -14,13 +14,13 @@ export interface Field {
   name: string;
   kind: FieldKind;
   title: string;
-  /** What it means, and what it may be. */
+  /** Description and allowed range. */
   hint: string;
   required: boolean;
-  /** As it is written into the field; of a choice its place among them, from 0. */
+  /** Initial text or, for a choice, its zero-based index. */
   initial: string;
   choices: Choice[];
-  /** Between two values of a number: 1, or any. */
+  /** Step of a number input. */
   step?: "1" | "any";
   minimum?: number;
   maximum?: number;
@@ -32,7 +32,7 @@ export interface Input {
   name: string;
 }
 
-/** The fields, those first that are needed: the schema's keys come in no order of their author's. */
+/** Returns the fields, required ones first. The schema's keys are not in the author's order. */
 export function fieldsOf(form: FormSchema, inputs: readonly Input[] = [], values: Values = {}): Field[] {
   const required = new Set(form.required);
   const fields = Object.entries(form.properties ?? {}).map(([name, schema]) => {
@@ -57,7 +57,7 @@ function fieldOf(
     name,
     kind,
     title: schema.title ?? words(name),
-    hint: choices?.length === 0 ? [hint, "There is none yet"].filter(Boolean).join(". ") : hint,
+    hint: choices?.length === 0 ? [hint, "No options available yet"].filter(Boolean).join(". ") : hint,
     required,
     initial: written(kind, given, choices ?? []),
     choices: choices ?? [],
@@ -68,7 +68,7 @@ function fieldOf(
   return field;
 }
 
-/** What is said in a field; nothing where that is nothing. Text that is no number or no JSON goes as it is, and is refused. */
+/** Parses a field's text; empty text is undefined. Invalid numbers and JSON are passed on for the server to reject. */
 export function valueOf({ kind, choices }: Field, text: string): unknown {
   if (text === "") return undefined;
   switch (kind) {
@@ -88,11 +88,11 @@ export function valueOf({ kind, choices }: Field, text: string): unknown {
 export interface Faults {
   /** By the parameter's name. */
   fields: Map<string, string>;
-  /** What is no field's fault. */
+  /** Errors that belong to no field. */
   others: string[];
 }
 
-/** What the server says against a run's parameters: `parameters/threshold: 7 is greater than …; parameters: "who" is …`. */
+/** Parses the server's validation errors: `parameters/threshold: 7 is greater than …; parameters: "who" is …`. */
 export function faultsOf(detail: string, fields: readonly Field[]): Faults {
   const faults: Faults = { fields: new Map(), others: [] };
   for (const fault of detail.split(/; (?=parameters(?:\/|: ))/)) {
@@ -100,7 +100,7 @@ export function faultsOf(detail: string, fields: readonly Field[]): Faults {
     const missing = /^"(.+)" is a required property$/.exec(said)?.[1];
     const name = missing ?? (path.split("/")[0] ?? "").replaceAll("~1", "/").replaceAll("~0", "~");
     if (fields.some((field) => field.name === name))
-      faults.fields.set(name, missing === undefined ? said : "This is needed");
+      faults.fields.set(name, missing === undefined ? said : "This field is required");
     else faults.others.push(fault);
   }
   return faults;
@@ -108,7 +108,7 @@ export function faultsOf(detail: string, fields: readonly Field[]): Faults {
 
 function choicesOf({ enum: values, enumFrom }: ParameterSchema, inputs: readonly Input[]): Choice[] | undefined {
   if (enumFrom === "inputs") return inputs.map(({ id, name }) => ({ value: id, label: name }));
-  // Where there is nothing to choose from, the server names null: an empty list fits no schema.
+  // The server sends `[null]` if there are no choices, because an empty enum is not a valid schema.
   const given = enumFrom === undefined ? values : values?.filter((value) => value !== null);
   return given?.map((value) => ({ value, label: typeof value === "string" ? value : JSON.stringify(value) }));
 }

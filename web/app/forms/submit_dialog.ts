@@ -1,5 +1,4 @@
-// Where work is begun: a run, a batch of them, or a schedule that begins batches. Which of these it is follows from what
-// is chosen.
+// The dialog that creates a run, a batch or a schedule, depending on the selection.
 
 import type { Api } from "../api/api.ts";
 import { Problem, asProblem } from "../api/problem.ts";
@@ -23,17 +22,17 @@ export interface SubmitParts {
   runs: Runs;
   batches: Batches;
   pipelines: Pipelines;
-  /** Told what was begun: the address at which it can be looked at. */
+  /** Called with a confirmation message and the path of the new item. */
   begun: (text: string, address: string) => void;
 }
 
-/** What the form begins with. */
+/** Initial values of the form. */
 export interface Preset {
   pipeline?: string;
   inputs?: readonly string[];
   parameters?: Values;
   priority?: number;
-  /** A schedule is wanted. */
+  /** Whether to create a schedule. */
   scheduled?: boolean;
 }
 
@@ -51,19 +50,19 @@ export class SubmitDialog {
   private readonly name = new LabelledControl(
     h("input", { type: "text", autocomplete: "off" }),
     "Name",
-    "The pipeline's, where you give none",
+    "Defaults to the pipeline's name",
   );
   private readonly priority = new LabelledControl(
     h("input", { type: "number", min: -100, max: 100, step: 1, value: 0 }),
     "Priority",
-    "−100 to 100; the higher one begins first",
+    "−100 to 100; higher priorities start first",
   );
   private readonly notify = new LabelledControl(
     h("input", { type: "text", autocomplete: "off", placeholder: "mailto:ada@lab.example" }),
-    "Who is told when it has ended",
-    "E-mail addresses or webhooks that the operator allows, with blanks between them",
+    "Notify when finished",
+    "E-mail addresses or webhooks that the operator allows, separated by spaces",
   );
-  private readonly force = new LabelledControl(h("input", { type: "checkbox" }), "Do again what was done before");
+  private readonly force = new LabelledControl(h("input", { type: "checkbox" }), "Include files that were already analysed");
   private readonly refusal = h("p", { class: "fault", role: "alert" });
   private readonly start = h("button", { class: "button primary" });
 
@@ -99,7 +98,7 @@ export class SubmitDialog {
         this.schedule.element,
         h("h2", {}, "Pipeline"),
         h("div", { class: "field" }, this.pipeline, this.does),
-        h("h2", {}, "On"),
+        h("h2", {}, "Inputs"),
         this.target.element,
         this.heading,
         this.fields,
@@ -134,7 +133,7 @@ export class SubmitDialog {
     return this.parts.store.state.pipelines?.find((pipeline) => pipeline.name === this.pipeline.value);
   }
 
-  /** Those that are ready, the program's own first; what was chosen stays so. */
+  /** Lists the ready pipelines, built-in ones first, and keeps the selection. */
   private listPipelines(wanted = this.pipeline.value): void {
     const ready = (this.parts.store.state.pipelines ?? []).filter((pipeline) => pipeline.state === "ready");
     const group = (label: string, isBuiltIn: boolean): HTMLElement | false => {
@@ -145,7 +144,7 @@ export class SubmitDialog {
         });
       return options.length > 0 && h("optgroup", { label }, ...options);
     };
-    const groups = [group("Part of the program", true), group("Installed", false)];
+    const groups = [group("Built-in", true), group("Installed", false)];
     this.pipeline.replaceChildren(...groups.filter((one) => one !== false));
   }
 
@@ -160,7 +159,7 @@ export class SubmitDialog {
     this.showKind();
   }
 
-  /** Whether each of the chosen has a run of its own. */
+  /** Whether each selected input gets a separate run. */
   private isBatch(): boolean {
     const { target } = this.target;
     if (!("inputs" in target)) return true;
@@ -171,7 +170,7 @@ export class SubmitDialog {
     const { target } = this.target;
     const count = "inputs" in target ? target.inputs.length : undefined;
     const runs = count === undefined ? "Start the batch" : `Start ${plural(count, "run")}`;
-    setText(this.start, this.scheduled ? "Make the schedule" : this.isBatch() ? runs : "Start");
+    setText(this.start, this.scheduled ? "Create schedule" : this.isBatch() ? runs : "Start");
     this.start.disabled = count === 0 || this.chosen === undefined;
     setShown(this.force.element, this.isBatch() || this.scheduled);
   }
@@ -213,18 +212,18 @@ export class SubmitDialog {
     const force = (this.force.control as HTMLInputElement).checked;
     if (this.scheduled) {
       await batches.schedule({ ...this.schedule.values, batch: { ...wanted, force } });
-      return ["The schedule is made.", "/schedules"];
+      return ["Schedule created.", "/schedules"];
     }
     if (this.isBatch()) {
       const batch = await batches.start({ ...wanted, force });
-      return [`${plural(batch.runs.total, "run")} of ${pipelineTitle(batch.pipeline)} begin.`, `/batches/${batch.id}`];
+      return [`${plural(batch.runs.total, "run")} of ${pipelineTitle(batch.pipeline)} submitted.`, `/batches/${batch.id}`];
     }
     const { inputs = [], parameters = {}, ...rest } = wanted;
     const run = await runs.start({ ...rest, inputs, parameters });
-    return [`${pipelineTitle(run.pipeline)} begins.`, `/runs/${run.id}`];
+    return [`${pipelineTitle(run.pipeline)} submitted.`, `/runs/${run.id}`];
   }
 
-  /** Says it at the field that it is about, else at the end of the form. */
+  /** Shows each error at its field, and the rest at the bottom of the form. */
   private refuse(problem: Problem | undefined): void {
     for (const field of this.parameters) field.tell(undefined);
     const others: string[] = [];

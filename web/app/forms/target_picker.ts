@@ -1,4 +1,4 @@
-// What an analysis is to work on: slides that are chosen one by one or by a part of their names, or a space's files.
+// Selects the inputs of an analysis: individual slides, slides matching a search, or the files of a space.
 
 import type { Api } from "../api/api.ts";
 import type { Material, Page } from "../api/types.ts";
@@ -9,16 +9,15 @@ import { packageIds } from "../live/pipelines.ts";
 import type { State, Store } from "../live/store.ts";
 import type { Input } from "./schema.ts";
 
-/** More than can be looked through is what the search is for. */
+/** Further slides are found by searching. */
 const LISTED_MAX = 100;
-/** The space where everything lies that was sent without one. */
+/** The default space for uploads. */
 const PUBLIC = "public";
 
 export type Target = { inputs: string[] } | { space: string; prefix: string };
 
 export class TargetPicker {
   readonly element: HTMLElement;
-  /** Told after each change. */
   onChange: () => void = () => {};
   private readonly chosen = new Set<string>();
   private bySpace = false;
@@ -46,8 +45,8 @@ export class TargetPicker {
   });
   private readonly prefix = h("input", {
     type: "text",
-    placeholder: "All of them",
-    "aria-label": "Keys that begin with",
+    placeholder: "All files",
+    "aria-label": "Name begins with",
     autocomplete: "off",
   });
 
@@ -57,7 +56,7 @@ export class TargetPicker {
   ) {
     const tab = (label: string, bySpace: boolean): HTMLButtonElement =>
       h("button", { type: "button", onclick: () => this.turn(bySpace) }, label);
-    this.tabs = [tab("Slides", false), tab("Files of a space", true)];
+    this.tabs = [tab("Slides", false), tab("Files in a space", true)];
     this.slides = h(
       "div",
       { class: "picker" },
@@ -71,19 +70,19 @@ export class TargetPicker {
       "div",
       { class: "pair" },
       labelled("Space", this.space),
-      labelled("Keys that begin with", this.prefix),
+      labelled("Name begins with", this.prefix),
       this.spaces,
     );
     this.element = h(
       "div",
       { class: "target" },
-      h("div", { class: "tabs", role: "group", "aria-label": "On" }, ...this.tabs),
+      h("div", { class: "tabs", role: "group", "aria-label": "Inputs" }, ...this.tabs),
       this.slides,
       this.files,
     );
   }
 
-  /** Begins with these chosen. */
+  /** Resets the picker with these inputs selected. */
   open(inputs: readonly string[], bySpace: boolean): void {
     this.chosen.clear();
     for (const input of inputs) this.chosen.add(input);
@@ -97,7 +96,7 @@ export class TargetPicker {
     return { inputs: [...this.chosen] };
   }
 
-  /** What is chosen, by name. */
+  /** The selected inputs with their names. */
   get inputs(): Input[] {
     const names = new Map(this.store.state.materials?.map(({ id, name }) => [id, name]));
     return [...this.chosen].map((id) => ({ id, name: names.get(id) ?? id }));
@@ -111,7 +110,7 @@ export class TargetPicker {
     this.show();
   }
 
-  /** Uploaded files with this in their names, those that are chosen first. */
+  /** Uploaded files that match the search, selected ones first. */
   private matching(): Material[] {
     const words = this.search.value.toLowerCase().split(/\s+/).filter(Boolean);
     const packages = packageIds(this.store.state);
@@ -136,7 +135,7 @@ export class TargetPicker {
     const matching = this.matching();
     const isWhole = matching.length > 0 && matching.every(({ id }) => this.chosen.has(id));
     const named = this.search.value.trim() === "" ? "" : ` ${matching.length} with this name`;
-    setText(this.all, isWhole ? "None of these" : `All${named}`);
+    setText(this.all, isWhole ? "Deselect these" : `All${named}`);
     this.all.disabled = matching.length === 0;
     this.rows.replaceChildren(...matching.slice(0, LISTED_MAX).map((material) => this.row(material)));
     this.count(matching.length);
@@ -162,8 +161,8 @@ export class TargetPicker {
 
   private count(matching: number): void {
     const cut = matching > LISTED_MAX ? ` · the first ${LISTED_MAX} of ${matching} are listed` : "";
-    const none = matching === 0 ? "Nothing of that name · " : "";
-    setText(this.note, `${none}${plural(this.chosen.size, "slide")} chosen${cut}`);
+    const none = matching === 0 ? "No matches · " : "";
+    setText(this.note, `${none}${plural(this.chosen.size, "slide")} selected${cut}`);
   }
 
   private async learnSpaces(): Promise<void> {

@@ -1,4 +1,4 @@
-// Batches and the schedules that begin them, and what is done to them.
+// Keeps batches and schedules up to date, and performs actions on them.
 
 import type { Api } from "../api/api.ts";
 import type { Page } from "../api/types.ts";
@@ -28,7 +28,7 @@ export class Batches {
     };
     this.polls = [
       poll(() => this.refresh(), seenEveryMs),
-      // No event tells of schedules but the batches that they begin.
+      // Schedules have no events, apart from those of their batches.
       poll(
         () => this.refreshSchedules(),
         () => Math.min(seenEveryMs(), 10_000),
@@ -52,7 +52,7 @@ export class Batches {
     return batch;
   }
 
-  /** With what failed. */
+  /** Fetches a batch including its failures. */
   find(id: string): Promise<Batch> {
     return this.api.get<Batch>(`/v1/batches/${id}`);
   }
@@ -61,7 +61,7 @@ export class Batches {
     this.shelf.put(await this.api.post<Batch>(`/v1/batches/${id}/cancel`));
   }
 
-  /** Does again what failed of a batch, as a batch of its own. */
+  /** Starts a new batch on the inputs that failed. */
   async againWhatFailed(batch: Batch): Promise<Batch> {
     const { name, pipeline, parameters } = batch;
     return this.start({ name, pipeline, parameters, inputs: await this.failedInputs(batch), force: true });
@@ -77,7 +77,7 @@ export class Batches {
     await this.refreshSchedules();
   }
 
-  /** Begins a schedule's batch now. */
+  /** Starts a schedule's batch now. */
   async fire(id: string): Promise<Schedule> {
     const schedule = await this.api.post<Schedule>(`/v1/schedules/${id}/run`);
     this.refreshNow();
@@ -89,7 +89,7 @@ export class Batches {
     await this.refreshSchedules();
   }
 
-  /** A batch names the first that failed; its runs are asked for where there are more. */
+  /** A batch lists only its first failures. If there are more, this pages through its runs. */
   private async failedInputs({ id, failures = [], runs }: Batch): Promise<string[]> {
     if (failures.length >= runs.failed) return failures.map((failure) => failure.input);
     const inputs = new Set<string>();
@@ -110,7 +110,7 @@ export class Batches {
         return { items: page.items, whole: page.next_cursor === undefined };
       });
     } catch {
-      // The cluster's own feed shows that nobody answers.
+      // The cluster poll reports outages.
     }
   }
 

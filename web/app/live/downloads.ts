@@ -1,5 +1,5 @@
-// Files as a whole, for people and for the page itself. They are saved under their own names: a link to another server
-// cannot say what a file is to be called.
+// Downloads whole files. They are buffered so that they can be saved under their name, which a cross-origin link cannot
+// set.
 
 import type { Api } from "../api/api.ts";
 import type { Tickets } from "../api/tickets.ts";
@@ -8,7 +8,7 @@ import { h } from "../dom.ts";
 import type { NodeHealth } from "../pixels/replicas.ts";
 import { MaterialSource } from "../pixels/source.ts";
 
-/** What is larger does not go through the page's memory, in bytes. */
+/** Larger files are downloaded directly. */
 const HELD_MAX = 200e6;
 const WITHIN_MS = 120_000;
 
@@ -29,11 +29,11 @@ export class Downloads {
     }
     const url = URL.createObjectURL(blob);
     h("a", { href: url, download: material.name }).click();
-    // The browser has begun to read it by then.
+    // The browser will have started the download by then.
     setTimeout(() => URL.revokeObjectURL(url), WITHIN_MS);
   }
 
-  /** Its bytes; nothing where there are more than `lenMax`. */
+  /** Returns the contents, or undefined if they exceed `lenMax` bytes. */
   async read(id: string, lenMax: number): Promise<Blob | undefined> {
     const { material, source } = await this.find(id);
     return this.blob(material, source, lenMax);

@@ -1,4 +1,4 @@
-// Keeps what the page knows up to date: the cluster tells what changes, and what it does not tell is asked for.
+// Keeps the store up to date through events and polling.
 
 import type { Api } from "../api/api.ts";
 import { asProblem } from "../api/problem.ts";
@@ -11,19 +11,19 @@ import { Shelf } from "./shelf.ts";
 import type { State, Store } from "./store.ts";
 
 const CLUSTER_EVERY_MS = 1_500;
-/** While the cluster tells changes, the list is looked at for what was missed. */
+/** While events are streaming, polling only catches missed changes. */
 const LIVE_LIST_EVERY_MS = 30_000;
 /** A long list is fetched less often. */
 const LIST_EVERY_MS = 1_500;
 const LONG_LIST_EVERY_MS = 6_000;
 const LONG_LIST = 200;
-/** Materials that are listed at most; search on the server comes with accounts and spaces. */
+/** Maximum number of materials listed. There is no server-side search yet. */
 const LISTED_MAX = 1_000;
 
 export function startFeeds(api: Api, store: Store<State>, runs: Runs, batches: Batches): void {
   const tell = (thrown: unknown): void => {
     const problem = asProblem(thrown, api.server);
-    // Whoever may look at one material only looks at that.
+    // A 403 is expected with a token for a single material.
     if (problem.status !== 403 || problem.code === "token_revoked") store.patch({ offline: problem });
   };
 
@@ -54,7 +54,7 @@ export function startFeeds(api: Api, store: Store<State>, runs: Runs, batches: B
           api.get<Page<StorageNode>>("/v1/nodes?limit=1000"),
         ]);
         api.learn(cluster.coordinators.map((coordinator) => coordinator.url));
-        // With a node its copies come and go; nobody writes that down, so nobody tells it.
+        // Replica liveness follows the nodes. It is not part of the cluster state, so it has no events.
         if (cluster.nodes_up !== store.state.cluster?.nodes_up) list.now();
         store.patch({ cluster, nodes: nodes.items, offline: undefined });
       } catch (thrown) {
@@ -76,7 +76,7 @@ export function startFeeds(api: Api, store: Store<State>, runs: Runs, batches: B
     else if (news.kind === "material_deleted") materials.drop(news.data);
     else lookAtAll();
   };
-  // What changed before the first word, or after the last, is in the lists.
+  // Refresh to catch changes from before the stream opened or after it closed.
   const turn = (live: boolean): void => {
     if (live === store.state.live) return;
     store.patch({ live });

@@ -3,17 +3,17 @@
 import type { Api } from "../api/api.ts";
 import type { Pipeline } from "../api/work.ts";
 
-/** Media types of icons, by the endings of their names. */
+/** Media types of icons, by file extension. */
 const ICONS: Record<string, string> = { svg: "image/svg+xml", png: "image/png", jpg: "image/jpeg", jpeg: "image/jpeg" };
 const WITHIN_MS = 120_000;
 
 export class Leaflets {
-  /** Addresses of icons, by the ids of their pipelines. */
+  /** Object URLs of icons, by pipeline id. */
   private readonly icons = new Map<string, Promise<string>>();
 
   constructor(private readonly api: Api) {}
 
-  /** An address for an `img`, in which a drawing carries out no script. */
+  /** Returns a URL for use in an `img`, where an SVG cannot run scripts. */
   async icon({ id, manifest }: Pipeline): Promise<string | undefined> {
     const path = manifest?.icon;
     const type = ICONS[path?.split(".").pop()?.toLowerCase() ?? ""];

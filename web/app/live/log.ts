@@ -1,4 +1,4 @@
-// What a run's program writes, as it comes, from where it was last heard.
+// Streams a run's log, resuming after interruptions.
 
 import type { Api } from "../api/api.ts";
 import { asProblem } from "../api/problem.ts";
@@ -9,7 +9,7 @@ const AGAIN_AFTER_MS = 1_000;
 export type LogStream = "stdout" | "stderr";
 
 /**
- * Hands over a log from its beginning until its run has ended. `run` tells how the run is now. Throws where there is none.
+ * Passes the whole log to `write` until the run ends. `run` returns the run's current state. Throws if there is no log.
  */
 export async function followLog(
   api: Api,
@@ -22,7 +22,7 @@ export async function followLog(
   const decoder = new TextDecoder();
   let offset = 0;
   while (!signal.aborted) {
-    // What is asked for once it has ended is all there will be.
+    // A request made after the run has ended returns all the remaining output.
     const isWhole = isFinal(run().state);
     try {
       const path = `/v1/runs/${run().id}/logs/${which}?offset=${offset}&follow=${!isWhole}`;
@@ -39,24 +39,24 @@ export async function followLog(
       if (signal.aborted) return;
       if (!problem.retryable) throw problem;
     }
-    // A silent program, a node that died, another leader: from here on.
+    // The stream also ends on an idle program, a node failure or a leader change. Resume from the offset.
     await new Promise((resolve) => setTimeout(resolve, againAfterMs));
   }
 }
 
-/** The end of a text that grows: as much as a page can hold. */
+/** The end of a growing text, limited in length. */
 export class Tail {
   text = "";
-  /** Whether its beginning is gone. */
+  /** Whether the start has been dropped. */
   cut = false;
 
   constructor(private readonly max: number) {}
 
-  /** Whether the text has only grown. */
+  /** Appends text. Returns false if the start had to be dropped. */
   add(more: string): boolean {
     this.text += more;
     if (this.text.length <= this.max) return true;
-    // In half, at a line's end: not with each piece that comes.
+    // Drop half, at a line break, so that this does not happen for every chunk.
     const from = this.text.length - this.max / 2;
     this.text = this.text.slice(this.text.indexOf("\n", from) + 1 || from);
     this.cut = true;

@@ -1,4 +1,4 @@
-// What materials are called that are named by their ids only.
+// Resolves material ids to names.
 
 import type { Api } from "../api/api.ts";
 import { Problem } from "../api/problem.ts";
@@ -21,16 +21,16 @@ export class Names {
     });
   }
 
-  /** Its name, where nobody has to be asked. */
+  /** Returns the name if it is available without a request. */
   known(id: string): string | undefined {
     return this.listed.get(id) ?? this.store.state.names.get(id);
   }
 
-  /** Its name, or its id until that is known: then `names` changes. */
+  /** Returns the name, or the id while the name loads. The store's `names` changes when it arrives. */
   of(id: string): string {
     const known = this.known(id);
     if (known !== undefined) return known;
-    // The list says it soon.
+    // Wait for the material list, which probably has the name.
     if (this.store.state.materials !== undefined && !this.waiting.has(id)) {
       this.waiting.add(id);
       void this.ask();
@@ -43,7 +43,7 @@ export class Names {
     this.asking += 1;
     for (const id of this.waiting) {
       if (this.store.state.names.has(id)) continue;
-      this.tell(id, id); // Asked for once.
+      this.tell(id, id); // The placeholder prevents a second request.
       const name = await this.api.get<Material>(`/v1/materials/${id}`).then(
         (material) => material.name,
         (thrown: unknown) => (thrown instanceof Problem && thrown.status === 404 ? `${id}, deleted` : id),

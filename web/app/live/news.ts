@@ -1,28 +1,28 @@
-// What changes, as the cluster tells it: one connection for the page, made anew when it breaks. While there is none, and
-// once after each new one, lists tell.
+// The cluster's event stream: one connection per page, reopened when it breaks. Lists are polled while it is down, and
+// once after each reconnect.
 
 import type { Api } from "../api/api.ts";
 import { EventParser, type ServerEvent } from "../api/event_parser.ts";
 import type { Material } from "../api/types.ts";
 import type { Batch, Run } from "../api/work.ts";
 
-/** The server says that it is there every 15 seconds. */
+/** The server sends a keep-alive every 15 seconds. */
 const SILENT_AFTER_MS = 40_000;
 const AGAIN_AFTER_MS = 500;
 const AGAIN_AFTER_MAX_MS = 15_000;
 
-/** `GET /v1/events`; nodes are told of, too, and asked for by themselves. */
+/** An event from `GET /v1/events`. Node events are ignored, because nodes are polled. */
 export type News =
   | { kind: "run"; data: Run }
   | { kind: "batch"; data: Batch }
   | { kind: "material"; data: Material }
   | { kind: "material_deleted"; data: string }
-  /** More has changed than was told. */
+  /** Some events were dropped. */
   | { kind: "missed" };
 
 export interface Hearing {
   hear: (news: News) => void;
-  /** Whether changes are told just now. */
+  /** Called when the stream connects or disconnects. */
   turn: (live: boolean) => void;
 }
 
@@ -35,7 +35,7 @@ export function listenForNews(api: Api, hearing: Hearing): void {
 async function keepListening(api: Api, hearing: Hearing): Promise<void> {
   let wait = AGAIN_AFTER_MS;
   for (;;) {
-    // Browsers keep few connections to a server: tabs that nobody sees take none.
+    // Browsers limit connections per server, so hidden tabs do not hold one.
     await whenShown();
     const heard = await listen(api, hearing);
     hearing.turn(false);
@@ -44,7 +44,7 @@ async function keepListening(api: Api, hearing: Hearing): Promise<void> {
   }
 }
 
-/** Until the connection ends; whether there was one. */
+/** Reads events until the connection ends. Returns whether it was established. */
 async function listen(api: Api, { hear, turn }: Hearing): Promise<boolean> {
   const abort = new AbortController();
   const end = (): void => abort.abort();
@@ -68,7 +68,7 @@ async function listen(api: Api, { hear, turn }: Hearing): Promise<boolean> {
       }
     }
   } catch {
-    return heard; // The cluster's own feed shows that nobody answers.
+    return heard; // The cluster poll reports outages.
   } finally {
     clearTimeout(silent);
     document.removeEventListener("visibilitychange", hidden);

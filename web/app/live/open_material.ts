@@ -1,4 +1,4 @@
-// The material that is looked at: where its copies are, and what the slide says of itself.
+// Tracks the replicas and slide properties of the open material.
 
 import type { Api } from "../api/api.ts";
 import { asProblem } from "../api/problem.ts";
@@ -45,7 +45,7 @@ export class OpenMaterial {
     this.store.patch({ openId: undefined, material: undefined, slide: undefined, problem: undefined });
   }
 
-  /** Asks at once where the copies are: one has just failed. */
+  /** Refreshes the replicas immediately, after one has failed. */
   refreshNow(): void {
     this.poll?.now();
   }
@@ -56,17 +56,17 @@ export class OpenMaterial {
       material = await this.api.get<Material>(`/v1/materials/${id}`);
     } catch (thrown) {
       const problem = asProblem(thrown, this.api.server);
-      // What is on the screen stays there while coordinators are away: the nodes serve without them.
+      // Keep showing the slide during a coordinator outage, because the nodes still serve it.
       if (!signal.aborted && !(problem.retryable && this.store.state.slide)) this.store.patch({ problem });
       return;
     }
-    await ticket.carried(); // Links take what is there.
+    await ticket.carried(); // Links need the token to be cached.
     if (signal.aborted) return;
     this.source.update(material.replicas);
     this.store.patch({ material });
     const { slide, problem } = this.store.state;
     if (slide !== undefined || (problem !== undefined && !problem.retryable)) return;
-    // While it arrives nothing can be loaded: what went wrong before must not hide that all goes well now.
+    // Nothing can be loaded during the upload. Clear any earlier error, which would hide the progress.
     if (material.replicas.some((replica) => replica.state === "verified")) await this.load(id, signal);
     else this.store.patch({ problem: undefined });
   }

@@ -1,8 +1,8 @@
-// How long runs still take, by how fast they were so far.
+// Estimates the remaining time of runs from their progress so far.
 
 import { type Run, isFinal } from "../api/work.ts";
 
-/** Less of the way, or less time, tells nothing. */
+/** Minimum progress and time needed for an estimate. */
 const SHARE_MIN = 0.005;
 const SEEN_MS = 2_000;
 
@@ -15,7 +15,7 @@ export class Pace {
   private readonly starts = new Map<string, Start>();
   private readonly halted = new Set<string>();
 
-  /** Seconds left; absent as long as it cannot be told. Asked at each change, it leaves pauses out. */
+  /** Returns undefined if there is no estimate yet. Call it on every change, so that pauses are excluded. */
   left(run: Run, nowMs: number): number | undefined {
     const key = `${run.id} ${run.attempt}`;
     const { value } = run.progress;

@@ -1,4 +1,4 @@
-// Pipelines that are there, and packages on their way: sent as any file is, then installed.
+// Keeps the pipeline list up to date, and uploads and installs packages.
 
 import type { Api } from "../api/api.ts";
 import { asProblem } from "../api/problem.ts";
@@ -34,7 +34,7 @@ export class Pipelines {
     this.list.now();
   }
 
-  /** Sends packages and has them installed. */
+  /** Uploads and installs packages. */
   install(files: readonly File[]): void {
     for (const file of files) {
       const key = keyOf(file);
@@ -50,7 +50,7 @@ export class Pipelines {
     }
   }
 
-  /** Gives up a package that is on its way, or forgets one that was refused. */
+  /** Cancels a package's upload, or dismisses its error. */
   dismiss(key: string): void {
     void this.sendings
       .get(key)
@@ -73,7 +73,7 @@ export class Pipelines {
       await this.refresh();
     } catch (thrown) {
       this.refused.set(progress.key, { ...progress, state: "failed", problem: asProblem(thrown, this.api.server) });
-      // Nobody has a use for it.
+      // Delete the rejected package.
       await this.api.delete(`/v1/materials/${material}`).catch(() => {});
     }
     this.sendings.delete(progress.key);
@@ -89,12 +89,12 @@ export class Pipelines {
     try {
       this.store.patch({ pipelines: (await this.api.get<Page<Pipeline>>("/v1/pipelines")).items });
     } catch {
-      // The cluster's own feed shows that nobody answers.
+      // The cluster poll reports outages.
     }
   }
 }
 
-/** The materials that are packages of pipelines: nobody looks for them among the slides. */
+/** Ids of the materials that are pipeline packages, which slide lists hide. */
 export function packageIds({ pipelines }: Readonly<State>): Set<string | undefined> {
   return new Set(pipelines?.map((pipeline) => pipeline.package));
 }

@@ -1,12 +1,12 @@
-// Repeats a task while the page is looked at.
+// Repeats a task while the page is visible.
 
 export interface Poll {
-  /** Runs the task at once instead of waiting for its turn. */
+  /** Runs the task immediately. */
   now(): void;
   stop(): void;
 }
 
-/** Runs `task` now and again `intervalMs()` after each end; not while the tab is hidden. It never overlaps itself. */
+/** Runs `task` now, and again `intervalMs()` after each completion while the tab is visible. Calls never overlap. */
 export function poll(task: () => Promise<void>, intervalMs: () => number): Poll {
   let timer: ReturnType<typeof setTimeout> | undefined;
   let running = false;

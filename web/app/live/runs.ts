@@ -1,4 +1,4 @@
-// All runs that the asker may see, and what is done to them.
+// Keeps the user's visible runs up to date, and performs actions on them.
 
 import type { Api } from "../api/api.ts";
 import type { Page } from "../api/types.ts";
@@ -8,14 +8,14 @@ import { type Poll, poll } from "./poll.ts";
 import { Shelf } from "./shelf.ts";
 import type { State, Store } from "./store.ts";
 
-/** While the cluster tells changes, the list is looked at for what was missed. */
+/** While events are streaming, polling only catches missed changes. */
 const LIVE_EVERY_MS = 30_000;
 const ACTIVE_EVERY_MS = 700;
 const QUIET_EVERY_MS = 5_000;
-/** How far runs are that are parted among nodes is told to those who ask. */
+/** The progress of split runs has no events and must be polled. */
 const PARTED_EVERY_MS = 1_000;
 const PARTED_MAX = 8;
-/** What carries packages into the cluster: their pipelines tell how far they are. */
+/** Installation runs are hidden, because their pipelines show the progress. */
 const INSTALL = "install";
 const FIRST_PAGE = 1_000;
 const PAGE = 200;
@@ -23,12 +23,12 @@ const PAGE = 200;
 export type RunAct = "pause" | "resume" | "cancel";
 
 export class Runs {
-  /** Those that were submitted here. */
+  /** Ids of the runs submitted from this page. */
   readonly own = new Set<string>();
   readonly pace = new Pace();
   private readonly shelf: Shelf<Run>;
   private readonly list: Poll;
-  /** Where the runs go on that are older than all that are known. */
+  /** Cursor of the next page of older runs. */
   private cursor: string | undefined;
 
   constructor(
@@ -60,7 +60,7 @@ export class Runs {
     return run;
   }
 
-  /** The same once more. */
+  /** Submits a new run with the same settings. */
   again({ pipeline, name, inputs, parameters, priority }: Run): Promise<Run> {
     return this.start({ pipeline, name, inputs, parameters, priority });
   }
@@ -69,7 +69,7 @@ export class Runs {
     this.shelf.put(await this.api.post<Run>(`/v1/runs/${id}/${act}`));
   }
 
-  /** One that a link names and that is not listed. Throws where there is none. */
+  /** Fetches a run that is not listed. Throws if it does not exist. */
   async find(id: string): Promise<void> {
     if (!this.shelf.get(id)) this.shelf.put(await this.api.get<Run>(`/v1/runs/${id}`));
   }
@@ -91,7 +91,7 @@ export class Runs {
         return { items: page.items, whole: page.next_cursor === undefined };
       });
     } catch {
-      // The cluster's own feed shows that nobody answers.
+      // The cluster poll reports outages.
     }
   }
 
@@ -107,7 +107,6 @@ export class Runs {
   }
 }
 
-/** The runs on the material that is looked at. */
 export function runsOnOpen({ runs, openId }: Readonly<State>): Run[] {
   return openId === undefined ? [] : (runs ?? []).filter((run) => run.inputs.includes(openId));
 }

@@ -1,4 +1,4 @@
-// Things of one kind, newest first, as lists and events tell of them.
+// A list, newest first, that is kept up to date by polling and events.
 
 interface Kept {
   id: string;
@@ -7,14 +7,14 @@ interface Kept {
 
 export class Shelf<T extends Kept> {
   private readonly items = new Map<string, T>();
-  /** What events have told while a list was on its way: the list may be older. */
+  /** Ids changed by events during a fetch, whose response may be stale. */
   private told = new Set<string>();
   private last: readonly T[] | undefined;
   private changed = false;
-  /** Whether there was a list yet: what events tell before is not all. */
+  /** Whether a fetch has completed. Until then the items are incomplete. */
   private known = false;
 
-  /** @param show is given all of them after each change */
+  /** @param onChange called with all items after each change */
   constructor(private readonly show: (items: T[]) => void) {}
 
   get(id: string): T | undefined {
@@ -32,7 +32,7 @@ export class Shelf<T extends Kept> {
     if (this.items.delete(id)) this.publish();
   }
 
-  /** Takes a list over. Where it is only the newest of all (`whole` false), older ones stay. */
+  /** Fetches and merges a list. If it has only the newest items (`whole` is false), older ones are kept. */
   async take(ask: () => Promise<{ items: readonly T[]; whole: boolean }>): Promise<void> {
     this.told = new Set();
     const { items, whole } = await ask();
@@ -49,7 +49,7 @@ export class Shelf<T extends Kept> {
     this.changed = false;
   }
 
-  /** Adds older ones. */
+  /** Adds older items. */
   add(items: readonly T[]): void {
     for (const item of items) if (!this.items.has(item.id)) this.items.set(item.id, item);
     this.publish();

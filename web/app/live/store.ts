@@ -1,4 +1,4 @@
-// What the page knows just now. Feeds write it, components watch the parts that they show.
+// The page's state. Feeds write it, and components watch the keys that they display.
 
 import type { Place } from "../address.ts";
 import type { Problem } from "../api/problem.ts";
@@ -7,37 +7,36 @@ import type { Cluster, Material, SlideInfo, StorageNode } from "../api/types.ts"
 import type { Batch, Pipeline, Run, Schedule } from "../api/work.ts";
 
 export interface State {
-  /** Which part of the page is shown. */
   place: Place;
-  /** Whether the cluster tells changes just now; otherwise the page asks for them. */
+  /** Whether the event stream is connected. Otherwise the page polls. */
   live: boolean;
-  /** Absent until the first answer. */
+  /** Undefined until loaded. */
   cluster: Cluster | undefined;
   nodes: StorageNode[];
-  /** Absent until the first answer. */
+  /** Undefined until loaded. */
   materials: Material[] | undefined;
   /** Whether there are more materials than are listed. */
   materialsCut: boolean;
-  /** Why no coordinator answers. */
+  /** The error, while requests to the coordinators fail. */
   offline: Problem | undefined;
-  /** The material that is looked at. */
+  /** Id of the open material. */
   openId: string | undefined;
   material: Material | undefined;
   slide: SlideInfo | undefined;
   /** Why the material cannot be shown. */
   problem: Problem | undefined;
-  /** Newest first; absent until the first answer. */
+  /** Newest first; undefined until loaded. */
   runs: Run[] | undefined;
   /** Whether there are older runs. */
   runsCut: boolean;
   batches: Batch[] | undefined;
   schedules: Schedule[] | undefined;
   pipelines: Pipeline[] | undefined;
-  /** Of materials that are not listed: what they are called. */
+  /** Names of unlisted materials, by id. */
   names: ReadonlyMap<string, string>;
-  /** Files that this browser sends, or has begun to send. */
+  /** This browser's current and interrupted uploads. */
   uploads: Progress[];
-  /** The same of pipelines' packages, until they are installed. */
+  /** Uploads of pipeline packages that are not installed yet. */
   packages: Progress[];
 }
 
@@ -73,7 +72,7 @@ export class Store<T extends object> {
     return this.value;
   }
 
-  /** Takes the changes over; watchers hear of them once, after the present task. */
+  /** Applies changes. Watchers are notified once, in a microtask. */
   patch(changes: Partial<T>): void {
     const changed = (Object.keys(changes) as (keyof T)[]).filter((key) => !Object.is(this.value[key], changes[key]));
     if (changed.length === 0) return;
@@ -85,7 +84,7 @@ export class Store<T extends object> {
     for (const key of changed) this.pending.add(key);
   }
 
-  /** Calls `show` now and whenever one of the keys has changed. */
+  /** Calls `listener` now and whenever one of the keys changes. */
   watch(keys: (keyof T)[], show: (state: Readonly<T>) => void): void {
     this.watchers.add((changed) => {
       if (keys.some((key) => changed.has(key))) show(this.value);

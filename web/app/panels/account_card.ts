@@ -1,4 +1,4 @@
-// The card over the page in which people register, set a new password or accept an invitation.
+// The dialog for registering, resetting a password or accepting an invitation.
 
 import { type Link, takeLinkFromAddress } from "../api/login.ts";
 import { h, setShown, setText } from "../dom.ts";
@@ -14,7 +14,7 @@ const FIELDS: Record<FieldName, { title: string; hint?: string; type?: string; a
   newPassword: { title: "New password", hint: "At least 10 characters", type: "password", autocomplete: "new-password" },
 };
 
-/** Opens the card for a link that the page was opened with, and for links that are put into the address later. */
+/** Opens the dialog for the initial link, and for links entered in the address bar later. */
 export function followLinks(first: Link | undefined): void {
   const open = (link: Link | undefined): void => {
     if (link) void openLink(link);
@@ -61,7 +61,7 @@ export function openAccountCard(first: Step): void {
   const build = ({ fields = [], values = {}, action, run, other }: Step): Node[] => {
     const inputs = fields.map((name) => {
       const { title, hint, type = "text", autocomplete } = FIELDS[name];
-      // Where an account is made without a link, the address is only for a forgotten password.
+      // When registering without a link, the address is needed only for password resets.
       const optional = name === "email" && fields.length > 1;
       const input = h("input", { name, type, autocomplete, value: values[name], placeholder: " ", required: !optional });
       return { name, input, element: new LabelledControl(input, optional ? `${title} (optional)` : title, hint).element };

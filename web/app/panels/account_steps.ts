@@ -1,4 +1,4 @@
-// What the account card shows: registration, a new password and invitations, each step with its fields and the next step.
+// Steps of the account dialog: registration, password reset and invitations.
 
 import {
   type Link,
@@ -23,13 +23,13 @@ export interface Step {
   title: string;
   text: string;
   fields?: FieldName[];
-  /** Values that are filled in already. */
+  /** Initial values. */
   values?: Values;
   /** The button's label. */
   action: string;
   /** Sends the form. Without it the button closes the card. */
   run?: (values: Values) => Promise<Step>;
-  /** Another way to go on. */
+  /** An alternative step. */
   other?: { label: string; open: () => Step };
   /** The page has to load again, because the user has logged in. */
   loggedIn?: boolean;
@@ -50,20 +50,20 @@ export async function stepOfLink({ kind, token }: Link): Promise<Step> {
   return invitation.canRegister ? joinByRegisteringStep(invitation) : joinByLoginStep(invitation);
 }
 
-/** Where people get an account without an invitation; nothing where they do not. */
+/** Returns the first step of registering without an invitation, or undefined if that is not allowed. */
 export function createStep({ mode, domains = [] }: Registration): Step | undefined {
   if (mode === "open") return registerStep();
   if (mode !== "domain") return undefined;
   const ends = domains.map((domain) => `@${domain}`).join(" or ");
   return {
     title: "Create an account",
-    text: `You get a link by e-mail. Your address must end in ${ends}.`,
+    text: `You will receive a link by e-mail. Your address must end in ${ends}.`,
     fields: ["email"],
     action: "Send the link",
     run: async ({ email = "" }) => {
       await registerByMail(email);
       return {
-        title: "Read your e-mails",
+        title: "Check your e-mail",
         text: `A link is on its way to ${email}. Open it within a day to create your account.`,
         action: "Close",
       };
@@ -74,13 +74,13 @@ export function createStep({ mode, domains = [] }: Registration): Step | undefin
 export function forgottenStep(): Step {
   return {
     title: "Forgotten your password?",
-    text: "You get a link by e-mail to set a new one.",
+    text: "You will receive a link by e-mail to set a new one.",
     fields: ["user"],
     action: "Send the link",
     run: async ({ user = "" }) => {
       await forgotPassword(user);
       return {
-        title: "Read your e-mails",
+        title: "Check your e-mail",
         text:
           "If there is an account with this name or address, a link is on its way to its e-mail address. " +
           "Open it within an hour.",
@@ -90,11 +90,11 @@ export function forgottenStep(): Step {
   };
 }
 
-/** Without a token where everybody may register. */
+/** Open registration needs no token. */
 function registerStep(token?: string): Step {
   return {
     title: "Create your account",
-    text: "Choose the name and the password with which you log in.",
+    text: "Choose a name and a password.",
     fields: token === undefined ? ["name", "email", "newPassword"] : ["name", "newPassword"],
     action: "Create the account",
     run: async ({ name = "", email, newPassword: password = "" }) => {
@@ -106,8 +106,8 @@ function registerStep(token?: string): Step {
           return loginStep("Your account is ready", "Log in with it.", { name, password });
         }
         if (!(thrown instanceof Problem) || thrown.code !== "wrong_login") throw thrown;
-        // The server does not tell strangers which names are taken.
-        throw new Problem(409, "conflict", "No account was made", `the name ${name} may be taken`, "Choose another one.");
+        // The server does not reveal to anonymous callers which names are taken.
+        throw new Problem(409, "conflict", "The account was not created", `the name ${name} may be taken`, "Choose another one.");
       }
       const known = address === undefined ? "" : ` Your e-mail address is ${address}.`;
       return welcomeStep("Your account is ready", `You are logged in as ${name}.${known}`);
@@ -118,7 +118,7 @@ function registerStep(token?: string): Step {
 function resetStep(token: string): Step {
   return {
     title: "Set a new password",
-    text: "You are then logged out wherever you are logged in now.",
+    text: "This logs you out on all devices.",
     fields: ["newPassword"],
     action: "Set the password",
     run: async ({ newPassword: password = "" }) => {
@@ -147,7 +147,7 @@ function welcomeStep(title: string, text: string): Step {
   return { title, text, action: "Open the slides", loggedIn: true };
 }
 
-/** An invitation for somebody who is logged in. */
+/** Accepts an invitation as the current user. */
 function joinStep(invitation: Invitation): Step {
   const name = loggedInAs();
   return {
@@ -196,12 +196,12 @@ function joinByLoginStep(invitation: Invitation): Step {
 }
 
 function joined(team: string): Step {
-  return welcomeStep("You have joined the team", `You are in the team ${team} now, and see what it shares.`);
+  return welcomeStep("You have joined the team", `You are in the team ${team} now and can see its shared files.`);
 }
 
-/** A refusal as the server words it. */
+/** Formats an error for display. */
 export function problemText(thrown: unknown): string {
   const { status, title, detail, wayOut } = asProblem(thrown, "the cluster");
-  // A form is not sent again without the user.
-  return `${title}: ${detail}. ${status === 0 ? "Try it again in a moment." : wayOut}`;
+  // Forms are not retried automatically.
+  return `${title}: ${detail}. ${status === 0 ? "Try again in a moment." : wayOut}`;
 }

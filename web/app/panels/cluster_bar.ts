@@ -29,13 +29,13 @@ export function createClusterBar(store: Store<State>): HTMLElement {
       `${live}/${plural(cluster.coordinators.length, "coordinator")}`,
       `${plural(cluster.materials, "file")}, ${bytes(cluster.bytes)}`,
     ];
-    if (cluster.auth === "off") parts.push("open: no tokens are checked");
+    if (cluster.auth === "off") parts.push("no login required: anyone can access everything");
     setText(facts, parts.join(" · "));
   });
   return h("div", { class: "cluster" }, name, health, facts, ownName());
 }
 
-/** Who is logged in, and the way out. */
+/** The user's name and the logout button. */
 function ownName(): HTMLElement | undefined {
   const name = loggedInAs();
   if (name === undefined) return undefined;
@@ -58,36 +58,36 @@ interface Verdict {
 
 function offlineVerdict(offline: Problem, known: boolean): Verdict {
   if (offline.status === 401 || offline.code === "token_revoked") return { tone: "quiet", text: "Not logged in" };
-  return { tone: "bad", text: known ? "No coordinator answers; what is open stays open" : "No coordinator answers" };
+  return { tone: "bad", text: known ? "Cluster unreachable; you can keep viewing the open slide" : "Cluster unreachable" };
 }
 
-/** The gravest thing first. */
+/** Reports the most severe condition. */
 export function clusterVerdict(cluster: Cluster): Verdict {
   const { coordinators, healing } = cluster;
   const silent = cluster.nodes - cluster.nodes_up;
   const live = coordinators.filter((coordinator) => coordinator.live).length;
   if (!coordinators.some((coordinator) => coordinator.leader && coordinator.live)) {
-    return { tone: "bad", text: "No coordinator leads: nothing can be changed just now" };
+    return { tone: "bad", text: "No leader: changes are temporarily unavailable" };
   }
   if (healing.materials > 0) {
     const left = healing.seconds_left === undefined ? "" : `, ${duration(healing.seconds_left)}`;
     const bytesLeft = healing.bytes_left > 0 ? `: ${bytes(healing.bytes_left)} to copy${left}` : "";
-    const away = silent > 0 ? `${plural(silent, "node")} away, ` : "";
-    const verb = healing.copies > 0 ? "making whole" : "waiting with";
+    const away = silent > 0 ? `${plural(silent, "node")} offline, ` : "";
+    const verb = healing.copies > 0 ? "repairing" : "waiting to repair";
     return { tone: healing.copies > 0 ? "busy" : "warn", text: capital(`${away}${verb} ${plural(healing.materials, "file")}${bytesLeft}`) };
   }
-  if (silent > 0) return { tone: "warn", text: `${plural(silent, "node")} of ${cluster.nodes} ${silent === 1 ? "does" : "do"} not answer` };
+  if (silent > 0) return { tone: "warn", text: `${plural(silent, "node")} of ${cluster.nodes} ${silent === 1 ? "is" : "are"} not responding` };
   if (live < coordinators.length) {
     const away = coordinators.length - live;
-    return { tone: "warn", text: `${plural(away, "coordinator")} ${away === 1 ? "does" : "do"} not answer` };
+    return { tone: "warn", text: `${plural(away, "coordinator")} ${away === 1 ? "is" : "are"} not responding` };
   }
   if (cluster.rebalance) {
     const { bytes_left, seconds_left } = cluster.rebalance;
     const left = seconds_left === undefined ? "" : `, ${duration(seconds_left)}`;
-    return { tone: "busy", text: `Making nodes equally full: ${bytes(bytes_left)} to move${left}` };
+    return { tone: "busy", text: `Rebalancing: ${bytes(bytes_left)} to move${left}` };
   }
   if (cluster.nodes === 0) return { tone: "warn", text: "No storage node has joined yet" };
-  return { tone: "good", text: "All is well" };
+  return { tone: "good", text: "Healthy" };
 }
 
 function capital(text: string): string {

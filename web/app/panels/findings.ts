@@ -1,4 +1,4 @@
-// What a pipeline found, as people read it: the numbers of its result, of the program's own and of anybody's.
+// Formats the results of built-in and installed pipelines for display.
 
 import type { Values } from "../api/work.ts";
 import { area, count, percent } from "../format.ts";
@@ -8,7 +8,7 @@ export interface Finding {
   value: string;
 }
 
-/** A class of places in a picture that lies over the slide. */
+/** A colour in an overlay, and its meaning. */
 export interface LegendClass {
   /** `#rrggbb` */
   colour: string;
@@ -16,10 +16,10 @@ export interface LegendClass {
 }
 
 const SHOWN_MAX = 8;
-/** What says how the result came about, or what its picture looks like. */
+/** Keys that describe the method or the overlay rather than a result. */
 const ASIDE = new Set(["width", "height", "level", "threshold", "blurred_below", "mask", "overlay", "legend"]);
 
-/** What the program's own pipelines find: names for what their results' keys do not say by themselves. */
+/** Labels for the built-in pipelines' keys that are not self-explanatory. */
 const NAMES: Record<string, string> = {
   fraction: "tissue",
   tissue_fraction: "tissue",
@@ -27,10 +27,10 @@ const NAMES: Record<string, string> = {
   measured_mm2: "measured",
   nuclei_per_mm2: "per mm²",
 };
-/** These say most. The keys come in no order of their author's. */
+/** The most important keys. A result's keys are not in the author's order. */
 const FIRST = ["fraction", "tissue_fraction", "nuclei", "nuclei_per_mm2", "sharp", "blurred", "haematoxylin", "eosin"];
 
-/** The numbers and words of a result, those first that say most. */
+/** Returns a result's displayable values, most important first. */
 export function findings(result: Values | undefined): Finding[] {
   const rank = (key: string): number => (FIRST.includes(key) ? FIRST.indexOf(key) : FIRST.length);
   const entries = Object.entries(result ?? {}).filter(([key]) => !ASIDE.has(key));
@@ -38,12 +38,12 @@ export function findings(result: Values | undefined): Finding[] {
   return sorted.flatMap(([key, value]) => tell(key, value)).slice(0, SHOWN_MAX);
 }
 
-/** The first two of them in a line: 34.2 % tissue · 12.3 mm² */
+/** The first two findings on one line: 34.2 % tissue · 12.3 mm² */
 export function headline(result: Values | undefined): string {
   const found = findings(result);
   const [first] = found;
   const texts = found.map(({ label, value }, index) => {
-    // An area beside the share of the same thing needs no second name.
+    // Omit the label of an area that follows the fraction of the same thing.
     const isSame = index > 0 && first !== undefined && label === `${first.label} area`;
     return isSame ? value : `${value} ${label}`;
   });

@@ -1,4 +1,4 @@
-// The light box: what is shown while no slide is open. An empty cluster tells how to fill it.
+// The thumbnail gallery, shown while no slide is open. An empty cluster shows upload instructions.
 
 import type { Material } from "../api/types.ts";
 import { KeyedList, h, setShown } from "../dom.ts";
@@ -9,7 +9,7 @@ import { MaterialCard } from "./material_card.ts";
 import type { Notices } from "./notices.ts";
 import type { Thumbnails } from "./thumbnails.ts";
 
-/** More than a screen or two of pictures is what the list with its search is for. */
+/** About two screens. Further slides are found through the list. */
 const SHOWN_MAX = 60;
 
 export function createGallery(store: Store<State>, thumbnails: Thumbnails, notices: Notices, choose: () => void): HTMLElement {
@@ -38,14 +38,14 @@ function createEmptyState(notices: Notices, choose: () => void): HTMLElement {
   const command = `microtome put FILE --server ${location.origin}`;
   const copy = async (): Promise<void> => {
     await navigator.clipboard.writeText(command);
-    notices.tell("The command is copied.");
+    notices.tell("Command copied.");
   };
   return h(
     "div",
     { class: "card-large empty", hidden: true },
     h("div", { class: "emblem" }, icon("slide")),
-    h("h1", {}, "The first slide is yours"),
-    h("p", {}, "Drop a whole-slide image here. It opens by itself as soon as it has arrived."),
+    h("h1", {}, "Upload your first slide"),
+    h("p", {}, "Drop a whole-slide image here. It opens when the upload completes."),
     h("button", { type: "button", class: "button primary", onclick: choose }, icon("upload"), "Choose files"),
     h("p", { class: "muted" }, "Or from another machine, with the command line:"),
     h(
@@ -54,6 +54,6 @@ function createEmptyState(notices: Notices, choose: () => void): HTMLElement {
       h("code", {}, command),
       h("button", { type: "button", class: "tool", title: "Copy", "aria-label": "Copy the command", onclick: copy }, icon("copy")),
     ),
-    h("p", { class: "muted" }, "Aperio SVS and tiled pyramidal TIFF are shown; every other file is stored and can be fetched again."),
+    h("p", { class: "muted" }, "View SVS, NDPI, SCN, BIF, Philips, OME-TIFF and other tiled TIFF slides. Any file can be stored."),
   );
 }

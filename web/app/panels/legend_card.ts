@@ -1,4 +1,4 @@
-// One overlay's part of the legend: what was found, what its colours say, how strong it is.
+// The legend of one overlay: results, colours and opacity.
 
 import type { Output, Run } from "../api/work.ts";
 import { h } from "../dom.ts";
@@ -6,7 +6,7 @@ import { icon } from "../icons.ts";
 import { findings, legendOf } from "./findings.ts";
 import { pipelineTitle } from "./run_words.ts";
 
-/** Colours of masks, that stand out from pink and violet. */
+/** Mask colours that contrast with pink and violet. */
 const COLOURS: [string, string][] = [
   ["Green", "#00a37a"],
   ["Blue", "#0a84ff"],
@@ -19,7 +19,7 @@ const NARROW = "(max-width: 700px)";
 export interface Look {
   /** 0 to 1 */
   opacity: number;
-  /** A mask's, as `#rrggbb`. */
+  /** Mask colour, as `#rrggbb`. */
   colour: string | undefined;
 }
 

@@ -1,4 +1,4 @@
-// Who may look asks here: by name and password, or with a token that they were given.
+// The login form, for a name and password or a token.
 
 import { getRegistration, logIn } from "../api/login.ts";
 import { Problem, asProblem } from "../api/problem.ts";
@@ -42,7 +42,7 @@ export function loginCard(problem: Problem): HTMLElement {
     keepToken(token.value.trim());
     location.reload();
   };
-  // Whoever comes for the first time is told nothing of tokens; whose login or token has ended is told so.
+  // Show the error for an expired session or token, but not on a first visit.
   const isNew = problem.code === "unauthorized";
   return h(
     "div",
@@ -56,13 +56,13 @@ export function loginCard(problem: Problem): HTMLElement {
     h(
       "details",
       { class: "with-token" },
-      h("summary", {}, "With a token instead"),
-      h("form", { class: "token", onsubmit: use }, token, h("button", { class: "button" }, "Use it")),
+      h("summary", {}, "Use an access token"),
+      h("form", { class: "token", onsubmit: use }, token, h("button", { class: "button" }, "Use token")),
     ),
   );
 }
 
-/** Ways in for people without an account or a password, as far as the cluster has them. */
+/** Links for registration and password reset, if the cluster offers them. */
 function otherWays(): HTMLElement {
   const element = h("div", { class: "login-more" });
   const add = (label: string, step: Step): void =>
@@ -74,6 +74,6 @@ function otherWays(): HTMLElement {
     const create = createStep(registration);
     if (create) add("Create an account", create);
   };
-  fill().catch(() => undefined); // Logging in needs none of them.
+  fill().catch(() => undefined); // Logging in works without these links.
   return element;
 }

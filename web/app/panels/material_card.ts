@@ -1,4 +1,4 @@
-// One material as a card: a link to it with picture, name, size, age and state.
+// A card that links to a material, with its thumbnail, name, size, age and state.
 
 import type { Material } from "../api/types.ts";
 import { h, setShown, setText } from "../dom.ts";
@@ -34,7 +34,7 @@ export class MaterialCard {
   }
 }
 
-/** A slim bar: filled so far, moving where nobody knows how far, or hidden. */
+/** Updates a progress bar. "unknown" makes it indeterminate, and undefined hides it. */
 export function showBar(bar: HTMLElement, progress: number | "unknown" | undefined): void {
   setShown(bar, progress !== undefined);
   bar.classList.toggle("unknown", progress === "unknown");

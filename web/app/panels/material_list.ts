@@ -27,7 +27,7 @@ export class MaterialList {
   private results = false;
   private selected: string | undefined;
 
-  /** With `head` above it. */
+  /** @param head placed above the list */
   constructor(private readonly store: Store<State>, thumbnails: Thumbnails, head: HTMLElement) {
     this.cards = new KeyedList(this.scroller, (material) => material.id, (material) => {
       return new MaterialCard(material, thumbnails);
@@ -53,7 +53,7 @@ export class MaterialList {
     this.search.select();
   }
 
-  /** The neighbour of the open material in the list as it is shown now. */
+  /** Returns the id of the next or previous material in the filtered list. */
   neighbour(step: 1 | -1): string | undefined {
     const ids = this.shown().map((material) => material.id);
     const at = ids.indexOf(this.store.state.openId ?? "");
@@ -92,7 +92,7 @@ export class MaterialList {
       if (current) card.setAttribute("aria-current", "page");
       else card.removeAttribute("aria-current");
     }
-    const empty = this.search.value ? "Nothing of that name." : this.results ? "No results yet." : "No slides yet.";
+    const empty = this.search.value ? "No matches." : this.results ? "No results yet." : "No slides yet.";
     const cut = materialsCut ? `The first ${plural(materials?.length ?? 0, "file")} are listed.` : "";
     setText(this.note, materials && shown.length === 0 ? empty : cut);
     setShown(this.note, this.note.textContent !== "");

@@ -8,7 +8,7 @@ export type Tone = "good" | "busy" | "warn" | "bad" | "quiet";
 export interface StateLine {
   tone: Tone;
   text: string;
-  /** 0 to 1 where it is known how far it is; absent where nothing is under way. */
+  /** 0 to 1 if known; absent if no transfer is in progress. */
   progress?: number | "unknown";
 }
 
@@ -24,13 +24,13 @@ export function materialState(material: Material): StateLine {
     }
     case "receiving": {
       const check = material.replicas.find((replica) => replica.check)?.check;
-      if (check) return { tone: check.startsWith("cannot") ? "warn" : "busy", text: `Arrived · ${check}` };
-      return { tone: "busy", text: "Arriving", progress: share(material, "receiving") };
+      if (check) return { tone: check.startsWith("cannot") ? "warn" : "busy", text: `Uploaded · ${check}` };
+      return { tone: "busy", text: "Uploading", progress: share(material, "receiving") };
     }
     case "unavailable":
-      return { tone: "bad", text: "No node that holds it answers" };
+      return { tone: "bad", text: "File unavailable" };
     case "archived":
-      return { tone: "quiet", text: "In the archive" };
+      return { tone: "quiet", text: "Archived" };
     case "deleting":
       return { tone: "quiet", text: "Being deleted" };
   }

@@ -1,4 +1,4 @@
-// What a node's operator should know of it: what is wrong with its disk, what is being moved away, when its bytes were checked.
+// A node's status lines: disk problems, drain progress and scrub progress.
 
 import type { StorageNode } from "../api/types.ts";
 import { age, bytes, duration, percent, plural } from "../format.ts";
@@ -9,19 +9,19 @@ export interface Care {
   text: string;
 }
 
-/** The gravest thing first; the last line always tells of the check. */
+/** The most severe line comes first, and the scrub last. */
 export function nodeCare(node: StorageNode, now: number): Care[] {
   const lines: Care[] = [];
   const { report, drain } = node;
   if (report?.disk_full) {
-    lines.push({ tone: "bad", text: "Disk full: takes no uploads and copies until there is room again" });
+    lines.push({ tone: "bad", text: "Disk full: cannot accept uploads or replicas" });
   }
   if (report?.damaged) {
-    lines.push({ tone: "warn", text: `${plural(report.damaged, "copy", "copies")} damaged by the disk, being mended` });
+    lines.push({ tone: "warn", text: `${plural(report.damaged, "replica")} damaged, repair in progress` });
   }
   if (node.scheduling === "draining" && drain) {
     const things = [
-      drain.copies > 0 ? `${plural(drain.copies, "copy", "copies")}, ${bytes(drain.bytes_left)}` : "",
+      drain.copies > 0 ? `${plural(drain.copies, "replica")}, ${bytes(drain.bytes_left)}` : "",
       drain.uploads > 0 ? plural(drain.uploads, "upload") : "",
       drain.runs > 0 ? plural(drain.runs, "run") : "",
     ].filter(Boolean);
@@ -37,8 +37,8 @@ export function nodeCare(node: StorageNode, now: number): Care[] {
   if (scrub) {
     const all = scrub.read + scrub.left;
     const text = scrub.finished_at
-      ? `Every byte checked ${age(scrub.finished_at, now)}`
-      : `Checking every byte: ${percent(all > 0 ? scrub.read / all : 0)}`;
+      ? `Data verified ${age(scrub.finished_at, now)}`
+      : `Verifying data: ${percent(all > 0 ? scrub.read / all : 0)}`;
     lines.push({ tone: "quiet", text });
   }
   return lines;

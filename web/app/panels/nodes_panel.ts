@@ -1,4 +1,4 @@
-// The storage nodes: whether they answer, how full and how busy they are, which of them hold the open slide.
+// The storage nodes: availability, disk usage, load, and replicas of the open slide.
 
 import type { Replica, StorageNode } from "../api/types.ts";
 import { KeyedList, h, setShown, setText } from "../dom.ts";
@@ -7,7 +7,7 @@ import type { State, Store } from "../live/store.ts";
 import type { NodeHealth } from "../pixels/replicas.ts";
 import { nodeCare } from "./node_care.ts";
 
-/** A node that gave something within this time serves the view. */
+/** A node counts as serving the view if it responded within this time. */
 const SERVES_MS = 10_000;
 
 export function createNodesPanel(store: Store<State>, health: NodeHealth): HTMLElement {
@@ -42,7 +42,7 @@ class NodeRow {
 
   update(node: StorageNode): void {
     const { report, availability } = node;
-    const words = { up: "answers", unreachable: "silent", down: "down" }[availability];
+    const words = { up: "up", unreachable: "unreachable", down: "down" }[availability];
     this.dot.className = `dot ${{ up: "good", unreachable: "warn", down: "bad" }[availability]}`;
     this.dot.title = words;
     this.element.classList.toggle("away", availability !== "up");
@@ -59,7 +59,7 @@ class NodeRow {
     setShown(this.disk, report !== undefined);
     setShown(this.diskText, report !== undefined);
     if (!report) {
-      setText(this.figures, `${plural(node.replicas, "copy", "copies")} · not heard yet`);
+      setText(this.figures, `${plural(node.replicas, "replica")} · no report yet`);
       return;
     }
     const used = report.disk_total > 0 ? 1 - report.disk_free / report.disk_total : 0;
@@ -67,7 +67,7 @@ class NodeRow {
     this.disk.classList.toggle("full", used > 0.9 || report.disk_full === true);
     const text = `${bytes(report.disk_free)} of ${bytes(report.disk_total)} free`;
     this.disk.setAttribute("aria-label", `Disk: ${text}`);
-    setText(this.diskText, `${text} · ${plural(node.replicas, "copy", "copies")}`);
+    setText(this.diskText, `${text} · ${plural(node.replicas, "replica")}`);
     this.diskText.title = `${bytes(report.stored)} of materials`;
     const memory = report.memory_total > 0 ? 1 - report.memory_free / report.memory_total : 0;
     setText(this.figures, `CPU ${percent(report.cpu)} · memory ${percent(memory)}`);

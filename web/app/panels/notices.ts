@@ -1,17 +1,16 @@
-// Short notes at the viewer's edge, that go by themselves.
+// Toast notifications.
 
 import { asProblem } from "../api/problem.ts";
 import { h } from "../dom.ts";
 import { icon } from "../icons.ts";
 
 const SHOWN_FOR_MS = 8_000;
-/** Something that is offered has to be read, and decided on. */
+/** Notices with an action stay longer, to give the user time to decide. */
 const OFFERED_FOR_MS = 20_000;
 const NOTES_MAX = 3;
 
 export type NoticeTone = "plain" | "warn";
 
-/** What can be done about a note. */
 export interface NoticeAct {
   label: string;
   run: () => void;
@@ -21,7 +20,7 @@ export class Notices {
   readonly element = h("div", { class: "notices", role: "status", "aria-live": "polite" });
   private readonly shown = new Map<string, HTMLElement>();
 
-  /** Shows a note. One with the same `about` takes the place of the one before. */
+  /** Shows a notice, replacing any with the same `key`. */
   tell(text: string, tone: NoticeTone = "plain", about = text, act?: NoticeAct): void {
     this.shown.get(about)?.remove();
     const remove = (): void => {
@@ -42,7 +41,6 @@ export class Notices {
     setTimeout(remove, act ? OFFERED_FOR_MS : SHOWN_FOR_MS);
   }
 
-  /** Tells why something was refused. */
   refuse(thrown: unknown): void {
     const { title, detail, wayOut } = asProblem(thrown, "the cluster");
     this.tell(`${title}: ${detail}. ${wayOut}`, "warn", title);

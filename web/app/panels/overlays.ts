@@ -1,4 +1,4 @@
-// What analyses found, laid over the slide: which of it, how strong, and what its colours say.
+// Manages the analysis overlays on the slide, and their legends.
 
 import { Problem, asProblem } from "../api/problem.ts";
 import type { Output, Run } from "../api/work.ts";
@@ -10,7 +10,6 @@ import type { Laid, SlideViewer } from "../viewer/slide_viewer.ts";
 import { LegendCard } from "./legend_card.ts";
 import type { Notices } from "./notices.ts";
 
-/** In bytes. */
 const PICTURE_MAX = 100e6;
 const OPACITY = { mask: 0.4, overlay: 0.8 };
 
@@ -23,7 +22,7 @@ interface Shown {
   picture?: ImageBitmap;
   laid?: Laid;
   url?: string;
-  /** Counts redrawings: what an earlier one brings comes too late. */
+  /** Incremented on each redraw, so that stale results are discarded. */
   turn: number;
 }
 
@@ -35,10 +34,10 @@ export interface OverlayParts {
 }
 
 export class Overlays {
-  /** The legend, on the stage: it is there in full screen, too. */
+  /** The legend. It is inside the viewer area, so that it stays visible in full screen. */
   readonly element = h("section", { class: "legend glass", "aria-label": "Overlays", hidden: true });
   private readonly shown = new Map<string, Shown>();
-  /** What was shown last, to be switched on again. */
+  /** The most recently hidden overlays, which `toggle` restores. */
   private last: { run: Run; output: Output }[] = [];
   private wanted: Run | undefined;
   private readonly listeners = new Set<() => void>();
@@ -62,7 +61,7 @@ export class Overlays {
     return this.shown.has(keyOf(run, output));
   }
 
-  /** Lays what a run made over the slide, and nothing else. */
+  /** Shows a run's overlays and hides all others. */
   showAlone(run: Run): void {
     const outputs = run.outputs.filter(isOverlay);
     if (outputs.length === 0) return;
@@ -70,7 +69,7 @@ export class Overlays {
     for (const output of outputs) void this.show(run, output);
   }
 
-  /** The same as soon as its slide is open. */
+  /** Like `showOnly`, but waits until the run's slide is open. */
   showOnceOpen(run: Run): void {
     this.wanted = run;
   }
@@ -119,13 +118,13 @@ export class Overlays {
     this.tell();
   }
 
-  /** Hides all, or shows again what was hidden last, or else what the newest of these runs made. */
+  /** Hides all overlays. If none is visible, restores the last ones or shows those of the newest run. */
   toggle(runs: readonly Run[]): void {
     if (this.shown.size > 0) return this.hideAll();
     const newest = runs.find((run) => run.outputs.some(isOverlay));
     if (this.last.length > 0) for (const { run, output } of this.last) void this.show(run, output);
     else if (newest) this.showAlone(newest);
-    else this.parts.notices.tell("There is nothing to lay over the slide yet: start an analysis.");
+    else this.parts.notices.tell("No results to show yet. Start an analysis first.");
   }
 
   private hideAll(): void {
@@ -140,8 +139,8 @@ export class Overlays {
     throw new Problem(
       413,
       "too_large",
-      "The picture is too large",
-      "it is too large to be laid over the slide",
+      "The image is too large",
+      "it is too large to display on the slide",
       "Download it.",
     );
   }

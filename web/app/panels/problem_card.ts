@@ -1,4 +1,4 @@
-// Why a material is not on the screen, and what to do about it.
+// Explains why a material cannot be displayed, and what to do.
 
 import { Problem } from "../api/problem.ts";
 import type { Material } from "../api/types.ts";
@@ -27,13 +27,12 @@ export function createProblemCard(store: Store<State>, open: OpenMaterial): HTML
   return element;
 }
 
-/** Whether who looks has to say who they are. */
 export function wantsLogin(problem: Problem | undefined): boolean {
   return problem?.status === 401 || problem?.code === "token_revoked";
 }
 
 interface Card {
-  /** The card is built anew when this changes. */
+  /** The card is rebuilt when this changes. */
   key: string;
   build: (open: OpenMaterial) => HTMLElement;
 }
@@ -54,11 +53,11 @@ function chooseCard({ openId, material, slide, problem, offline }: Readonly<Stat
 }
 
 function problemCard(problem: Problem, material: Material | undefined, open: OpenMaterial): HTMLElement {
-  // A browser shows pictures of its own kinds; a flat TIFF of a slide is none, and far too large to be tried.
+  // Let the browser preview ordinary images, but not a slide without a pyramid, which is far too large.
   const isPicture = material?.media_type.startsWith("image/") === true && problem.code !== NO_SMALL_LEVELS;
   const children: (HTMLElement | SVGSVGElement)[] = [
     h("div", { class: "emblem" }, icon(problem.retryable ? "warning" : material ? "file" : "search")),
-    h("h1", {}, isPicture ? "A picture, not a slide" : problem.title),
+    h("h1", {}, isPicture ? "This image cannot be opened as a slide" : problem.title),
     h("p", {}, problem.detail),
     h("p", { class: "way-out" }, problem.wayOut),
   ];
@@ -99,8 +98,8 @@ function arrivingCard(material: Material): HTMLElement {
     "div",
     { class: "card-large" },
     h("div", { class: "emblem" }, icon("slide")),
-    h("h1", {}, "The slide is arriving"),
-    h("p", {}, `${material.name}, ${fileSize(material)}. It opens by itself as soon as it is whole.`),
+    h("h1", {}, "The slide is uploading"),
+    h("p", {}, `${material.name}, ${fileSize(material)}. It opens when the upload completes.`),
     bar,
   );
 }

@@ -1,4 +1,4 @@
-// A run in words: its state, how long still, how it ended, what may be done to it.
+// Display helpers for a run's state, duration, outcome and actions.
 
 import { type Run, type RunState, isFinal } from "../api/work.ts";
 import { bytes, duration, percent, plural } from "../format.ts";
@@ -32,25 +32,25 @@ export function pipelineTitle(pipeline: string): string {
   return version === undefined ? name.charAt(0).toUpperCase() + name.slice(1) : `${name} ${version}`;
 }
 
-/** The user's own name for it. Without one it is called like its pipeline or, in a batch, like what it works on. */
+/** Returns the name given by the user, if any. The default name is that of the pipeline or, in a batch, the input. */
 export function ownName({ name, pipeline }: Pick<Run, "name" | "pipeline">, input: string): string | undefined {
   return name === pipeline || name === input ? undefined : name;
 }
 
-/** A bar's share: none once it has ended. */
+/** Value for the progress bar; undefined once the run has ended. */
 export function runProgress({ state, progress }: Run): number | "unknown" | undefined {
   if (isFinal(state)) return undefined;
   return state === "waiting" || state === "initializing" ? "unknown" : progress.value;
 }
 
-/** What may be done to it, as the server has it. */
+/** The actions that the server allows in this state. */
 export function runActs(state: RunState): (RunAct | "again")[] {
   if (isFinal(state)) return ["again"];
   if (state === "paused") return ["resume", "cancel"];
   return state === "finalizing" ? ["cancel"] : ["pause", "cancel"];
 }
 
-/** Why it failed, or how it went. */
+/** The failure reason, or a summary of the finished run. */
 export function endWords(run: Run, node: string | undefined): string {
   if (run.state === "error") return failureWords(run.reason);
   if (run.state !== "done" || !run.started_at || !run.ended_at) return run.reason ?? "";
@@ -60,16 +60,16 @@ export function endWords(run: Run, node: string | undefined): string {
   return `${took(run) ?? ""}${where}, ${moved}${again}`;
 }
 
-/** How long it worked, or works already. */
+/** Total duration, or the duration so far. */
 export function took({ started_at: started, ended_at: ended }: Run, nowMs = Date.now()): string | undefined {
   if (started === undefined) return undefined;
   const seconds = ((ended === undefined ? nowMs : Date.parse(ended)) - Date.parse(started)) / 1000;
   return seconds < 1 ? "Under 1 s" : duration(seconds);
 }
 
-/** A sentence of the server's, as one. */
+/** Formats a reason from the server as a sentence. */
 export function failureWords(reason: string | undefined): string {
-  if (!reason) return "It failed without a word.";
+  if (!reason) return "Failed for an unknown reason.";
   const sentence = reason.charAt(0).toUpperCase() + reason.slice(1);
   return /[.!?]$/.test(sentence) ? sentence : `${sentence}.`;
 }

@@ -1,4 +1,4 @@
-// Analyses of the open slide: start one, watch it, lay over the slide what it found.
+// Starts analyses of the open slide, and shows their progress and overlays.
 
 import { type Output, type Run, isFinal } from "../api/work.ts";
 import { KeyedList, h, refill, setShown, setText } from "../dom.ts";
@@ -14,9 +14,9 @@ import type { Notices } from "./notices.ts";
 import type { Overlays } from "./overlays.ts";
 import { endWords, pipelineTitle, runProgress, stateWords } from "./run_words.ts";
 
-/** What the program has of its own, until the cluster has said so. */
+/** Used until the pipeline list has loaded. */
 const OWN = ["tissue", "stain", "focus", "nuclei"];
-/** Older ones are on the board of all runs. */
+/** Older runs are on the runs board. */
 const SHOWN_MAX = 20;
 
 export interface RunsPanelParts {
@@ -24,7 +24,7 @@ export interface RunsPanelParts {
   runs: Runs;
   overlays: Overlays;
   notices: Notices;
-  /** Opens the form that begins any pipeline, on the open slide. */
+  /** Opens the submit dialog for the open slide. */
   startOther: () => void;
 }
 
@@ -82,14 +82,14 @@ export function createRunsPanel(parts: RunsPanelParts): HTMLElement {
   });
 
   const show = (): void => list.show(runsOnOpen(store.state).slice(0, SHOWN_MAX));
-  // One subscription for all rows: rows go with their runs.
+  // One subscription for all rows, so that removed rows leak no listeners.
   overlays.onChange(show);
   const ended = new Map<string, boolean>();
   store.watch(["runs", "slide", "nodes", "openId"], (state) => {
     setShown(element, state.slide !== undefined);
     show();
     for (const run of runsOnOpen(state)) {
-      // One that was seen under way and has ended now has something to show.
+      // Announce only runs that were seen in progress.
       if (ended.get(run.id) === false && run.state === "done" && run.outputs.some(isOverlay)) offer(run, parts);
       ended.set(run.id, isFinal(run.state));
     }
@@ -97,12 +97,14 @@ export function createRunsPanel(parts: RunsPanelParts): HTMLElement {
   return element;
 }
 
-/** What was begun here is shown at once. What others have begun takes nothing away from who looks at something else. */
+/**
+ * Shows the overlay of a run submitted from this page. Other runs only get a notice, to avoid interrupting the user.
+ */
 function offer(run: Run, { runs, overlays, notices }: RunsPanelParts): void {
   if (runs.own.has(run.id)) overlays.showAlone(run);
   else
-    notices.tell(`${pipelineTitle(run.pipeline)} has ended.`, "plain", run.id, {
-      label: "Show it",
+    notices.tell(`${pipelineTitle(run.pipeline)} has finished.`, "plain", run.id, {
+      label: "Show results",
       run: () => overlays.showAlone(run),
     });
 }

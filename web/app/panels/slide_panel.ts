@@ -1,4 +1,4 @@
-// What the slide is: label and overview pictures, and its facts.
+// A slide's label image, overview image and properties.
 
 import { Problem } from "../api/problem.ts";
 import type { Material, SlideInfo } from "../api/types.ts";
@@ -8,11 +8,11 @@ import { icon } from "../icons.ts";
 import type { OpenMaterial } from "../live/open_material.ts";
 import type { State, Store } from "../live/store.ts";
 
-/** The pictures worth a place, and what they are called. */
+/** Associated images to display, with their captions. */
 const PICTURES: Record<string, string> = { label: "Label", macro: "Overview" };
 
 const PICTURE_WITHIN_MS = 30_000;
-/** A picture that no node gave is asked for again after this. */
+/** Delay before retrying a failed image. */
 const ASK_AGAIN_MS = 3_000;
 
 export function createSlidePanel(store: Store<State>, open: OpenMaterial): HTMLElement {
@@ -59,7 +59,7 @@ function picture(title: string, name: string, path: string, open: OpenMaterial):
   return frame;
 }
 
-/** Leads a link to an address, to the one of then when it is used: what is in it does not last. */
+/** Refreshes a link's URL just before use, because its token expires. */
 export function link(element: HTMLAnchorElement, address: () => string | undefined): void {
   const lead = (): void => {
     const now = address();
@@ -74,17 +74,17 @@ export function factRows(facts: [string, string][]): HTMLElement[] {
   return facts.flatMap(([term, value]) => [h("dt", {}, term), h("dd", { title: value }, value)]);
 }
 
-/** What people call the kinds of files that the slide reader tells apart. */
+/** Display names of the slide reader's formats. */
 const FORMATS: Record<string, string> = {
   aperio: "Aperio SVS",
   "generic-tiff": "TIFF",
   hamamatsu: "Hamamatsu NDPI",
-  jpeg: "JPEG picture",
-  jpeg2000: "JPEG 2000 picture",
+  jpeg: "JPEG image",
+  jpeg2000: "JPEG 2000 image",
   leica: "Leica SCN",
   "ome-tiff": "OME-TIFF",
   philips: "Philips TIFF",
-  png: "PNG picture",
+  png: "PNG image",
   qptiff: "QPTIFF",
   trestle: "Trestle TIFF",
   ventana: "Ventana BIF",
@@ -109,6 +109,6 @@ function slideFacts(slide: SlideInfo, material: Material): [string, string][] {
   facts.push(["Format", FORMATS[slide.vendor] ?? slide.vendor]);
   facts.push(["File", fileSize(material)], ["Stored", material.created_at.replace("T", " ").slice(0, 16)]);
   const ends = ending(material, Date.now());
-  if (ends) facts.push(["Ends", ends.replace(/^ends /, "")]);
+  if (ends) facts.push(["Expires", ends.replace(/^expires /, "")]);
   return facts;
 }

@@ -1,4 +1,4 @@
-// Small pictures of materials, fetched when their place comes into sight, a few at a time.
+// Loads thumbnails as they scroll into view, a few at a time.
 
 import { Problem } from "../api/problem.ts";
 import type { Tickets } from "../api/tickets.ts";
@@ -9,13 +9,13 @@ import type { NodeHealth } from "../pixels/replicas.ts";
 import { MaterialSource } from "../pixels/source.ts";
 
 const AT_ONCE_MAX = 4;
-/** Pictures kept without a frame to show them. */
+/** Number of cached thumbnails. */
 const KEPT_MAX = 300;
-/** A plain picture larger than this is not fetched to be shown small, in bytes. */
+/** Plain images above this size get no thumbnail. */
 const PICTURE_SIZE_MAX = 4e6;
-/** A level larger than this is not worth being drawn small, in pixels. */
+/** Levels with a longer side, in pixels, are too expensive to render as a thumbnail. */
 const LEVEL_SIDE_MAX = 4096;
-/** A picture that no node gave is asked for again after this, if it is still in sight. */
+/** Delay before retrying a failed thumbnail that is still in view. */
 const ASK_AGAIN_MS = 5_000;
 
 export class Thumbnails {
@@ -37,7 +37,7 @@ export class Thumbnails {
     return h("span", { class: "thumb" }, icon("slide"));
   }
 
-  /** Fills the frame once it is in sight and the material can be read. */
+  /** Fills the frame once it is in view and the material is readable. */
   request(frame: HTMLElement, material: Material): void {
     const known = this.frames.get(frame);
     this.frames.set(frame, material);
@@ -75,7 +75,7 @@ export class Thumbnails {
       if (material.size > PICTURE_SIZE_MAX) return undefined;
       return picture(source, `/v1/materials/${material.id}/file`, signal);
     }
-    if (material.origin) return undefined; // What a run wrote: figures, tables.
+    if (material.origin) return undefined; // A run's output, such as a table.
     try {
       const slide = await source.json<SlideInfo>(`/v1/materials/${material.id}/slide`, signal);
       const path = smallPicture(slide);
@@ -107,7 +107,7 @@ function smallPicture(slide: SlideInfo): string | undefined {
   return `/dzi/${slide.id}_files/8/0_0.jpg?tile_size=256&overlap=0`;
 }
 
-/** As a small data picture of its own: thumbnails of scanners have a million pixels, and a list has many. */
+/** Loads an image and scales it down to save memory: scanner thumbnails have about a million pixels. */
 async function picture(source: MaterialSource, path: string, signal: AbortSignal): Promise<HTMLImageElement> {
   const large = await source.picture(path, signal);
   const scale = Math.min(1, 480 / Math.max(large.naturalWidth, large.naturalHeight));

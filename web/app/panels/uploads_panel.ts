@@ -1,4 +1,4 @@
-// What this browser sends: how far, how fast, how long still.
+// This browser's uploads, with progress, speed and remaining time.
 
 import { KeyedList, h, setShown, setText } from "../dom.ts";
 import { bytes, duration, percent } from "../format.ts";
@@ -32,9 +32,9 @@ class Row {
     const tool = (shape: IconName, label: string, onclick: () => void): HTMLButtonElement =>
       h("button", { type: "button", class: "tool", title: label, "aria-label": `${label}: ${name}`, onclick }, icon(shape));
     this.pause = tool("pause", "Pause", () => uploads.pause(key));
-    this.resume = tool("play", "Go on", () => uploads.resume(key));
+    this.resume = tool("play", "Resume", () => uploads.resume(key));
     this.again = tool("file", "Choose the file again", choose);
-    const discard = tool("close", "Discard", () => void uploads.discard(key).catch(() => {}));
+    const discard = tool("close", "Cancel upload", () => void uploads.discard(key).catch(() => {}));
     const head = h("div", { class: "upload-head" }, h("span", { class: "card-name", title: name }, name), this.pause, this.resume, this.again, discard);
     this.element = h("div", { class: "upload-row", "data-upload": name }, head, this.line, this.bar, this.wayOut);
   }
@@ -54,21 +54,21 @@ class Row {
   }
 }
 
-/** One line for each state. */
+/** Returns an upload's status line. */
 export function describe({ state, problem, sent, size, rate }: Progress): string {
   const far = sent === undefined ? bytes(size) : `${bytes(sent)} of ${bytes(size)}`;
   switch (state) {
     case "waiting":
-      return `${far} · waits for its turn`;
+      return `${far} · queued`;
     case "sending": {
-      if (sent === undefined) return `${far} · begins`;
+      if (sent === undefined) return `${far} · starting`;
       if (!rate) return far;
       return `${far} · ${bytes(rate)}/s · ${duration((size - sent) / rate)} left`;
     }
     case "paused":
       return sent === undefined ? `${far} · paused` : `${far} · paused at ${percent(sent / Math.max(1, size))}`;
     case "failed":
-      return problem ? `${problem.title}: ${problem.detail}` : "The upload stands still";
+      return problem ? `${problem.title}: ${problem.detail}` : "The upload has stalled";
     case "interrupted":
       return `${bytes(size)} · interrupted`;
   }
@@ -76,6 +76,6 @@ export function describe({ state, problem, sent, size, rate }: Progress): string
 
 function wayOut({ state, problem }: Progress): string {
   if (state === "failed") return problem?.wayOut ?? "";
-  if (state === "interrupted") return "Drop or choose the same file again: only what is missing is sent.";
+  if (state === "interrupted") return "Drop or choose the same file again to resume the upload.";
   return "";
 }

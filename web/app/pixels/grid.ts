@@ -1,4 +1,4 @@
-// A slide's grid of tiles: which tiles there are and where they lie. The picture's width counts as 1.
+// Geometry of a slide's tile grid, in coordinates where the image is 1 wide.
 
 import type { Level } from "../api/types.ts";
 
@@ -9,11 +9,10 @@ export interface Box {
   height: number;
 }
 
-/** What a grid needs to know of a level. */
 export type GridLevel = Pick<Level, "width" | "height" | "tile_width" | "tile_height" | "columns" | "rows">;
 
 export class Grid {
-  /** @param levels largest first, as the API tells them */
+  /** @param levels largest first, as in the API */
   constructor(private readonly levels: readonly GridLevel[]) {
     if (levels.length === 0) throw new Error("a slide has at least one level");
   }
@@ -28,12 +27,12 @@ export class Grid {
     return level;
   }
 
-  /** How much smaller than level 0, 0 to 1. */
+  /** Size relative to level 0, from 0 to 1. */
   scale(index: number): number {
     return this.level(index).width / this.level(0).width;
   }
 
-  /** The tile's width and height in pixels without the padding behind the picture's edge. */
+  /** The tile's size in pixels, excluding padding beyond the image's edge. */
   pixels(index: number, column: number, row: number): { width: number; height: number } {
     const level = this.level(index);
     return {
@@ -42,7 +41,7 @@ export class Grid {
     };
   }
 
-  /** Where the tile lies. Heights of levels are rounded by scanners, so each axis has its own scale. */
+  /** The tile's bounds. Scanners round level sizes, so each axis is scaled separately. */
   box(index: number, column: number, row: number): Box {
     const level = this.level(index);
     const pixels = this.pixels(index, column, row);

@@ -1,30 +1,29 @@
-// Asks one server after another for the same thing: the next at once when one fails, and beside it when one is slow.
+// Hedged requests: tries the next server immediately if one fails, and in parallel if one is slow.
 
 export interface HedgeOptions {
-  /** A server that has not answered by then gets company. */
+  /** Delay before the next server is tried in parallel. */
   slowAfterMs: number;
-  /** A server whose answer has not begun by then has failed. */
   headWithinMs: number;
-  /** An answer that has not ended so long after it began has failed. */
+  /** Measured from the arrival of the headers. */
   bodyWithinMs: number;
   signal: AbortSignal;
-  /** The server failed; `begun` tells whether it had begun to answer. */
+  /** Called when a server fails, before or after its response started. */
   onFailed: (url: string, thrown: unknown, begun: boolean) => void;
-  /** The server was slower than one that was asked after it. */
+  /** Called when a server loses to one that was tried later. */
   onOvertaken: (url: string) => void;
   onAnswered: (url: string) => void;
 }
 
-/** Asks one server; calls `begun` when its answer begins. */
+/** Sends the request to one server, and calls `responseStarted` when the headers arrive. */
 export type Ask<T> = (url: string, signal: AbortSignal, begun: () => void) => Promise<T>;
 
-/** What the first server to succeed gives. Where all fail, throws what the last one threw. */
+/** Returns the first successful result. If all servers fail, throws the last error. */
 export function hedged<T>(urls: readonly string[], ask: Ask<T>, options: HedgeOptions): Promise<T> {
   return new Promise<T>((resolve, reject) => {
     const waiting = [...urls];
     const running = new Map<string, AbortController>();
     let settled = false;
-    let last: unknown = new Error("there is no server to ask");
+    let last: unknown = new Error("no server is available");
     let slow: ReturnType<typeof setTimeout> | undefined;
 
     const settle = (): void => {
@@ -53,7 +52,7 @@ export function hedged<T>(urls: readonly string[], ask: Ask<T>, options: HedgeOp
       const request = new AbortController();
       running.set(url, request);
       const limit = (ms: number): ReturnType<typeof setTimeout> =>
-        setTimeout(() => request.abort(new DOMException("no answer", "TimeoutError")), ms);
+        setTimeout(() => request.abort(new DOMException("no response", "TimeoutError")), ms);
       let late = limit(options.headWithinMs);
       let begun = false;
       const begin = (): void => {

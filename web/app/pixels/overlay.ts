@@ -1,37 +1,36 @@
-// Pictures that analyses make to be laid over a slide: drawn anew so that they cover exactly the slide, and so that what
-// is one class of places keeps its own colour when it is enlarged.
+// Redraws overlay images to cover the slide exactly, without blending class colours when they are enlarged.
 
 import type { SlideInfo } from "../api/types.ts";
 import type { Values } from "../api/work.ts";
 
-/** In pixels of a picture, of a slide. */
+/** In pixels. */
 export interface Size {
   width: number;
   height: number;
 }
 
-/** Sharp edges need so many pixels, and a browser's memory takes no more than so many. */
+/** The minimum keeps edges sharp, and the maximum limits memory use. */
 const SIDE_MIN = 2_048;
 const SIDE_MAX = 4_096;
 
-/** Names of outputs that are pictures over the whole slide. */
+/** Names of outputs that are whole-slide overlays. */
 const OVERLAY = /(^|-)(mask|overlay)$/;
 
 export function isOverlay(output: { name: string }): boolean {
   return OVERLAY.test(output.name);
 }
 
-/** White in a mask is what was found, black is not: it has no colour of its own. */
+/** A mask is white where something was detected and black elsewhere. The page chooses its colour. */
 export function isMask(output: { name: string }): boolean {
   return output.name.endsWith("mask");
 }
 
 export interface Plan extends Size {
-  /** What the picture covers of that; its last cells may lie beyond the slide's edge. */
+  /** Size of the image on the canvas. Its last cells may extend past the slide's edge. */
   drawn: Size;
 }
 
-/** How large a picture that covers exactly the slide is drawn, and how much of it the analysis's own one covers. */
+/** Computes the size of a canvas that covers the slide exactly, and the size of the image on it. */
 export function planOverlay(slide: Size, picture: Size, downsample: number | undefined): Plan {
   const cell = {
     width: downsample ?? slide.width / picture.width,
@@ -39,7 +38,7 @@ export function planOverlay(slide: Size, picture: Size, downsample: number | und
   };
   const cells = { width: slide.width / cell.width, height: slide.height / cell.height };
   const longest = Math.max(cells.width, cells.height);
-  // Whole numbers of pixels for each cell, so that all are alike.
+  // Use an integer scale, so that all cells are the same size.
   const scale = longest > SIDE_MAX ? SIDE_MAX / longest : Math.max(1, Math.ceil(SIDE_MIN / longest));
   const width = Math.max(1, Math.round(cells.width * scale));
   const height = Math.max(1, Math.round(cells.height * scale));
@@ -47,14 +46,14 @@ export function planOverlay(slide: Size, picture: Size, downsample: number | und
   return { width, height, drawn };
 }
 
-/** How many level-0 pixels one of the picture's pixels is wide, where the result says it of a picture of this size. */
+/** Returns the level-0 pixels per image pixel, if the result specifies it for an image of this size. */
 export function downsampleOf(result: Values | undefined, output: { name: string }, picture: Size): number | undefined {
   const shape = (result?.[output.name] ?? {}) as Partial<Size & { downsample: number }>;
   const isOfThis = shape.width === picture.width && shape.height === picture.height;
   return isOfThis && typeof shape.downsample === "number" && shape.downsample > 0 ? shape.downsample : undefined;
 }
 
-/** The picture over exactly the slide, as a file. `colour` is a mask's, as `#rrggbb`. */
+/** Renders an image that covers the slide exactly. `colour` is the mask colour, as `#rrggbb`. */
 export async function drawOverlay(
   slide: SlideInfo,
   picture: ImageBitmap,
@@ -64,13 +63,13 @@ export async function drawOverlay(
   const { width, height, drawn } = planOverlay(slide, picture, downsample);
   const canvas = new OffscreenCanvas(width, height);
   const context = canvas.getContext("2d");
-  if (!context) throw new Error("the browser has no room for a picture of this size");
+  if (!context) throw new Error("the browser does not have enough memory for an image of this size");
   context.imageSmoothingEnabled = drawn.width < picture.width;
   context.drawImage(colour === undefined ? picture : tinted(picture, colour), 0, 0, drawn.width, drawn.height);
   return canvas.convertToBlob();
 }
 
-/** White becomes the colour, black nothing. */
+/** Maps white to the colour and black to transparent. */
 function tinted(mask: ImageBitmap, colour: string): OffscreenCanvas {
   const { width, height } = mask;
   const canvas = new OffscreenCanvas(width, height);

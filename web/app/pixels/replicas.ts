@@ -1,5 +1,5 @@
-// Which node is asked for which bytes. Live replicas share the work, each tile always going to the same one so that the
-// browser's cache is hit; a node that fails is left alone for a while and then tried with a single request.
+// Replica selection. Tiles are spread over live replicas, and each tile always goes to the same one so that the
+// browser's cache works. A failed node is avoided for a while, then probed with a single request.
 
 import type { Replica } from "../api/types.ts";
 
@@ -8,20 +8,20 @@ const REST_LONGEST_MS = 15_000;
 
 interface Trouble {
   failures: number;
-  /** Until then it is asked only when nobody else is left. */
+  /** Until this time the node is only a last resort. */
   restUntilMs: number;
-  /** Whether it was told: a node that is only slow is left in peace without a word. */
+  /** Whether `onChange` was called. Nodes that are merely slow are not reported. */
   told: boolean;
 }
 
-/** How nodes did lately, seen from this page: the cluster's own word is seconds old. */
+/** Node health as observed by this page. The cluster's view lags by seconds. */
 export class NodeHealth {
-  /** Told when a node that answered does so no more (`well` false), and when it does again. */
+  /** Called when a node stops responding, and when it recovers. */
   onChange: (url: string, well: boolean) => void = () => {};
   private readonly troubled = new Map<string, Trouble>();
   private readonly answers = new Map<string, number>();
 
-  /** It cannot be reached, or does not begin to answer in time. */
+  /** Records that a node is unreachable or sent no headers in time. */
   failed(url: string, nowMs: number): void {
     const trouble = this.rest(url, nowMs);
     if (trouble.told) return;
@@ -29,7 +29,7 @@ export class NodeHealth {
     this.onChange(url, false);
   }
 
-  /** It answers, but slower than another one or with a failure of its own: others are asked before it for a while. */
+  /** Records a slow response or a server error. Other nodes are preferred for a while. */
   lagged(url: string, nowMs: number): void {
     this.rest(url, nowMs);
   }
@@ -45,12 +45,11 @@ export class NodeHealth {
     return !this.troubled.has(url);
   }
 
-  /** When the node last answered this page. */
   answeredAtMs(url: string): number | undefined {
     return this.answers.get(url);
   }
 
-  /** Whether one request may try a troubled node now; the next ones wait for how it went. */
+  /** Returns whether a request may probe the node now. Further probes wait for the outcome. */
   mayTry(url: string, nowMs: number): boolean {
     const trouble = this.troubled.get(url);
     if (trouble === undefined) return true;
@@ -59,7 +58,7 @@ export class NodeHealth {
     return true;
   }
 
-  /** Lets every node be tried at once: the network came back. */
+  /** Allows all nodes to be probed immediately, after the network has come back. */
   forgive(): void {
     for (const trouble of this.troubled.values()) trouble.restUntilMs = 0;
   }
@@ -75,8 +74,8 @@ export class NodeHealth {
 }
 
 /**
- * Base URLs to ask for `key`, best first: every verified copy, those not known to answer last. `mayTry`: whether a
- * rested node may be put in front as its trial. Only who tells how it went may do so: the trial is then used up.
+ * Returns the base URLs of all verified replicas for `key`, best first. With `mayProbe`, a node whose backoff has
+ * expired may be put first. This consumes its probe, so the caller must record the outcome.
  */
 export function replicaOrder(
   replicas: readonly Replica[],
@@ -95,13 +94,13 @@ export function replicaOrder(
     else if (health.isWell(url)) second.push(url);
     else last.push(url);
   }
-  // A rested node gets one request as its trial, in front: behind the others it would never be asked.
+  // The probe must come first, or it would never be sent.
   const trial = mayTry ? last.find((url) => health.mayTry(url, nowMs)) : undefined;
   const rest = last.filter((url) => url !== trial);
   return trial === undefined ? [...first, ...second, ...rest] : [trial, ...first, ...second, ...rest];
 }
 
-/** Rendezvous hashing (FNV-1a): when a node goes, only its own tiles move. */
+/** Rendezvous hashing (FNV-1a): removing a node moves only that node's tiles. */
 function weight(key: string, url: string): number {
   let hash = 0x811c9dc5;
   const text = `${url}|${key}`;

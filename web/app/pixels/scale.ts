@@ -1,29 +1,29 @@
-// Measures on the screen: the scale bar's length, and what a zoom is as a magnification.
+// Scale bar and magnification calculations.
 
 /** A bar of a round length. */
 export interface Bar {
   /** Length on the slide in micrometres: 1, 2 or 5 times a power of ten. */
   micrometres: number;
-  /** Length on the screen in CSS pixels, at most what was asked for. */
+  /** Length on the screen in CSS pixels, at most the requested maximum. */
   widthPx: number;
 }
 
-/** The longest bar of a round length that fits. `micrometresPerPx` is of a pixel of the screen. */
+/** Returns the longest round length that fits. `micrometresPerPx` refers to screen pixels. */
 export function scaleBar(micrometresPerPx: number, widthPxMax: number): Bar | undefined {
   const longest = micrometresPerPx * widthPxMax;
   if (!Number.isFinite(longest) || longest <= 0) return undefined;
   const power = 10 ** Math.floor(Math.log10(longest));
-  // A hair of tolerance: 10 ** -2 * 5 is not exactly 0.05.
+  // Allow for rounding: 10 ** -2 * 5 is not exactly 0.05.
   const step = [5, 2, 1].find((candidate) => candidate * power <= longest * (1 + 1e-9)) ?? 1;
   return { micrometres: step * power, widthPx: (step * power) / micrometresPerPx };
 }
 
-/** Usual objectives; a button is shown for each that the slide has. */
+/** Common objective powers. */
 const OBJECTIVES = [1, 2.5, 5, 10, 20, 40, 60, 100];
 
 /**
- * The magnification at one screen pixel per slide pixel: the scanner's word, else estimated from the pixel's size
- * (0.25 µm is 40×), else unknown.
+ * Returns the magnification at 1:1 zoom: the scanner's value, or an estimate from the pixel size (0.25 µm is 40×), or
+ * undefined.
  */
 export function nativeMagnification(objectivePower?: number, mpp?: number): number | undefined {
   if (objectivePower !== undefined && objectivePower > 0) return objectivePower;
@@ -40,7 +40,7 @@ export interface Step {
   zoom: number;
 }
 
-/** The steps between the whole slide at `fitZoom` and the pixels as they are. */
+/** Returns the steps between `fitZoom` (the whole slide) and 1:1. */
 export function magnificationSteps(native: number | undefined, fitZoom: number): Step[] {
   if (native === undefined) {
     const shares: [number, string][] = [[1 / 16, "1:16"], [1 / 4, "1:4"], [1, "1:1"]];

@@ -1,4 +1,4 @@
-// Reads a material's bytes, tiles and pictures straight from the nodes that hold it, from another one when one fails.
+// Reads a material's bytes, tiles and images directly from its replicas, with failover.
 
 import { Problem, asProblem, problemFrom } from "../api/problem.ts";
 import { FREE, type Ticket } from "../api/tickets.ts";
@@ -7,17 +7,17 @@ import type { Replica } from "../api/types.ts";
 import { type Ask, hedged } from "./hedge.ts";
 import { NodeHealth, replicaOrder } from "./replicas.ts";
 
-/** How long a node may take before another one is asked beside it, and before it counts as silent. */
+/** Delays after which a request is hedged, and after which it fails. */
 export interface Patience {
   slowAfterMs: number;
   headWithinMs: number;
 }
 
-/** For what lies ready or is soon made. */
+/** For stored or quickly generated data. */
 export const SENT: Patience = { slowAfterMs: 2_500, headWithinMs: 10_000 };
-/** For pictures that a node draws from hundreds of tiles, perhaps behind others of the kind. */
+/** For images rendered from hundreds of tiles, possibly after queueing. */
 export const DRAWN: Patience = { slowAfterMs: 10_000, headWithinMs: 30_000 };
-/** Time for an answer's bytes once it has begun: a connection may die without a word. */
+/** Detects connections that die silently during the body. */
 const BODY_WITHIN_MS = 30_000;
 
 export class MaterialSource {
@@ -32,9 +32,9 @@ export class MaterialSource {
     this.replicas = replicas;
   }
 
-  /** The address of `path` at the best replica: for links and `<img>`. */
+  /** Returns the URL of `path` on the best replica, for links and `<img>`. */
   address(path: string): string | undefined {
-    // Nobody hears how a link went: it must not be a rested node's trial.
+    // A link's outcome is never recorded, so it must not consume a probe.
     const [first] = replicaOrder(this.replicas, this.health, path, Date.now(), false);
     return first === undefined ? undefined : withToken(first + path, this.ticket.token());
   }
@@ -47,7 +47,7 @@ export class MaterialSource {
     return this.read(path, (response) => response.blob(), signal, SENT);
   }
 
-  /** A picture, decoded: bytes that do not decode are a failure of the node that sent them. */
+  /** Fetches and decodes an image. Undecodable data counts as a failure of the node. */
   async picture(path: string, signal: AbortSignal, patience = SENT): Promise<HTMLImageElement> {
     return this.read(path, async (response) => decode(await response.blob()), signal, patience);
   }
@@ -63,9 +63,9 @@ export class MaterialSource {
       throw new Problem(
         503,
         "unavailable",
-        "No node that holds it answers",
-        "no verified copy is known just now",
-        "This page goes on trying by itself. Start the nodes that hold it.",
+        "File unavailable",
+        "no verified replica is available",
+        "Retrying automatically. Start the nodes that hold it.",
       );
     }
     const { token, headers } = await this.ticket.carried();
@@ -84,7 +84,7 @@ export class MaterialSource {
         onAnswered: (url) => this.health.answered(url, Date.now()),
         onOvertaken: (url) => this.health.lagged(url, Date.now()),
         onFailed: (url, thrown, begun) => {
-          // A node that says why (no such tile, damaged, not a slide) is well; another copy may still be better.
+          // A 4xx (no such tile, damaged, not a slide) means the node is healthy. Another replica may still succeed.
           const refused = thrown instanceof Problem && thrown.status < 500;
           if (!begun) this.health.failed(url, Date.now());
           else if (!refused) this.health.lagged(url, Date.now());
@@ -97,7 +97,7 @@ export class MaterialSource {
   }
 }
 
-/** Loads the bytes as a picture. `decode()` would be stricter, but gives up where memory for pictures is short. */
+/** Loads a blob as an image. `image.decode()` would be stricter, but fails when image memory is low. */
 function decode(blob: Blob): Promise<HTMLImageElement> {
   return new Promise((resolve, reject) => {
     const image = new Image();
@@ -108,8 +108,8 @@ function decode(blob: Blob): Promise<HTMLImageElement> {
     };
     image.onerror = () => {
       URL.revokeObjectURL(url);
-      const wayOut = "This page asks another copy. If all say the same, the slide is damaged at this place.";
-      reject(new Problem(502, "undecodable", "The picture is damaged", "the bytes that came are no picture", wayOut));
+      const wayOut = "Trying another replica. If all fail, this part of the slide is damaged.";
+      reject(new Problem(502, "undecodable", "The image is damaged", "the data cannot be decoded", wayOut));
     };
     image.src = url;
   });

@@ -1,5 +1,5 @@
-// The slide's pyramid for OpenSeadragon, its tiles loaded from whichever node answers. OpenSeadragon counts levels from
-// the smallest, the API from the largest.
+// OpenSeadragon tile source that loads from any available replica. OpenSeadragon numbers levels from the smallest, and
+// the API from the largest.
 
 import OpenSeadragon from "openseadragon";
 import { Problem } from "../api/problem.ts";
@@ -8,7 +8,7 @@ import { Grid } from "./grid.ts";
 import { type PyramidLevel, pyramid } from "./pyramid.ts";
 import { DRAWN, type MaterialSource, SENT } from "./source.ts";
 
-/** What stands in a failed tile's message when asking again is of no use. */
+/** Message prefix of tile failures that should not be retried. */
 export const FINAL = "final";
 
 export class SlideTileSource extends OpenSeadragon.TileSource {
@@ -50,7 +50,7 @@ export class SlideTileSource extends OpenSeadragon.TileSource {
     return new OpenSeadragon.Rect(box.x, box.y, box.width, box.height);
   }
 
-  // OpenSeadragon's declaration says that a tile comes back; its code gives and takes a point.
+  // OpenSeadragon's types declare a tile as the return value, but its code uses a point.
   override getTileAtPoint(level: number, point: OpenSeadragon.Point): never {
     const { column, row } = this.grid.at(this.own(level), point.x, point.y);
     return new OpenSeadragon.Point(column, row) as never;
@@ -64,7 +64,7 @@ export class SlideTileSource extends OpenSeadragon.TileSource {
     return false;
   }
 
-  /** A path: the node is chosen when the tile is loaded, so a loaded tile is known by the same name on every node. */
+  /** Returns only a path. The node is chosen at load time, so the tile's cache key does not depend on it. */
   override getTileUrl(level: number, x: number, y: number): string {
     return (this.pyramid[this.own(level)]?.tiles ?? "").replace("{col}", String(x)).replace("{row}", String(y));
   }

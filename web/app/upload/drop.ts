@@ -1,9 +1,9 @@
-// Files that are dragged onto the page, or chosen.
+// File selection by drag and drop or the file chooser.
 
 import { h, setShown, setText } from "../dom.ts";
 import { icon } from "../icons.ts";
 
-/** Takes files that are dropped anywhere; gives what is shown while they are over the page. `aim`: what becomes of them. */
+/** Accepts files dropped anywhere on the page. Returns the overlay shown during a drag, titled by `label`. */
 export function takeDroppedFiles(take: (files: File[]) => void, tell: (text: string) => void, aim: () => string): HTMLElement {
   const title = h("h1", {});
   const overlay = h(
@@ -11,7 +11,7 @@ export function takeDroppedFiles(take: (files: File[]) => void, tell: (text: str
     { class: "drop", hidden: true, "aria-hidden": "true" },
     h("div", { class: "card-large" }, h("div", { class: "emblem" }, icon("upload")), title),
   );
-  // Each element under the pointer is entered and left.
+  // dragenter and dragleave fire for each element under the pointer.
   let inside = 0;
   const carries = (event: DragEvent): boolean => event.dataTransfer?.types.includes("Files") === true;
   const over = (step: number) => (event: DragEvent): void => {
@@ -32,13 +32,13 @@ export function takeDroppedFiles(take: (files: File[]) => void, tell: (text: str
     const items = [...(event.dataTransfer?.items ?? [])];
     const folders = items.filter((item) => item.webkitGetAsEntry()?.isDirectory).length;
     const files = items.flatMap((item) => (item.webkitGetAsEntry()?.isDirectory ? [] : (item.getAsFile() ?? [])));
-    if (folders > 0) tell("A folder cannot be uploaded as it is: drop the files that are in it.");
+    if (folders > 0) tell("Folders cannot be uploaded here. Drop the files inside instead.");
     if (files.length > 0) take(files);
   });
   return overlay;
 }
 
-/** Lets a person choose files. It is part of the page: a browser may forget one that is not, and with it what was chosen. */
+/** Creates a file input. Attach it to the document, or the browser may discard it along with the selection. */
 export function createChooser(take: (files: File[]) => void): HTMLInputElement {
   const input = h("input", { type: "file", multiple: true, hidden: true, "aria-hidden": "true" });
   input.addEventListener("change", () => {

@@ -1,22 +1,21 @@
-// How fast something comes along, over the last seconds.
+// Transfer rate over a sliding window.
 
-/** What is older does not count. */
 const LOOKED_BACK_MS = 8_000;
-/** Less is too short to tell. */
+/** Minimum time needed for an estimate. */
 const SEEN_MS = 400;
 
 export class Rate {
   private samples: { at: number; bytes: number }[] = [];
 
-  /** So many bytes are there at this time, in milliseconds. */
+  /** Records the total bytes transferred at time `at`, in milliseconds. */
   add(at: number, bytes: number): void {
-    if (bytes < (this.samples.at(-1)?.bytes ?? 0)) this.samples = []; // It begins anew.
+    if (bytes < (this.samples.at(-1)?.bytes ?? 0)) this.samples = []; // The transfer restarted.
     this.samples.push({ at, bytes });
     const first = this.samples.findIndex((sample) => at - sample.at <= LOOKED_BACK_MS);
     this.samples.splice(0, first);
   }
 
-  /** Bytes in a second; absent as long as it cannot be told. */
+  /** Returns bytes per second, or undefined if there is no estimate yet. */
   perSecond(): number | undefined {
     const [first, last] = [this.samples[0], this.samples.at(-1)];
     if (!first || !last || last.at - first.at < SEEN_MS) return undefined;

@@ -1,4 +1,4 @@
-// One file on its way, by tus: what was sent and is durable is not sent again.
+// Resumable upload of one file with tus.
 
 import { DetailedError, Upload } from "tus-js-client";
 import type { Api } from "../api/api.ts";
@@ -6,23 +6,22 @@ import { Problem, asProblem, problemFrom } from "../api/problem.ts";
 import { authorization } from "../api/token.ts";
 import { Rate } from "./rate.ts";
 
-/** Pauses before a request is tried again; each that got something through begins with the first. A node that is started
- *  again is back within them. */
+/** Retry delays, long enough for a node to restart. The sequence resets whenever a request makes progress. */
 const RETRY_AFTER_MS = [0, 500, 1_000, 2_000, 4_000, 8_000, 15_000, 15_000];
 const TOLD_EVERY_MS = 200;
 
 export type SendingState = "waiting" | "sending" | "paused" | "failed" | "interrupted";
 
-/** What is shown of it. */
+/** An upload's state for display. */
 export interface Progress {
-  /** The same for the same file. */
+  /** Identifies the file. */
   key: string;
   name: string;
   /** Bytes. */
   size: number;
-  /** Bytes; absent where the node has not been asked yet. */
+  /** Bytes; undefined until the node has been contacted. */
   sent?: number | undefined;
-  /** Bytes in a second. */
+  /** Bytes per second. */
   rate?: number | undefined;
   state: SendingState;
   /** Why it failed. */
@@ -31,12 +30,12 @@ export interface Progress {
 
 export interface Listeners {
   changed: (progress: Progress) => void;
-  /** The cluster has made a material for it. */
+  /** Called when the upload's material exists. */
   begun: (material: string) => void;
   done: (material: string) => void;
 }
 
-/** Tells a file from others, also after the page was loaded anew. */
+/** Returns a fingerprint of the file that is stable across reloads. */
 export function keyOf(file: File): string {
   return ["microtome", file.name, file.size, file.lastModified].join("-");
 }
@@ -48,7 +47,7 @@ export class Sending {
   private upload: Upload | undefined;
   private readonly rate = new Rate();
   private told = 0;
-  /** Counts starts and stops: what an earlier one brings comes too late. */
+  /** Incremented on each start and stop, so that stale callbacks are ignored. */
   private turn = 0;
 
   constructor(private readonly file: File, private readonly api: Api, private readonly listeners: Listeners) {}
@@ -61,7 +60,7 @@ export class Sending {
     return progress;
   }
 
-  /** Goes on where it stopped. */
+  /** Starts or resumes the upload. */
   start(): void {
     const turn = (this.turn += 1);
     this.problem = undefined;
@@ -76,12 +75,12 @@ export class Sending {
     this.turnTo("paused");
   }
 
-  /** Back into the queue. */
+  /** Puts the upload back in the queue. */
   wait(): void {
     this.turnTo("waiting");
   }
 
-  /** Ends it, and what the cluster has of it. */
+  /** Cancels the upload and deletes it from the cluster. */
   async discard(): Promise<void> {
     this.turn += 1;
     await this.upload?.abort(this.upload.url !== null);
@@ -89,7 +88,7 @@ export class Sending {
 
   private async begin(turn: number): Promise<void> {
     if (!this.upload) {
-      // A coordinator that answers is to make it.
+      // Fail over to a live coordinator before creating the upload.
       await this.api.get("/v1/cluster");
       const upload = new Upload(this.file, this.options());
       const [former] = await upload.findPreviousUploads();
@@ -144,7 +143,7 @@ export class Sending {
   }
 }
 
-/** The material that an upload's address is about. */
+/** Extracts the material id from an upload URL. */
 export function materialOf(url: string): string {
   return new URL(url).pathname.split("/").filter(Boolean).at(-1) ?? "";
 }
@@ -153,8 +152,8 @@ async function problemOf(error: Error | DetailedError, server: string): Promise<
   const answer = error instanceof DetailedError ? error.originalResponse : null;
   const status = answer?.getStatus() ?? 0;
   if (!answer || status < 200) {
-    const way = "What has arrived stays there. Try again when the node is back; only the rest is sent.";
-    return new Problem(0, "unreachable", "The upload stands still", `no server takes the file just now (${server})`, way);
+    const way = "Your progress is saved. Resume the upload when the server is back.";
+    return new Problem(0, "unreachable", "The upload has stalled", `no server is accepting the file (${server})`, way);
   }
   return problemFrom(new Response(answer.getBody(), { status }));
 }

@@ -1,4 +1,4 @@
-// The files that this browser sends, one after the other: the first can be looked at while the next comes.
+// The upload queue. Files are sent one at a time, so that the first can be viewed while the next uploads.
 
 import { type PreviousUpload, Upload, defaultOptions } from "tus-js-client";
 import type { Api } from "../api/api.ts";
@@ -7,14 +7,14 @@ import type { State, Store } from "../live/store.ts";
 import { type Progress, Sending, keyOf } from "./sending.ts";
 
 export interface UploadEvents {
-  /** The material of a file that was given alone is known, or a file has arrived whole. */
+  /** Called when a lone file's material is created, and when any upload completes. */
   show: (material: string, arrived: boolean) => void;
   tell: (text: string) => void;
 }
 
 export class Uploads {
   private readonly sendings = new Map<string, Sending>();
-  /** Of former visits, by their files' keys. */
+  /** Uploads from earlier visits, by file key. */
   private interrupted = new Map<string, PreviousUpload>();
 
   constructor(private readonly api: Api, private readonly store: Store<State>, private readonly events: UploadEvents) {
@@ -24,7 +24,7 @@ export class Uploads {
     void this.recall();
   }
 
-  /** Sends files; one that was begun before goes on where it stopped. */
+  /** Queues files. Previously started uploads are resumed. */
   add(files: readonly File[]): void {
     const alone = files.length === 1 && this.sendings.size === 0;
     for (const file of files) {
@@ -51,7 +51,7 @@ export class Uploads {
     this.next();
   }
 
-  /** Ends an upload, and frees what the cluster has of it. */
+  /** Cancels an upload and deletes it from the cluster. */
   async discard(key: string): Promise<void> {
     const sending = this.sendings.get(key);
     const former = this.interrupted.get(key);
@@ -68,11 +68,11 @@ export class Uploads {
   private done(key: string, name: string, material: string): void {
     this.sendings.delete(key);
     this.next();
-    this.events.tell(`${name} has arrived.`);
+    this.events.tell(`${name} uploaded.`);
     this.events.show(material, true);
   }
 
-  /** Begins with the next one if none is being sent. */
+  /** Starts the next upload if none is active. */
   private next(): void {
     const all = [...this.sendings.values()];
     if (!all.some(({ progress }) => progress.state === "sending")) {
@@ -89,11 +89,11 @@ export class Uploads {
     this.store.patch({ uploads: [...under_way, ...interrupted] });
   }
 
-  /** What a former visit to this page left unfinished: its file has to be given again, which no page may do by itself. */
+  /** Loads unfinished uploads from earlier visits. A page cannot reopen files, so the user must select them again. */
   private async recall(): Promise<void> {
     const known = (await defaultOptions.urlStorage?.findAllUploads()) ?? [];
     for (const former of known) {
-      // tus-js-client's form: "tus::", what it was given as the file's fingerprint, "::", a number.
+      // tus-js-client's key format is "tus::FINGERPRINT::NUMBER".
       const key = former.urlStorageKey.split("::")[1] ?? "";
       if (key.startsWith("microtome-") && !this.sendings.has(key)) this.interrupted.set(key, former);
     }

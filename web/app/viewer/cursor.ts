@@ -1,4 +1,4 @@
-// Where the pointer is on the slide, in pixels of level 0 and, where the pixel's size is known, in millimetres.
+// Shows the pointer's position in level-0 pixels and, if the pixel size is known, in millimetres.
 
 import { h, setShown, setText } from "../dom.ts";
 import { count } from "../format.ts";

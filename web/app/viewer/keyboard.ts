@@ -1,15 +1,14 @@
 // Keyboard shortcuts: one table, which the help also shows.
 
 export interface Shortcut {
-  /** As people read it: `+`, `Shift R`, `← ↑ → ↓`. */
+  /** Display form: `+`, `Shift R`, `← ↑ → ↓`. */
   keys: string;
   label: string;
-  /** Whether it takes the event, and what it does. */
   matches: (event: KeyboardEvent) => boolean;
   run: (event: KeyboardEvent) => void;
 }
 
-/** A shortcut for one character, as typed, whatever the layout. */
+/** Creates a shortcut that matches typed characters, regardless of keyboard layout. */
 export function onKey(keys: string, label: string, characters: string[], run: (event: KeyboardEvent) => void): Shortcut {
   return { keys, label, matches: (event) => characters.includes(event.key), run };
 }

@@ -1,4 +1,4 @@
-// The magnification: what it is, and a button for each objective that the slide has.
+// The current magnification, and a button for each available objective power.
 
 import { h, setShown, setText } from "../dom.ts";
 import { magnification } from "../format.ts";

@@ -1,4 +1,4 @@
-// Where one looks, as text in the address behind `#`: a copied link opens the same view.
+// Encodes the view in the URL fragment, so that a copied link opens the same view.
 
 export interface Position {
   /** Centre in pixels of level 0. */
@@ -17,7 +17,7 @@ export function formatPosition(position: Position): string {
   return `#x=${Math.round(position.x)}&y=${Math.round(position.y)}&zoom=${zoom}${turned}`;
 }
 
-/** Nothing where the text is no position: links are edited and cut by people and programs. */
+/** Returns undefined for an invalid position, such as one from an edited or truncated link. */
 export function parsePosition(hash: string): Position | undefined {
   const values = new URLSearchParams(hash.replace(/^#/, ""));
   const number = (key: string): number => {

@@ -1,4 +1,4 @@
-// OpenSeadragon with the few things that Microtome asks of it, in pixels of the slide's level 0.
+// Wrapper around OpenSeadragon that works in level-0 pixels.
 
 import OpenSeadragon from "openseadragon";
 import type { SlideInfo } from "../api/types.ts";
@@ -6,27 +6,26 @@ import type { MaterialSource } from "../pixels/source.ts";
 import { FINAL, SlideTileSource } from "../pixels/tile_source.ts";
 import type { Position } from "./position.ts";
 
-/** Decoded tiles kept: a large screen between two levels that lie a factor of four apart needs some 700. */
+/** Number of decoded tiles cached. A large screen needs about 700 between two levels a factor of four apart. */
 const TILES_KEPT_MAX = 1_200;
-/** Requests under way; the browser allows six to each node. */
+/** Concurrent requests. Browsers allow six per node. */
 const TILES_LOADING_MAX = 18;
-/** Longer than three copies together may take: the page's own limits are meant to end a request, not this one. */
+/** Longer than trying three replicas, so that the page's own timeouts fire first. */
 const TILE_WITHIN_MS = 90_000;
-/** Tiles that no node gave are asked for again after this. */
+/** Delay before retrying failed tiles. */
 const ASK_AGAIN_MS = 1_000;
 
-/** A picture that lies over the slide. */
 export interface Laid {
   /** 0 to 1 */
   fade: (opacity: number) => void;
   remove: () => void;
 }
 
-/** From level 0 to the screen: `[a, b, c, d, e, f]` as a canvas takes it. */
+/** Canvas matrix `[a, b, c, d, e, f]` from level 0 to the screen. */
 export type Transform = [number, number, number, number, number, number];
 
 export class SlideViewer {
-  /** The slide that is shown, from the moment its first view stands. */
+  /** The current slide, set once it has opened. */
   slide: SlideInfo | undefined;
   private readonly osd: OpenSeadragon.Viewer;
   private readonly missing = new Set<OpenSeadragon.Tile>();
@@ -54,7 +53,7 @@ export class SlideViewer {
       gestureSettingsMouse: { clickToZoom: false, dblClickToZoom: true },
       gestureSettingsTouch: { pinchRotate: false },
     });
-    // Keys are the page's own affair: they work wherever the focus is.
+    // The page handles keys itself, so that they work regardless of focus.
     this.osd.addHandler("canvas-key", (event) => {
       event.preventDefaultAction = true;
     });
@@ -70,7 +69,7 @@ export class SlideViewer {
     this.listeners.push(listener);
   }
 
-  /** Called when the view has come to rest. */
+  /** Called when the view stops moving. */
   onRest(listener: () => void): void {
     this.osd.addHandler("animation-finish", listener);
   }
@@ -79,7 +78,7 @@ export class SlideViewer {
     this.slide = undefined;
     this.osd.addOnceHandler("open", () => {
       this.slide = slide;
-      this.osd.navigator?.updateSize(); // It was measured before it stood in its place.
+      this.osd.navigator?.updateSize(); // It was measured before being moved into place.
       this.osd.viewport.setRotation(position?.rotation ?? 0, true);
       if (position) this.goTo(position, true);
       else this.osd.viewport.goHome(true);
@@ -115,7 +114,7 @@ export class SlideViewer {
     this.osd.viewport.zoomBy(factor).applyConstraints();
   }
 
-  /** Moves by shares of what is seen. */
+  /** Pans by fractions of the visible area. */
   panBy(across: number, down: number): void {
     const { viewport } = this.osd;
     const bounds = viewport.getBoundsNoRotate();
@@ -132,7 +131,7 @@ export class SlideViewer {
     this.osd.viewport.goHome();
   }
 
-  /** Where the view goes to, not where an animation stands just now. */
+  /** The view's target position, ignoring any animation in progress. */
   get position(): Position | undefined {
     const { slide } = this;
     if (!slide) return undefined;
@@ -168,8 +167,8 @@ export class SlideViewer {
   }
 
   /**
-   * Lays a picture over the whole slide, as wide as it. Its address has to stay good for as long as it lies there. `done` is
-   * told when it does.
+   * Adds an image scaled to the slide's width, and calls `done` once it is added. The URL must stay valid until the
+   * overlay is removed.
    */
   lay(url: string, opacity: number, done: () => void): Laid {
     let item: OpenSeadragon.TiledImage | undefined;
@@ -192,17 +191,17 @@ export class SlideViewer {
     return { fade, remove };
   }
 
-  /** Asks again for the tiles that no node gave: another node may hold them now. */
+  /** Retries failed tiles, which may now be available on another node. */
   retryMissing(): void {
     clearTimeout(this.askAgain);
     this.askAgain = undefined;
     if (this.missing.size === 0) return;
     for (const tile of this.missing) {
       tile.exists = true;
-      tile.unload(true); // Where it counts as loaded there is nothing in it.
+      tile.unload(true); // It may be marked as loaded despite being empty.
     }
     this.missing.clear();
-    // A view at rest, all of whose tiles have come or failed, counts as complete: a redraw alone asks for nothing more.
+    // An idle view counts as complete once all tiles have loaded or failed, so a plain redraw would request nothing.
     this.osd.world.update(true);
     this.osd.navigator?.world.update(true);
   }
@@ -211,7 +210,7 @@ export class SlideViewer {
     viewer.addHandler("tile-load-failed", ({ tile, message }) => {
       if (!message.startsWith(FINAL)) this.miss(tile);
     });
-    // A picture that came but could not be made ready to be drawn is told of in no other way.
+    // This is the only way to detect a tile that was downloaded but could not be prepared for drawing.
     for (const event of ["tile-loaded", "tile-unloaded"] as const) {
       viewer.addHandler(event, ({ tile }) => {
         if (!tile.exists) this.miss(tile);
@@ -224,7 +223,7 @@ export class SlideViewer {
     this.askAgain ??= setTimeout(() => this.retryMissing(), ASK_AGAIN_MS);
   }
 
-  /** OpenSeadragon's zoom 1 shows the picture as wide as the viewer. */
+  /** At OpenSeadragon's zoom 1, the image is as wide as the viewer. */
   private get zoomUnit(): number {
     return this.osd.viewport.getContainerSize().x / (this.slide?.width ?? 1);
   }

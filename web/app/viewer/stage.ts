@@ -1,4 +1,4 @@
-// The viewer with everything that floats on it.
+// The viewer with its toolbar, navigator, scale bar and other controls.
 
 import { h, setShown, setText } from "../dom.ts";
 import { createCursorReadout } from "./cursor.ts";
@@ -11,7 +11,7 @@ export class Stage {
   readonly viewer: SlideViewer;
   private readonly title = h("h1", { class: "slide-title glass" });
 
-  /** @param element stands in the page already: OpenSeadragon measures it */
+  /** @param element must already be in the document, because OpenSeadragon measures it */
   constructor(private readonly element: HTMLElement, copyLink: () => void) {
     const canvas = h("div", { class: "canvas" });
     const navigator = h("div", { class: "navigator glass", "aria-hidden": "true" });
@@ -19,7 +19,7 @@ export class Stage {
     this.viewer = new SlideViewer(canvas, navigator);
     const toolbar = createToolbar(this.viewer, { copyLink, fullscreen: () => this.toggleFullscreen() });
     element.append(
-      navigator, // OpenSeadragon has moved it among its own controls; its place is here.
+      navigator, // Move it back out of OpenSeadragon's controls.
       this.title,
       toolbar,
       createScaleBar(this.viewer),
@@ -30,7 +30,7 @@ export class Stage {
       const open = this.viewer.slide !== undefined;
       setShown(this.title, open);
       setShown(toolbar, open);
-      // Hidden, not gone: it is measured too.
+      // Use visibility, so that it can still be measured.
       navigator.style.visibility = open ? "" : "hidden";
     });
   }

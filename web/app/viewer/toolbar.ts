@@ -29,7 +29,6 @@ export function createToolbar(viewer: SlideViewer, actions: ToolbarActions): HTM
   );
 }
 
-/** Fills the screen with the element, or ends that. */
 export function toggleFullscreen(element: HTMLElement): void {
   if (document.fullscreenElement) void document.exitFullscreen();
   else void element.requestFullscreen();

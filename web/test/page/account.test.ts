@@ -1,4 +1,4 @@
-// The links in the cluster's e-mails, opened in a real browser: people register, set a new password and join a team.
+// Browser tests of e-mailed links: registration, password reset and invitations.
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
@@ -30,7 +30,7 @@ after(async () => {
   mailbox.stop();
 });
 
-/** A new visitor: nothing of another login is there. */
+/** Opens a page in a fresh browser context. */
 async function visit(url: string, look: "light" | "dark" = "light", width = 1280): Promise<Page> {
   const context = await browser.newContext({ viewport: { width, height: 800 }, colorScheme: look });
   context.setDefaultTimeout(PATIENCE_MS);
@@ -42,7 +42,7 @@ async function visit(url: string, look: "light" | "dark" = "light", width = 1280
 
 const click = (page: Page, name: string): Promise<void> => page.getByRole("button", { name, exact: true }).click();
 
-/** Types into the card's fields, and sends it by the keyboard. */
+/** Fills in the dialog and submits it with the keyboard. */
 async function send(page: Page, values: Record<string, string>): Promise<void> {
   const card = page.getByRole("dialog");
   for (const [label, value] of Object.entries(values)) await card.getByLabel(label, { exact: true }).fill(value);
@@ -65,14 +65,14 @@ async function post<T>(path: string, token: string | undefined, body: unknown): 
   return (await answer.json()) as T;
 }
 
-test("people register by a link that they ask for", async () => {
+test("a user registers through an e-mailed link", async () => {
   const page = await visit(guarded.server);
   await click(page, "Create an account");
   await photograph(page, "20-create-account");
   await send(page, { "E-mail address": "ada@elsewhere.example" });
   await page.getByRole("alert").filter({ hasText: "only addresses of these domains register here" }).waitFor();
   await send(page, { "E-mail address": "ada@lab.example" });
-  await page.getByRole("heading", { name: "Read your e-mails" }).waitFor();
+  await page.getByRole("heading", { name: "Check your e-mail" }).waitFor();
   const link = await mailbox.nextLink();
   await page.goto(link, { timeout: PATIENCE_MS });
   await page.getByRole("heading", { name: "Create your account" }).waitFor();
@@ -87,7 +87,7 @@ test("people register by a link that they ask for", async () => {
   await page.context().close();
 });
 
-test("a forgotten password is replaced by a link, which is good for one time", async () => {
+test("a password reset link works once", async () => {
   const page = await visit(guarded.server, "dark", 390);
   await click(page, "Forgotten your password?");
   await photograph(page, "23-forgotten");
@@ -111,7 +111,7 @@ test("a forgotten password is replaced by a link, which is good for one time", a
   await page.context().close();
 });
 
-test("an invitation is accepted by users and by new people", async () => {
+test("new and existing users can accept an invitation", async () => {
   const login = { name: "admin", password: PASSWORD };
   const { access_token: admin } = await post<{ access_token: string }>("/v1/login", undefined, login);
   const { id: team } = await post<{ id: string }>("/v1/teams", admin, { name: "pathology" });
@@ -131,7 +131,7 @@ test("an invitation is accepted by users and by new people", async () => {
   await other.getByRole("heading", { name: "You have joined the team" }).waitFor();
   await isLoggedIn(other, "ada");
 
-  // The page is open already, and the link is put into its address.
+  // Enter the link while the page is already open.
   const again = await invite();
   await other.evaluate((hash) => (location.hash = hash), new URL(again).hash);
   await other.getByText("You are logged in as ada.").waitFor();
@@ -142,6 +142,6 @@ test("an invitation is accepted by users and by new people", async () => {
   await other.context().close();
 });
 
-test("no script failed on the way", () => {
+test("no script errors occurred", () => {
   assert.deepEqual(errors, []);
 });

@@ -9,8 +9,8 @@ const ROOT = join(import.meta.dirname, "..", "..", "..", "..", "..");
 const CACHE = join(ROOT, "node_modules", ".cache", "microtome");
 const SYSTEM = ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"];
 
-// The package's own arguments are for other machines; they also switch off what keeps origins apart, and whether
-// tiles may be read across origins is among the things to be tried. Software WebGL is slow: the canvas drawer is used.
+// The package's default arguments target other machines and disable the same-origin policy, which these tests rely on.
+// Software WebGL is slow, so the canvas drawer is used.
 const ARGUMENTS = ["--no-sandbox", "--disable-webgl", "--disable-gpu", "--in-process-gpu", "--font-render-hinting=none"];
 
 export async function launchBrowser(): Promise<Browser> {
@@ -35,7 +35,7 @@ async function installed(): Promise<string | undefined> {
   return SYSTEM.find((path) => existsSync(path));
 }
 
-/** Unpacked once, beside its final place and then renamed: a run that is broken off leaves no half browser. */
+/** Unpacks once into a staging folder and renames it, so that an interrupted run leaves no partial browser. */
 async function unpacked(): Promise<string | undefined> {
   const home = join(CACHE, "browser");
   const program = join(home, "chromium");

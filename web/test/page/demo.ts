@@ -1,4 +1,4 @@
-// The real program: three coordinators and three nodes as processes of their own, with a slide on two of them.
+// Runs `microtome demo`: three coordinator and three node processes, with a slide on two nodes.
 
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -10,7 +10,7 @@ import type { Material } from "../../app/api/types.ts";
 
 const TARGET = join(import.meta.dirname, "..", "..", "..", "..", "..", "..", "target");
 
-/** What `microtome demo --json` prints once the slide can be looked at. */
+/** Output of `microtome demo --json` once the slide is ready. */
 interface Announcement {
   viewer: string;
   server: string;
@@ -39,7 +39,7 @@ export class Demo {
     }
   }
 
-  /** Kills the server at this base URL as a power cut would; what starts it again. */
+  /** Kills the server at this base URL with SIGKILL. Returns a function that restarts it. */
   kill(url: string): () => ChildProcess {
     const address = new URL(url).host;
     const processes = execFileSync("ps", ["-ww", "-e", "-o", "pid=,ppid=,args="], { encoding: "utf8" });
@@ -50,14 +50,14 @@ export class Demo {
       const [program, ...args] = of("cmdline");
       const env = Object.fromEntries(of("environ").map((pair) => [pair.split("=", 1)[0], pair.slice(pair.indexOf("=") + 1)]));
       process.kill(Number(pid), "SIGKILL");
-      // It was to end with the demo, whose child the next one is not.
+      // The restarted process is not a child of the demo.
       const alone = args.filter((word, at) => ![word, args[at - 1]].includes("--exit-with-parent"));
       return () => spawn(program ?? "", alone, { env, stdio: "ignore" });
     }
     throw new Error(`no process of the demo listens on ${address}`);
   }
 
-  /** Stores a file that is no slide, and tells its material's id. */
+  /** Uploads a text file and returns its material id. */
   async store(name: string, content: string): Promise<string> {
     const bytes = new TextEncoder().encode(content);
     const created = await patient(() => fetch(`${this.server}/v1/materials`, {
@@ -65,18 +65,18 @@ export class Demo {
       headers: { "Content-Type": "application/json", "Idempotency-Key": name },
       body: JSON.stringify({ name, size: bytes.length, media_type: "text/plain" }),
     }));
-    if (!created.ok) throw new Error(`${name} is refused: ${await created.text()}`);
+    if (!created.ok) throw new Error(`${name} was rejected: ${await created.text()}`);
     const material = (await created.json()) as Material & { upload_url: string };
     const sent = await fetch(new URL(material.upload_url, this.server), {
       method: "PATCH",
       headers: { "Content-Type": "application/offset+octet-stream", "Tus-Resumable": "1.0.0", "Upload-Offset": "0" },
       body: bytes,
     });
-    if (sent.status !== 204) throw new Error(`${name} is not taken: ${sent.status} ${await sent.text()}`);
+    if (sent.status !== 204) throw new Error(`${name} failed to upload: ${sent.status} ${await sent.text()}`);
     return material.id;
   }
 
-  /** Waits until two verified copies live, none of them at this base URL. */
+  /** Waits for two live, verified replicas on nodes other than `lost`. */
   async copiesAreBack(lost: string): Promise<void> {
     for (;;) {
       const asked = await patient(() => fetch(`${this.server}/v1/materials/${this.material.id}`));
@@ -98,7 +98,6 @@ export class Demo {
   }
 }
 
-/** Where a server says to come again, it does. */
 async function patient(ask: () => Promise<Response>): Promise<Response> {
   for (;;) {
     const answer = await ask();
@@ -124,8 +123,8 @@ async function announcement(program: ChildProcess): Promise<Announcement> {
       const { viewer, server, material } = JSON.parse(text) as Announcement;
       return { viewer, server, material };
     } catch {
-      continue; // Not whole yet.
+      continue; // Incomplete so far.
     }
   }
-  throw new Error(`the demo ended before it showed a slide; it said: ${text || "nothing"}`);
+  throw new Error(`the demo ended before it showed a slide; output: ${text || "nothing"}`);
 }

@@ -1,4 +1,4 @@
-// A coordinator that checks tokens and, where a test needs them, a node with one slide.
+// A coordinator with authentication and, optionally, a node with one slide.
 
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -11,13 +11,13 @@ import { binary } from "./demo.ts";
 import { PATIENCE_MS } from "./looking.ts";
 
 const ENVIRONMENT = { ...process.env, MICROTOME_AUTH_SECRET: "a secret for the page's tests" };
-/** Of the first user, `admin`. */
+/** Password of the first user, `admin`. */
 export const PASSWORD = "correct horse battery";
 
 export class Guarded {
   private readonly folder = mkdtempSync(join(tmpdir(), "microtome-guarded-"));
   private readonly servers: ChildProcess[] = [];
-  /** An administrator's. */
+  /** An administrator token. */
   readonly token = this.run("token");
   server = "";
   node = "";
@@ -65,7 +65,7 @@ export class Guarded {
     return execFileSync(binary(), words, { encoding: "utf8", env, stdio: ["ignore", "pipe", "pipe"] }).trim();
   }
 
-  /** Starts a server, and tells its address once it listens. */
+  /** Starts a server and returns its URL once it is listening. */
   private async serve(...words: string[]): Promise<string> {
     const url = `127.0.0.1:${await freePort()}`;
     const place = ["--json", "--listen", url, "--data-dir", join(this.folder, words[0] ?? "")];

@@ -1,4 +1,4 @@
-// What a person would see: is there tissue on the canvas, which tiles came from where.
+// Helpers that inspect the canvas and record where tiles came from.
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -8,7 +8,7 @@ import { parsePosition } from "../../app/viewer/position.ts";
 
 const PICTURES = process.env["MICROTOME_SCREENSHOTS"] ?? join(import.meta.dirname, "..", "..", "..", "..", "..", "..", "target", "page");
 
-/** Waiting for something on a busy machine. */
+/** Long enough for a busy machine. */
 export const PATIENCE_MS = 240_000;
 
 export async function photograph(page: Page, name: string): Promise<void> {
@@ -17,19 +17,19 @@ export async function photograph(page: Page, name: string): Promise<void> {
 }
 
 /**
- * Waits until at least this share of the canvas has colour (glass is grey), and nothing within the slide is unpainted:
- * no hole lies in the rectangle around all that is painted. What lies beside the slide stays empty, so a whole side of
- * the view that is still missing is not noticed. The view must be turned by right angles only.
+ * Waits until at least this fraction of the canvas is coloured (glass is grey) and the painted area's bounding box has
+ * no holes. The area outside the slide is unpainted, so a whole missing side goes undetected. The view's rotation must
+ * be a multiple of 90°.
  */
 export async function waitForTissue(page: Page, canvas: string, share: number): Promise<void> {
   await page.waitForFunction(
     ({ canvas: selector, share: wanted }) => {
       const element = document.querySelector<HTMLCanvasElement>(selector);
       if (!element || element.width < 2) return false;
-      // Looked at in small: reading every pixel again and again would leave a busy machine no time to paint.
+      // Scale down first: repeatedly reading every pixel would starve rendering on a busy machine.
       const small = Object.assign(document.createElement("canvas"), { width: 120, height: 80 });
       const context = small.getContext("2d", { willReadFrequently: true })!;
-      context.imageSmoothingQuality = "medium"; // Means, not samples: a seam between two tiles is no hole.
+      context.imageSmoothingQuality = "medium"; // Average, so that seams between tiles do not count as holes.
       context.drawImage(element, 0, 0, small.width, small.height);
       const { data } = context.getImageData(0, 0, small.width, small.height);
       const holes: [number, number][] = [];
@@ -44,7 +44,7 @@ export async function waitForTissue(page: Page, canvas: string, share: number): 
         [left, top, right, bottom] = [Math.min(left, x), Math.min(top, y), Math.max(right, x), Math.max(bottom, y)];
         if (Math.max(red, green, blue) - Math.min(red, green, blue) > 30) coloured += 1;
       }
-      // The slide's own edge covers its pixels in part only.
+      // Pixels on the slide's edge are only partly covered.
       if (holes.some(([x, y]) => x > left && x < right && y > top && y < bottom)) return false;
       return coloured / (data.length / 4) >= wanted;
     },
@@ -55,7 +55,7 @@ export async function waitForTissue(page: Page, canvas: string, share: number): 
 
 /** Collects the native tiles that arrive. */
 export class TileLog {
-  /** Path of the tile to the origin that gave it last. */
+  /** The origin that last served each tile, by path. */
   readonly tiles = new Map<string, string>();
   readonly problems: string[] = [];
 
@@ -73,23 +73,23 @@ export class TileLog {
     return [...this.tiles.values()].filter((from) => origin === undefined || from === origin).length;
   }
 
-  /** Waits until all these tiles have come. */
+  /** Waits until all these tiles have loaded. */
   async waitFor(page: Page, paths: string[]): Promise<void> {
     const missing = (): string[] => paths.filter((path) => !this.tiles.has(path));
     const signal = AbortSignal.timeout(PATIENCE_MS);
     while (missing().length > 0) {
-      if (signal.aborted) throw new Error(`tiles never came: ${missing().join(", ")}`);
+      if (signal.aborted) throw new Error(`tiles never loaded: ${missing().join(", ")}`);
       await page.waitForEvent("response", { timeout: PATIENCE_MS });
     }
   }
 }
 
-/** Tiles of level 0 that the view at the page's address shows. */
+/** Returns the level-0 tiles visible at the position in the page's URL. */
 export async function tilesInView(page: Page, slide: SlideInfo): Promise<string[]> {
   const position = parsePosition(new URL(page.url()).hash);
   const box = await page.locator(".canvas").boundingBox();
   const [level] = slide.levels;
-  if (!position || !box || !level) throw new Error(`the page shows no place on the slide: ${page.url()}`);
+  if (!position || !box || !level) throw new Error(`the URL has no position: ${page.url()}`);
   const across = box.width / position.zoom / 2;
   const down = box.height / position.zoom / 2;
   const range = (from: number, to: number, size: number, end: number): number[] => {

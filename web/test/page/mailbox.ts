@@ -1,4 +1,4 @@
-// A mail server that keeps what it is sent.
+// An SMTP server that records the messages it receives.
 
 import { EventEmitter, once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";

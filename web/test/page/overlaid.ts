@@ -1,4 +1,4 @@
-// Whether a mask lies exactly where its pixels belong on the slide.
+// Checks that a mask is aligned with the slide.
 
 import type { Page } from "playwright-core";
 import type { Material, SlideInfo } from "../../app/api/types.ts";
@@ -10,10 +10,10 @@ declare global {
   }
 }
 
-/** Of so many screen pixels one is looked at, across and down. */
+/** Sampling interval in screen pixels, on both axes. */
 const STEP = 5;
 
-/** Lets the page keep the mask as its run has made it, for the two functions below. */
+/** Loads the original mask into the page, for the two functions below. */
 export async function keepMask(page: Page, mask: Material): Promise<void> {
   const url = `${mask.replicas.find((replica) => replica.live)?.url}/v1/materials/${mask.id}/file`;
   await page.evaluate(async (address) => {
@@ -24,7 +24,7 @@ export async function keepMask(page: Page, mask: Material): Promise<void> {
   }, url);
 }
 
-/** Where the mask is white farthest to the right, in pixels of the slide: there a picture that is too wide shows most. */
+/** Returns the mask's rightmost white point in slide pixels, where a scaling error is most visible. */
 export async function farEdge(page: Page, { width, height }: SlideInfo): Promise<{ x: number; y: number }> {
   const at = await page.evaluate(() => {
     const { data, width: columns, height: rows } = window.mask;
@@ -40,9 +40,8 @@ export async function farEdge(page: Page, { width, height }: SlideInfo): Promise
 }
 
 /**
- * Waits until each part of the canvas has the mask's colour where the mask is white, and another where it is black. Right at
- * the edges of what is white nothing is said: there the two are mixed. The mask has to hide the slide, and the view to show
- * some of both.
+ * Waits until the canvas has the mask's colour exactly where the mask is white. Edges are skipped, because they are
+ * blended. The mask must be opaque, and the view must include both white and black areas.
  */
 export async function waitForMaskInPlace(page: Page, canvas: string, slide: SlideInfo, colour: string): Promise<void> {
   const wanted = [1, 3, 5].map((at) => Number.parseInt(colour.slice(at, at + 2), 16));
@@ -55,7 +54,7 @@ export async function waitForMaskInPlace(page: Page, canvas: string, slide: Slid
       const shown = element.getContext("2d")!.getImageData(0, 0, element.width, element.height).data;
       const [x, y, zoom] = ["x", "y", "zoom"].map((key) => Number(place.get(key))) as [number, number, number];
       const isWhite = (column: number, row: number): boolean => (mask[4 * (row * columns + column)] ?? 0) > 127;
-      // So far around a place all has to be alike: a pixel of the mask, and two of the screen.
+      // Radius that must be uniform: one mask pixel plus two screen pixels.
       const near = 1 + Math.ceil((2 / zoom / width) * columns);
       const isAlike = (column: number, row: number, as: boolean): boolean => {
         for (let dy = -near; dy <= near; dy += 1) {

@@ -1,11 +1,11 @@
-// Pipelines for tests, made by the program itself as anybody makes one.
+// Test pipelines, created with the command line.
 
 import { execFileSync, spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { binary } from "./demo.ts";
 
-/** Counts until it is ended, and tells each step. */
+/** Prints a counter until it is stopped. */
 const TICKER = `import itertools
 import time
 
@@ -19,23 +19,23 @@ for step in itertools.count(1):
 
 const ICON = '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 8 8"><circle cx="4" cy="4" r="4" fill="teal"/></svg>';
 
-/** Why no package can be carried out here, if so. */
+/** Returns a reason to skip tests if this machine cannot run packages. */
 export function withoutSandbox(): string | undefined {
-  return spawnSync("bwrap", ["--version"]).status === 0 ? undefined : "no bwrap here, which confines programs";
+  return spawnSync("bwrap", ["--version"]).status === 0 ? undefined : "the sandbox needs bwrap, which is not installed";
 }
 
-/** The package that 'pipeline new' begins with; its path. */
+/** Packs the template from 'pipeline new' and returns the package's path. */
 export function newPackage(folder: string, name: string): string {
   run("pipeline", "new", name, "--folder", join(folder, name));
   writeFileSync(join(folder, name, "icon.svg"), ICON);
   return packed(folder, name);
 }
 
-/** One whose runs end only when they are told to. */
+/** Packs a pipeline that runs until it is cancelled. */
 export function tickerPackage(folder: string, name: string): string {
   run("pipeline", "new", name, "--folder", join(folder, name));
   const manifest = join(folder, name, "pipeline.toml");
-  // In one part, so that there is one log.
+  // Disable splitting, so that there is one log.
   writeFileSync(manifest, readFileSync(manifest, "utf8").replace(/^(split|merge) = .*\n/gm, ""));
   writeFileSync(join(folder, name, "main.py"), TICKER);
   return packed(folder, name);

@@ -1,4 +1,4 @@
-// Files go from a real browser into the real program: dropped, paused, taken up after the page was loaded anew.
+// Browser tests of uploads: dropping, pausing, and resuming after a reload.
 
 import assert from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
@@ -15,9 +15,9 @@ import { PATIENCE_MS, photograph, waitForTissue } from "./looking.ts";
 import { UppyPage } from "./uppy.ts";
 
 const CANVAS = ".canvas .openseadragon-canvas canvas";
-/** Slow enough that what is done meanwhile meets the upload in its middle. */
+/** Slow enough for the test to act during an upload. */
 const SLOW_BYTES_PER_S = 1_500_000;
-/** Longer than what a node makes durable at a time, and the hash of what is made of it. */
+/** Length and hash of a file that is larger than a node's sync interval. */
 const LONG_LEN = 200_000_000;
 const LONG_BLAKE3 = "f070720013f02716854577cdb08983879e4fab5692a3401d5258ba9573afd5fd";
 const LONG_BYTES_PER_S = 40_000_000;
@@ -28,7 +28,7 @@ let page: Page;
 let network: CDPSession;
 let folder: string;
 let file: string;
-/** What is chosen where the page asks for files. */
+/** Files to select in the file chooser. */
 let chosen: string[] = [];
 const errors: string[] = [];
 
@@ -44,7 +44,7 @@ before(async () => {
   context.setDefaultTimeout(PATIENCE_MS);
   page = await context.newPage();
   page.on("pageerror", (error) => errors.push(String(error)));
-  // From the beginning: asked for only just before, the browser may not know yet that nobody is there to choose.
+  // Register early, or the chooser may open before interception is active.
   page.on("filechooser", (chooser) => void chooser.setFiles(chosen));
   page.on("dialog", (dialog) => void dialog.accept());
   network = await context.newCDPSession(page);
@@ -57,13 +57,12 @@ after(async () => {
   if (folder) rmSync(folder, { recursive: true, force: true });
 });
 
-/** How fast the browser may send. */
 async function send(bytesPerS: number): Promise<void> {
   const unlimited = { offline: false, latency: 0, downloadThroughput: -1 };
   await network.send("Network.emulateNetworkConditions", { ...unlimited, uploadThroughput: bytesPerS });
 }
 
-/** Drags a file over the page and lets it go. */
+/** Drags a file onto the page and drops it. */
 async function drop(on: Page, path: string, between = async (): Promise<void> => {}): Promise<void> {
   await on.evaluate(() => {
     const input = Object.assign(document.createElement("input"), { type: "file", id: "dragged", hidden: true });
@@ -91,14 +90,14 @@ async function material(id: string): Promise<Material | undefined> {
   return answer.ok ? ((await answer.json()) as Material) : undefined;
 }
 
-/** Requests with bytes of a file, from now on. */
+/** Records PATCH requests from now on. */
 function patches(on: Page): Request[] {
   const seen: Request[] = [];
   on.on("request", (request) => request.method() === "PATCH" && seen.push(request));
   return seen;
 }
 
-test("a file that is dropped is sent, and can be paused", async () => {
+test("a dropped file is uploaded and can be paused", async () => {
   await send(SLOW_BYTES_PER_S);
   await drop(page, file, async () => {
     await page.locator(".drop").waitFor();
@@ -111,7 +110,7 @@ test("a file that is dropped is sent, and can be paused", async () => {
   await page.locator(row("Präparat 2.svs", "paused")).filter({ hasText: /paused at \d+ %/ }).waitFor();
 });
 
-test("loaded anew the page knows it, and sends only what is missing of the same file; it opens by itself", async () => {
+test("an upload resumes after a reload and opens when complete", async () => {
   const begun = new URL(page.url()).pathname;
   await page.reload({ timeout: PATIENCE_MS });
   await page.locator(row("Präparat 2.svs", "interrupted")).waitFor();
@@ -129,7 +128,7 @@ test("loaded anew the page knows it, and sends only what is missing of the same 
   await photograph(page, "10-uploaded");
 });
 
-test("an upload that is discarded is gone in the cluster, too", async () => {
+test("a cancelled upload is deleted from the cluster", async () => {
   await send(SLOW_BYTES_PER_S);
   const other = join(folder, "other.bin");
   writeFileSync(other, new Uint8Array(30_000_000));
@@ -139,14 +138,14 @@ test("an upload that is discarded is gone in the cluster, too", async () => {
   const id = new URL(begun[0]?.url() ?? "").pathname.split("/").at(-1) ?? "";
   assert.equal((await material(id))?.state, "receiving");
   const freed = page.waitForResponse((answer) => answer.request().method() === "DELETE" && answer.status() === 204);
-  await page.locator(row("other.bin", "sending")).getByTitle("Discard").click();
+  await page.locator(row("other.bin", "sending")).getByTitle("Cancel upload").click();
   await freed;
   await page.locator(".upload-row").waitFor({ state: "detached" });
   assert.ok([undefined, "deleting"].includes((await material(id))?.state));
   await send(-1);
 });
 
-test("several files go one after the other, and nobody is taken away from what he looks at", async () => {
+test("several files upload in sequence without leaving the open slide", async () => {
   const files = ["a.txt", "b.txt"].map((name) => join(folder, name));
   for (const path of files) writeFileSync(path, path);
   await page.locator(".brand").click();
@@ -162,7 +161,7 @@ test("several files go one after the other, and nobody is taken away from what h
   assert.equal(new URL(page.url()).pathname, looked);
 });
 
-test("Uppy on a page of another origin sends a file, is broken off and goes on", async () => {
+test("Uppy resumes an interrupted cross-origin upload", async () => {
   const uppy = await UppyPage.start();
   const other = await page.context().newPage();
   const slow = await page.context().newCDPSession(other);
@@ -191,7 +190,7 @@ test("Uppy on a page of another origin sends a file, is broken off and goes on",
   }
 });
 
-test("Uppy goes on by itself when the node dies under it and comes back", async () => {
+test("Uppy resumes automatically after a node restart", async () => {
   const uppy = await UppyPage.start();
   const other = await page.context().newPage();
   const slow = await page.context().newCDPSession(other);
@@ -211,7 +210,7 @@ test("Uppy goes on by itself when the node dies under it and comes back", async 
     const end = await other.waitForFunction(() => document.body.dataset["end"]);
     const told = (await end.jsonValue()) ?? "";
     assert.match(told, /^done /);
-    assert.ok(sent.length > 1 && Number(sent.at(-1)?.headers()["upload-offset"]) > 0, "it went on where it stood");
+    assert.ok(sent.length > 1 && Number(sent.at(-1)?.headers()["upload-offset"]) > 0, "the upload resumed");
     const arrived = await material(new URL(told.slice(5)).pathname.split("/").at(-1) ?? "");
     assert.equal(arrived?.blake3, LONG_BLAKE3);
   } finally {
@@ -221,6 +220,6 @@ test("Uppy goes on by itself when the node dies under it and comes back", async 
   }
 });
 
-test("no script failed on the way", () => {
+test("no script errors occurred", () => {
   assert.deepEqual(errors, []);
 });

@@ -1,4 +1,4 @@
-// Serves a page with Uppy from an origin of its own.
+// Serves an Uppy page from a separate origin.
 
 import { readFileSync } from "node:fs";
 import { type Server, createServer } from "node:http";

@@ -1,4 +1,4 @@
-// A page of somebody else, with Uppy as it comes from npm: sends the file that is chosen in it to `?endpoint=…`.
+// A third-party page that uploads the selected file to `?endpoint=…` with unmodified Uppy.
 
 import Uppy from "@uppy/core";
 import Tus from "@uppy/tus";

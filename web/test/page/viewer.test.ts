@@ -1,4 +1,4 @@
-// The page in a real browser over the real program: opens a slide, looks around, loses a node, goes on.
+// Browser tests of the viewer: opening a slide, navigating, and surviving a node failure.
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
@@ -28,7 +28,7 @@ let lost: string | undefined;
 const errors: string[] = [];
 
 before(async () => {
-  // One after the other: where the first fails, nothing runs yet that would have to be stopped.
+  // Start in sequence, so that a browser failure leaves no cluster running.
   browser = await launchBrowser();
   demo = await Demo.start();
   const holder = demo.material.replicas.find((replica) => replica.state === "verified");
@@ -40,7 +40,7 @@ before(async () => {
   tiles = new TileLog(page);
 });
 
-/** To a place, in parts of the slide's width and height. */
+/** Moves to a position given as fractions of the slide's width and height. */
 async function goTo(x: number, y: number, zoom: number): Promise<void> {
   const hash = `#x=${Math.round(slide.width * x)}&y=${Math.round(slide.height * y)}&zoom=${zoom}`;
   await page.evaluate((there) => (location.hash = there), hash);
@@ -60,7 +60,7 @@ test("the slide is drawn from its native tiles", async () => {
   await page.evaluate(() => Object.assign(window, { loadedOnce: true }));
 });
 
-test("what a pathologist looks for stands around it", async () => {
+test("the scale bar, magnification, label and nodes are shown", async () => {
   await page.locator(".scale-bar").waitFor();
   assert.match(await page.locator(".scale-label").innerText(), /^(1|2|5)0* (µm|mm)$/);
   assert.match(await page.locator(".magnification").innerText(), /^[\d.]+×$/);
@@ -79,7 +79,7 @@ test("what a pathologist looks for stands around it", async () => {
 });
 
 test("zooming in loads the tiles of the largest level", async () => {
-  // The middle of the slide is glass between two pieces of tissue: into the left one.
+  // The middle of the slide is glass between two pieces of tissue, so go to the left piece.
   await goTo(0.25, 0.6, 0.25);
   await page.locator(".magnification", { hasText: /^5(\.0)?×$/ }).waitFor();
   await page.locator(".steps button").last().click();
@@ -91,12 +91,12 @@ test("zooming in loads the tiles of the largest level", async () => {
   await photograph(page, "2-zoomed");
 });
 
-test("when the node that serves the tiles is killed, another one goes on, without a reload", async () => {
+test("tiles fail over to another node without a reload", async () => {
   const [served] = [...tiles.tiles.values()].slice(-1);
   assert.ok(served);
   lost = served;
   await collectNotices(page);
-  // Until the page has found out by itself no coordinator tells it.
+  // Hold back the coordinator's responses until the page has detected the failure itself.
   let foundOut = (): void => {};
   const found = new Promise<void>((resolve) => (foundOut = resolve));
   await page.route(`**/v1/materials/${demo.material.id}`, async (route) => {
@@ -106,7 +106,7 @@ test("when the node that serves the tiles is killed, another one goes on, withou
   demo.kill(served);
   tiles.tiles.clear();
   await goTo(0.42, 0.55, 1);
-  await page.waitForFunction(() => window.told.some((text) => text.includes("does not answer")));
+  await page.waitForFunction(() => window.told.some((text) => text.includes("is not responding")));
   foundOut();
   const wanted = await tilesInView(page, slide);
   await tiles.waitFor(page, wanted);
@@ -116,14 +116,14 @@ test("when the node that serves the tiles is killed, another one goes on, withou
   assert.equal(await page.evaluate(() => "loadedOnce" in window), true, "the page was not loaded again");
 });
 
-test("the nodes' panel shows the loss, and the copies come back", async () => {
+test("the nodes panel shows the failure and the replicas are restored", async () => {
   await page.locator(".node .dot:is(.warn, .bad)").waitFor();
   await demo.copiesAreBack(lost ?? "");
   const card = page.locator(`.list [data-open="${demo.material.id}"] .chip.good`);
   await card.filter({ hasText: "Ready" }).waitFor();
 });
 
-test("a tissue analysis is started from the page and shows what it found", async () => {
+test("a tissue analysis started from the page shows its results", async () => {
   const before = await page.locator(".run").count();
   await page.keyboard.press("0");
   await startRun(before);
@@ -144,10 +144,10 @@ test("a link to a view opens that view", async () => {
   await other.close();
 });
 
-test("tiles that nobody gives and pictures that cannot be drawn are asked for again while the view rests", async () => {
+test("tiles that fail to load or draw are retried while the view is idle", async () => {
   const other = await page.context().newPage();
   await other.addInitScript(() => {
-    // Where memory is short, a picture that has come cannot be made ready.
+    // Simulate running out of memory while preparing a downloaded tile.
     const { drawImage } = CanvasRenderingContext2D.prototype as { drawImage: (...args: unknown[]) => void };
     window.spoiled = 0;
     CanvasRenderingContext2D.prototype.drawImage = function spoil(...args: unknown[]): void {
@@ -158,7 +158,7 @@ test("tiles that nobody gives and pictures that cannot be drawn are asked for ag
       drawImage.apply(this, args);
     };
   });
-  // The page and its navigator ask two nodes each: from the fifth time on, somebody asks again.
+  // The viewer and the navigator each try two nodes, so the fifth request is a retry.
   const refused = new Map<string, number>();
   let again = (): void => {};
   const askedAgain = new Promise<void>((resolve) => (again = resolve));
@@ -171,14 +171,14 @@ test("tiles that nobody gives and pictures that cannot be drawn are asked for ag
     return route.continue();
   });
   await other.goto(demo.viewer, { timeout: PATIENCE_MS });
-  await within(askedAgain, "no tile was asked for again");
+  await within(askedAgain, "no tile was retried");
   await waitForTissue(other, CANVAS, 0.05);
   await waitForTissue(other, NAVIGATOR, 0.05);
   assert.equal(await other.evaluate(() => window.spoiled), 6);
   await other.close();
 });
 
-test("a file that is no slide is shown as what it is, with its way out", async () => {
+test("a file that is not a slide shows its properties and a download link", async () => {
   const id = await demo.store("letter.txt", "Dear colleague, this is a letter.\n");
   await page.locator(`.list [data-open="${id}"]`).click();
   const card = page.locator(".problem[data-code=not_a_slide]");
@@ -190,7 +190,7 @@ test("a file that is no slide is shown as what it is, with its way out", async (
   await photograph(page, "5-not-a-slide");
 });
 
-test("the light box shows all slides, in the dark too", async () => {
+test("the gallery shows all slides in dark mode", async () => {
   await page.emulateMedia({ colorScheme: "dark" });
   await page.locator(".brand").click();
   await page.locator(`.gallery [data-open="${demo.material.id}"] .thumb img`).waitFor();
@@ -201,7 +201,7 @@ test("the light box shows all slides, in the dark too", async () => {
   await photograph(page, "7-slide-dark");
 });
 
-test("where tokens are checked, the page's own stands in no address", async () => {
+test("the page's token never appears in node URLs", async () => {
   const guarded = new Guarded();
   try {
     const file = await fetch(`${demo.server}/v1/materials/${demo.material.id}/file`);
@@ -232,7 +232,7 @@ test("where tokens are checked, the page's own stands in no address", async () =
   }
 });
 
-/** Whoever comes without a token is asked for name and password; the login outlives a reload, and ends. */
+/** Checks that a visitor must log in, stays logged in after a reload, and can log out. */
 async function logsInAndOut(guarded: Guarded): Promise<void> {
   const context = await browser.newContext({ viewport: { width: 1440, height: 900 } });
   context.setDefaultTimeout(PATIENCE_MS);
@@ -250,12 +250,12 @@ async function logsInAndOut(guarded: Guarded): Promise<void> {
   await enter(PASSWORD);
   await visitor.locator(".own-name").filter({ hasText: "admin" }).waitFor();
   await waitForTissue(visitor, CANVAS, 0.05);
-  // An access token that is about to end is changed for the next one before anything is asked.
+  // An access token that is about to expire is refreshed before any other request.
   await visitor.evaluate(() => {
     const login = JSON.parse(sessionStorage.getItem("microtome.login") ?? "{}") as Record<string, unknown>;
     sessionStorage.setItem("microtome.login", JSON.stringify({ ...login, endsAtMs: Date.now() }));
   });
-  // Events, runs and what they made are for those who may see them.
+  // Events, runs and results work with authentication.
   await visitor.locator("[data-run=focus]").click();
   await visitor.locator(".legend .laid", { hasText: "sharp" }).waitFor();
   const before = await visitor.evaluate(() => sessionStorage.getItem("microtome.token"));
@@ -269,11 +269,11 @@ async function logsInAndOut(guarded: Guarded): Promise<void> {
   await context.close();
 }
 
-test("no script failed on the way", () => {
+test("no script errors occurred", () => {
   assert.deepEqual(errors, []);
 });
 
-/** Clicks, and clicks again where nothing came of it: a leader may be elected just then, and the page says so. */
+/** Starts a run, retrying because a click can fail during a leader election. */
 async function startRun(before: number): Promise<void> {
   for (let attempt = 0; attempt < 5; attempt += 1) {
     await page.locator("[data-run=tissue]").click();
@@ -285,7 +285,7 @@ async function startRun(before: number): Promise<void> {
   throw new Error("no click starts a run");
 }
 
-/** What comes in the time that a busy machine may take. */
+/** Rejects with the given message after `TIMEOUT_MS`. */
 async function within<T>(promise: Promise<T>, otherwise: string): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<never>((_, reject) => {
@@ -294,7 +294,7 @@ async function within<T>(promise: Promise<T>, otherwise: string): Promise<T> {
   return Promise.race([promise, late]).finally(() => clearTimeout(timer));
 }
 
-/** Keeps what notices say: they go away by themselves, maybe before anybody has looked. */
+/** Records warning notices, which may disappear before the test checks them. */
 async function collectNotices(on: Page): Promise<void> {
   await on.evaluate(() => {
     window.told = [];

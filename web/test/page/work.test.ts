@@ -1,5 +1,4 @@
-// The page in a real browser over the real program: analyses are started, watched, halted and ended, pipelines installed,
-// batches and schedules begun.
+// Browser tests of runs, pipelines, batches and schedules.
 
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -49,7 +48,6 @@ async function ask<T>(path: string): Promise<T> {
   return (await (await fetch(new URL(path, demo.server))).json()) as T;
 }
 
-/** The run that the page's address names. */
 async function runInAddress(on: Page): Promise<string> {
   await on.waitForURL(/\/runs\/r-/);
   return new URL(on.url()).pathname.split("/").at(-1) ?? "";
@@ -58,7 +56,7 @@ async function runInAddress(on: Page): Promise<string> {
 const row = (on: Page, id: string, state: string): Locator =>
   on.locator(`.rows [data-id="${id}"][data-state=${state}]`);
 
-/** The form that begins work, with this pipeline on the slide. */
+/** Selects this pipeline and the demo slide in the submit dialog. */
 async function fill(pipeline: string): Promise<Locator> {
   const sheet = page.locator(".sheet[open]");
   await sheet.getByLabel("Pipeline", { exact: true }).selectOption(pipeline);
@@ -67,7 +65,7 @@ async function fill(pipeline: string): Promise<Locator> {
   return sheet;
 }
 
-test("what an analysis found lies exactly on the slide", async () => {
+test("an overlay is aligned with the slide", async () => {
   await page.goto(demo.viewer, { timeout: PATIENCE_MS });
   await waitForTissue(page, CANVAS, 0.05);
   await page.locator("[data-run=tissue]").click();
@@ -92,22 +90,22 @@ test("what an analysis found lies exactly on the slide", async () => {
   await legend.waitFor({ state: "detached" });
 });
 
-test("what others find is offered, and takes nothing away", async () => {
+test("a run submitted elsewhere shows a notice instead of its overlay", async () => {
   const inputs = [demo.material.id];
   await fetch(`${demo.server}/v1/runs`, {
     method: "POST",
     headers: { "Content-Type": "application/json" },
     body: JSON.stringify({ pipeline: "nuclei", inputs }),
   });
-  const offer = page.locator(".notice", { hasText: "Nuclei has ended" });
+  const offer = page.locator(".notice", { hasText: "Nuclei has finished" });
   await offer.waitFor();
   assert.equal(await page.locator(".laid").count(), 0);
-  await offer.getByText("Show it").click();
+  await offer.getByText("Show results").click();
   await page.locator(".legend .laid:not([aria-busy])", { hasText: "from 1500 per mm²" }).waitFor();
   await photograph(page, "11-nuclei");
 });
 
-test("a package is installed, and one that is none is refused in words", async () => {
+test("a valid package is installed and an invalid one is rejected with a reason", async () => {
   const wrong = join(folder, "letter.zip");
   writeFileSync(wrong, "Dear colleague, this is a letter.\n");
   await page.locator(".places a", { hasText: "Pipelines" }).click();
@@ -126,7 +124,7 @@ test("a package is installed, and one that is none is refused in words", async (
   await photograph(page, "12-pipelines");
 });
 
-test("an installed pipeline runs with what its form asks for", { skip }, async () => {
+test("an installed pipeline runs with the parameters from its form", { skip }, async () => {
   await page.locator('[data-pipeline="demo@0.1.0"]').getByText("Start").click();
   const sheet = await fill("demo@0.1.0");
   const background = sheet.locator("[data-parameter=background]");
@@ -147,7 +145,7 @@ test("an installed pipeline runs with what its form asks for", { skip }, async (
   assert.match((await saved).suggestedFilename(), /rows/);
 });
 
-test("a run's log comes along as it is written; it is halted, goes on, and is ended", { skip }, async () => {
+test("a run streams its log and can be paused, resumed and cancelled", { skip }, async () => {
   await page.locator(".places a", { hasText: "Pipelines" }).click();
   await page.locator(".board input[type=file]").setInputFiles(tickerPackage(folder, "ticker"));
   await page.locator('[data-pipeline="ticker@0.1.0"][data-state=ready]').waitFor();
@@ -167,12 +165,12 @@ test("a run's log comes along as it is written; it is halted, goes on, and is en
 
   await waitForSteps(30);
   assert.match(await log.innerText(), /^step 1\nstep 2\n/);
-  assert.ok(await isAtEnd(), "it scrolls along");
+  assert.ok(await isAtEnd(), "the log scrolls automatically");
   await log.evaluate((text) => text.scrollTo(0, 0));
-  await page.getByText("To the end").waitFor();
+  await page.getByText("Jump to end").waitFor();
   await waitForSteps((await steps()) + 10);
-  assert.equal(await log.evaluate((text) => text.scrollTop), 0, "who has scrolled up stays there");
-  await page.getByText("To the end").click();
+  assert.equal(await log.evaluate((text) => text.scrollTop), 0, "scrolling up stops automatic scrolling");
+  await page.getByText("Jump to end").click();
   await photograph(page, "14-log");
 
   const details = page.locator(".details");
@@ -182,7 +180,7 @@ test("a run's log comes along as it is written; it is halted, goes on, and is en
   await row(page, id, "running").waitFor();
   await waitForSteps((await steps()) + 5);
 
-  // Where the cluster tells nothing, the page asks.
+  // Without events, the page polls.
   const deaf = await newPage();
   await deaf.route("**/v1/events", (route) => route.abort("connectionrefused"));
   await deaf.goto(`${demo.server}/runs/${id}`, { timeout: PATIENCE_MS });
@@ -193,7 +191,7 @@ test("a run's log comes along as it is written; it is halted, goes on, and is en
   await details.locator("[data-act=again]").waitFor();
 });
 
-test("a batch tells what failed and why, and does that again", async () => {
+test("a batch lists its failures and can retry them", async () => {
   await demo.store("synthetic-letter.txt", "Dear colleague, this is a letter.\n");
   await page.locator(".places a", { hasText: "Batches" }).click();
   await page.locator(".board:visible header .primary").click();
@@ -208,23 +206,23 @@ test("a batch tells what failed and why, and does that again", async () => {
   const failure = card.locator(".failures li", { hasText: "letter.txt" });
   assert.ok((await failure.locator(".reason").innerText()).length > 10);
   await photograph(page, "15-batch");
-  await card.getByText("Run again what failed").click();
+  await card.getByText("Retry failed runs").click();
   await page.waitForFunction((old) => !location.pathname.endsWith(`/${old}`), id);
   const again = page.locator(`.cards [data-id="${new URL(page.url()).pathname.split("/").at(-1)}"]`);
   await again.locator(".tally-words", { hasText: /^1 failed$/ }).waitFor();
 });
 
-test("a schedule is made, switched off and deleted", async () => {
+test("a schedule is created, disabled and deleted", async () => {
   await page.locator(".places a", { hasText: "Schedules" }).click();
   await page.getByText("New schedule").first().click();
   const sheet = page.locator(".sheet[open]");
   await sheet.getByLabel("Name *").fill("nightly");
   const cron = sheet.getByLabel("When, in UTC *");
   await cron.fill("61 * * * *");
-  await sheet.getByText("Make the schedule").click();
+  await sheet.getByText("Create schedule").click();
   await sheet.locator(".fault", { hasText: "not understood as cron has it" }).waitFor();
   await cron.fill("30 2 * * *");
-  await sheet.getByText("Make the schedule").click();
+  await sheet.getByText("Create schedule").click();
   const card = page.locator(".cards .row", { hasText: "nightly" });
   await card.locator("p", { hasText: "Next" }).waitFor();
   await photograph(page, "16-schedules");
@@ -235,6 +233,6 @@ test("a schedule is made, switched off and deleted", async () => {
   await card.waitFor({ state: "detached" });
 });
 
-test("no script failed on the way", () => {
+test("no script errors occurred", () => {
   assert.deepEqual(errors, []);
 });

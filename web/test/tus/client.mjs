@@ -1,7 +1,6 @@
-// tus-js-client as it comes from npm. Arguments: where it remembers its uploads, where to create them, the file, and how to
-// send it: "whole" in one request, "pieces" of 8 MiB, "at-once" with the creation, "stream" without telling its length before the
-// end, "parallel" in three parts at once; "break" and "break-parallel" off at 40 %, "resume" and "resume-parallel". Prints the
-// upload's address last.
+// Uploads with unmodified tus-js-client and prints the upload URL last. Arguments: state file, endpoint, file, mode.
+// Modes: "whole" (one request), "pieces" (8 MiB chunks), "at-once" (data in the creation request), "stream" (deferred
+// length), "parallel" (three parts), "break" and "break-parallel" (stop at 40 %), "resume" and "resume-parallel".
 
 import { createReadStream, statSync } from "node:fs";
 import { PassThrough } from "node:stream";
@@ -17,11 +16,11 @@ function end(error) {
   process.exitCode = error ? 1 : 0;
 }
 
-// A stream that does not know that it is a file's.
+// PassThrough hides that the stream comes from a file.
 const source = way === "stream" ? createReadStream(file).pipe(new PassThrough()) : createReadStream(file);
 const upload = new Upload(source, {
   endpoint,
-  // Of a file in parts the client wants to find out the length itself.
+  // For parallel uploads, the client determines the length itself.
   ...(parallel ? { parallelUploads: 3 } : way === "stream" ? { uploadLengthDeferred: true } : { uploadSize: size }),
   metadata: { filename: "Präparat 7.svs", filetype: "image/tiff" },
   chunkSize: ["pieces", "stream"].includes(way) ? 8 << 20 : Infinity,
@@ -30,7 +29,7 @@ const upload = new Upload(source, {
   removeFingerprintOnSuccess: true,
   retryDelays: [0, 200, 500, 1000, 2000, 3000],
   onProgress(sent) {
-    // As when the process is killed: nothing is ended properly.
+    // Exit without cleanup, as if killed.
     if (!way.startsWith("break") || sent < 0.4 * size) return;
     end();
     process.exit();

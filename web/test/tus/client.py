@@ -1,6 +1,6 @@
-"""tuspy as it comes from PyPI. Arguments: where it remembers its uploads, where to create them, the file, and how to send it:
-"whole" in one request, "pieces" of 8 MiB, "sums" with a checksum each, "break" off at 40 %, "resume". Prints the upload's
-address last."""
+"""Uploads with unmodified tuspy and prints the upload URL last. Arguments: state file, endpoint, file, mode.
+Modes: "whole" (one request), "pieces" (8 MiB chunks), "sums" (chunks with checksums), "break" (stop at 40 %),
+"resume"."""
 
 import os
 import sys

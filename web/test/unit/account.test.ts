@@ -34,13 +34,13 @@ const run = async (step: Step | undefined, values = {}): Promise<Step> => {
   return step.run(values);
 };
 
-test("links are told from places on a slide", () => {
+test("account links are distinguished from view positions", () => {
   assert.deepEqual(linkIn("#register=eyJh.eyJz.c2ln"), { kind: "register", token: "eyJh.eyJz.c2ln" });
   assert.deepEqual(linkIn("#invitation=i-0123.ab"), { kind: "invitation", token: "i-0123.ab" });
   for (const other of ["", "#", "#x=1&y=2&zoom=1", "#reset=", "#token=a"]) assert.equal(linkIn(other), undefined, other);
 });
 
-test("people create an account where the operator allows it", async () => {
+test("registration is offered only if the policy allows it", async () => {
   for (const mode of ["closed", "invitation"] as const) assert.equal(createStep({ mode }), undefined);
   const byMail = createStep({ mode: "domain", domains: ["lab.example", "clinic.example"] });
   assert.match(byMail?.text ?? "", /@lab\.example or @clinic\.example/);
@@ -49,7 +49,7 @@ test("people create an account where the operator allows it", async () => {
   assert.deepEqual(asked, [["/v1/register/mail", { email: "ada@lab.example" }]]);
 });
 
-test("where everybody may register, a login tells whether the name was free", async () => {
+test("open registration detects a taken name by logging in", async () => {
   answers = { "/v1/register": () => new Response(null, { status: 202 }), "/v1/login": login };
   const typed = { name: "ada", email: "", newPassword: "correct horse" };
   assert.equal((await run(createStep({ mode: "open" }), typed)).loggedIn, true);
@@ -58,20 +58,20 @@ test("where everybody may register, a login tells whether the name was free", as
   await assert.rejects(run(createStep({ mode: "open" }), typed), /the name ada may be taken/);
 });
 
-test("an account that was made by a link is not lost when the login fails", async () => {
+test("a failed login after registration leads to the login step", async () => {
   answers = { "/v1/register": () => json({ email: "ada@lab.example" }, 201), "/v1/login": () => json({}, 503) };
   const next = await run(await stepOfLink({ kind: "register", token: "t" }), { name: "ada", newPassword: "correct horse" });
   assert.deepEqual([next.action, next.values], ["Log in", { name: "ada", password: "correct horse" }]);
 });
 
-test("a new password is ready for the login after it was set", async () => {
+test("the login form is prefilled after a password reset", async () => {
   answers = { "/v1/login/reset": () => new Response(null, { status: 204 }) };
   const next = await run(await stepOfLink({ kind: "reset", token: "t" }), { newPassword: "correct horse" });
   assert.deepEqual(asked, [["/v1/login/reset", { token: "t", password: "correct horse" }]]);
   assert.deepEqual(next.values, { password: "correct horse" });
 });
 
-test("an invitation offers what its reader can do", async () => {
+test("an invitation's first step depends on the policy and the session", async () => {
   const open = (): Promise<Step> => stepOfLink({ kind: "invitation", token: "i-1.a" });
   answers = { "/v1/register": () => json({ mode: "closed" }), "/v1/login": login };
   const byLogin = await open();

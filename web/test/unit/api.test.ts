@@ -23,7 +23,7 @@ function api(answer: Answer): { api: Api; asked: [string, RequestInit][] } {
 
 const json = (value: unknown, status = 200): Response => new Response(JSON.stringify(value), { status });
 
-test("a coordinator that does not answer is left for the next, which then stays first", async () => {
+test("calls fail over to the next coordinator and stay there", async () => {
   const { api: made, asked } = api((url) => {
     if (url.startsWith(ONE)) throw new TypeError("failed to fetch");
     return json({ leader: 2 });
@@ -37,15 +37,14 @@ test("a coordinator that does not answer is left for the next, which then stays 
   assert.equal(made.server, TWO);
 });
 
-/** All that the page would say of a change of coordinator. */
 function movesOf(made: Api): string[][] {
   const moves: string[][] = [];
   made.onMoved = (from, to) => moves.push([from, to]);
   return moves;
 }
 
-// A follower that knew no leader for a moment was told to be dead.
-test("a coordinator that answers with a refusal is passed over without a word", async () => {
+// Regression: a follower that briefly had no leader was reported as down.
+test("an error response fails over without a notification", async () => {
   const { api: made } = api((url) => (url.startsWith(ONE) ? json({}, 503) : json({})));
   const moves = movesOf(made);
   await made.get("/v1/cluster");
@@ -53,7 +52,7 @@ test("a coordinator that answers with a refusal is passed over without a word", 
   assert.deepEqual(moves, []);
 });
 
-test("two calls under way at once tell of one silent coordinator once", async () => {
+test("concurrent calls report a failover once", async () => {
   const { api: made } = api((url) => {
     if (url.startsWith(ONE)) throw new TypeError("failed to fetch");
     return json({});
@@ -63,8 +62,8 @@ test("two calls under way at once tell of one silent coordinator once", async ()
   assert.deepEqual(moves, [[ONE, TWO]]);
 });
 
-// The slow call ended last, found another coordinator in front than the one it had asked, and called that one dead.
-test("a slow call does not undo what another one has found out", async () => {
+// Regression: a slow call that finished last reported the new preferred coordinator as down.
+test("a slow call does not undo a failover", async () => {
   let slow: (() => void) | undefined;
   const { api: made } = api((url) => {
     if (url === `${ONE}/v1/slow`) return new Promise((resolve) => (slow = () => resolve(json({}))));
@@ -80,7 +79,7 @@ test("a slow call does not undo what another one has found out", async () => {
   assert.deepEqual(moves, [[ONE, TWO]]);
 });
 
-test("a coordinator that another call has heard from meanwhile is not called silent", async () => {
+test("there is no failover from a coordinator that has since responded to another call", async () => {
   let fail: (() => void) | undefined;
   const { api: made } = api((url) => {
     if (url === `${ONE}/v1/late`) return new Promise((_, reject) => (fail = () => reject(new TypeError("too late"))));
@@ -95,7 +94,7 @@ test("a coordinator that another call has heard from meanwhile is not called sil
   assert.deepEqual(moves, []);
 });
 
-test("a write is sent again with the same key, so that it is done once", async () => {
+test("a retried write keeps its idempotency key", async () => {
   const { api: made, asked } = api((url) => (url.startsWith(THREE) ? json({ id: "r-1" }, 201) : json({}, 503)));
   await made.post("/v1/runs", { pipeline: "tissue" });
   const keys = asked.map(([, init]) => (init.headers as Record<string, string>)["Idempotency-Key"]);
@@ -105,7 +104,7 @@ test("a write is sent again with the same key, so that it is done once", async (
   assert.equal((asked[0]?.[1].headers as Record<string, string>)["Authorization"], "Bearer t0k3n");
 });
 
-test("a refusal is told as it is and nobody else is asked", async () => {
+test("a permanent error is returned without a retry", async () => {
   const body = { status: 404, code: "not_found", title: "There is nothing here", detail: "no m-1", way_out: "List." };
   const { api: made, asked } = api(() => json(body, 404));
   const problem = await made.get("/v1/materials/m-1").catch((thrown: unknown) => thrown);
@@ -114,7 +113,7 @@ test("a refusal is told as it is and nobody else is asked", async () => {
   assert.equal(asked.length, 1);
 });
 
-test("an answer that has not changed is the very same object", async () => {
+test("an unchanged response returns the same object", async () => {
   let count = 1;
   const { api: made } = api(() => json({ count }));
   const first = await made.get("/v1/cluster");
@@ -123,7 +122,7 @@ test("an answer that has not changed is the very same object", async () => {
   assert.notEqual(await made.get("/v1/cluster"), first);
 });
 
-test("a page of some proxy instead of problem+json is a problem all the same", async () => {
+test("a proxy's error page becomes a Problem", async () => {
   const { api: made } = api(() => new Response("<h1>Bad Gateway</h1>", { status: 502 }));
   await assert.rejects(made.get("/v1/cluster"), (thrown) => thrown instanceof Problem && thrown.retryable);
 });

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { EventParser } from "../../app/api/event_parser.ts";
 import { Shelf } from "../../app/live/shelf.ts";
 
-test("events come out whole, however the text was cut", () => {
+test("events are parsed at any chunk size", () => {
   const text = ': alive\n\nevent: run\r\ndata: {"a":1}\r\n\r\ndata: first\ndata:second\nid: 7\n\nevent: nothing\n\n';
   const wanted = [
     { kind: "run", data: '{"a":1}' },
@@ -25,11 +25,11 @@ interface Thing {
 
 const thing = (id: number, state = "old"): Thing => ({ id: `r-${id}`, created_at: `2026-01-0${id}`, state });
 
-test("what is told while a list is on its way is newer than the list", async () => {
+test("events during a fetch take precedence over its response", async () => {
   let shown: Thing[] = [];
   const shelf = new Shelf<Thing>((things) => (shown = things));
   shelf.put(thing(9));
-  assert.deepEqual(shown, [], "one that is told is not all that there are");
+  assert.deepEqual(shown, [], "nothing is published before the first fetch");
   await shelf.take(async () => {
     shelf.put(thing(2, "new"));
     shelf.drop("r-1");
@@ -44,7 +44,7 @@ test("what is told while a list is on its way is newer than the list", async () 
   );
 });
 
-test("a list of the newest lets older ones stay, and takes away what is gone", async () => {
+test("a partial list keeps older items and removes deleted ones", async () => {
   let shown: Thing[] = [];
   const shelf = new Shelf<Thing>((things) => (shown = things));
   await shelf.take(async () => ({ items: [thing(4), thing(3), thing(2), thing(1)], whole: true }));
@@ -55,7 +55,7 @@ test("a list of the newest lets older ones stay, and takes away what is gone", a
   );
 });
 
-test("the same list again changes nothing, unless something was told since", async () => {
+test("an unchanged list is ignored unless an event arrived in between", async () => {
   let times = 0;
   const shelf = new Shelf<Thing>(() => (times += 1));
   const items = [thing(1)];

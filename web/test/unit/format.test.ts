@@ -4,7 +4,7 @@ import { age, area, bytes, count, duration, ending, fileSize, length, magnificat
 
 const GAP = "\u202f";
 
-test("bytes stand in decimal units with the digits that matter", () => {
+test("bytes use decimal units and three significant digits", () => {
   const cases: [number, string][] = [
     [0, "0 B"],
     [999, "999 B"],
@@ -30,7 +30,7 @@ test("counts have a gap between thousands", () => {
   assert.equal(plural(2, "copy", "copies"), "2 copies");
 });
 
-test("a small share is not shown as nothing", () => {
+test("a small percentage is not shown as zero", () => {
   assert.equal(percent(0.3421, 1), "34.2 %");
   assert.equal(percent(0.0004, 1), "<0.1 %");
   assert.equal(percent(0, 1), "0.0 %");
@@ -45,7 +45,7 @@ test("time spans round into the next unit, never to 60 s or 24 h", () => {
   assert.equal(duration(-3), "0 s");
 });
 
-test("ages are told from a clock that may be behind the server's", () => {
+test("ages tolerate a clock that is behind the server's", () => {
   const now = Date.parse("2026-01-10T12:00:00.000Z");
   assert.equal(age("2026-01-10T12:00:05.000Z", now), "just now");
   assert.equal(age("2026-01-10T11:57:00.000Z", now), "3 min ago");
@@ -64,9 +64,9 @@ test("lengths, areas and magnifications carry their units", () => {
   assert.equal(magnification(39.9), "40×");
 });
 
-test("an end is told only where there is one", () => {
+test("expiry is shown only if it is set", () => {
   const now = Date.parse("2026-01-01T00:00:00Z");
   assert.equal(ending({}, now), "");
-  assert.equal(ending({ expires_at: "2026-01-01T00:03:00Z" }, now), "ends in 3 min");
-  assert.equal(ending({ expires_at: "2025-12-31T00:00:00Z", idle_s: 7200 }, now), "ends in 0 s or when unread for 2 h");
+  assert.equal(ending({ expires_at: "2026-01-01T00:03:00Z" }, now), "expires in 3 min");
+  assert.equal(ending({ expires_at: "2025-12-31T00:00:00Z", idle_s: 7200 }, now), "expires in 0 s or when unread for 2 h");
 });

@@ -13,7 +13,7 @@ function level(width: number, height: number, side = 240): Level {
 // A scanner rounds each level down: 2967 / 4 is 741.75.
 const GRID = new Grid([level(2220, 2967), level(555, 741), level(138, 185, 256)]);
 
-test("tiles cover each level without gap and overlap, whatever the scanner rounded", () => {
+test("tiles cover each level without gaps or overlaps despite rounding", () => {
   const aspect = 2967 / 2220;
   for (let index = 0; index < GRID.count; index += 1) {
     const { columns, rows } = GRID.level(index);
@@ -27,7 +27,7 @@ test("tiles cover each level without gap and overlap, whatever the scanner round
   }
 });
 
-test("an edge tile is cropped to what lies inside the slide", () => {
+test("an edge tile is cropped to the slide", () => {
   assert.deepEqual(GRID.pixels(0, 9, 12), { width: 60, height: 87 });
   assert.deepEqual(GRID.pixels(0, 0, 0), { width: 240, height: 240 });
   assert.deepEqual(GRID.pixels(2, 0, 0), { width: 138, height: 185 });
@@ -48,7 +48,7 @@ test("the tile at a point is the one whose box holds it", () => {
   assert.deepEqual(GRID.at(0, -0.1, 5), { column: 0, row: 12 });
 });
 
-test("only tiles of the slide's own grid are there", () => {
+test("tiles outside the grid do not exist", () => {
   assert.ok(GRID.has(1, 2, 3));
   for (const [index, column, row] of [[1, 3, 0], [1, 0, 4], [3, 0, 0], [-1, 0, 0], [0, -1, 0]] as const) {
     assert.ok(!GRID.has(index, column, row), `${index} ${column} ${row}`);

@@ -25,12 +25,12 @@ function nothing(): Seen {
   return { failed: [], overtaken: [], answered: [] };
 }
 
-/** A server that never answers, and ends when it is told to. */
+/** A request that hangs until it is aborted. */
 function silence(signal: AbortSignal): Promise<never> {
   return new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason as Error)));
 }
 
-test("a node that refuses is followed by the next at once", async () => {
+test("a failed request moves to the next node immediately", async () => {
   const seen = nothing();
   const ask = async (url: string): Promise<string> => {
     if (url === "dead") throw new TypeError("connection refused");
@@ -40,7 +40,7 @@ test("a node that refuses is followed by the next at once", async () => {
   assert.deepEqual(seen, { failed: ["dead"], overtaken: [], answered: ["well"] });
 });
 
-test("a node that hangs gets company; the faster one wins, the slower one is let go, but has not failed", async () => {
+test("a slow request is hedged and aborted without counting as a failure", async () => {
   const seen = nothing();
   let letGo = false;
   const ask = (url: string, signal: AbortSignal): Promise<string> => {
@@ -53,7 +53,7 @@ test("a node that hangs gets company; the faster one wins, the slower one is let
   assert.ok(letGo);
 });
 
-test("a slow node that answers first after all is no failure of the second", async () => {
+test("a hedge that loses does not count as a failure", async () => {
   const seen = nothing();
   let second: (() => void) | undefined;
   const secondAsked = new Promise<void>((resolve) => (second = resolve));
@@ -69,7 +69,7 @@ test("a slow node that answers first after all is no failure of the second", asy
   assert.deepEqual(seen, { failed: [], overtaken: [], answered: ["first"] });
 });
 
-test("where all fail, the last one's reason is told", async () => {
+test("the last error is thrown if all nodes fail", async () => {
   const seen = nothing();
   const ask = async (url: string): Promise<string> => {
     throw new Error(`${url} is down`);
@@ -79,15 +79,15 @@ test("where all fail, the last one's reason is told", async () => {
   await assert.rejects(hedged([], ask, options(seen)), /no server/);
 });
 
-test("a node that hangs for good has failed in time", async () => {
+test("a hanging node times out", async () => {
   const seen = nothing();
   const ask = (_: string, signal: AbortSignal): Promise<string> => silence(signal);
   await assert.rejects(hedged(["a"], ask, options(seen, { headWithinMs: 10 })), { name: "TimeoutError" });
   assert.deepEqual(seen.failed, ["a"]);
 });
 
-// A busy node on a slow line was told to be dead because its answer had not ended in time.
-test("an answer that has begun has its own time to end", async () => {
+// Regression: a node on a slow connection was reported as down because its body took too long.
+test("the body has a separate timeout", async () => {
   const seen = nothing();
   const ask = async (url: string, _: AbortSignal, begun: () => void): Promise<string> => {
     begun();
@@ -98,7 +98,7 @@ test("an answer that has begun has its own time to end", async () => {
   assert.deepEqual(seen, { failed: [], overtaken: [], answered: ["slow"] });
 });
 
-test("an answer that breaks off, or never ends, is told apart from none", async () => {
+test("a broken or stalled body is distinguished from no response", async () => {
   const seen = nothing();
   const ask = async (url: string, signal: AbortSignal, begun: () => void): Promise<string> => {
     begun();
@@ -110,7 +110,7 @@ test("an answer that breaks off, or never ends, is told apart from none", async 
   assert.deepEqual(seen.failed, ["breaks midway", "stalls midway"]);
 });
 
-test("a tile that nobody wants any more blames nobody", async () => {
+test("an aborted request does not count as a failure", async () => {
   const seen = nothing();
   const abort = new AbortController();
   const result = hedged(["a"], (_, signal) => silence(signal), options(seen, { signal: abort.signal }));

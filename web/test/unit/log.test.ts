@@ -9,10 +9,10 @@ Object.assign(globalThis, { sessionStorage: { getItem: () => null } });
 
 const WHOLE = "step 1\nstep 2\nschön\n";
 
-// A node that dies under a reader, and one that says nothing for long, both end the answer before the run has ended.
-test("a log that breaks off is read on from where it stood, until the run has ended", async () => {
+// A node failure or a long idle period ends the response before the run ends.
+test("an interrupted log resumes from its offset until the run ends", async () => {
   const bytes = new TextEncoder().encode(WHOLE);
-  const ends = [7, 17, bytes.length]; // The second within a letter.
+  const ends = [7, 17, bytes.length]; // The second offset splits a UTF-8 character.
   const asked: string[] = [];
   let state: RunState = "running";
   const send = async (url: unknown): Promise<Response> => {
@@ -41,7 +41,7 @@ test("a log that breaks off is read on from where it stood, until the run has en
   ]);
 });
 
-test("a log that is not there is told of at once", async () => {
+test("a missing log fails immediately", async () => {
   const send = async (): Promise<Response> => Response.json({ code: "not_found" }, { status: 404 });
   const run = (): Run => ({ id: "r-1", state: "running" }) as Run;
   const read = followLog(
@@ -55,7 +55,7 @@ test("a log that is not there is told of at once", async () => {
   await assert.rejects(read, (thrown) => thrown instanceof Problem && thrown.code === "not_found");
 });
 
-test("of a very long log the end is kept, from a line's beginning", () => {
+test("a long log is truncated at a line boundary", () => {
   const tail = new Tail(100);
   for (let line = 1; line <= 50; line += 1) tail.add(`line ${line}\n`);
   assert.ok(tail.cut && tail.text.length <= 100);

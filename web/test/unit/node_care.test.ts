@@ -12,25 +12,25 @@ function node(report: Partial<NodeReport>, change: Partial<StorageNode> = {}): S
 
 const texts = (of: StorageNode) => nodeCare(of, NOW).map(({ tone, text }) => `${tone}: ${text}`);
 
-test("a node that is well tells when its bytes were checked, and nothing else", () => {
+test("a healthy node shows only its scrub status", () => {
   assert.deepEqual(texts(node({})), []);
   const scrub = { started_at: "2026-11-26T09:00:00Z", read: 3, left: 1, damaged: 0 };
-  assert.deepEqual(texts(node({ scrub })), ["quiet: Checking every byte: 75 %"]);
+  assert.deepEqual(texts(node({ scrub })), ["quiet: Verifying data: 75 %"]);
   const finished = { ...scrub, left: 0, finished_at: "2026-11-26T10:00:00Z" };
-  assert.deepEqual(texts(node({ scrub: finished })), ["quiet: Every byte checked 2 h ago"]);
+  assert.deepEqual(texts(node({ scrub: finished })), ["quiet: Data verified 2 h ago"]);
 });
 
-test("what is wrong comes first", () => {
+test("problems are listed by severity", () => {
   assert.deepEqual(texts(node({ disk_full: true, damaged: 1 })), [
-    "bad: Disk full: takes no uploads and copies until there is room again",
-    "warn: 1 copy damaged by the disk, being mended",
+    "bad: Disk full: cannot accept uploads or replicas",
+    "warn: 1 replica damaged, repair in progress",
   ]);
 });
 
-test("a drain tells what is left until nothing is", () => {
+test("a drain shows the remaining work", () => {
   const drain = { copies: 2, uploads: 1, runs: 0, bytes_left: 1_500_000_000, bytes_per_s: 1, seconds_left: 90 };
   const draining = (change: Partial<typeof drain>) =>
     texts(node({}, { scheduling: "draining", drain: { ...drain, ...change } }));
-  assert.deepEqual(draining({}), ["busy: Draining: 2 copies, 1.5 GB, 1 upload left · 2 min"]);
+  assert.deepEqual(draining({}), ["busy: Draining: 2 replicas, 1.5 GB, 1 upload left · 2 min"]);
   assert.deepEqual(draining({ copies: 0, uploads: 0 }), ["good: Drained: nothing is left here"]);
 });

@@ -5,7 +5,7 @@ import { OpenMaterial } from "../../app/live/open_material.ts";
 import { EMPTY, Store } from "../../app/live/store.ts";
 import { NodeHealth } from "../../app/pixels/replicas.ts";
 
-// What the page has and Node does not: polling asks whether the tab is looked at, requests ask for a token.
+// Stubs for browser APIs: polling checks the tab's visibility, and requests read the token.
 Object.assign(globalThis, {
   document: { hidden: false, addEventListener: () => {}, removeEventListener: () => {} },
   sessionStorage: { getItem: () => null },
@@ -14,13 +14,13 @@ Object.assign(globalThis, {
 async function until(isSo: () => boolean): Promise<void> {
   const signal = AbortSignal.timeout(60_000);
   while (!isSo()) {
-    if (signal.aborted) throw new Error(`it never came to ${String(isSo)}`);
+    if (signal.aborted) throw new Error(`timed out waiting for ${String(isSo)}`);
     await new Promise((resolve) => setTimeout(resolve, 5));
   }
 }
 
-// A leader was elected while an upload ran; the card went on to say that no coordinator leads until the upload's end.
-test("a passing problem is gone with the next answer, also while there is no copy to load from", async () => {
+// Regression: after an election during an upload, the "no leader" error stayed until the upload finished.
+test("a transient error is cleared even before a replica is readable", async () => {
   let leading = false;
   const send = async (): Promise<Response> => {
     const material = { id: "m-1", name: "a.svs", state: "receiving", replicas: [] };
@@ -40,7 +40,7 @@ test("a passing problem is gone with the next answer, also while there is no cop
   }
 });
 
-test("a slide without small levels is not opened, but told of", async () => {
+test("a slide without small levels reports an error instead of opening", async () => {
   const replica = { node: "n-1", state: "verified", generation: 1, url: "http://node", live: true };
   const side = { width: 300_000, height: 300_000 };
   const level = { ...side, downsample: 1, tile_width: 256, tile_height: 256, columns: 1_172, rows: 1_172 };

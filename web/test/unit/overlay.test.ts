@@ -4,7 +4,7 @@ import { downsampleOf, isMask, isOverlay, planOverlay } from "../../app/pixels/o
 
 const SLIDE = { width: 12_000, height: 9_000 };
 
-test("a mask of the slide's own shape is drawn as it is", () => {
+test("a mask with the slide's aspect ratio keeps its size", () => {
   assert.deepEqual(planOverlay(SLIDE, { width: 3_000, height: 2_250 }, 4), {
     width: 3_000,
     height: 2_250,
@@ -16,8 +16,8 @@ test("a mask of the slide's own shape is drawn as it is", () => {
   });
 });
 
-// Cells of 64 pixels do not end where the slide does: stretched over it, all lay half a cell off at its right edge.
-test("cells that reach beyond the slide's edge lie where they were measured", () => {
+// Regression: stretching 64-pixel cells to fit the slide shifted them by half a cell at the right edge.
+test("cells that extend past the slide's edge stay aligned", () => {
   const picture = { width: 188, height: 141 };
   const { width, height, drawn } = planOverlay(SLIDE, picture, 64);
   assert.ok(width >= 2_048 && width <= 4_096, `${width} pixels`);
@@ -28,12 +28,12 @@ test("cells that reach beyond the slide's edge lie where they were measured", ()
   assert.ok(drawn.width > width);
 });
 
-test("a picture that is finer than a browser can hold is drawn smaller", () => {
+test("an oversized overlay is scaled down", () => {
   const { width, height } = planOverlay({ width: 200_000, height: 100_000 }, { width: 50_000, height: 25_000 }, 4);
   assert.deepEqual([width, height], [4_096, 2_048]);
 });
 
-test("the result says how large a picture's pixels are, if it speaks of this one", () => {
+test("a result's downsample applies only to the matching image", () => {
   const result = { overlay: { width: 188, height: 141, downsample: 64 } };
   assert.equal(downsampleOf(result, { name: "overlay" }, { width: 188, height: 141 }), 64);
   assert.equal(downsampleOf(result, { name: "overlay" }, { width: 100, height: 141 }), undefined);
@@ -41,7 +41,7 @@ test("the result says how large a picture's pixels are, if it speaks of this one
   assert.equal(downsampleOf(undefined, { name: "mask" }, { width: 188, height: 141 }), undefined);
 });
 
-test("pictures over the slide are known by their names", () => {
+test("overlays are recognised by name", () => {
   const names = ["mask", "overlay", "tumour-mask", "summary", "table", "unmask"];
   assert.deepEqual(
     names.filter((name) => isOverlay({ name })),

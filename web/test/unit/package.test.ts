@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { blocksOf } from "../../app/boards/markdown.ts";
 
-test("a package's text is parted as Markdown has it", () => {
+test("Markdown is split into blocks", () => {
   const text =
     "# Title\n\nOne line\nand its end.\n- first\n  goes on\n- second\n\n| a | b |\n|---|---|\n| 1 | 2 |\n```\n# code\n```\nlast";
   assert.deepEqual(

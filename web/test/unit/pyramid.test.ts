@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { Level, SlideInfo } from "../../app/api/types.ts";
 import { NO_SMALL_LEVELS, pyramid, tooFlat } from "../../app/pixels/pyramid.ts";
 
-/** A slide of so many pixels, with levels at these downsamples, rounded down as scanners do it. */
+/** Creates a slide with levels at these downsamples. Sizes are rounded down, as scanners do. */
 function slide(width: number, height: number, downsamples: number[], side = 256): SlideInfo {
   const levels = downsamples.map((downsample): Level => {
     const size = { width: Math.floor(width / downsample), height: Math.floor(height / downsample) };
@@ -15,14 +15,14 @@ function slide(width: number, height: number, downsamples: number[], side = 256)
   return { id: "m-1", name: "a", vendor: "generic-tiff", width, height, levels, associated: [], tiles };
 }
 
-test("a slide with small levels is offered as it is", () => {
+test("a slide with small levels needs no rendered levels", () => {
   const levels = pyramid(slide(46_000, 32_914, [1, 4, 16]));
   assert.deepEqual(levels.map((level) => level.drawn), [false, false, false]);
   assert.equal(levels[2]?.tiles, "/tiles/m-1/2/{col}_{row}.jpg");
 });
 
-// A flat file of 50,000 pixels a side had the browser load and keep 38,000 tiles to show it as a whole.
-test("a flat slide gets drawn levels, each a quarter of the one before", () => {
+// Regression: a flat file of 50,000 × 50,000 pixels made the browser load and keep 38,000 tiles.
+test("a flat slide gets rendered levels a factor of four apart", () => {
   const flat = slide(50_000, 50_000, [1]);
   const [own, ...drawn] = pyramid(flat);
   assert.equal((own?.columns ?? 0) * (own?.rows ?? 0), 38_416);
@@ -52,16 +52,16 @@ test("a flat slide gets drawn levels, each a quarter of the one before", () => {
   assert.equal(tooFlat(flat), undefined);
 });
 
-test("no more is drawn than is needed", () => {
+test("only the necessary levels are added", () => {
   assert.equal(pyramid(slide(16 * 256, 16 * 256, [1])).length, 1);
   const [, drawn, ...rest] = pyramid(slide(16 * 256 + 1, 16 * 256, [1]));
-  // As Deep Zoom has it: rounded up, and counted from one pixel (level 0) to 4097 (level 13).
+  // Deep Zoom rounds up, and counts from one pixel (level 0) to 4097 (level 13).
   assert.deepEqual([drawn?.width, drawn?.height, drawn?.columns, drawn?.rows], [1_025, 1_024, 5, 4]);
   assert.match(drawn?.tiles ?? "", /_files\/11\//);
   assert.equal(rest.length, 0);
 });
 
-test("drawn levels go on where the file's own end, and never lie further than 16 below", () => {
+test("rendered levels are at most 16 times smaller than the smallest native level", () => {
   for (const downsamples of [[1, 4], [1, 2], [1, 3]]) {
     const whole = slide(200_001, 150_001, downsamples);
     const levels = pyramid(whole);
@@ -75,7 +75,7 @@ test("drawn levels go on where the file's own end, and never lie further than 16
   }
 });
 
-test("a slide that is too large even so is refused, with a way out", () => {
+test("a slide that is still too large is rejected", () => {
   const problem = tooFlat(slide(300_000, 300_000, [1]));
   assert.equal(problem?.code, NO_SMALL_LEVELS);
   assert.equal(problem.retryable, false);

@@ -11,7 +11,7 @@ function replica(url: string, change: Partial<Replica> = {}): Replica {
 
 const KEYS = Array.from({ length: 600 }, (_, index) => `/tiles/m-1/0/${index % 30}_${Math.floor(index / 30)}.jpg`);
 
-test("live copies share the tiles evenly, and each tile keeps its node", () => {
+test("tiles are spread evenly and consistently over live replicas", () => {
   const health = new NodeHealth();
   const replicas = [replica(A), replica(B), replica(C)];
   const first = KEYS.map((key) => replicaOrder(replicas, health, key, 0, true)[0]);
@@ -22,7 +22,7 @@ test("live copies share the tiles evenly, and each tile keeps its node", () => {
   assert.deepEqual(KEYS.map((key) => replicaOrder(replicas.toReversed(), health, key, 0, true)[0]), first);
 });
 
-test("when a node goes, only its own tiles move", () => {
+test("losing a node moves only its tiles", () => {
   const health = new NodeHealth();
   const all = [replica(A), replica(B), replica(C)];
   const without = [replica(A), replica(B), replica(C, { live: false })];
@@ -33,13 +33,13 @@ test("when a node goes, only its own tiles move", () => {
   }
 });
 
-test("copies that are not whole are never asked, silent ones last", () => {
+test("unverified replicas are skipped and unreachable ones come last", () => {
   const health = new NodeHealth();
   const replicas = [replica(A, { live: false }), replica(B, { state: "copying" }), replica(C)];
   assert.deepEqual(replicaOrder(replicas, health, "x", 0, true), [C, A]);
 });
 
-test("a failed node rests, then gets a single trial, and is back when it answers", () => {
+test("a failed node is probed once after its backoff and recovers on success", () => {
   const health = new NodeHealth();
   const changes: [string, boolean][] = [];
   health.onChange = (url, well) => changes.push([url, well]);
@@ -47,7 +47,7 @@ test("a failed node rests, then gets a single trial, and is back when it answers
   health.failed(A, 0);
   health.failed(A, 10);
   for (const key of KEYS) assert.deepEqual(replicaOrder(replicas, health, key, 1_500, true), [B, A]);
-  // Two failures: two seconds of rest.
+  // Two failures give a backoff of two seconds.
   const trials = KEYS.filter((key) => replicaOrder(replicas, health, key, 2_500, true)[0] === A);
   assert.equal(trials.length, 1);
   health.answered(A, 2_600);
@@ -55,7 +55,7 @@ test("a failed node rests, then gets a single trial, and is back when it answers
   assert.deepEqual(changes, [[A, false], [A, true]]);
 });
 
-test("when all have failed, all are still asked", () => {
+test("all nodes are still tried if all have failed", () => {
   const health = new NodeHealth();
   const replicas = [replica(A), replica(B)];
   health.failed(A, 0);
@@ -63,7 +63,7 @@ test("when all have failed, all are still asked", () => {
   assert.equal(replicaOrder(replicas, health, "x", 1, true).length, 2);
 });
 
-test("a link is no trial: it neither leads to a rested node nor uses its trial up", () => {
+test("a link neither uses a failed node nor consumes its probe", () => {
   const health = new NodeHealth();
   const replicas = [replica(A), replica(B)];
   health.failed(A, 0);
@@ -71,7 +71,7 @@ test("a link is no trial: it neither leads to a rested node nor uses its trial u
   assert.deepEqual(replicaOrder(replicas, health, "x", 1_500, true), [A, B]);
 });
 
-test("a node that is only slow rests without a word; one that is silent then is told of once", () => {
+test("a slow node is not reported and an unreachable one is reported once", () => {
   const health = new NodeHealth();
   const changes: [string, boolean][] = [];
   health.onChange = (url, well) => changes.push([url, well]);

@@ -7,7 +7,7 @@ import type { Notices } from "../../app/panels/notices.ts";
 import type { Overlays } from "../../app/panels/overlays.ts";
 import { createRunsPanel } from "../../app/panels/runs_panel.ts";
 
-/** As little of an element as the panel needs. */
+/** A minimal DOM element stub. */
 class Element {
   readonly attributes = new Map<string, string>();
   readonly dataset: Record<string, string> = {};
@@ -50,7 +50,7 @@ class Element {
     const { children = [] } = this.parent ?? {};
     return children[children.indexOf(this) + 1] ?? null;
   }
-  /** This one and all below it. */
+  /** Returns this element and its descendants. */
   all(): Element[] {
     return [this, ...this.children.flatMap((child) => child.all())];
   }
@@ -65,7 +65,7 @@ function done(id: string): Run {
   return { id, pipeline: "tissue", name: "tissue", state: "done", outputs, ...times, ...rest };
 }
 
-// Each row that ever was listened on for the mask, also long after its run was gone from the page.
+// Regression: each row leaked an overlay listener.
 test("the panel listens for overlays once, and its buttons follow them", async () => {
   const listeners: (() => void)[] = [];
   let shown = "";

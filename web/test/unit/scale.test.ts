@@ -9,7 +9,7 @@ test("the scale bar has the longest round length that fits", () => {
   assert.equal(scaleBar(1, 19)?.micrometres, 10);
 });
 
-test("at every zoom the bar is true to scale, round, and not much shorter than its place", () => {
+test("the bar is accurate, round and close to its maximum width at every zoom", () => {
   for (let zoom = 0.001; zoom < 20; zoom *= 1.07) {
     const micrometresPerPx = 0.2527 / zoom;
     const bar = scaleBar(micrometresPerPx, 160);
@@ -25,14 +25,14 @@ test("without a known pixel size there is no bar", () => {
   for (const unknown of [Number.NaN, 0, Number.POSITIVE_INFINITY, -1]) assert.equal(scaleBar(unknown, 160), undefined);
 });
 
-test("the objective is the scanner's word, or an estimate from the pixel's size", () => {
+test("the objective power comes from the scanner or is estimated from the pixel size", () => {
   assert.equal(nativeMagnification(20, 0.25), 20);
   assert.equal(nativeMagnification(undefined, 0.499), 20);
   assert.equal(nativeMagnification(undefined, 0.2527), 40);
   assert.equal(nativeMagnification(0, undefined), undefined);
 });
 
-test("there is a button for each usual magnification between the whole slide and its own pixels", () => {
+test("there is a button for each common magnification up to 1:1", () => {
   const labels = (native: number | undefined, fit: number): string[] =>
     magnificationSteps(native, fit).map((step) => step.label);
   assert.deepEqual(labels(40, 0.01), ["1×", "5×", "10×", "20×", "40×"]);

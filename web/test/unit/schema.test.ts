@@ -28,7 +28,7 @@ const field = (fields: Field[], name: string): Field => {
   return found;
 };
 
-test("a schema becomes fields, those first that are needed", () => {
+test("a schema becomes fields, required ones first", () => {
   const fields = fieldsOf(FORM);
   assert.deepEqual(
     fields.map(({ name, kind, initial }) => [name, kind, initial]),
@@ -46,7 +46,7 @@ test("a schema becomes fields, those first that are needed", () => {
   assert.deepEqual([field(fields, "min_size").title, field(fields, "min_size").hint], ["Min size", "Above 0"]);
 });
 
-test("what a person fills in becomes values of the wanted types", () => {
+test("field text is parsed to the schema's types", () => {
   const fields = fieldsOf(FORM);
   const value = (name: string, text: string): unknown => valueOf(field(fields, name), text);
   assert.equal(value("background", "7"), 7);
@@ -58,7 +58,7 @@ test("what a person fills in becomes values of the wanted types", () => {
   assert.equal(value("who", "7"), "7");
 });
 
-test("values of an earlier run stand in the fields, and a run's inputs can be chosen from", () => {
+test("fields are prefilled from an earlier run and offer its inputs", () => {
   const form: FormSchema = {
     properties: { control: { type: "string", enumFrom: "inputs" }, genome: { enumFrom: "databases", enum: [null] } },
   };
@@ -72,11 +72,11 @@ test("values of an earlier run stand in the fields, and a run's inputs can be ch
     field(fields, "control").choices.map(({ label }) => label),
     ["a.svs", "b.svs"],
   );
-  assert.deepEqual([field(fields, "genome").choices, field(fields, "genome").hint], [[], "There is none yet"]);
+  assert.deepEqual([field(fields, "genome").choices, field(fields, "genome").hint], [[], "No options available yet"]);
 });
 
-// As the server words it.
-test("each fault stands at the field that it is about", () => {
+// Uses the server's error format.
+test("validation errors are assigned to their fields", () => {
   const detail =
     'parameters: "who" is a required property; parameters/genome: "a; b" does not match "^[a-z]+$"; ' +
     "parameters/regions/0: 3 is not a string; parameters: Additional properties are not allowed ('speed' was unexpected)";
@@ -84,7 +84,7 @@ test("each fault stands at the field that it is about", () => {
   assert.deepEqual(
     [...fields],
     [
-      ["who", "This is needed"],
+      ["who", "This field is required"],
       ["genome", '"a; b" does not match "^[a-z]+$"'],
       ["regions", "3 is not a string"],
     ],

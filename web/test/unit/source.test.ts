@@ -13,7 +13,7 @@ afterEach(() => {
 const [A, B] = ["http://a:7500", "http://b:7500"] as const;
 const REPLICAS = [A, B].map((url): Replica => ({ node: url, state: "verified", generation: 1, url, live: true }));
 
-/** A source whose node A does this, and whose node B is well. */
+/** Creates a source whose node A responds with `a` and whose node B is healthy. */
 function source(a: () => Response): { source: MaterialSource; told: [string, boolean][] } {
   globalThis.fetch = async (url) => (String(url).startsWith(A) ? a() : Response.json("fine"));
   const health = new NodeHealth();
@@ -31,15 +31,15 @@ async function readAll(from: MaterialSource): Promise<void> {
   for (const path of PATHS) assert.equal(await from.json(path, new AbortController().signal), "fine");
 }
 
-// A busy node was told to be dead.
-test("a node that answers that it is busy rests without a word", async () => {
+// Regression: a busy node was reported as down.
+test("a busy node is avoided without being reported", async () => {
   const { source: made, told } = source(() => Response.json({ code: "unavailable" }, { status: 503 }));
   await readAll(made);
   assert.equal(made.health.isWell(A), false);
   assert.deepEqual(told, []);
 });
 
-test("a node that cannot be reached is told of", async () => {
+test("an unreachable node is reported", async () => {
   const { source: made, told } = source(() => {
     throw new TypeError("failed to fetch");
   });
@@ -47,10 +47,10 @@ test("a node that cannot be reached is told of", async () => {
   assert.deepEqual(told, [[A, false]]);
 });
 
-// Each look at the link of the original file used up the trial that would have brought the node back.
-test("an address never leads to a rested node", () => {
+// Regression: refreshing the download link consumed the probe, so the node never recovered.
+test("a link avoids a failed node", () => {
   const { source: made } = source(() => Response.json("fine"));
   made.health.failed(A, Date.now() - 60_000);
   for (const path of PATHS) assert.equal(made.address(path), B + path);
-  assert.ok(made.health.mayTry(A, Date.now()), "the trial is still there");
+  assert.ok(made.health.mayTry(A, Date.now()), "the probe was not consumed");
 });

@@ -26,7 +26,7 @@ function material(change: Partial<Material>): Material {
   };
 }
 
-test("a material's state is told with what is under way", () => {
+test("a material's state includes transfer progress", () => {
   assert.deepEqual(materialState(material({})), { tone: "good", text: "Ready · 2 copies" });
   const degraded = { state: "degraded", population_live: 1 } as const;
   assert.deepEqual(materialState(material(degraded)), { tone: "warn", text: "Degraded · 1 of 2 copies" });
@@ -36,7 +36,7 @@ test("a material's state is told with what is under way", () => {
   assert.equal(half.progress, 0.5);
 });
 
-test("the gravest thing about the cluster comes first", () => {
+test("the health summary reports the most severe condition", () => {
   const well: Cluster = {
     id: "c-1",
     name: "x",
@@ -48,18 +48,18 @@ test("the gravest thing about the cluster comes first", () => {
     bytes: 1,
     healing: { materials: 0, copies: 0, bytes_left: 0, bytes_per_s: 0 },
   };
-  assert.deepEqual(clusterVerdict(well), { tone: "good", text: "All is well" });
+  assert.deepEqual(clusterVerdict(well), { tone: "good", text: "Healthy" });
   const rebalance = { copies: 3, bytes_left: 2_500_000_000, seconds_left: 60 };
-  assert.deepEqual(clusterVerdict({ ...well, rebalance }), { tone: "busy", text: "Making nodes equally full: 2.5 GB to move, 1 min" });
-  assert.deepEqual(clusterVerdict({ ...well, nodes_up: 2 }), { tone: "warn", text: "1 node of 3 does not answer" });
+  assert.deepEqual(clusterVerdict({ ...well, rebalance }), { tone: "busy", text: "Rebalancing: 2.5 GB to move, 1 min" });
+  assert.deepEqual(clusterVerdict({ ...well, nodes_up: 2 }), { tone: "warn", text: "1 node of 3 is not responding" });
   const healing = { materials: 2, copies: 1, bytes_left: 3e9, bytes_per_s: 1e8, seconds_left: 30 };
   const healed = clusterVerdict({ ...well, nodes_up: 2, healing });
-  assert.deepEqual(healed, { tone: "busy", text: "1 node away, making whole 2 files: 3 GB to copy, 30 s" });
+  assert.deepEqual(healed, { tone: "busy", text: "1 node offline, repairing 2 files: 3 GB to copy, 30 s" });
   const headless = well.coordinators.map((coordinator) => ({ ...coordinator, leader: false }));
   assert.equal(clusterVerdict({ ...well, coordinators: headless, healing }).tone, "bad");
 });
 
-test("a view goes into the address and back", () => {
+test("a position round-trips through the URL", () => {
   const position = { x: 1234, y: 5678, zoom: 0.125, rotation: 90 };
   assert.deepEqual(parsePosition(formatPosition(position)), position);
   assert.equal(formatPosition({ ...position, rotation: -90 }), "#x=1234&y=5678&zoom=0.125&rotation=270");
@@ -69,7 +69,7 @@ test("a view goes into the address and back", () => {
   }
 });
 
-test("an address names a part of the page, or none", () => {
+test("paths are parsed into routes", () => {
   assert.deepEqual(placeInAddress("/"), {});
   assert.deepEqual(placeInAddress("/view/m-0123456789"), { material: "m-0123456789" });
   assert.deepEqual(placeInAddress("/runs"), { board: "runs" });
@@ -83,7 +83,7 @@ test("an address names a part of the page, or none", () => {
   }
 });
 
-test("watchers hear of changes once, and of nothing else", async () => {
+test("watchers are notified once and only for their keys", async () => {
   const store = new Store({ a: 1, b: 1 });
   const seen: number[] = [];
   store.watch(["a"], ({ a }) => seen.push(a));

@@ -8,7 +8,7 @@ import { MaterialSource } from "../../app/pixels/source.ts";
 let kept: string | null = "administrators";
 Object.assign(globalThis, { sessionStorage: { getItem: () => kept } });
 
-/** Tickets of a cluster that answers like this, and what it was asked. */
+/** Creates a token cache on a mock cluster, and records the requests. */
 function tickets(answer: () => Response | Promise<Response>): { tickets: Tickets; asked: string[] } {
   const asked: string[] = [];
   const send = async (url: unknown): Promise<Response> => {
@@ -20,7 +20,7 @@ function tickets(answer: () => Response | Promise<Response>): { tickets: Tickets
 
 const made = (token: string): Response => Response.json({ token, expires_at: "2030-01-01T00:00:00Z" }, { status: 201 });
 
-test("an address has a token for its material, never the page's own", async () => {
+test("URLs contain a material token instead of the page's token", async () => {
   const { tickets: own, asked } = tickets(() => made("for-m-1"));
   const realFetch = globalThis.fetch;
   const fetched: [string, RequestInit | undefined][] = [];
@@ -43,7 +43,7 @@ test("an address has a token for its material, never the page's own", async () =
   }
 });
 
-test("it is renewed long before its end, and the old one serves meanwhile", async (context) => {
+test("a token is renewed early and the old one is used meanwhile", async (context) => {
   context.mock.timers.enable({ apis: ["Date"], now: 1e12 });
   let count = 0;
   const { tickets: own, asked } = tickets(() => made(`token-${(count += 1)}`));
@@ -62,7 +62,7 @@ test("it is renewed long before its end, and the old one serves meanwhile", asyn
   assert.equal((await ticket.carried()).token, "token-3");
 });
 
-test("where no coordinator answers the page's token goes in a header, and they are not asked for each tile", async () => {
+test("without coordinators, the page's token goes in a header and renewals are throttled", async () => {
   const { tickets: own, asked } = tickets(() => Response.json({ code: "no_leader" }, { status: 503 }));
   for (let tile = 0; tile < 5; tile += 1) {
     assert.deepEqual(await own.of("m-1").carried(), { headers: { Authorization: "Bearer administrators" } });
@@ -70,12 +70,12 @@ test("where no coordinator answers the page's token goes in a header, and they a
   assert.equal(asked.length, 1);
 });
 
-test("a token that reads one material only is its own ticket", async () => {
+test("a page token for a single material is used directly", async () => {
   const { tickets: own } = tickets(() => Response.json({ code: "forbidden" }, { status: 403 }));
   assert.equal((await own.of("m-1").carried()).token, "administrators");
 });
 
-test("a cluster that checks no tokens is asked for none", async () => {
+test("no token is requested without authentication", async () => {
   kept = null;
   const { tickets: own, asked } = tickets(() => made("x"));
   assert.deepEqual(await own.of("m-1").carried(), { headers: {} });

@@ -4,7 +4,7 @@ import { describe } from "../../app/panels/uploads_panel.ts";
 import { Rate } from "../../app/upload/rate.ts";
 import { materialOf } from "../../app/upload/sending.ts";
 
-test("a rate is told once there is something to tell, and is that of the last seconds", () => {
+test("the rate needs enough samples and covers the last seconds", () => {
   const rate = new Rate();
   rate.add(0, 0);
   rate.add(100, 1_000_000);
@@ -13,7 +13,7 @@ test("a rate is told once there is something to tell, and is that of the last se
   assert.equal(rate.perSecond(), 10_000);
 });
 
-test("where an upload begins anew the rate does, too", () => {
+test("the rate resets when an upload restarts", () => {
   const rate = new Rate();
   rate.add(0, 0);
   rate.add(1_000, 5_000);
@@ -23,10 +23,10 @@ test("where an upload begins anew the rate does, too", () => {
   assert.equal(rate.perSecond(), 700);
 });
 
-test("each state has its line", () => {
+test("each upload state has a status line", () => {
   const file = { key: "k", name: "a.svs", size: 2_000_000_000 };
-  assert.equal(describe({ ...file, state: "waiting" }), "2 GB · waits for its turn");
-  assert.equal(describe({ ...file, state: "sending" }), "2 GB · begins");
+  assert.equal(describe({ ...file, state: "waiting" }), "2 GB · queued");
+  assert.equal(describe({ ...file, state: "sending" }), "2 GB · starting");
   const line = describe({ ...file, state: "sending", sent: 500_000_000, rate: 50_000_000 });
   assert.equal(line, "500 MB of 2 GB · 50 MB/s · 30 s left");
   assert.equal(describe({ ...file, state: "paused", sent: 500_000_000 }), "500 MB of 2 GB · paused at 25 %");
@@ -34,6 +34,6 @@ test("each state has its line", () => {
   assert.equal(describe({ ...file, size: 0, state: "paused", sent: 0 }), "0 B of 0 B · paused at 0 %");
 });
 
-test("an upload's address tells its material", () => {
+test("the material id is extracted from an upload URL", () => {
   assert.equal(materialOf("http://node:7500/v1/uploads/m-17?x=y"), "m-17");
 });

@@ -23,7 +23,7 @@ function run(change: Partial<Run>): Run {
   };
 }
 
-test("a batch's bar has a share for each thing that became of its runs", () => {
+test("a batch's progress bar has a segment for each run state", () => {
   const runs = { total: 20, done: 10, failed: 2, canceled: 0, earlier: 3 };
   const begun = (state: RunState, batch: string): Run => run({ state, batch });
   const known = [
@@ -46,8 +46,8 @@ test("a batch's bar has a share for each thing that became of its runs", () => {
   assert.equal(tallyWords(shares, 3), "10 done · 2 failed · 2 running · 6 waiting · 3 of them by an earlier batch");
 });
 
-// Runs are told of one by one: for a moment the page knows of more that work than the batch has open.
-test("a batch never has more running than it has open", () => {
+// Run events arrive separately, so the page can briefly see more active runs than the batch has unfinished.
+test("the running count never exceeds a batch's unfinished runs", () => {
   const runs = { total: 1, done: 1, failed: 0, canceled: 0, earlier: 0 };
   assert.deepEqual(
     tallyShares({ id: "b", runs }, [run({ batch: "b" })]).map(({ kind }) => kind),
@@ -55,7 +55,7 @@ test("a batch never has more running than it has open", () => {
   );
 });
 
-test("the time left follows from how fast it was, without the pauses", () => {
+test("the time estimate excludes pauses", () => {
   const pace = new Pace();
   const at = (state: RunState, value: number, seconds: number): number | undefined => {
     const told = run({ state, progress: { value, label: "" }, started_at: "2026-01-01T00:00:00Z" });
@@ -70,7 +70,7 @@ test("the time left follows from how fast it was, without the pauses", () => {
   assert.equal(at("done", 1, 3_620), undefined);
 });
 
-test("a result's numbers are told as people read them, those first that say most", () => {
+test("results are formatted with the most important first", () => {
   const tissue = { width: 12_000, height: 9_000, fraction: 0.342, tissue_mm2: 12.3, threshold: 41, mask: { width: 1 } };
   assert.equal(headline(tissue), "34.2 % tissue · 12.3 mm²");
   const nuclei = { tissue_mm2: 9.9, nuclei_per_mm2: 2797.4, nuclei: 27_641, legend: [] };
@@ -85,20 +85,20 @@ test("a result's numbers are told as people read them, those first that say most
   assert.equal(headline(undefined), "");
 });
 
-test("a legend has colours only", () => {
+test("a legend accepts only valid colours", () => {
   const legend = [{ colour: "#0030ff", label: "blurred" }, { colour: "url(http://x)", label: "no colour" }, {}];
   assert.deepEqual(legendOf({ legend }), [{ colour: "#0030ff", label: "blurred" }]);
   assert.deepEqual(legendOf({ legend: "none" }), []);
 });
 
-test("a run offers what its state allows", () => {
+test("a run's actions depend on its state", () => {
   assert.deepEqual(runActs("running"), ["pause", "cancel"]);
   assert.deepEqual(runActs("paused"), ["resume", "cancel"]);
   assert.deepEqual(runActs("finalizing"), ["cancel"]);
   assert.deepEqual(runActs("error"), ["again"]);
 });
 
-test("runs are called by their pipeline, and by a name where a person gave one", () => {
+test("a run is titled by its pipeline and any custom name", () => {
   assert.equal(pipelineTitle("tissue"), "Tissue");
   assert.equal(pipelineTitle("count-cells@1.4.0"), "count-cells 1.4.0");
   assert.equal(ownName({ name: "Nightly", pipeline: "tissue" }, "a.svs"), "Nightly");
@@ -106,9 +106,9 @@ test("runs are called by their pipeline, and by a name where a person gave one",
   assert.equal(ownName({ name: "tissue", pipeline: "tissue" }, "a.svs"), undefined);
 });
 
-test("how a run ended is a sentence", () => {
+test("a run's outcome is formatted as a sentence", () => {
   assert.equal(failureWords("it ended with code 3"), "It ended with code 3.");
-  assert.equal(failureWords(undefined), "It failed without a word.");
+  assert.equal(failureWords(undefined), "Failed for an unknown reason.");
   const times = { started_at: "2026-01-01T00:00:00Z", ended_at: "2026-01-01T00:00:04Z" };
   assert.equal(
     endWords(run({ state: "done", attempts: 2, bytes_moved: 2_000, ...times }), "node-1"),
