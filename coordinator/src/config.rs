@@ -1,4 +1,4 @@
-//! What a coordinator is started with, and what of it makes no sense.
+//! Coordinator configuration and its validation.
 
 use crate::{CoordinatorError, backup::SavedConfiguration, login::Accounts};
 use microtome_proto::{
@@ -13,91 +13,89 @@ use std::{
     path::PathBuf,
 };
 
-/// Bounds of the setting `election_timeout_ms`.
+/// Allowed range of `election_timeout_ms`.
 const ELECTION_TIMEOUT_MS_MIN: u64 = 200;
 const ELECTION_TIMEOUT_MS_MAX: u64 = 60_000;
 
-/// What a coordinator is started with.
+/// Configuration of a coordinator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Config {
-    /// Its number, from 1.
+    /// Coordinator id, starting at 1.
     pub id: CoordinatorId,
     /// `HOST:PORT` to listen on; port 0 lets the system choose.
     pub listen: String,
-    /// Base URL under which all others reach it. `http://` and the bound address where it is left out and
-    /// `coordinators` does not tell it either.
+    /// Base URL at which others reach this coordinator. Defaults to its entry in `coordinators`, or else to `http://`
+    /// and the bound address.
     pub url: Option<String>,
-    /// Its data folder.
+    /// Data folder.
     pub data_dir: PathBuf,
-    /// Base URLs of all coordinators of the cluster, this one among them; empty where it is alone.
+    /// Base URLs of all coordinators, including this one. Empty for a single coordinator.
     pub coordinators: BTreeMap<CoordinatorId, String>,
     /// The cluster's name, the same on every server.
     pub cluster_name: String,
-    /// By what tokens are checked, the same on every server. With nothing set nothing is checked, and only loopback is
-    /// listened on.
+    /// Token verification settings, the same on every server. If none are set, authentication is off and the server
+    /// only listens on loopback.
     pub auth: token::Settings,
-    /// How connections are encrypted.
+    /// TLS settings.
     pub tls: tls::Settings,
-    /// The reverse proxies in front of it.
+    /// Reverse proxy settings.
     pub proxy: proxy::Settings,
-    /// The first user's password, the same on every coordinator; drawn where it is left out.
+    /// Password of the first user, the same on every coordinator. Random by default.
     pub first_password: Option<token::Secret>,
-    /// What must be mounted for the data folder to be used; where it is left out, a disk that the machine is configured to mount
-    /// there must be, while the folder is empty.
+    /// Mount that the data folder requires. By default, an empty folder is rejected if the machine is configured to
+    /// mount a disk there and has not done so.
     pub require_mount: Option<RequireMount>,
-    /// After this long without a leader another one is elected, the same on every coordinator, in milliseconds. It follows from
-    /// the disk where it is left out.
+    /// Raft election timeout in milliseconds, the same on every coordinator. By default it is derived from disk
+    /// latency.
     pub election_timeout_ms: Option<u64>,
-    /// The configuration as backups have it.
+    /// The configuration to include in backups.
     pub configuration: SavedConfiguration,
-    /// How often nodes are to heartbeat, in milliseconds.
+    /// Interval between node heartbeats, in milliseconds.
     pub heartbeat_ms: u64,
-    /// After this much silence nothing new is placed on a node, in milliseconds.
+    /// Milliseconds without a heartbeat after which no new data is placed on a node.
     pub unreachable_after_ms: u64,
-    /// After this much silence a node's copies no longer count, in milliseconds.
+    /// Milliseconds without a heartbeat after which a node's replicas no longer count.
     pub down_after_ms: u64,
-    /// After this much silence all that a node holds is copied elsewhere, in milliseconds. Before that only what has a single
-    /// copy left.
+    /// Milliseconds without a heartbeat after which all of a node's replicas are recreated elsewhere. Until then, only
+    /// materials with a single remaining replica are cloned.
     pub repair_after_ms: u64,
-    /// Copies wanted of a material whose sender does not say.
+    /// Default number of replicas per material.
     pub population: u32,
-    /// Copies under way at once in the whole cluster, and to one node.
+    /// Maximum number of concurrent clones in the cluster.
     pub copies_max: usize,
-    /// See [`Config::copies_max`].
+    /// Maximum number of concurrent clones to one node.
     pub copies_per_node_max: usize,
-    /// Runs of one user under way at once; 0 for as many as there is room for.
+    /// Maximum number of concurrent runs per user. 0 means no limit.
     pub runs_per_user_max: usize,
-    /// How a run's or a batch's end is told.
+    /// Notification settings.
     pub messages: Messages,
-    /// How people get accounts.
+    /// Account settings.
     pub accounts: Accounts,
 }
 
-/// To whom messages go, and by what.
+/// Settings for e-mail and webhook notifications.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Messages {
     /// The mail server; without one no e-mail is sent.
     pub smtp: Option<Smtp>,
-    /// The domains that e-mail goes to; all, where none is named.
+    /// Allowed recipient domains. Empty allows all.
     pub mail_domains: Vec<String>,
-    /// What the addresses of webhooks must begin with, each with a slash behind its host; none is called, where none is
-    /// named.
+    /// Allowed webhook URL prefixes, each with a slash after the host. Empty disables webhooks.
     pub webhooks: Vec<String>,
-    /// The subject of e-mails: a template.
+    /// Template for the e-mail subject.
     pub subject: Option<String>,
-    /// Their text, likewise.
+    /// Template for the e-mail body.
     pub text: Option<String>,
 }
 
 /// A mail server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Smtp {
-    /// `smtp://`, or `smtps://` with encryption from the first byte, `USER:PASSWORD@` where it wants them, its host and port;
-    /// `?tls=required` for encryption after the first words.
+    /// `smtp://[USER:PASSWORD@]HOST:PORT`. Use `smtps://` for implicit TLS, or append `?tls=required` for STARTTLS.
     pub url: token::Secret,
-    /// Whom e-mails come from.
+    /// Sender address.
     pub from: String,
-    /// The name by which this server introduces itself; the machine's if left out.
+    /// Name sent in `EHLO`. Defaults to the machine's host name.
     pub hello: Option<String>,
 }
 
@@ -141,14 +139,14 @@ impl Messages {
             };
             if let Some(hello) = smtp.hello.as_ref().filter(|hello| !is_host(hello)) {
                 return refuse(format!(
-                    "smtp_hello: '{hello}' is no host's name: write node-1.lab.example, for example"
+                    "smtp_hello: '{hello}' is not a valid host name: use one like node-1.lab.example"
                 ));
             }
             if !url.starts_with("smtp://") && !url.starts_with("smtps://") {
                 return refuse("smtp must be smtp://HOST:PORT or smtps://HOST:PORT".to_owned());
             }
             if smtp.from.parse::<lettre::message::Mailbox>().is_err() {
-                return refuse(format!("smtp_from: '{}' is no e-mail address", smtp.from));
+                return refuse(format!("smtp_from: '{}' is not a valid e-mail address", smtp.from));
             }
         }
         let has_path = |url: &String| {
@@ -157,7 +155,7 @@ impl Messages {
         };
         match self.webhooks.iter().find(|url| !has_path(url)) {
             Some(url) => {
-                refuse(format!("webhooks: '{url}' must begin with https://HOST/, the slash behind the host included"))
+                refuse(format!("webhooks: '{url}' must start with https://HOST/, including the slash after the host"))
             }
             None => Ok(()),
         }
@@ -165,7 +163,7 @@ impl Messages {
 }
 
 impl Config {
-    /// Refuses what cannot work, naming the key.
+    /// Validates the settings. Errors name the offending key.
     ///
     /// # Errors
     /// [`CoordinatorError::Config`].
@@ -177,14 +175,14 @@ impl Config {
         if !self.coordinators.is_empty() && !self.coordinators.contains_key(&self.id) {
             let known: Vec<String> = self.coordinators.keys().map(u64::to_string).collect();
             return refuse(format!(
-                "id is {}, but coordinators lists {} only: give this server one of those numbers, or add it to the list on \
+                "id is {}, but coordinators lists only {}: use one of these ids, or add this server to the list on \
                  every server",
                 self.id,
                 known.join(", ")
             ));
         }
         if self.coordinators.len() > COORDINATORS_MAX {
-            return refuse(format!("coordinators lists more than {COORDINATORS_MAX}: three or five serve best"));
+            return refuse(format!("coordinators lists more than {COORDINATORS_MAX} servers: three or five are recommended"));
         }
         for url in self.coordinators.values().chain(&self.url).chain(&self.proxy.public_url) {
             check_url(url)?;
@@ -192,10 +190,10 @@ impl Config {
         let mut urls: Vec<&str> = self.coordinators.values().map(|url| url.trim_end_matches('/')).collect();
         urls.sort_unstable();
         if urls.windows(2).any(|pair| pair[0] == pair[1]) {
-            return refuse("coordinators lists one address twice".to_owned());
+            return refuse("coordinators lists the same address twice".to_owned());
         }
         if self.cluster_name.is_empty() || self.cluster_name.len() > NAME_LEN_MAX {
-            return refuse(format!("the cluster's name must have 1 to {NAME_LEN_MAX} bytes"));
+            return refuse(format!("the cluster name must be 1 to {NAME_LEN_MAX} bytes long"));
         }
         self.auth.check().map_err(|error| CoordinatorError::Config(error.to_string()))?;
         self.tls.check(self.auth.is_on()).map_err(|error| CoordinatorError::Config(error.to_owned()))?;
@@ -203,7 +201,7 @@ impl Config {
             && !(PASSWORD_LEN_MIN..=PASSWORD_LEN_MAX).contains(&password.as_str().len())
         {
             return refuse(format!(
-                "first_password_file: a password has {PASSWORD_LEN_MIN} to {PASSWORD_LEN_MAX} bytes"
+                "first_password_file: the password must be {PASSWORD_LEN_MIN} to {PASSWORD_LEN_MAX} bytes long"
             ));
         }
         if let Some(timeout) = self.election_timeout_ms
@@ -233,7 +231,7 @@ impl Config {
         }
         if self.copies_max == 0 || self.copies_per_node_max == 0 {
             return refuse(
-                "copies_max and copies_per_node_max are at least 1: without copies no lost one is made again"
+                "copies_max and copies_per_node_max must be at least 1, or lost replicas cannot be replaced"
                     .to_owned(),
             );
         }
@@ -245,23 +243,23 @@ impl Config {
         Ok(())
     }
 
-    /// Refuses all that a start would refuse of the configuration: also keys and certificates that cannot be used, and an
-    /// address that must not be listened on. The data folder is not looked at. May wait for the address of a host.
+    /// Runs all startup checks of the configuration, including keys, certificates and the listen address. Does not
+    /// access the data folder. May block on a DNS lookup.
     ///
     /// # Errors
-    /// [`CoordinatorError::Config`], [`CoordinatorError::Open`].
+    /// [`CoordinatorError::Config`], [`CoordinatorError::Unprotected`].
     pub fn check_start(&self) -> Result<(), CoordinatorError> {
         self.check()?;
         let auth = Auth::new(&self.auth).map_err(|error| CoordinatorError::Config(error.to_string()))?;
         let tls = Tls::open(&self.tls, &self.auth, [self.listen.as_str()]);
         tls.map_err(|error| CoordinatorError::Config(error.to_string()))?;
-        // A name may be known on its own machine only.
+        // The host name may only resolve on the server's own machine.
         let Some(address) = self.listen.to_socket_addrs().ok().and_then(|mut all| all.next()) else { return Ok(()) };
         auth.check_address(address.ip()).map_err(CoordinatorError::Open)?;
         self.members(address).map(|_| ())
     }
 
-    /// Base URLs of all coordinators, this one's included, now that it listens on `bound`.
+    /// Returns the base URLs of all coordinators, including this one, which listens on `bound`.
     pub(crate) fn members(&self, bound: SocketAddr) -> Result<BTreeMap<CoordinatorId, String>, CoordinatorError> {
         if !self.coordinators.is_empty() {
             let plain = |url: &String| url.trim_end_matches('/').to_owned();
@@ -271,7 +269,7 @@ impl Config {
             Some(url) => url.trim_end_matches('/').to_owned(),
             None if bound.ip().is_unspecified() => {
                 return Err(CoordinatorError::Config(format!(
-                    "listening on {bound} does not tell how others reach this server: set its url"
+                    "cannot derive this server's URL from the listen address {bound}: set its url"
                 )));
             }
             None => format!("http://{bound}"),
@@ -280,7 +278,7 @@ impl Config {
     }
 }
 
-/// Whether a server can be asked under this URL: a host and nothing behind it.
+/// Whether `text` is an HTTP(S) URL without path, query, fragment or credentials.
 pub(crate) fn is_base_url(text: &str) -> bool {
     reqwest::Url::parse(text).is_ok_and(|url| {
         let bare = url.path() == "/" && url.query().is_none() && url.fragment().is_none();
@@ -293,7 +291,7 @@ fn check_url(url: &str) -> Result<(), CoordinatorError> {
     if is_base_url(url) {
         return Ok(());
     }
-    Err(CoordinatorError::Config(format!("'{url}' is no server's address: write http://HOST:PORT")))
+    Err(CoordinatorError::Config(format!("'{url}' is not a valid server address: use http://HOST:PORT")))
 }
 
 #[cfg(test)]
@@ -307,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn nonsense_is_refused_with_its_key() {
+    fn validation_errors_name_the_key() {
         Config::default().check().unwrap();
         assert!(refusal(|config| config.coordinators = BTreeMap::from([(2, "http://a:1".into())])).contains("id is 1"));
         assert!(refusal(|config| config.url = Some("a:1".into())).contains("'a:1'"));
@@ -322,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn one_alone_is_reached_where_it_listens() {
+    fn a_single_coordinator_derives_its_url_from_the_listen_address() {
         let members = |listen: &str| Config::default().members(listen.parse().unwrap());
         assert_eq!(members("127.0.0.1:7400").unwrap()[&1], "http://127.0.0.1:7400");
         assert!(members("0.0.0.0:7400").is_err());

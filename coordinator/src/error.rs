@@ -1,28 +1,28 @@
-//! Why a coordinator does not start, or has stopped: one clear sentence each, with a way out.
+//! Fatal coordinator errors. Each message says how to fix the problem.
 
 use crate::store::StoreError;
 use microtome_proto::CoordinatorId;
 use microtome_server::ListenError;
 
-/// A coordinator does not start, or has stopped.
+/// An error that prevents a coordinator from starting, or stops it.
 #[derive(Debug, thiserror::Error)]
 pub enum CoordinatorError {
-    /// Its configuration cannot work.
-    #[error("the configuration cannot work: {0}")]
+    /// The configuration is invalid.
+    #[error("invalid configuration: {0}")]
     Config(String),
-    /// It cannot listen.
+    /// The listen address cannot be bound.
     #[error(transparent)]
     Listen(#[from] ListenError),
-    /// It would serve everybody.
+    /// The server would be reachable from the network without authentication.
     #[error("{0}")]
     Open(String),
-    /// Its data folder cannot be used.
+    /// The data folder is unusable.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// Neither state nor snapshot and log tell all that was acknowledged.
+    /// Acknowledged writes are missing from the state and cannot be recovered from the snapshot and the log.
     #[error(
         "the state cannot be rebuilt from snapshot and log ({0}). Move the data folder to a safe place, and start a coordinator \
-         with a number that nobody had instead; if there are no other coordinators, see 'microtome help restore'"
+         with an id that has never been used; if there are no other coordinators, see 'microtome help restore'"
     )]
     Unrecoverable(String),
     /// A backup cannot be restored.
@@ -30,27 +30,27 @@ pub enum CoordinatorError {
     Backup {
         /// The file.
         path: std::path::PathBuf,
-        /// Why not.
+        /// The cause.
         reason: String,
     },
-    /// A new cluster would be founded, and something says that there is one.
+    /// A new cluster was not created because there are signs of an existing one.
     #[error("{0}")]
     NotFounded(String),
-    /// The group knows this coordinator, but its folder is empty.
+    /// This coordinator is a member of the raft group, but its data folder is empty.
     #[error(
-        "the data folder is empty, but the other coordinators have already worked with coordinator {0}: put its folder back, \
-         or give this coordinator a number that was never used"
+        "the data folder is empty, but coordinator {0} is already a member of the cluster: restore its folder, or \
+         give this coordinator an id that was never used"
     )]
     LostFolder(CoordinatorId),
-    /// A newer version has run here.
-    #[error("the cluster works by protocol {cluster}, and this program speaks {own}: start the newer version again")]
+    /// The cluster was upgraded to a newer version.
+    #[error("the cluster uses protocol {cluster}, but this version only supports {own}: start the newer version again")]
     TooOld {
-        /// By which the cluster works.
+        /// Protocol version of the cluster.
         cluster: u32,
-        /// What this program speaks.
+        /// Protocol version of this program.
         own: u32,
     },
-    /// Raft has stopped by itself.
-    #[error("the coordinator had to stop: {0}. Start it again; it goes on with what it had acknowledged")]
+    /// Raft stopped unexpectedly.
+    #[error("the coordinator had to stop: {0}. Restart it; acknowledged writes are kept")]
     Stopped(String),
 }

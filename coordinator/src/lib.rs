@@ -1,9 +1,14 @@
-//! Who holds what: the coordinators of a cluster agree by raft on nodes, materials, copies and runs, and the one that
-//! leads keeps them as they should be.
+//! The coordinator. Coordinators use raft to agree on nodes, materials, replicas and runs, and the leader drives the
+//! cluster towards the desired state.
 //!
-//! From the outside in: `http` speaks; `control` runs the leader's loop; `login` knows passwords; `news` tells
-//! listeners what has changed; `raft` puts commands through the log; `store`
-//! keeps log, state and snapshots on disk; [`core`] decides, and knows none of the others.
+//! From the outside in:
+//! - `http` serves the API.
+//! - `control` runs the leader's control loop.
+//! - `login` verifies passwords.
+//! - `changes` broadcasts changes to event listeners.
+//! - `raft` replicates commands through the log.
+//! - `store` persists the log, the state and snapshots.
+//! - [`core`] makes all decisions and depends on none of the others.
 
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 

@@ -1,5 +1,4 @@
-//! What has changed a moment ago, for whoever listens just now. Nobody relies on it: who was away, or too slow, looks at
-//! everything once more.
+//! Best-effort broadcast of recent changes. Listeners that disconnect or lag behind must reload everything.
 
 use crate::core::{
     tables::{Batches, Keys, Materials, Nodes, Runs},
@@ -8,10 +7,10 @@ use crate::core::{
 use microtome_proto::{BatchId, MaterialId, NodeId, RunId};
 use tokio::sync::broadcast;
 
-/// Changes that a listener may be behind.
+/// Maximum number of changes that a listener may lag behind.
 const BEHIND_MAX: usize = 4_096;
 
-/// Something that is to be looked at again.
+/// Id of an object that has changed.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Changed {
     Run(RunId),
@@ -20,7 +19,7 @@ pub(crate) enum Changed {
     Node(NodeId),
 }
 
-/// Tells it. Clones tell the same listeners.
+/// Broadcasts changes. Clones share the same listeners.
 #[derive(Debug, Clone)]
 pub(crate) struct News(broadcast::Sender<Changed>);
 
@@ -31,12 +30,12 @@ impl Default for News {
 }
 
 impl News {
-    /// From now on.
+    /// Subscribes to future changes.
     pub(crate) fn listen(&self) -> broadcast::Receiver<Changed> {
         self.0.subscribe()
     }
 
-    /// What of the books' changes is news, where anybody listens.
+    /// Returns the objects affected by `changes`, or nothing if there are no listeners.
     pub(crate) fn of(&self, changes: &[Change]) -> Vec<Changed> {
         match self.0.receiver_count() {
             0 => Vec::new(),
@@ -44,11 +43,11 @@ impl News {
         }
     }
 
-    /// Tells what was written, or heard of a node.
+    /// Publishes changes of the cluster state or of a node's availability.
     pub(crate) fn tell(&self, changed: impl IntoIterator<Item = Changed>) {
         if self.0.receiver_count() > 0 {
             for changed in changed {
-                // The last listener may have gone this moment.
+                // The last listener may just have disconnected.
                 let _ = self.0.send(changed);
             }
         }
@@ -62,7 +61,7 @@ fn changed(key: &[u8], record: Option<&[u8]>) -> Option<Changed> {
         Batches::TAG => Batches::decode(rest).map(Changed::Batch),
         Materials::TAG => Materials::decode(rest).map(Changed::Material),
         Nodes::TAG => Nodes::decode(rest).map(Changed::Node),
-        // A run's result takes its key when the run is done.
+        // A run's output gets its key when the run finishes.
         Keys::TAG => decode_record::<Keys>(key, record?).ok().map(Changed::Material),
         _ => None,
     }
@@ -74,14 +73,14 @@ mod tests {
     use crate::core::{tables::Meta, view::stored_key};
 
     #[test]
-    fn listeners_hear_what_people_see_and_nothing_else() {
+    fn only_user_visible_changes_are_broadcast() {
         let news = News::default();
         let run = RunId::from_counter(7);
         let changes = [(stored_key::<Runs>(&run), None), (stored_key::<Meta>(&()), None)];
-        assert_eq!(news.of(&changes), [], "nobody listens");
+        assert_eq!(news.of(&changes), [], "no listeners");
         let mut listener = news.listen();
         news.tell(news.of(&changes));
         assert_eq!(listener.try_recv(), Ok(Changed::Run(run)));
-        assert!(listener.try_recv().is_err(), "the cluster's own record is no news");
+        assert!(listener.try_recv().is_err(), "the meta record is not broadcast");
     }
 }

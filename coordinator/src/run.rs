@@ -1,4 +1,4 @@
-//! Starting and stopping.
+//! Startup and shutdown.
 
 use crate::{
     Config, CoordinatorError, Tuning,
@@ -17,10 +17,10 @@ use std::{net::SocketAddr, path::Path, sync::Arc};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
-/// Runs a coordinator until `stop` is cancelled. `ready` tells the bound address once it listens.
+/// Runs a coordinator until `stop` is cancelled. Sends the bound address to `ready` once it is listening.
 ///
 /// # Errors
-/// [`CoordinatorError`], each with a way out.
+/// [`CoordinatorError`] if the coordinator cannot start or has to stop.
 pub async fn run(
     config: Config,
     console: Router,
@@ -31,10 +31,10 @@ pub async fn run(
     run_tuned(config, tuning, console, stop, ready).await
 }
 
-/// As [`run`], with raft's timing and sizes.
+/// Like [`run`], with custom raft timeouts and sizes.
 ///
 /// # Errors
-/// As [`run`].
+/// See [`run`].
 pub async fn run_tuned(
     config: Config,
     tuning: Tuning,
@@ -97,7 +97,7 @@ pub async fn run_tuned(
         () = stop.cancelled() => Ok(()),
         result = take_part(&group) => result,
     };
-    // The place is given away while the others can still be heard.
+    // Transfer leadership while the server still accepts raft messages.
     group.stop().await;
     leading.cancel();
     serving.cancel();
@@ -105,23 +105,23 @@ pub async fn run_tuned(
     result
 }
 
-/// Refuses a data folder whose disk is not mounted. An empty one is refused, too, where the machine is configured to mount a disk
-/// there: a new cluster would be founded on the system disk. Blocks.
+/// Rejects a data folder whose required disk is not mounted. Also rejects an empty folder if the machine is configured
+/// to mount a disk there, because a new cluster would be created on the system disk. Blocks.
 fn check_mount(path: &Path, require: Option<&RequireMount>) -> Result<(), CoordinatorError> {
     if let Some(require) = require {
         return require.check(path).map_err(CoordinatorError::NotFounded);
     }
     match missing_mount(path).filter(|_| is_unused(path).unwrap_or(true)) {
         Some(missing) => Err(CoordinatorError::NotFounded(format!(
-            "the data folder {} is empty, and {missing}: mount it; or set 'require_mount = false' for this coordinator if its \
-             data is to lie on the system disk",
+            "the data folder {} is empty, and {missing}: mount it, or set 'require_mount = false' for this \
+             coordinator to store its data on the system disk",
             path.display()
         ))),
         None => Ok(()),
     }
 }
 
-/// Joins the group, then watches over raft: returns when it has failed.
+/// Joins the raft group and returns when raft fails.
 async fn take_part(group: &raft::Group) -> Result<(), CoordinatorError> {
     group.bootstrap().await?;
     let failure = tokio::select! {

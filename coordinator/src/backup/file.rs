@@ -1,7 +1,7 @@
-//! The file of a backup.
+//! The backup file format.
 //!
-//! It is made as a snapshot is: magic bytes, the header's length and the header in JSON, the records of the cluster state,
-//! and BLAKE3 of everything before. It is written as a stream, so its reader checks the hash before it uses anything.
+//! The layout is the same as a snapshot's: magic bytes, header length, JSON header, the records of the cluster state,
+//! and a BLAKE3 hash of all preceding bytes. The file is streamed, so readers must verify the hash before using it.
 
 use crate::{
     CoordinatorError,
@@ -26,40 +26,40 @@ use std::{
 };
 
 const MAGIC: &[u8; 8] = b"mtbackup";
-/// The form of the header and of what follows.
+/// File format version.
 const VERSION: u32 = 1;
 const HASH_LEN: u64 = 32;
 const BUFFER_LEN: usize = 256 << 10;
 
-/// What a backup says of itself.
+/// Metadata of a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Header {
-    /// The form of the file.
+    /// File format version.
     pub version: u32,
     /// The cluster.
     pub cluster: ClusterId,
     /// The cluster's name.
     pub name: String,
-    /// When it was made.
+    /// Creation time.
     pub created_at: Timestamp,
-    /// The coordinator that made it.
+    /// The coordinator that created the backup.
     pub coordinator: CoordinatorId,
-    /// The version of its program.
+    /// That coordinator's program version.
     pub program: String,
-    /// The protocol by which the cluster worked: an older program does not understand the records.
+    /// The cluster's protocol version. Older programs cannot read the records.
     pub protocol: u32,
-    /// How many records follow.
+    /// Number of records.
     pub records: u64,
-    /// The configuration by which that coordinator ran, as TOML, without secrets.
+    /// That coordinator's configuration as TOML, without secrets.
     #[serde(default)]
     pub configuration: String,
-    /// Secrets that are not in the configuration above, by their keys.
+    /// Keys of the secrets omitted from `configuration`.
     #[serde(default)]
     pub left_out: Vec<String>,
 }
 
 impl Header {
-    /// The header of a backup that is made now.
+    /// Creates a header with the current time.
     pub(crate) fn new(
         (cluster, name): (ClusterId, String),
         coordinator: CoordinatorId,
@@ -83,7 +83,7 @@ impl Header {
     }
 }
 
-/// Writes a backup of the state as it is now. Blocks.
+/// Writes a backup of the current state. Blocks.
 pub(crate) fn write(state: &Arc<State>, header: Header, to: &mut impl Write) -> io::Result<()> {
     let mut frozen = state.freeze();
     let header = Header { records: frozen.records(), ..header };
@@ -91,12 +91,12 @@ pub(crate) fn write(state: &Arc<State>, header: Header, to: &mut impl Write) -> 
     to.flush()
 }
 
-/// How much is in a backup.
+/// Summary of a backup's contents.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 pub struct Contents {
     /// Materials that were not deleted.
     pub materials: u64,
-    /// Their bytes, which are on the nodes.
+    /// Total size of the materials. The data itself is on the nodes.
     pub bytes: u64,
     /// Users, service accounts included.
     pub users: u64,
@@ -104,32 +104,32 @@ pub struct Contents {
     pub nodes: u64,
 }
 
-/// A backup whose hash was checked.
+/// A backup whose hash has been verified.
 #[derive(Debug)]
 pub struct Backup {
     path: PathBuf,
-    /// What it says of itself.
+    /// Metadata of the backup.
     pub header: Header,
-    /// How much is in it.
+    /// Summary of the contents.
     pub contents: Contents,
     /// The records that a restore changes.
     pub(super) identity: Memory,
-    /// How many it takes over as they are, see [`is_kept`].
+    /// Number of records restored unchanged. See [`is_kept`].
     pub(super) kept: u64,
 }
 
-/// Whether a restore takes a record over as it is: not the cluster's identity, which it changes, and no sessions, since one
-/// that was ended after the backup would count again.
+/// Whether a record is restored unchanged. The cluster's identity is rewritten. Sessions are dropped, because one that
+/// was revoked after the backup would become valid again.
 pub(super) fn is_kept(key: &[u8]) -> bool {
     let left_out = [Meta::TAG, Founding::TAG, Sessions::TAG, SessionsOfUser::TAG, SessionsByEnd::TAG];
     key.first().is_none_or(|tag| !left_out.contains(tag))
 }
 
 impl Backup {
-    /// Opens a backup and checks it whole. Blocks.
+    /// Opens a backup and verifies the entire file. Blocks.
     ///
     /// # Errors
-    /// [`CoordinatorError::Backup`], where it cannot be read, is damaged, or was made by a newer version.
+    /// [`CoordinatorError::Backup`] if it is unreadable, damaged, or from a newer version.
     pub fn open(path: &Path) -> Result<Self, CoordinatorError> {
         let refuse = |reason: String| CoordinatorError::Backup { path: path.to_owned(), reason };
         let unreadable = |error: io::Error| match error.kind() {
@@ -139,12 +139,12 @@ impl Backup {
         let mut file = File::open(path).map_err(unreadable)?;
         let mut reader = BufReader::with_capacity(BUFFER_LEN, &file);
         let json = read_json(&mut reader, MAGIC).map_err(unreadable)?;
-        // The version first: all else may be unknown to this program.
+        // Check the version first, since the rest may be in an unknown format.
         let found: Versions =
             serde_json::from_slice(&json).map_err(|error| refuse(format!("it is damaged ({error})")))?;
         if found.version > VERSION || found.protocol > protocol::PROTOCOL {
             return Err(refuse(format!(
-                "version {} made it, which is newer: restore it with that version",
+                "it was created by the newer version {}: restore it with that version",
                 found.program
             )));
         }
@@ -157,7 +157,7 @@ impl Backup {
         Ok(backup)
     }
 
-    /// The file.
+    /// Path of the file.
     pub fn path(&self) -> &Path {
         &self.path
     }
@@ -188,7 +188,7 @@ impl Backup {
     }
 }
 
-/// What tells whether this program understands the rest.
+/// The header fields that determine whether this program can read the backup.
 #[derive(Deserialize)]
 struct Versions {
     version: u32,
@@ -199,7 +199,7 @@ struct Versions {
 }
 
 fn check_hash(file: &mut File) -> io::Result<()> {
-    let cut_off = || io::Error::new(io::ErrorKind::InvalidData, "it is cut off");
+    let cut_off = || io::Error::new(io::ErrorKind::InvalidData, "the file is truncated");
     let hashed = file.metadata()?.len().checked_sub(HASH_LEN).ok_or_else(cut_off)?;
     file.rewind()?;
     let mut hasher = blake3::Hasher::new();
@@ -210,7 +210,7 @@ fn check_hash(file: &mut File) -> io::Result<()> {
     if hasher.finalize() == wanted {
         return Ok(());
     }
-    Err(io::Error::new(io::ErrorKind::InvalidData, "its hash is wrong: it is cut off, or was changed"))
+    Err(io::Error::new(io::ErrorKind::InvalidData, "hash mismatch: the file is truncated or was modified"))
 }
 
 #[cfg(test)]
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn a_backup_is_read_as_it_was_written() {
+    fn a_backup_round_trips() {
         let dir = tempfile::tempdir().unwrap();
         let backup = Backup::open(&made(dir.path(), protocol::PROTOCOL)).unwrap();
         assert_eq!((backup.header.name.as_str(), backup.header.records), ("lab", 1));
@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_a_cut_off_and_a_newer_backup_are_refused_with_the_reason() {
+    fn damaged_truncated_and_newer_backups_are_rejected() {
         let dir = tempfile::tempdir().unwrap();
         let refusal = |path: &Path| Backup::open(path).unwrap_err().to_string();
         let path = made(dir.path(), protocol::PROTOCOL + 1);

@@ -1,5 +1,5 @@
-//! Backups of the cluster state, and data folders that are founded from one, from a survivor's log, or from nothing but a
-//! cluster's id.
+//! Backups of the cluster state, and recovery of a data folder from a backup, a surviving coordinator's log, or just
+//! the cluster id.
 
 mod file;
 mod restore;
@@ -9,11 +9,11 @@ pub(crate) use file::write;
 pub use file::{Backup, Contents, Header};
 pub use restore::{NewFolder, found_for_nodes, keep_only, restore};
 
-/// The configuration that a coordinator runs by, as its backups have it.
+/// A coordinator's configuration as stored in backups.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SavedConfiguration {
     /// TOML, without secrets.
     pub text: String,
-    /// Secrets that are not in the text, by their keys.
+    /// Keys of the secrets omitted from `text`.
     pub left_out: Vec<String>,
 }

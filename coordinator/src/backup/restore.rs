@@ -1,4 +1,4 @@
-//! Founding a coordinator's data folder with a state from elsewhere.
+//! Initialises a coordinator's data folder from recovered state.
 
 use super::{Backup, file::is_kept};
 use crate::{
@@ -14,24 +14,24 @@ use crate::{
 use microtome_proto::{ClusterId, CoordinatorId, Timestamp};
 use std::{io, path::PathBuf};
 
-/// Records that are written at once.
+/// Number of records per write.
 const CHUNK_LEN: usize = 512;
 
-/// A folder that becomes, or is, a coordinator's.
+/// The data folder to restore into.
 #[derive(Debug, Clone)]
 pub struct NewFolder {
-    /// Where it is; it is made where it is not there.
+    /// Path of the folder. It is created if missing.
     pub path: PathBuf,
-    /// The coordinator's number.
+    /// Coordinator id.
     pub id: CoordinatorId,
-    /// The cluster's name, as in the configuration that the coordinator is started with.
+    /// Cluster name. Must match the coordinator's configuration.
     pub cluster_name: String,
 }
 
-/// Founds an empty folder with the state in a backup. Blocks.
+/// Restores a backup into an empty folder. Blocks.
 ///
 /// # Errors
-/// [`CoordinatorError`], where the folder is not empty or cannot be written.
+/// [`CoordinatorError`] if the folder is not empty or cannot be written.
 pub fn restore(folder: &NewFolder, backup: &Backup) -> Result<(), CoordinatorError> {
     let cluster = (&backup.header.cluster, folder.cluster_name.as_str());
     let changes = found_from(&backup.identity, cluster, founding(Source::Backup)).map_err(|error| unusable(&error))?;
@@ -42,26 +42,27 @@ pub fn restore(folder: &NewFolder, backup: &Backup) -> Result<(), CoordinatorErr
     fill(folder, count, new_records(changes).map(Ok).chain(kept))
 }
 
-/// Founds an empty folder with the state of a cluster of which nothing is left but its nodes: they join with what they hold.
+/// Initialises an empty folder for a cluster of which only the nodes survive, so that they can rejoin with their data.
 /// Blocks.
 ///
 /// # Errors
-/// [`CoordinatorError`], where the folder is not empty or cannot be written.
+/// [`CoordinatorError`] if the folder is not empty or cannot be written.
 pub fn found_for_nodes(folder: &NewFolder, cluster: &ClusterId) -> Result<(), CoordinatorError> {
     let cluster = (cluster, folder.cluster_name.as_str());
     let changes = found_from(&Memory::new(), cluster, founding(Source::Nodes)).map_err(|error| unusable(&error))?;
     fill(folder, changes.len() as u64, new_records(changes).map(Ok))
 }
 
-/// Makes a stopped coordinator the only one of its cluster, with all that its log has. What it had before stays in a folder
-/// beside, whose path is returned. Blocks.
+/// Turns a stopped coordinator into the sole coordinator of its cluster, keeping everything in its log. Returns the
+/// path of a sibling folder that holds the previous data. Blocks.
 ///
 /// # Errors
-/// [`CoordinatorError`], where the folder is not that coordinator's, is in use, or snapshot and log do not tell everything.
+/// [`CoordinatorError`] if the folder belongs to another coordinator or is in use, or if the snapshot and log are
+/// incomplete.
 pub fn keep_only(folder: &NewFolder) -> Result<PathBuf, CoordinatorError> {
     raft::keep_only((&folder.path, folder.id, &folder.cluster_name), |view: &dyn View| {
         let meta = view.get_record::<Meta>(&())?.unwrap_or_default();
-        let cluster = meta.cluster.ok_or_else(|| ViewError::Store("its log names no cluster".to_owned()))?;
+        let cluster = meta.cluster.ok_or_else(|| ViewError::Store("the log contains no cluster id".to_owned()))?;
         found_from(view, (&cluster, &meta.name), founding(Source::Survivor))
     })
 }

@@ -1,5 +1,5 @@
-//! What coordinators do by themselves for accounts: the first user is made, what has ended is forgotten, and tokens that were
-//! taken back are known to the check in front of the routes.
+//! Background tasks for accounts: creating the first user, purging expired records, and passing revoked tokens to the
+//! authentication middleware.
 
 mod removal;
 mod unused;
@@ -23,19 +23,19 @@ use std::{fs, io, path::Path, sync::Arc, time::Duration};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use tokio_util::sync::CancellationToken;
 
-/// How often a leader looks whether there is a user, until there is one.
+/// Polling interval for the first user and for revoked tokens.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
-/// How often it looks for what has ended.
+/// Interval between checks for expired records.
 const TIDY_EVERY: Duration = Duration::from_secs(30);
 /// The first user's name.
 const FIRST: &str = "admin";
-/// Letters and digits that people do not take for one another.
+/// Letters and digits that are hard to confuse.
 const LETTERS: &[u8] = b"23456789abcdefghjkmnpqrstuvwxyz";
-/// 24 of 31 letters: 118 bits.
+/// 24 characters from an alphabet of 31 give 118 bits.
 const LETTERS_LEN: usize = 24;
 
-/// Makes the first user, who administers the cluster, where there never was one and tokens are checked. Whoever leads does it,
-/// as often as it takes: the password stands in the leader's folder before it is proposed.
+/// Creates the first administrator if authentication is on and the cluster never had a user. The current leader retries
+/// until it succeeds, and saves the password in its data folder before proposing it.
 pub(crate) async fn first_user(
     group: Arc<Group>,
     folder: Arc<Folder>,
@@ -59,7 +59,7 @@ pub(crate) async fn first_user(
             Ok(true) => break,
             Ok(false) if group.leads_in_term().is_some() && group.protocol() >= protocol::BELONGING => {
                 if let Err(error) = make_first(&group, &path, given.as_ref(), &passwords).await {
-                    tracing::warn!(error, "the first user cannot be made yet");
+                    tracing::warn!(error, "cannot create the first user yet");
                     sleep(LOOK_EVERY).await;
                 }
             }
@@ -73,7 +73,7 @@ pub(crate) async fn first_user(
 }
 
 async fn make_first(group: &Group, path: &Path, given: Option<&Secret>, passwords: &Passwords) -> Result<(), String> {
-    // One that was made by the leader before is applied here by then.
+    // Ensures that a user created by the previous leader has been applied here.
     group.linearize().await.map_err(|error| error.to_string())?;
     if group.read(had_users).map_err(|error| error.to_string())? {
         return Ok(());
@@ -91,17 +91,17 @@ async fn make_first(group: &Group, path: &Path, given: Option<&Secret>, password
     match group.propose(command).await.map_err(|error| error.to_string())? {
         Outcome::Refused { detail, .. } => Err(detail),
         _ if given.is_some() => {
-            tracing::info!(user = FIRST, "the first user was made, with the password in 'first_password_file'");
+            tracing::info!(user = FIRST, "created the first user with the password in 'first_password_file'");
             Ok(())
         }
         _ => {
-            tracing::info!(user = FIRST, password_in = %path.display(), "the first user was made");
+            tracing::info!(user = FIRST, password_in = %path.display(), "created the first user");
             Ok(())
         }
     }
 }
 
-/// The password that is in the file, or a new one in a new file.
+/// Reads the password file, or creates it with a random password.
 fn keep_password(path: &Path) -> io::Result<String> {
     if let Some(kept) = read_password(path)? {
         return Ok(kept);
@@ -120,7 +120,7 @@ fn read_password(path: &Path) -> io::Result<Option<String>> {
     }
 }
 
-/// Another leader was faster, or the password was changed since: a file with one that is nobody's would mislead.
+/// Removes a password file that is stale because another leader created the user or the password has changed.
 async fn forget_if_wrong(group: &Group, path: &Path, passwords: &Passwords) {
     let kept = match read_password(path) {
         Ok(Some(kept)) => kept,
@@ -135,9 +135,9 @@ async fn forget_if_wrong(group: &Group, path: &Path, passwords: &Passwords) {
     if passwords.check(&kept, hash.as_ref()).await.is_ok_and(|verdict| !verdict.is_right) {
         match durable::remove(path) {
             Ok(()) => {
-                tracing::info!(path = %path.display(), "removed: it is not the first user's password, or not any more");
+                tracing::info!(path = %path.display(), "removed a password file that does not match the first user's password");
             }
-            Err(error) => tracing::warn!(%error, "a password that is nobody's cannot be removed"),
+            Err(error) => tracing::warn!(%error, "cannot remove the stale password file"),
         }
     }
 }
@@ -154,7 +154,7 @@ impl Upkeep {
     }
 }
 
-/// Forgets what has ended, deletes the files of users who are removed with them, and reports unused accounts.
+/// Purges expired records, deletes users together with their files, and reports unused accounts.
 pub(crate) async fn tidy(control: Arc<Control>, group: Arc<Group>, upkeep: Upkeep, stop: CancellationToken) {
     tokio::join!(
         forget_ended(&control, &group, &stop),
@@ -163,8 +163,8 @@ pub(crate) async fn tidy(control: Arc<Control>, group: Arc<Group>, upkeep: Upkee
     );
 }
 
-/// Sessions and tokens that have ended by themselves are forgotten, while the time is certain: a token that was taken back would
-/// count again.
+/// Purges expired sessions and tokens. Pauses while the clocks disagree, because a revoked token could become valid
+/// again.
 async fn forget_ended(control: &Control, group: &Group, stop: &CancellationToken) {
     let mut tick = interval(TIDY_EVERY);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -178,7 +178,7 @@ async fn forget_ended(control: &Control, group: &Group, stop: &CancellationToken
             continue;
         }
         if let Err(error) = group.propose(Command::Account(AccountCommand::Tidy)).await {
-            tracing::debug!(%error, "what has ended is forgotten later");
+            tracing::debug!(%error, "cannot purge expired records; will retry");
         }
     }
 }
@@ -203,7 +203,7 @@ fn has_ended(view: &dyn View) -> Result<bool, ViewError> {
     Ok(false)
 }
 
-/// Keeps the check in front of the routes told of the tokens that the books say were taken back.
+/// Keeps the authentication middleware's revoked tokens in sync with the cluster state.
 pub(crate) async fn follow_revoked(group: Arc<Group>, auth: Auth, stop: CancellationToken) {
     if !auth.is_on() {
         return;
@@ -222,7 +222,7 @@ pub(crate) async fn follow_revoked(group: Arc<Group>, auth: Auth, stop: Cancella
     }
 }
 
-/// The same at once.
+/// Passes the current revoked tokens to the authentication middleware.
 pub(crate) fn tell_revoked(group: &Group, auth: &Auth) {
     let known = auth.revoked_version();
     match group.read(|view| revoked_since(view, known)) {
@@ -232,7 +232,7 @@ pub(crate) fn tell_revoked(group: &Group, auth: &Auth) {
     }
 }
 
-/// The tokens that were taken back, and their version, where that is not the one that is known.
+/// Returns the version and contents of the revocation list, unless its version is `known`.
 pub(crate) fn revoked_since(view: &dyn View, known: u64) -> Result<Option<(u64, Vec<String>)>, ViewError> {
     let version = view.get_record::<Meta>(&())?.map_or(0, |meta| meta.revoked_version);
     if version == known {

@@ -1,4 +1,4 @@
-//! One line in the leader's log for each node that stops answering or answers again.
+//! Logs changes of node availability on the leader.
 
 use crate::core::{
     present::Scene,
@@ -12,15 +12,15 @@ use microtome_proto::{
 };
 use std::{collections::BTreeMap, time::Duration};
 
-/// What was last seen of a node in one term.
+/// Last known availability of a node in the current term.
 #[derive(Debug, Clone, Copy)]
 struct Known {
     availability: Availability,
-    /// When it answered last, by the monotonic clock in milliseconds; none where this leader never saw it answer.
+    /// When the node was last up, in monotonic milliseconds. `None` if this leader never saw it up.
     answered_ms: Option<u64>,
 }
 
-/// What was last seen of all nodes.
+/// Last known availability of all nodes.
 #[derive(Debug, Default)]
 pub(super) struct AvailabilityLog {
     term: u64,
@@ -28,7 +28,7 @@ pub(super) struct AvailabilityLog {
 }
 
 impl AvailabilityLog {
-    /// Logs what has changed since the last call; the nodes whose availability has.
+    /// Logs availability changes since the last call and returns the affected nodes.
     pub(super) fn update(&mut self, term: u64, scene: &Scene<'_>, healing: &Healing) -> Result<Vec<NodeId>, ViewError> {
         if self.term != term {
             *self = Self { term, nodes: BTreeMap::new() };
@@ -63,21 +63,21 @@ fn log_change(
     let away_s = away.map(|away| away.as_secs());
     match (after, away_s) {
         (Availability::Unreachable, _) => {
-            tracing::warn!("node {id} ({name}) is unreachable: nothing new is placed there");
+            tracing::warn!("node {id} ({name}) is unreachable: no new data is placed there");
         }
         (Availability::Down, _) => {
             let single = healing.single_copy;
             let next = match (node.maintenance_until, node.repair_starts_at) {
                 (Some(until), _) => format!("it is in maintenance until {until}"),
-                (None, Some(at)) => format!("the others are copied from {at} on"),
-                (None, None) => "all of its copies are made again elsewhere".to_owned(),
+                (None, Some(at)) => format!("repair of the others starts at {at}"),
+                (None, None) => "all of its replicas are being recreated elsewhere".to_owned(),
             };
-            tracing::warn!("node {id} ({name}) is down: {single} materials have a single copy left; {next}");
+            tracing::warn!("node {id} ({name}) is down: {single} materials have a single replica left; {next}");
         }
-        // This leader has just begun, and nobody was away.
+        // First heartbeat after an election. The node was not actually offline.
         (Availability::Up, None) if before.availability == Availability::Unreachable => {}
-        (Availability::Up, None) => tracing::info!("node {id} ({name}) answers again"),
-        (Availability::Up, Some(away_s)) => tracing::info!("node {id} ({name}) answers again after {away_s} s"),
+        (Availability::Up, None) => tracing::info!("node {id} ({name}) is up again"),
+        (Availability::Up, Some(away_s)) => tracing::info!("node {id} ({name}) is up again after {away_s} s"),
     }
     Ok(())
 }

@@ -1,7 +1,8 @@
-//! How far the servers' clocks are apart: measured, reported and corrected. While coordinators disagree, nothing expires.
+//! Measures, reports and compensates for clock skew between servers. Expiry pauses while coordinators disagree.
 //!
-//! Each coordinator asks the others and some nodes for their time, which stands in the `Date` of any answer. Most servers are
-//! taken to be right. One that has another clock goes by theirs ([`Timestamp::follow_clock`]), and tells nodes that time.
+//! Each coordinator reads the time of the other coordinators and some nodes from the `Date` response header. The
+//! majority is assumed to be right. A coordinator that deviates adopts the majority's time
+//! ([`Timestamp::follow_clock`]) and passes it on to the nodes.
 
 use super::Control;
 use crate::core::{
@@ -16,16 +17,17 @@ use std::{
 };
 use tokio::{task::JoinSet, time::timeout};
 
-/// How often clocks are compared, and while that keeps data from expiring.
+/// Interval between clock comparisons.
 const MEASURE_EVERY: Duration = Duration::from_secs(10);
+/// The interval while expiry is paused.
 const MEASURE_AGAIN: Duration = Duration::from_secs(2);
-/// How long a server may take to answer. Its time may be wrong by half of that.
+/// Request timeout. A measurement can be off by half of it.
 const WITHIN: Duration = Duration::from_secs(1);
-/// Nodes that are asked at a time; where there are more they take turns.
+/// Number of nodes queried per round. Larger clusters are covered in rotation.
 const NODES_AT_ONCE: usize = 32;
-/// What was measured longer ago says nothing any more.
+/// Age at which a measurement is discarded.
 const FORGET_AFTER: Duration = Duration::from_secs(300);
-/// A date is cut off to the second: on average half of one is missing.
+/// `Date` is truncated to whole seconds, which loses half a second on average.
 const HALF_A_SECOND_MS: i64 = 500;
 
 /// A server of the cluster.
@@ -48,21 +50,21 @@ impl std::fmt::Display for Server {
 #[derive(Debug)]
 pub(super) struct Clocks {
     measured: BTreeMap<Server, (i64, Instant)>,
-    /// Nodes after this one are asked next.
+    /// The next round starts after this node.
     last_node: Option<NodeId>,
     /// Servers whose clocks were reported as wrong.
     reported: BTreeSet<Server>,
     comparison: Comparison,
-    /// The machine's clock and the monotonic one when they were compared.
+    /// System time and monotonic time of the last comparison.
     compared_at: (Timestamp, Instant),
 }
 
-/// What follows from the offsets.
+/// Result of comparing the offsets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Comparison {
     /// The time of most servers, relative to this machine's clock.
     middle_ms: i64,
-    /// Why nothing may expire.
+    /// The reason why expiry is paused, if it is.
     pauses_expiry: Option<String>,
 }
 
@@ -80,7 +82,7 @@ impl Default for Clocks {
     }
 }
 
-/// Compares clocks. `others` are the other coordinators, those that did not answer without an offset.
+/// Compares clocks. `others` holds the offsets of the other coordinators, with `None` for those that did not respond.
 fn compare(
     own: CoordinatorId,
     others: &BTreeMap<CoordinatorId, Option<i64>>,
@@ -94,14 +96,14 @@ fn compare(
     let middle_ms = if differ(low, high) { 0 } else { i64::midpoint(low, high) };
     let wrong = known().find(|(_, offset)| differ(*offset, middle_ms));
     let pauses_expiry = if differ(low, high) {
-        Some(format!("the clocks of half of the servers are {} apart from the others'", seconds(high - low)))
+        Some(format!("the clocks of half of the servers differ from the rest by {}", seconds(high - low)))
     } else if let Some((id, offset)) = wrong {
         let (apart, side) = (offset - middle_ms, if offset > middle_ms { "ahead of" } else { "behind" });
         Some(format!("the clock of coordinator {id} is {} {side} most servers'", seconds(apart)))
     } else if known().count() * 2 <= others.len() + 1 {
         Some("the clocks of most coordinators are not known".to_owned())
     } else if others.is_empty() && has_nodes && nodes.is_empty() {
-        Some("no other server tells the time".to_owned())
+        Some("there is no other server to compare the time with".to_owned())
     } else {
         None
     };
@@ -112,7 +114,7 @@ fn differ(one: i64, other: i64) -> bool {
     one.abs_diff(other) > CLOCK_TOLERANCE_MS
 }
 
-/// So many milliseconds, whatever their sign.
+/// Formats the absolute value in seconds.
 fn seconds(milliseconds: i64) -> String {
     format!("{} s", milliseconds.unsigned_abs() / 1_000)
 }
@@ -124,7 +126,7 @@ impl Clocks {
         }
     }
 
-    /// Brings what follows from the offsets up to date.
+    /// Discards old measurements and recomputes the comparison.
     fn conclude(&mut self, own: CoordinatorId, coordinators: &BTreeSet<CoordinatorId>, has_nodes: bool) {
         self.measured.retain(|server, (_, at)| match server {
             Server::Coordinator(id) => coordinators.contains(id) && at.elapsed() < FORGET_AFTER,
@@ -137,14 +139,14 @@ impl Clocks {
             self.measured.iter().filter(|(server, _)| is_node(server)).map(|(_, (offset, _))| *offset).collect();
         let comparison = compare(own, &others, &nodes, has_nodes);
         if comparison.pauses_expiry.is_some() && comparison.pauses_expiry != self.comparison.pauses_expiry {
-            tracing::debug!(reason = comparison.pauses_expiry, "nothing expires for now");
+            tracing::debug!(reason = comparison.pauses_expiry, "expiry is paused");
         }
         self.comparison = comparison;
         self.compared_at = (Timestamp::of_machine(), Instant::now());
         self.report(own);
     }
 
-    /// One line when a server's clock begins to be wrong, and one when it is right again.
+    /// Logs once when a server's clock goes wrong and once when it recovers.
     fn report(&mut self, own: CoordinatorId) {
         let middle_ms = self.comparison.middle_ms;
         let all = self.measured.iter().map(|(server, (offset, _))| (server.clone(), *offset));
@@ -153,16 +155,16 @@ impl Clocks {
             if is_wrong && self.reported.insert(server.clone()) {
                 let side = if apart > 0 { "ahead of" } else { "behind" };
                 tracing::warn!(
-                    "the clock of {server} is {} {side} most servers': set it right, as with chrony or systemd-timesyncd",
+                    "the clock of {server} is {} {side} most servers': synchronise it, e.g. with chrony or systemd-timesyncd",
                     seconds(apart)
                 );
             } else if !is_wrong && self.reported.remove(&server) {
-                tracing::info!("the clock of {server} is right again");
+                tracing::info!("the clock of {server} is in sync again");
             }
         }
     }
 
-    /// Whether this machine's clock was set, or the machine was halted, since clocks were compared.
+    /// Whether the system clock was set, or the machine was suspended, since the last comparison.
     fn has_jumped(&self, machine: Timestamp, now: Instant) -> bool {
         let passed = now.saturating_duration_since(self.compared_at.1).as_millis();
         differ(machine.offset_from(self.compared_at.0), i64::try_from(passed).unwrap_or(i64::MAX))
@@ -170,7 +172,7 @@ impl Clocks {
 }
 
 impl Control {
-    /// Why nothing may expire just now; none where data expires as it should.
+    /// Returns the reason why expiry is paused, if it is.
     pub(crate) fn expiry_paused(&self) -> Option<String> {
         let clocks = self.clocks.lock();
         match clocks.has_jumped(Timestamp::of_machine(), Instant::now()) {
@@ -187,7 +189,7 @@ impl Control {
         own.or_else(measured).map(|offset| offset - clocks.comparison.middle_ms)
     }
 
-    /// Compares clocks for ever.
+    /// Compares clocks periodically. Never returns.
     pub(super) async fn compare_clocks(&self) {
         loop {
             if let Err(error) = self.measure_clocks().await {
@@ -208,7 +210,7 @@ impl Control {
         let known = self.group.coordinators().into_iter().map(|coordinator| (coordinator.id, coordinator.url));
         let mut coordinators: BTreeMap<_, _> = known.collect();
         if coordinators.is_empty() {
-            // It is in no group yet, and is let into none while its clock is wrong.
+            // This coordinator is not a member yet, and cannot join while its clock is wrong.
             coordinators.clone_from(self.group.peers().configured());
         }
         let others = coordinators.iter().filter(|(id, _)| **id != own);
@@ -238,7 +240,7 @@ impl Control {
         Ok(())
     }
 
-    /// The nodes that are asked this time.
+    /// Returns the nodes to query in this round.
     fn next_nodes(&self) -> Result<Vec<(NodeId, String)>, ViewError> {
         let after = self.clocks.lock().last_node.take();
         let nodes = self.group.read(|view| {
@@ -282,19 +284,19 @@ mod tests {
     #[test]
     fn nothing_expires_while_a_coordinators_clock_is_wrong() {
         assert_eq!(compared(&[Some(700), Some(-900)], &[]), (0, true));
-        assert_eq!(compared(&[Some(HOUR), Some(0)], &[]), (0, false), "another one's");
-        assert_eq!(compared(&[Some(-HOUR), Some(-HOUR)], &[]), (-HOUR, false), "its own, which is corrected");
-        assert_eq!(compared(&[None, None], &[]), (0, false), "nobody is asked yet");
+        assert_eq!(compared(&[Some(HOUR), Some(0)], &[]), (0, false), "another clock is wrong");
+        assert_eq!(compared(&[Some(-HOUR), Some(-HOUR)], &[]), (-HOUR, false), "the local clock is wrong and is corrected");
+        assert_eq!(compared(&[None, None], &[]), (0, false), "no measurements yet");
         assert_eq!(compared(&[None, Some(0)], &[]), (0, true), "one is down");
     }
 
     #[test]
-    fn nodes_are_witnesses_for_a_coordinator_that_is_alone() {
+    fn a_single_coordinator_compares_its_clock_with_the_nodes() {
         assert_eq!(compared(&[], &[]), (0, false));
         assert_eq!(compared(&[], &[300, 200]), (200, true), "also after a month without power");
         assert_eq!(compared(&[], &[-HOUR, -HOUR]), (-HOUR, false));
         assert_eq!(compared(&[], &[HOUR, 0]), (0, true), "one node is wrong");
-        assert!(!compared(&[], &[HOUR]).1, "nobody knows which of the two is");
+        assert!(!compared(&[], &[HOUR]).1, "either of the two could be wrong");
         assert_eq!(compare(1, &BTreeMap::new(), &[], false).pauses_expiry, None, "there are no nodes");
     }
 

@@ -1,5 +1,5 @@
-//! Making a material that is put together from parts: a node that has room for it is found before its sender hears that it
-//! will be there. From then on planning and orders see to it.
+//! Creates a material by concatenating parts. Space is reserved on a node before the client gets a response. The
+//! planner and node orders take over from there.
 
 use super::{
     Control,
@@ -21,7 +21,7 @@ use microtome_proto::{
     node::Candidate,
 };
 
-/// A material to be put together. Its fields are checked.
+/// A validated request to concatenate parts.
 #[derive(Debug, Clone)]
 pub(crate) struct NewJoin {
     pub(crate) by: Option<Actor>,
@@ -31,13 +31,13 @@ pub(crate) struct NewJoin {
     pub(crate) blake3: Option<String>,
     pub(crate) population: u32,
     pub(crate) parts: Vec<MaterialId>,
-    /// The header that names the parts, as it came.
+    /// The `Upload-Concat` header as received.
     pub(crate) given: String,
     pub(crate) owner: Option<Owner>,
     pub(crate) terms: Terms,
-    /// Address of its sender, for a message when the upload has ended.
+    /// The uploader's address, notified when the upload ends.
     pub(crate) notify: Option<String>,
-    /// Where its sender wants it.
+    /// The uploader's placement preference.
     pub(crate) preference: Preference,
     /// See [`Reserve::metadata`](microtome_proto::internal::Reserve::metadata).
     pub(crate) metadata: Option<String>,
@@ -65,7 +65,7 @@ impl NewJoin {
 }
 
 impl Control {
-    /// Takes up the parts, and reserves room for the whole on a node. Where none has any the parts are as before.
+    /// Claims the parts and reserves space for the result. Releases the parts if no node has enough space.
     pub(crate) async fn join(&self, new: NewJoin) -> Result<MaterialId, Problem> {
         let mut best = match self.places(&new.parts)? {
             Some(Ok(best)) => preferred(&new.preference, best)?.into_iter(),
@@ -92,7 +92,7 @@ impl Control {
                 }
                 Err(refusal) => refusal.into_problem(),
             };
-            tracing::warn!(%material, node = %assigned.node, %refusal, "a node does not put a file together");
+            tracing::warn!(%material, node = %assigned.node, %refusal, "a node did not accept a concatenation");
             let now_ms = self.now_ms();
             self.hear(|observed| observed.replica_failed(&material, &assigned.node, now_ms));
             refusals.push(refusal);
@@ -105,12 +105,12 @@ impl Control {
         let size = self.size_of(&new.parts)?;
         match last {
             Some(generation) if self.release(&material, generation).await? => Err(told_by_all(size, &refusals)),
-            // It is whole already: an order was faster.
+            // The node got its order first and has already finished.
             _ => Ok(material),
         }
     }
 
-    /// Gives the parts back; `false` where the material is whole, or was placed anew, meanwhile.
+    /// Releases the parts. Returns `false` if the material has been completed or reassigned in the meantime.
     async fn release(&self, material: &MaterialId, generation: Generation) -> Result<bool, Problem> {
         let release = Command::ReleaseParts { material: material.clone(), generation };
         match self.group.propose(release).await? {
@@ -119,8 +119,8 @@ impl Control {
         }
     }
 
-    /// Where there is no place for it: what the books would say to it, which may have it already, or find something wrong
-    /// with the parts; only then is it the place.
+    /// Handles a request for which no node is available. A dry run of the command finds an existing material or invalid
+    /// parts, both of which take precedence over the placement error.
     fn made_before(&self, new: &NewJoin, why: Option<NoCandidate>) -> Result<MaterialId, Problem> {
         let silent = || no_place(NoCandidate::Silent, 0);
         let foreseen = self.group.read(|view| {

@@ -1,8 +1,8 @@
-//! The leader's work: hearing nodes, and keeping things as they should be.
+//! The leader's control loop and background tasks.
 //!
-//! It owns what the leader has heard ([`Observed`]), the loop that plans and proposes, finding a node for an upload or for
-//! what is put together, telling nodes that they have orders, people what has ended, and the time to schedules.
-//! It decides nothing: planning is the core's, and what is proposed only counts once it came back through the log.
+//! This module holds the heartbeat data ([`Observed`]), runs the planner, places uploads and concatenations, notifies
+//! nodes of new orders, sends notifications and fires schedules. Decisions are made in the core, and a proposal only
+//! takes effect once the log has committed it.
 
 pub(crate) mod accounts;
 mod availability;
@@ -50,22 +50,22 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-/// Changes are planned for together when they come within this time.
+/// Minimum delay before planning, so that one round covers several changes.
 const GATHER: Duration = Duration::from_millis(15);
-/// Or within so many times as long as the last round took, up to a tick: writes that follow one another closely leave
-/// most of the time to themselves, however large the books are.
+/// The delay grows to this multiple of the last round's duration, up to one tick. This keeps planning from starving a
+/// burst of writes when the state is large.
 const GATHER_ROUNDS: u32 = 4;
-/// How long who asks what is being made whole waits for the planner to have seen the latest writes.
+/// How long a request for the repair status waits for the planner to see the latest writes.
 const FOUND_WITHIN: Duration = Duration::from_secs(2);
 
-/// What a leader has heard in one term. Memory of an earlier term is never used.
+/// The leader's observations in one term. Observations from earlier terms are never used.
 #[derive(Default)]
 struct Heard {
     term: u64,
     observed: Observed,
 }
 
-/// What the last round of planning found, when it had seen all entries of the log up to one.
+/// Result of the last planning round, which saw the log up to `applied`.
 #[derive(Debug, Clone, Default)]
 struct Found {
     term: u64,
@@ -73,7 +73,7 @@ struct Found {
     healing: Healing,
 }
 
-/// The leader's memory and loop.
+/// The leader's in-memory state and control loop.
 pub(crate) struct Control {
     group: Arc<Group>,
     folder: Arc<Folder>,
@@ -92,11 +92,11 @@ pub(crate) struct Control {
     settling: tokio::sync::RwLock<()>,
     wake: Notify,
     prompts: Arc<Prompts>,
-    /// Copies whose description has changed, by node, until the node asks for it.
+    /// Replicas with a changed description that the node has not fetched yet, by node.
     outdated_descriptions: Mutex<BTreeMap<NodeId, BTreeSet<MaterialId>>>,
-    /// By which protocol the coordinators worked when this one started.
+    /// The cluster's protocol version when this coordinator started.
     protocol_at_start: u32,
-    /// See [`Control::recount_once`].
+    /// See [`Control::request_inventories_once`].
     has_recounted: AtomicBool,
 }
 
@@ -137,17 +137,17 @@ impl Control {
         }
     }
 
-    /// How long silence may last.
+    /// Returns the heartbeat timeouts.
     pub(crate) fn timing(&self) -> &Timing {
         &self.timing
     }
 
-    /// The clock by which silence is counted, in milliseconds.
+    /// Monotonic time for heartbeat timeouts, in milliseconds.
     pub(crate) fn now_ms(&self) -> u64 {
         u64::try_from(self.begin.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// Adds to what the leader has heard in its present term.
+    /// Updates the leader's observations for the current term.
     pub(crate) fn hear<T>(&self, add: impl FnOnce(&mut Observed) -> T) -> T {
         let mut heard = self.heard.write();
         if let Some(term) = self.group.leads_in_term()
@@ -158,7 +158,7 @@ impl Control {
         add(&mut heard.observed)
     }
 
-    /// What the books and the leader's eyes show together.
+    /// Calls `read` with the cluster state and the leader's observations.
     pub(crate) fn scene<T>(&self, look: impl FnOnce(Scene<'_>) -> T) -> T {
         if self.group.leads_in_term().is_some_and(|term| term != self.heard.read().term) {
             self.hear(|_| ());
@@ -168,18 +168,18 @@ impl Control {
         self.group.read(|view| look(Scene { view, observed, now_ms, timing }))
     }
 
-    /// Held while a page of an inventory is settled: no report overtakes it half way.
+    /// Returns a guard that keeps replica reports out while an inventory page is reconciled.
     pub(crate) async fn settling(&self) -> impl Drop + '_ {
         self.settling.write().await
     }
 
-    /// A node tells of one of its copies: pages of what it counted before are not settled any more.
+    /// Records a replica report, which makes inventory pages that the node listed earlier stale.
     pub(crate) async fn overtake(&self, node: &NodeId) {
         let _settling = self.settling.read().await;
         self.hear(|observed| observed.replica_reported(node));
     }
 
-    /// What was heard may need an answer at once.
+    /// Triggers a planning round without waiting for the next tick.
     pub(crate) fn wake(&self) {
         self.wake.notify_one();
     }
@@ -213,13 +213,13 @@ impl Control {
         }
     }
 
-    /// Keeps the cluster's id once it is in the books.
+    /// Persists the cluster id once it appears in the cluster state.
     fn learn_cluster(&self) {
         match self.group.read(cluster) {
             Ok(Some(cluster)) => {
                 self.group.peers().belong_to(&cluster);
                 if let Err(error) = self.folder.belong_to(&cluster) {
-                    tracing::warn!(%error, "cannot keep the cluster's id");
+                    tracing::warn!(%error, "cannot save the cluster id");
                 }
             }
             Ok(None) => {}
@@ -240,7 +240,7 @@ impl Control {
         }
     }
 
-    /// Writes what was planned. Nodes that have something to do by it hear so at once.
+    /// Proposes the planned commands and notifies the nodes that must act on them.
     async fn carry_out(&self, commands: Vec<Command>) {
         let doers: Vec<_> = commands.iter().map(|command| command.doer().cloned()).collect();
         match self.group.propose_all(commands).await {
@@ -250,7 +250,7 @@ impl Control {
                 let accepted = all.filter(|(_, outcome)| !matches!(outcome, Outcome::Refused { .. }));
                 self.prompt(accepted.filter_map(|(doer, _)| doer.as_ref()));
             }
-            Err(error) => tracing::debug!(%error, "planned work was not written"),
+            Err(error) => tracing::debug!(%error, "cannot commit the planned commands"),
         }
     }
 
@@ -269,7 +269,7 @@ impl Control {
                 planned.retain(|command| !matches!(command, Command::Life(Life::End { .. })));
             }
             if planned.is_err() {
-                // It may have been left half up to date.
+                // The cache may be partially updated.
                 *agenda = Agenda::default();
             } else {
                 let healing = agenda.healing();
@@ -282,27 +282,27 @@ impl Control {
         planned.await
     }
 
-    /// What is being made whole, with all that is applied by now. Where the planner falls behind, what it saw last.
+    /// Returns the repair status including all applied writes, or the last known status if the planner lags.
     ///
     /// # Errors
-    /// Before it has seen anything.
+    /// Fails until the first planning round of this term has finished.
     pub(crate) async fn healing(&self) -> Result<Healing, Problem> {
         let (term, applied) = (self.group.leads_in_term(), *self.group.applied().borrow());
         let is_latest = |found: &Found| Some(found.term) == term && found.applied >= applied;
         let mut rounds = self.found.subscribe();
-        // Late or not, what there is is told.
+        // On timeout, fall back to the last result.
         let _ = timeout(FOUND_WITHIN, rounds.wait_for(is_latest)).await;
-        let begins = || Problem::new(Code::NotReady, "this coordinator has just begun to lead");
+        let begins = || Problem::new(Code::NotReady, "this coordinator has only just become the leader");
         self.healing_found().ok_or_else(begins)
     }
 
-    /// The same as it was found last, without waiting; none before that.
+    /// Returns the last repair status of this term, if any, without waiting.
     pub(crate) fn healing_found(&self) -> Option<Healing> {
         let found = self.found.borrow();
         (Some(found.term) == self.group.leads_in_term()).then(|| found.healing.clone())
     }
 
-    /// Looks at many materials: off the runtime's threads, and without keeping nodes from being heard.
+    /// Runs an expensive read on a blocking thread, without holding up heartbeats.
     pub(crate) async fn study<T: Send + 'static>(
         self: &Arc<Self>,
         look: impl FnOnce(Scene<'_>) -> Result<T, ViewError> + Send + 'static,
@@ -317,20 +317,20 @@ impl Control {
     }
 }
 
-/// The cluster's id, once it was founded.
+/// Returns the cluster id, or `None` before the cluster is initialised.
 pub(crate) fn cluster(view: &dyn View) -> Result<Option<ClusterId>, ViewError> {
     Ok(view.get_record::<Meta>(&())?.and_then(|meta| meta.cluster))
 }
 
-/// The state cannot be read: told to the operator in full, to the caller in short.
+/// Logs a state read error in full and returns a short problem for the caller.
 pub(crate) fn unreadable(error: &ViewError) -> Problem {
     tracing::error!(%error, "cannot read the state");
     Problem::new(Code::Internal, "the coordinator cannot read its state")
 }
 
-/// The books had changed since the plan was made: the next round sees them as they are.
+/// Logs a command that was rejected because the state changed after planning. The next round sees the new state.
 fn tell_refusal(outcome: &Outcome) {
     if let Outcome::Refused { code, detail } = outcome {
-        tracing::debug!(%code, detail, "planned work was refused");
+        tracing::debug!(%code, detail, "a planned command was rejected");
     }
 }

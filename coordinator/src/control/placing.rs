@@ -1,6 +1,8 @@
-//! Finding a node for an upload: the best candidate is written into the log, then asked to reserve room; where it
-//! refuses or does not answer, the upload moves to the next one. From then on it stays where its sender was told that
-//! it is: see [`Control::reserve_again`].
+//! Upload placement.
+//!
+//! The best candidate is written to the log and then asked to reserve space. If it rejects the request or does not
+//! respond, the upload moves to the next candidate. Once the client knows the node, the upload stays there (see
+//! [`Control::reserve_again`]).
 
 use super::{Control, unreadable};
 use crate::core::{
@@ -22,12 +24,11 @@ use microtome_proto::{
 };
 use std::time::Duration;
 
-/// Nodes asked for one upload.
+/// Maximum number of nodes tried per upload.
 pub(super) const TRIES_MAX: usize = 4;
-/// Time that a node has to reserve.
 const RESERVE_WITHIN: Duration = Duration::from_secs(10);
 
-/// A material to be made. Its fields are checked.
+/// A validated request to create a material.
 #[derive(Debug, Clone)]
 pub(crate) struct NewMaterial {
     pub(crate) by: Option<Actor>,
@@ -39,13 +40,13 @@ pub(crate) struct NewMaterial {
     pub(crate) blake3: Option<String>,
     pub(crate) population: u32,
     pub(crate) origin: Option<Origin>,
-    /// Who sends it, where it is a part of a file that is put together later: all of them are to be on one node.
+    /// The uploader, if this is a part for later concatenation. All parts should go to the same node.
     pub(crate) part_from: Option<String>,
     pub(crate) owner: Option<Owner>,
     pub(crate) terms: Terms,
-    /// Address of its sender, for a message when the upload has ended.
+    /// The uploader's address, notified when the upload ends.
     pub(crate) notify: Option<String>,
-    /// Where its sender wants it.
+    /// The uploader's placement preference.
     pub(crate) preference: Preference,
     /// See [`Reserve::metadata`].
     pub(crate) metadata: Option<String>,
@@ -60,13 +61,11 @@ struct Needs<'a> {
     preference: &'a Preference,
 }
 
-/// A material that was made.
 pub(crate) struct Created {
-    /// Its id.
     pub(crate) id: MaterialId,
-    /// The same request had made it before.
+    /// True if an earlier request with the same idempotency key created it.
     pub(crate) existed: bool,
-    /// When its upload ends if nothing comes, as the node that receives it says in its header.
+    /// The node's `Upload-Expires` header.
     pub(crate) upload_expires: Option<HeaderValue>,
 }
 
@@ -78,11 +77,10 @@ pub(super) struct Assigned {
     pub(super) generation: Generation,
 }
 
-/// Why a node did not reserve.
 pub(super) enum NotReserved {
-    /// It does not answer, or is no node that does.
+    /// The node did not respond, or its response was invalid.
     Silent(Problem),
-    /// It says why.
+    /// The node returned an error.
     Refused(Problem),
 }
 
@@ -94,16 +92,16 @@ impl NotReserved {
 }
 
 impl Control {
-    /// Makes a material and reserves room for its upload. Requests with the same key come here one after the other:
-    /// while the first one looks for a node nobody has been told of one.
+    /// Creates a material and reserves space for its upload. Requests with the same idempotency key are serialised, so
+    /// no client learns of a node while the first request is still choosing one.
     pub(crate) async fn create(&self, new: NewMaterial) -> Result<Created, Problem> {
-        // What has no size yet has some bytes.
+        // An upload of deferred size needs at least one byte.
         let size = new.size.max(u64::from(new.size_deferred));
         let needs = Needs { size, part_from: new.part_from.as_deref(), preference: &new.preference };
         let metadata = new.metadata.as_deref();
         let (first, others) = match self.candidates(needs)? {
             Ok(mut best) => (best.remove(0).node, best),
-            // A request that is repeated needs no candidate, only a name for one.
+            // A retry needs no real candidate, only a node id for the command.
             Err(why) => match self.earlier_node(new.request.as_ref())? {
                 Some(node) => (node, Vec::new()),
                 None => return Err(why),
@@ -139,11 +137,12 @@ impl Control {
                 Ok(upload_expires) => return Ok(Created { id: material, existed: false, upload_expires }),
                 Err(refusal) => refusal.into_problem(),
             };
-            // What is empty arrives when it is made, and it is the books that refused it: no other node takes it.
+            // An empty file completes on creation. These errors come from the cluster state, so another node would not
+            // help.
             if matches!(refusal.code, Code::PreconditionFailed | Code::QuotaExceeded) {
                 return Err(refusal);
             }
-            tracing::warn!(%material, node = %assigned.node, %refusal, "a node did not take an upload");
+            tracing::warn!(%material, node = %assigned.node, %refusal, "a node did not accept an upload");
             let now_ms = self.now_ms();
             self.hear(|observed| observed.replica_failed(&material, &assigned.node, now_ms));
             refusals.push(refusal);
@@ -153,23 +152,26 @@ impl Control {
             }
         }
         if !self.give_up(&material).await? {
-            // It has arrived all the same: the sender had asked twice.
+            // The upload completed anyway, because the client sent the request twice.
             return Ok(Created { id: material, existed: true, upload_expires: None });
         }
         Err(told_by_all(size, &refusals))
     }
 
-    /// A new material's id; none while there are coordinators of the version before, which know only ids from counters.
+    /// Generates a material id. Returns `None` while coordinators of the previous version, which only support
+    /// sequential ids, remain.
     pub(super) fn draw_material_id(&self) -> Option<MaterialId> {
         let is_understood = self.group.protocol() >= protocol::RECOVERY;
         is_understood.then(|| MaterialId::from_random(Timestamp::now(), rand::random()))
     }
 
-    /// Ends an upload that no node takes, and its material with it; `false` where it has arrived. It gets a new generation
-    /// first, which only an upload under way can: one that has become whole meanwhile has the old one and stays.
+    /// Aborts an upload that no node accepts and deletes its material. Returns `false` if the upload has completed.
+    ///
+    /// The generation is incremented first, which only succeeds for an upload in progress, so a completed one is never
+    /// deleted.
     async fn give_up(&self, material: &MaterialId) -> Result<bool, Problem> {
         let Some(Assigned { node, generation, .. }) = self.assigned(material)? else {
-            // Its node may have ended it itself: it has just told all that it holds, and this was not among it.
+            // The node may have ended the upload by reporting an inventory without it.
             return self.has_arrived(material).map(|has_arrived| !has_arrived);
         };
         let again = Command::MoveUpload { material: material.clone(), generation, node: node.clone() };
@@ -202,7 +204,7 @@ impl Control {
         self.hear(|observed| observed.upload_moved(material, now_ms));
         let command = Command::MoveUpload { material: material.clone(), generation, node };
         match self.group.propose(command).await? {
-            // It ended meanwhile, or is elsewhere.
+            // The upload has ended or moved in the meantime.
             Outcome::Refused { code: Code::StaleGeneration | Code::Gone | Code::NotFound, detail } => {
                 Err(Problem::new(Code::NotReady, detail))
             }
@@ -210,10 +212,11 @@ impl Control {
         }
     }
 
-    /// The caller repeats a request: its first answer was lost, or came and the upload was begun, and may be whole by
-    /// now without anyone having heard of it. So it moves on only from a node that says that it has no room for it,
-    /// which one says that has nothing of it, and from one that was removed. One that does not answer keeps it; one
-    /// that refuses for another reason is asked again when the caller does.
+    /// Handles a retried create request.
+    ///
+    /// The client may have started or even finished the upload without the coordinator knowing. So the upload only
+    /// moves if its node was removed, or reports `NoSpace`, which implies that it has none of the data. An unreachable
+    /// node keeps the upload. After any other error, the same node is tried on the client's next retry.
     async fn reserve_again(
         &self,
         material: MaterialId,
@@ -232,10 +235,10 @@ impl Control {
                     }
                     Err(NotReserved::Refused(refusal)) if refusal.code == Code::NoSpace => refusals.push(refusal),
                     Err(NotReserved::Refused(refusal)) => {
-                        return Err(Problem::new(Code::NotReady, format!("{node} says: {}", refusal.detail)));
+                        return Err(Problem::new(Code::NotReady, format!("{node} returned an error: {}", refusal.detail)));
                     }
                     Err(NotReserved::Silent(silence)) => {
-                        tracing::warn!(%material, %node, %silence, "an upload's node does not answer, and keeps it");
+                        tracing::warn!(%material, %node, %silence, "the node of an upload does not respond; keeping the assignment");
                         break;
                     }
                 }
@@ -253,7 +256,7 @@ impl Control {
         Ok(Created { id: material, existed: true, upload_expires })
     }
 
-    /// Where the upload of a material goes; none where it has arrived.
+    /// Returns the node that receives the upload, or `None` if no upload is in progress.
     pub(super) fn assigned(&self, material: &MaterialId) -> Result<Option<Assigned>, Problem> {
         let found = self.group.read(|view| {
             let Some(record) = view.get_record::<Materials>(material)? else { return Ok(None) };
@@ -266,7 +269,7 @@ impl Control {
         found.map_err(|error: ViewError| unreadable(&error))
     }
 
-    /// A node of the material that the same request has made before.
+    /// Returns a node of the material already created with this idempotency key.
     fn earlier_node(&self, request: Option<&String>) -> Result<Option<NodeId>, Problem> {
         let Some(key) = request else { return Ok(None) };
         let found = self.group.read(|view| {
@@ -277,7 +280,7 @@ impl Control {
         found.map_err(|error: ViewError| unreadable(&error))
     }
 
-    /// The nodes that could take an upload, the best first and at least one; or why there is none.
+    /// Returns the nodes that can take an upload, best first and never empty, or the reason why there are none.
     fn candidates(&self, needs: Needs<'_>) -> Result<Result<Vec<Candidate>, Problem>, Problem> {
         let Needs { size, part_from, preference } = needs;
         let found = self.scene(|Scene { view, observed, now_ms, timing }| match part_from {
@@ -292,11 +295,11 @@ impl Control {
         let record =
             self.group.read(|view| view.get_record::<Materials>(material)).map_err(|error| unreadable(&error))?;
         record.ok_or_else(|| {
-            Problem::new(Code::NotReady, format!("{material} was deleted meanwhile: it can be made anew"))
+            Problem::new(Code::NotReady, format!("{material} was deleted in the meantime: create it again"))
         })
     }
 
-    /// Moves the uploads of which nothing has arrived away from a node that is drained: their senders are led to the new ones.
+    /// Moves uploads that have no data yet off a draining node. Their clients are redirected to the new nodes.
     pub(crate) async fn move_empty_uploads(&self, node: &NodeId) {
         let arriving = self.group.read(|view| {
             let prefix = keys::node(node);
@@ -306,7 +309,7 @@ impl Control {
         });
         for material in arriving.unwrap_or_default() {
             if let Err(problem) = self.move_if_empty(&material, node).await {
-                tracing::warn!(%material, %node, %problem, "an upload stays on a node that is drained");
+                tracing::warn!(%material, %node, %problem, "cannot move an upload off a draining node");
             }
         }
     }
@@ -319,7 +322,7 @@ impl Control {
         let others = self.candidates(needs)??;
         match self.ask_to_reserve(material, &here, None, true).await {
             Err(NotReserved::Refused(refusal)) if refusal.code == Code::NoSpace => {}
-            // Some of it is there, or the node does not say.
+            // The node already has data, or did not respond.
             _ => return Ok(()),
         }
         let (mut generation, mut refusals) = (here.generation, Vec::new());
@@ -335,7 +338,7 @@ impl Control {
         Err(told_by_all(record.size, &refusals))
     }
 
-    /// Has a node reserve the room; answers when it takes it back if nothing comes.
+    /// Reserves space on the node. Returns the time at which an idle upload expires.
     pub(super) async fn reserve(
         &self,
         material: &MaterialId,
@@ -372,7 +375,7 @@ impl Control {
         let url = format!("{}/internal/v1/uploads", assigned.url);
         let request = self.group.peers().call(reqwest::Method::POST, &url);
         let silent = |error: reqwest::Error| {
-            let reason = if error.is_timeout() { "no answer in time".to_owned() } else { error.to_string() };
+            let reason = if error.is_timeout() { "timed out".to_owned() } else { error.to_string() };
             let detail = format!("{} at {}: {reason}", assigned.node, assigned.url);
             NotReserved::Silent(Problem::new(Code::Unavailable, detail))
         };
@@ -382,39 +385,39 @@ impl Control {
         }
         let status = answer.status();
         let told = answer.json::<Problem>().await.map(NotReserved::Refused);
-        let unread = || Problem::new(Code::Unavailable, format!("{} answers {status}", assigned.node));
+        let unread = || Problem::new(Code::Unavailable, format!("{} returned {status}", assigned.node));
         Err(told.unwrap_or_else(|_| NotReserved::Silent(unread())))
     }
 }
 
-/// The candidates that an upload's sender wants.
+/// Applies the uploader's preference to the candidates.
 pub(super) fn preferred(preference: &Preference, candidates: Vec<Candidate>) -> Result<Vec<Candidate>, Problem> {
     preference.sort(candidates).map_err(|reason| Problem::new(Code::Conflict, reason))
 }
 
 pub(super) fn no_place(why: NoCandidate, size: u64) -> Problem {
     match why {
-        NoCandidate::Silent => Problem::new(Code::NotReady, "no storage node answers: start one with 'microtome node'"),
+        NoCandidate::Silent => Problem::new(Code::NotReady, "no storage node is reachable: start one with 'microtome node'"),
         NoCandidate::Settling => {
-            Problem::new(Code::NotReady, "a storage node has just come up, or still tells what it holds")
+            Problem::new(Code::NotReady, "a storage node has just started or is still reporting its inventory")
         }
-        NoCandidate::Full => Problem::new(Code::NoSpace, format!("no node that takes work has {size} bytes left")),
+        NoCandidate::Full => Problem::new(Code::NoSpace, format!("no available node has {size} bytes of free space")),
         NoCandidate::Older => {
-            Problem::new(Code::Upgrading, "no node that takes work is of the version that puts files together yet")
+            Problem::new(Code::Upgrading, "no available node runs a version that supports concatenation yet")
         }
-        NoCandidate::Unreadable => Problem::new(Code::Unavailable, "no node that answers has one of the parts"),
+        NoCandidate::Unreadable => Problem::new(Code::Unavailable, "one of the parts is not on any reachable node"),
     }
 }
 
 pub(super) fn told_by_all(size: u64, refusals: &[Problem]) -> Problem {
     let details: Vec<&str> = refusals.iter().map(|refusal| refusal.detail.as_str()).collect();
     let all_say = |code| !refusals.is_empty() && refusals.iter().all(|refusal| refusal.code == code);
-    // An empty file is whole at once, and has the hash of nothing: no other node would say anything else.
+    // An empty file is verified on creation, so every node would report the same hash mismatch.
     let told = [Code::NoSpace, Code::HashMismatch].into_iter().find(|code| all_say(*code));
     let code = told.unwrap_or(Code::NotReady);
-    Problem::new(code, format!("no node took an upload of {size} bytes: {}", details.join("; ")))
+    Problem::new(code, format!("no node accepted an upload of {size} bytes: {}", details.join("; ")))
 }
 
 pub(super) fn unexpected() -> Problem {
-    Problem::new(Code::Internal, "a command had an outcome that is not its own")
+    Problem::new(Code::Internal, "a command returned an unexpected outcome")
 }

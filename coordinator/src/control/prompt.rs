@@ -1,7 +1,6 @@
-//! Telling nodes at once that there is something for them to do, of which they would hear with their next heartbeat.
+//! Notifies nodes of new orders so that they need not wait for their next heartbeat.
 //!
-//! It owns the calls under way. It decides nothing and nothing relies on it: a call that is lost costs a part of a
-//! heartbeat's time.
+//! This is best effort. A lost notification delays the orders by less than one heartbeat interval.
 
 use super::Control;
 use crate::{
@@ -13,13 +12,13 @@ use parking_lot::Mutex;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use tokio::{sync::Semaphore, task::JoinHandle, time::timeout};
 
-/// Calls under way in the whole cluster.
+/// Maximum number of concurrent calls.
 const CALLS_MAX: usize = 64;
-/// How long one may take, with its turn among the others: later than that the heartbeat has brought the orders.
+/// Timeout per call, including time in the queue. After that, the heartbeat has delivered the orders anyway.
 const WITHIN: Duration = Duration::from_secs(1);
 
-/// The calls under way. It outlives a coordinator that stops by as much as one of them may take, and so keeps nothing
-/// of it open.
+/// Tracks the calls in progress. It can outlive a stopped coordinator by one timeout, so it must not keep the
+/// coordinator's resources open.
 pub(super) struct Prompts {
     peers: Arc<Peers>,
     under_way: Mutex<BTreeSet<NodeId>>,
@@ -27,7 +26,7 @@ pub(super) struct Prompts {
 }
 
 impl Control {
-    /// Has those of the nodes that answer ask for their orders now. Returns at once.
+    /// Notifies the reachable nodes among `nodes` to fetch their orders now. Does not block.
     pub(crate) fn prompt<'n>(&self, nodes: impl IntoIterator<Item = &'n NodeId>) {
         let found = self.scene(|scene| {
             let roster = Roster::of(scene.view, scene.observed, scene.now_ms, scene.timing, nodes)?;
@@ -46,7 +45,7 @@ impl Prompts {
         Arc::new(Self { peers, under_way: Mutex::default(), turns: Semaphore::new(CALLS_MAX) })
     }
 
-    /// Calls a node, unless that is being done already. What it gives back ends with the call.
+    /// Spawns a call to the node, unless one is already in progress.
     fn call(self: &Arc<Self>, node: NodeId, url: String) -> Option<JoinHandle<()>> {
         if !self.under_way.lock().insert(node.clone()) {
             return None;
@@ -55,15 +54,15 @@ impl Prompts {
         Some(tokio::spawn(async move {
             match timeout(WITHIN, prompts.post(&url)).await {
                 Ok(Ok(())) => {}
-                Ok(Err(error)) => tracing::debug!(%node, %error, "a node was not told that it has orders"),
-                Err(_) => tracing::debug!(%node, "a node was not told in time that it has orders"),
+                Ok(Err(error)) => tracing::debug!(%node, %error, "cannot notify a node of new orders"),
+                Err(_) => tracing::debug!(%node, "timed out notifying a node of new orders"),
             }
             prompts.under_way.lock().remove(&node);
         }))
     }
 
     async fn post(&self, url: &str) -> reqwest::Result<()> {
-        // Never closed.
+        // The semaphore is never closed.
         let _turn = self.turns.acquire().await;
         let request = self.peers.call(reqwest::Method::POST, &format!("{url}/internal/v1/orders/due"));
         request.send().await?.error_for_status().map(|_| ())
@@ -78,7 +77,7 @@ mod tests {
     use std::{collections::BTreeMap, future::pending};
     use tokio::sync::mpsc;
 
-    /// A node that hangs is not called anew by each round.
+    /// A hanging node must not be called again in every round.
     #[tokio::test]
     async fn a_node_has_one_call_at_a_time() {
         let (called, mut calls) = mpsc::unbounded_channel();

@@ -1,14 +1,13 @@
-//! While a cluster is upgraded: the leader looks whether all coordinators speak its protocol by now.
+//! Raises the cluster's protocol version at the end of a rolling upgrade.
 
 use crate::raft::Group;
 use std::{sync::Arc, time::Duration};
 use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
-/// How often they are asked while they do not.
 const ASK_EVERY: Duration = Duration::from_millis(250);
 
-/// Raises the protocol when all speak it, until `stop`.
+/// Raises the protocol version once all coordinators support it. Runs until `stop` is cancelled.
 pub(crate) async fn raise(group: Arc<Group>, stop: CancellationToken) {
     let mut tick = interval(ASK_EVERY);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);

@@ -1,7 +1,7 @@
-//! Copies on nodes that the cluster state does not know: listed page by page from the nodes, adopted, or deleted.
+//! Lists, adopts or deletes replicas that exist on nodes but not in the cluster state.
 //!
-//! Nothing of the list is kept here, so it may be as long as it likes: nodes list their unknown copies in the order of their
-//! materials' ids, and the pages are merged.
+//! The list is never held in memory, so its length is unlimited. Nodes return pages sorted by material id, which are
+//! merged here.
 
 use super::{Control, placing::unexpected, unreadable};
 use crate::core::{
@@ -26,30 +26,29 @@ use std::{
     time::Duration,
 };
 
-/// Time that a node has to list its unknown copies.
 const LIST_WITHIN: Duration = Duration::from_secs(10);
 
-/// What is done with a page of unknown materials.
+/// Action to take on a page of unknown materials.
 pub(crate) enum Recovering {
-    /// Only listed, with what would become of them.
+    /// List them with the result that adoption would have.
     Listing,
-    /// Made materials again.
+    /// Add them to the cluster state.
     Adopting(Option<Actor>),
 }
 
-/// A page of what nodes listed.
+/// A merged page of unknown replicas.
 struct Listed {
-    /// Materials that can be adopted, and of the others why not.
+    /// Each material, with the reason if it cannot be adopted.
     materials: Vec<(FoundMaterial, Option<&'static str>)>,
     next: Option<MaterialId>,
     unknown_copies: u64,
     silent_nodes: Vec<NodeId>,
-    /// Nodes with unknown copies, on whatever page.
+    /// Nodes with unknown replicas on any page.
     holders: BTreeSet<NodeId>,
 }
 
 impl Control {
-    /// The page of unknown materials after `after`: listed, or adopted.
+    /// Lists or adopts the page of unknown materials that follows `after`.
     pub(crate) async fn recover(
         &self,
         after: Option<&MaterialId>,
@@ -89,7 +88,7 @@ impl Control {
         })
     }
 
-    /// Deletes unknown materials for good: their nodes free the copies when they report them again.
+    /// Permanently deletes unknown materials. Nodes delete the replicas after their next inventory.
     pub(crate) async fn delete_unknown(
         &self,
         wanted: Vec<MaterialId>,
@@ -115,7 +114,7 @@ impl Control {
         }
         if let Some(id) = missing.first() {
             let detail =
-                format!("no node that answers has an unknown copy of {id}: 'microtome rm' deletes known materials");
+                format!("no reachable node has an unknown replica of {id}: use 'microtome rm' to delete known materials");
             return Err(Problem::new(Code::NotFound, detail));
         }
         let command = Command::Recovery(RecoveryCommand::Delete { materials: deleted });
@@ -124,13 +123,13 @@ impl Control {
         Ok(page)
     }
 
-    /// What copies of these materials that the node holds are to keep beside the bytes.
+    /// Returns the descriptions that the node should store with its replicas of these materials.
     pub(crate) fn descriptions(
         &self,
         node: &NodeId,
         materials: &[MaterialId],
     ) -> Result<Vec<(MaterialId, MaterialDescription)>, Problem> {
-        // Taken out first: a change that comes while they are read is told once more.
+        // Clear the marks first, so that a change during the read is sent again.
         if let Some(outdated) = self.outdated_descriptions.lock().get_mut(node) {
             for id in materials {
                 outdated.remove(id);
@@ -148,8 +147,8 @@ impl Control {
         found.map_err(|error: ViewError| unreadable(&error))
     }
 
-    /// The description of a material has changed: its nodes hear that with their next heartbeats. One that is down, or that
-    /// another leader answers, learns it from the answer to its inventory.
+    /// Marks a material's description as outdated. Its nodes learn this from their next heartbeat response or, if they
+    /// are down or the leader changes, from the response to their inventory.
     pub(crate) fn description_changed(&self, material: &MaterialId) {
         let record = self.group.read(|view| view.get_record::<Materials>(material));
         let Ok(Some(record)) = record else { return };
@@ -159,20 +158,20 @@ impl Control {
         }
     }
 
-    /// Copies of the node whose description has changed and that it has not asked for since.
+    /// Returns the materials whose changed description the node has not fetched yet.
     pub(crate) fn outdated_descriptions(&self, node: &NodeId) -> Vec<MaterialId> {
         let outdated = self.outdated_descriptions.lock();
         outdated.get(node).into_iter().flatten().take(RECOVERY_PAGE_MAX).cloned().collect()
     }
 
-    /// When this coordinator leads for the first time, has all nodes report what they hold once more if they may have copies that
-    /// are newer than the cluster state: after a restore, and when all coordinators were upgraded to [`protocol::RECOVERY`], since
-    /// nothing was decided about such copies before.
+    /// Requests new inventories the first time this coordinator leads, if nodes may have replicas newer than the
+    /// cluster state. That is the case after a restore, and after an upgrade to [`protocol::RECOVERY`], before which
+    /// such replicas were ignored.
     pub(super) fn recount_once(&self) -> Result<(), ViewError> {
         if self.has_recounted.load(Ordering::Relaxed) || self.group.protocol() < protocol::RECOVERY {
             return Ok(());
         }
-        // A new cluster begins with the first protocol.
+        // A new cluster starts with the first protocol.
         let is_upgraded = self.protocol_at_start > protocol::FIRST && self.protocol_at_start < protocol::RECOVERY;
         let meta = self.group.read(|view| view.get_record::<Meta>(&()))?.unwrap_or_default();
         if is_upgraded || meta.was_restored_lately(Timestamp::now()) {
@@ -182,14 +181,14 @@ impl Control {
         Ok(())
     }
 
-    /// Has all nodes report what they hold once more.
+    /// Requests a new inventory from all nodes.
     pub(crate) fn recount_all(&self) -> Result<(), ViewError> {
         let nodes = self.group.read(|view| view.scan_keys::<Nodes>(&[], None).collect::<Result<_, _>>())?;
         self.recount(&nodes);
         Ok(())
     }
 
-    /// Nodes report all that they hold once more, also those that this leader has not heard yet.
+    /// Requests a new inventory from `nodes`, including those that have not contacted this leader yet.
     fn recount(&self, nodes: &BTreeSet<NodeId>) {
         self.hear(|observed| nodes.iter().for_each(|node| observed.inventory_began(node, Some(rand::random()))));
     }
@@ -232,7 +231,7 @@ impl Control {
             match answer {
                 Ok(page) => pages.push((id, page)),
                 Err(reason) => {
-                    tracing::warn!(node = %id, reason, "a node does not list its unknown copies");
+                    tracing::warn!(node = %id, reason, "cannot list a node's unknown replicas");
                     silent_nodes.push(id);
                 }
             }
@@ -241,7 +240,7 @@ impl Control {
         let unknown = self.group.read(|view| {
             let mut unknown = Vec::new();
             for (id, copies) in found {
-                // What was adopted or deleted a moment ago its node still lists.
+                // Nodes still list replicas that were only just adopted or deleted.
                 let deleted = view.get_record::<DeletedMaterials>(&id)?;
                 let is_deleted = |(_, copy): &(NodeId, UnknownCopy)| {
                     let held = &copy.held;
@@ -274,10 +273,10 @@ fn adoptions(outcome: Outcome) -> Result<Vec<Adoption>, Problem> {
     }
 }
 
-/// A material's unknown copies, by node.
+/// A material's unknown replicas, by node.
 type Copies = Vec<(NodeId, UnknownCopy)>;
 
-/// The materials of which all pages tell, in order, and where the next ones begin.
+/// Merges the id range that all pages cover. Also returns the cursor for the next page.
 fn merge(pages: &[(NodeId, UnknownCopies)]) -> (BTreeMap<MaterialId, Copies>, Option<MaterialId>) {
     let last_of = |page: &UnknownCopies| page.copies.last().map(|copy| copy.held.material.clone());
     let mut end = pages.iter().filter(|(_, page)| !page.last).filter_map(|(_, page)| last_of(page)).min();
@@ -294,8 +293,8 @@ fn merge(pages: &[(NodeId, UnknownCopies)]) -> (BTreeMap<MaterialId, Copies>, Op
     (found, end)
 }
 
-/// A material with those of its copies that have the same bytes as the newest one. Older versions may have issued an id
-/// twice: other copies get ids of their own as soon as this one is known.
+/// Builds a material from the replicas with the same content as the newest one. Older versions could issue an id twice.
+/// The other replicas get new ids once this material is adopted.
 fn found_material(id: MaterialId, mut copies: Copies, population: u32) -> (FoundMaterial, Option<&'static str>) {
     copies.sort_by_key(|(_, copy)| (copy.held.description.is_none(), std::cmp::Reverse(copy.held.generation)));
     let (_, newest) = copies[0].clone();
@@ -305,7 +304,7 @@ fn found_material(id: MaterialId, mut copies: Copies, population: u32) -> (Found
         description.population = population;
     }
     let why_not = newest.is_part.then_some(
-        "it is a part of a file that was never put together: its sender can send the file again; --delete frees it",
+        "it is a part of a file that was never concatenated: upload the file again, and remove the part with --delete",
     );
     let found = FoundMaterial {
         material: id,

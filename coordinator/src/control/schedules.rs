@@ -1,4 +1,4 @@
-//! The leader's clock for schedules: proposes what those begin whose time has come. The books let each time come once.
+//! Fires due schedules on the leader. The state machine ensures that each occurrence fires only once.
 
 use crate::{
     core::{
@@ -14,10 +14,9 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
-/// How often a leader looks.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// Begins what is due, for as long as this coordinator leads.
+/// Fires due schedules whenever this coordinator is the leader.
 pub(crate) async fn begin(group: Arc<Group>, stop: CancellationToken) {
     let mut tick = interval(LOOK_EVERY);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -45,13 +44,13 @@ async fn begin_due(group: &Group) -> Result<(), ViewError> {
         let (next_at, triggers) = (next(&record, at), record.triggers);
         let command = Work::Fire { schedule: schedule.clone(), due: Some(due), next_at, triggers, begins };
         if let Err(error) = group.propose(Command::Work(command)).await {
-            tracing::warn!(%schedule, %error, "a schedule waits for a leader");
+            tracing::warn!(%schedule, %error, "cannot fire a schedule until there is a leader");
         }
     }
     Ok(())
 }
 
-/// What a schedule begins now. Others read the books between the steps of the search.
+/// Selects what a schedule would start now. Releases the state between search steps.
 pub(crate) async fn selected(group: &Group, record: &ScheduleRecord) -> Result<Begins, ViewError> {
     let mut selection = match group.read(|view| prepare(view, record))? {
         Ok(selection) => selection,

@@ -1,7 +1,7 @@
-//! Who may ask for what, where the token alone does not tell: a guard in front of all routes, closed to what it does not know.
+//! Authorisation that depends on the cluster state. The guard runs before all routes and denies by default.
 //!
-//! Each route needs something ([`Need`]); what a request's body decides its handler asks for, see [`super::terms`]. What
-//! anybody may do stands in [`Principal`].
+//! Each route has a [`RequiredPermission`]. Handlers do the checks that depend on the request body (see
+//! [`super::storage_options`]). The rules themselves are in [`Principal`].
 
 use super::{App, Shared, leader};
 use crate::{
@@ -29,22 +29,22 @@ use microtome_proto::{
 use microtome_server::auth::Asker;
 use std::sync::Arc;
 
-/// What a request needs.
+/// The permission that a route requires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Need {
-    /// To be known.
+    /// Any valid token.
     Token,
-    /// What its handler asks for: its body decides, or a list leaves out what is not for the asker.
+    /// Checked by the handler, which inspects the body or filters a list.
     Handler,
-    /// To be known, and what its handler asks for besides.
+    /// A valid token, plus the handler's own checks.
     Known,
-    /// To read the material in the path.
+    /// Read access to the material in the path.
     Read,
-    /// To change it.
+    /// Permission to change that material.
     Change,
-    /// To delete it.
+    /// Permission to delete that material.
     Delete,
-    /// To administer the cluster. So does all that is not listed.
+    /// Cluster administrator. This is the default for unlisted routes.
     Administrator,
 }
 
@@ -59,7 +59,7 @@ impl Need {
             (_, "/v1/me") if reads => Self::Token,
             ("PATCH", "/v1/me") => Self::Known,
             ("PUT", "/v1/me/password") | ("POST", "/v1/logout" | "/v1/tokens/revoke") => Self::Token,
-            // Whose they are decides.
+            // The handler checks ownership.
             (_, "/v1/users/{id}" | "/v1/users/{id}/sessions") if reads => Self::Known,
             ("DELETE", "/v1/users/{id}/sessions/{session}") => Self::Known,
             (_, "/v1/people") if reads => Self::Known,
@@ -70,7 +70,7 @@ impl Need {
             ("POST", "/v1/runs" | "/v1/runs/{id}/pause" | "/v1/runs/{id}/resume" | "/v1/runs/{id}/cancel") => {
                 Self::Known
             }
-            // A listener hears of what they may read.
+            // Events are filtered by read access.
             (_, "/v1/events") if reads => Self::Known,
             ("PATCH", "/v1/materials/{id}") => Self::Change,
             ("DELETE", "/v1/materials/{id}") => Self::Delete,
@@ -85,7 +85,7 @@ impl Need {
     }
 }
 
-/// Those whose things are their makers': handlers show nobody else's.
+/// Whether the route serves owned resources, which its handler hides from other users.
 fn is_of_makers(route: &str) -> bool {
     ["/v1/teams", "/v1/cases", "/v1/invitations", "/v1/batches", "/v1/schedules"]
         .iter()
@@ -98,11 +98,12 @@ fn is_of_material(route: &str) -> bool {
         .any(|start| route.starts_with(start))
 }
 
-/// Middleware: what the token does not tell the books do. Readers are sent on to nodes with a token for their material alone.
+/// Middleware that authorises a request against the cluster state. Redirects to nodes get a token limited to the
+/// material.
 pub(super) async fn guard(State(app): Shared, request: Request, next: Next) -> Response {
     let (mut parts, body) = request.into_parts();
     let asker = match Asker::of(&parts.extensions) {
-        // What needs no token, such as a preflight request, has no asker either, and reads no books.
+        // Requests that need no token, such as preflights, have no caller and do not read the state.
         Err(_) if parts.method == Method::OPTIONS => return next.run(Request::from_parts(parts, body)).await,
         Err(problem) => return problem.into_response(),
         Ok(asker) => asker.clone(),
@@ -129,7 +130,7 @@ pub(super) async fn guard(State(app): Shared, request: Request, next: Next) -> R
 }
 
 impl App {
-    /// Refuses what the asker may not; the material, where reading one is asked for.
+    /// Checks the route's permission. Returns the material that the request is about, if any.
     async fn admit(&self, parts: &mut Parts, asker: &Asker) -> Result<Option<MaterialId>, Problem> {
         let route = parts.extract::<MatchedPath>().await;
         let route = route.as_ref().map_or("", MatchedPath::as_str);
@@ -151,24 +152,24 @@ impl App {
             &parts
                 .extract::<RawPathParams>()
                 .await
-                .map_err(|error| Problem::new(Code::BadRequest, format!("the path: {error}")))?,
+                .map_err(|error| Problem::new(Code::BadRequest, format!("invalid path: {error}")))?,
         );
-        // What names no material its handler refuses.
+        // The handler rejects an invalid material id.
         let Some(id) = id else { return Ok(None) };
         match self.rights_on(&principal, &id)? {
-            // Nor does who has no token learn what is not there.
+            // Do not reveal to anonymous callers whether a material exists.
             None if principal == Principal::Nobody => Err(denied(&principal, "")),
             Some(rights) if !allows(rights) => {
-                Err(denied(&principal, &format!("this is not among your rights on {id}")))
+                Err(denied(&principal, &format!("you do not have this permission on {id}")))
             }
             _ => Ok(Some(id)),
         }
     }
 
-    /// Whom a request's bearer is to the books.
+    /// Resolves the caller to a principal.
     ///
     /// # Errors
-    /// `token_revoked` where the login that the token comes from has ended.
+    /// `token_revoked` if the token's session has ended.
     pub(super) fn principal(&self, asker: &Asker) -> Result<Principal, Problem> {
         match asker.bearer() {
             Some(bearer) => self.principal_of(&Reader::from(bearer), bearer.material.as_ref()),
@@ -176,7 +177,7 @@ impl App {
         }
     }
 
-    /// The account of a request's bearer, also of an identity provider's administrator; none where they have none.
+    /// Returns the caller's account, if any. Also works for administrators from an identity provider.
     pub(super) fn account_of(&self, asker: &Asker) -> Result<Option<UserId>, Problem> {
         if let Some(user) = self.principal(asker)?.user() {
             return Ok(Some(user.clone()));
@@ -193,7 +194,7 @@ impl App {
     fn principal_of(&self, bearer: &Reader, material: Option<&MaterialId>) -> Result<Principal, Problem> {
         let owner =
             |space: &Option<String>| Owner { space: space.clone().unwrap_or_default(), name: bearer.name.clone() };
-        let ended = || Problem::new(Code::TokenRevoked, "the login that this token comes from has ended");
+        let ended = || Problem::new(Code::TokenRevoked, "the session of this token has ended");
         Ok(match bearer.role {
             Role::Server | Role::Administrator => Principal::Administrator,
             Role::Member => {
@@ -204,7 +205,7 @@ impl App {
                 match (account, &bearer.space, &bearer.user) {
                     (Some((_, user)), ..) if user.disabled => return Err(shut_out()),
                     (Some((id, _)), Some(_), _) => Principal::Person(id.clone(), owner(&bearer.space)),
-                    // Without an account there are no rights behind it.
+                    // A user without an account has no rights.
                     (_, None, Some(id)) => Principal::User(id.clone()),
                     _ => Principal::Member(owner(&bearer.space)),
                 }
@@ -222,17 +223,17 @@ impl App {
         })
     }
 
-    /// Refuses somebody whom a node asks about where they may not read a material.
+    /// Checks on behalf of a node that `reader` may read a material.
     pub(super) fn must_read(&self, reader: &Reader, id: &MaterialId) -> Result<(), Problem> {
         let principal = self.principal_of(reader, None)?;
         match self.rights_on(&principal, id)? {
             Some(rights) if rights.read => Ok(()),
-            Some(_) => Err(forbidden(&format!("this is not among your rights on {id}"))),
+            Some(_) => Err(forbidden(&format!("you do not have this permission on {id}"))),
             None => Err(Problem::new(Code::NotFound, format!("there is no material {id}"))),
         }
     }
 
-    /// What somebody may do to a material; none where there is no such material.
+    /// Returns the principal's rights on a material, or `None` if it does not exist.
     pub(super) fn rights_on(&self, principal: &Principal, id: &MaterialId) -> Result<Option<Rights>, Problem> {
         self.books(|view| match view.get_record::<Materials>(id)? {
             Some(record) => principal.rights_on(view, id, &record).map(Some),
@@ -240,20 +241,20 @@ impl App {
         })
     }
 
-    /// Reads the books as this coordinator has them.
+    /// Reads this coordinator's copy of the cluster state.
     pub(super) fn books<T>(&self, read: impl FnOnce(&dyn View) -> Result<T, ViewError>) -> Result<T, Problem> {
         self.group.read(read).map_err(|error| unreadable(&error))
     }
 }
 
-/// Who asks for a change, to be written beside it; none where a server of the cluster does.
+/// Extractor for the actor to record in the audit log. `None` if a server acts on its own behalf.
 pub(super) struct By(pub(super) Option<Actor>);
 
 impl By {
     pub(super) async fn of(app: &App, parts: &Parts) -> Result<Self, Problem> {
         let asker = Asker::of(&parts.extensions)?;
         let name = match asker.bearer().map(|bearer| bearer.role) {
-            // For somebody else, or for the cluster.
+            // A server may act on behalf of a user.
             Some(Role::Server) => match parts.headers.get(ASKED_BY).map(HeaderValue::to_str) {
                 Some(Ok(name)) => name,
                 _ => return Ok(Self(None)),
@@ -272,7 +273,7 @@ impl FromRequestParts<Arc<App>> for By {
     }
 }
 
-/// The material that a path is about.
+/// Extracts the material id from the path.
 fn material_in(params: &RawPathParams) -> Option<MaterialId> {
     let named = |wanted: &str| params.iter().find(|(name, _)| *name == wanted).map(|(_, value)| value);
     match (named("id"), named("name")) {
@@ -282,7 +283,7 @@ fn material_in(params: &RawPathParams) -> Option<MaterialId> {
     }
 }
 
-/// Why somebody may not: who has no token may get one first.
+/// Returns 401 for anonymous callers and 403 for all others.
 pub(super) fn denied(principal: &Principal, detail: &str) -> Problem {
     match principal {
         Principal::Nobody => Problem::new(Code::Unauthorized, "the request carries no token"),
@@ -290,9 +291,9 @@ pub(super) fn denied(principal: &Principal, detail: &str) -> Problem {
     }
 }
 
-/// Why a user of an identity provider may do nothing whose account is disabled.
+/// The error for a disabled account from an identity provider.
 pub(super) fn shut_out() -> Problem {
-    forbidden("your account is shut out: ask an administrator of the cluster")
+    forbidden("your account is disabled: ask an administrator of the cluster")
 }
 
 pub(super) fn forbidden(detail: &str) -> Problem {
@@ -304,7 +305,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_not_listed_is_the_administrators() {
+    fn unlisted_routes_require_an_administrator() {
         let need = |request: &str| {
             let (method, route) = request.split_once(' ').unwrap();
             Need::of(&method.parse().unwrap(), route)

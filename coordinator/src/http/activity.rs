@@ -1,5 +1,5 @@
-//! When users were last active, and accounts for people of identity providers: both are written when a request comes, and at most
-//! once an hour for each user.
+//! Records user activity and creates accounts for users of identity providers. Both are triggered by requests, at most
+//! once per hour and user.
 
 use super::{App, access::shut_out};
 use crate::core::{
@@ -15,9 +15,9 @@ use microtome_server::auth::Asker;
 use parking_lot::Mutex;
 use std::{collections::HashSet, sync::Arc};
 
-/// How exactly activity is known, in milliseconds.
+/// Resolution of the last-activity time, in milliseconds.
 const EXACT_TO_MS: i64 = 3_600_000;
-/// Most users whose activity is being written at the same time.
+/// Maximum number of concurrent activity writes.
 const WRITING_MAX: usize = 64;
 
 /// Users whose activity is being written.
@@ -25,10 +25,10 @@ const WRITING_MAX: usize = 64;
 pub(super) struct Writing(Arc<Mutex<HashSet<UserId>>>);
 
 impl App {
-    /// Notes that a user is active. An identity provider's user gets an account with their first request.
+    /// Records that a user is active. Users of an identity provider get an account on their first request.
     ///
     /// # Errors
-    /// Where an account cannot be made, or is disabled.
+    /// Fails if the account cannot be created or is disabled.
     pub(super) async fn meet(&self, asker: &Asker) -> Result<(), Problem> {
         let Some(bearer) = asker.bearer() else { return Ok(()) };
         let user = match (&bearer.person, bearer.role) {
@@ -59,7 +59,7 @@ impl App {
         Ok(())
     }
 
-    /// Writes something down while the request goes on.
+    /// Proposes the command without delaying the request.
     fn write(&self, user: UserId, command: PeopleCommand) {
         let writing = Arc::clone(&self.writing.0);
         {
@@ -71,7 +71,7 @@ impl App {
         let group = Arc::clone(&self.group);
         tokio::spawn(async move {
             if let Err(error) = group.propose(Command::Account(AccountCommand::People(command))).await {
-                tracing::debug!(%error, "that a user is active is written down later");
+                tracing::debug!(%error, "cannot record user activity; will retry");
             }
             writing.lock().remove(&user);
         });
@@ -83,7 +83,7 @@ fn is_old(record: &UserRecord) -> bool {
     record.last_active_at.is_none_or(|at| now - at.as_millis() >= EXACT_TO_MS)
 }
 
-/// Whether the token tells something new that others see.
+/// Whether the token has a new display name or e-mail address.
 fn differs(record: &UserRecord, person: &Person) -> bool {
     let is_other = |told: &Option<String>, known: &Option<String>| told.is_some() && told != known;
     is_other(&person.display_name, &record.display_name) || is_other(&person.email, &record.email)

@@ -1,5 +1,5 @@
-//! Servers' addresses in answers, as the client can use them: public ones where there are any, and over TLS for a client that
-//! came over TLS, so that its page loads nothing that did not.
+//! Rewrites server URLs in responses so that the client can use them. Public URLs are preferred, and a client that
+//! connected over TLS gets TLS URLs, to avoid mixed content.
 
 use microtome_proto::{
     cluster::{Cluster, Coordinator},
@@ -9,19 +9,18 @@ use microtome_proto::{
 };
 use microtome_server::ClientAddresses;
 
-/// What tells addresses of servers.
+/// A response that contains server URLs.
 pub(super) trait Addresses {
-    /// All of them.
     fn addresses(&mut self) -> Vec<&mut String>;
 }
 
-/// An answer with the addresses that its client can use.
+/// Rewrites the URLs for `client` and wraps the value in a JSON response.
 pub(super) fn shown<T: Addresses>(client: &ClientAddresses, mut answer: T) -> axum::Json<T> {
     rewrite(client, &mut answer);
     axum::Json(answer)
 }
 
-/// Changes servers' addresses to those that the client can use.
+/// Replaces server URLs with those that the client can use.
 pub(super) fn rewrite<T: Addresses>(client: &ClientAddresses, answer: &mut T) {
     for address in answer.addresses() {
         *address = client.address(address).into_owned();

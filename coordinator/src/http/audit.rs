@@ -1,4 +1,4 @@
-//! `/v1/audit`: who did what, for administrators.
+//! `/v1/audit`: the audit log, for administrators.
 
 use super::Shared;
 use axum::extract::State;

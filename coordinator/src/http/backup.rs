@@ -1,4 +1,4 @@
-//! `/v1/cluster/backup`: the cluster state as one file, written while it is sent.
+//! `/v1/cluster/backup`: streams the cluster state as one file.
 
 use super::{App, Shared};
 use crate::{
@@ -19,9 +19,8 @@ use std::{
 };
 use tokio::{sync::mpsc, task::spawn_blocking};
 
-/// Bytes sent at once.
 const CHUNK_LEN: usize = 256 << 10;
-/// Chunks that wait for a slow reader; the coordinator goes on working meanwhile.
+/// Number of chunks buffered for a slow client. The coordinator is not blocked in the meantime.
 const CHUNKS_MAX: usize = 4;
 
 /// `GET /v1/cluster/backup`.
@@ -34,8 +33,8 @@ pub(super) async fn show(State(app): Shared) -> Result<Response, Problem> {
     spawn_blocking(move || {
         let mut to = BufWriter::with_capacity(CHUNK_LEN, Chunks(sender.clone()));
         if let Err(error) = backup::write(&state, header, &mut to) {
-            tracing::warn!(%error, "a backup was not written whole");
-            // The answer breaks off, so its reader does not take it for a whole one.
+            tracing::warn!(%error, "a backup could not be completed");
+            // Abort the response so that the client does not mistake it for a complete backup.
             let _ = sender.blocking_send(Err(error));
         }
     });
@@ -60,16 +59,16 @@ impl App {
 }
 
 fn unnamed() -> Problem {
-    Problem::new(Code::NotReady, "the cluster is being founded")
+    Problem::new(Code::NotReady, "the cluster is being initialised")
 }
 
-/// Sends what is written, one chunk for each write.
+/// Sends each write as one chunk.
 struct Chunks(mpsc::Sender<io::Result<Bytes>>);
 
 impl Write for Chunks {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let sent = self.0.blocking_send(Ok(Bytes::copy_from_slice(bytes)));
-        sent.map(|()| bytes.len()).map_err(|_| io::Error::new(io::ErrorKind::BrokenPipe, "its reader has gone"))
+        sent.map(|()| bytes.len()).map_err(|_| io::Error::new(io::ErrorKind::BrokenPipe, "the client disconnected"))
     }
 
     fn flush(&mut self) -> io::Result<()> {

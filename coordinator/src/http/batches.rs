@@ -85,7 +85,7 @@ pub(super) async fn create(
         selection.named(asker.owner())
     } else {
         while app.books(|view| selection.step(view))? {
-            // Others read the books between the steps.
+            // Let other tasks use the state between steps.
             tokio::task::yield_now().await;
         }
         let batch = selection.batch(asker.owner()).map_err(|reason| Problem::new(Code::BadRun, reason))?;
@@ -94,7 +94,7 @@ pub(super) async fn create(
     };
     let command = Command::Work(Work::Batch { request, batch: Box::new(batch) });
     let Outcome::Batch { batch } = app.group.propose_by(by, command).await?.accepted()? else {
-        return Err(Problem::new(Code::Internal, "a command had an outcome that is not its own"));
+        return Err(Problem::new(Code::Internal, "a command returned an unexpected outcome"));
     };
     app.control.wake();
     let location = format!("/v1/batches/{batch}");
@@ -116,7 +116,7 @@ pub(super) async fn cancel(
 }
 
 impl App {
-    /// The names of spaces in a batch as they are stored, and where its results go, if they may.
+    /// Normalises the space names in a batch and validates its destination.
     pub(super) fn with_stored_places(&self, asker: &Asker, wanted: CreateBatch) -> Result<CreateBatch, Problem> {
         let space = wanted.space.as_deref().map(|space| self.stored_space(asker, space)).transpose()?;
         let to = wanted.to.as_ref().map(|to| self.destination(asker, to)).transpose()?;
@@ -128,7 +128,7 @@ impl App {
         Ok(CreateBatch { space, to, ..wanted })
     }
 
-    /// Refuses what is no batch, and what its asker may not read. The pipeline, and how the runs are carried out.
+    /// Validates a batch and the caller's read access. Returns the pipeline and the run options.
     pub(super) fn check_batch(&self, asker: &Principal, wanted: &CreateBatch) -> Result<(Chosen, Manner), Problem> {
         wanted.name.as_deref().map_or(Ok(()), |name| check::name("name", name))?;
         check_priority(wanted.priority)?;
@@ -137,27 +137,27 @@ impl App {
         self.check_notify(&wanted.notify)?;
         if wanted.inputs.len() > BATCH_INPUTS_MAX || wanted.prefix.len() > FILE_KEY_LEN_MAX {
             let detail =
-                format!("a batch has at most {BATCH_INPUTS_MAX} materials, and a prefix {FILE_KEY_LEN_MAX} bytes");
+                format!("a batch is limited to {BATCH_INPUTS_MAX} materials and a prefix of {FILE_KEY_LEN_MAX} bytes");
             return Err(check::bad(detail));
         }
         match &wanted.space {
             Some(_) if !wanted.inputs.is_empty() => {
-                return Err(check::bad("'inputs' is there, and 'space', too: one of them says what to work on"));
+                return Err(check::bad("'inputs' and 'space' are mutually exclusive"));
             }
             Some(space) => {
                 check::space_name(space)?;
                 if !self.books(|view| asker.rights_in(view, space))?.read {
-                    return Err(forbidden(&format!("you may not read what lies in the space '{space}'")));
+                    return Err(forbidden(&format!("you may not read files in the space '{space}'")));
                 }
             }
             None if wanted.inputs.is_empty() && !wanted.together => {
-                return Err(Problem::new(Code::BadRun, "neither 'inputs' nor 'space' says what to work on"));
+                return Err(Problem::new(Code::BadRun, "either 'inputs' or 'space' is required"));
             }
-            None if !wanted.prefix.is_empty() => return Err(check::bad("'prefix' is there, and no 'space'")),
+            None if !wanted.prefix.is_empty() => return Err(check::bad("'prefix' requires 'space'")),
             None => self.must_read_all(asker, &wanted.inputs)?,
         }
         let pipeline = self.chosen(&wanted.pipeline)?;
-        // What is in a space is counted when it is looked through; which file it is does not matter to the form.
+        // Files in a space are counted during selection. A placeholder id is enough to validate the parameters.
         let any = || "m-0".parse().ok();
         let inputs = match (wanted.together, wanted.inputs.first()) {
             (true, None) if wanted.space.is_some() => {
@@ -170,7 +170,7 @@ impl App {
         Ok((pipeline, Manner { priority: wanted.priority, to: wanted.to.clone(), ..manner }))
     }
 
-    /// Somebody else's batch is not there.
+    /// Reports other users' batches as not found.
     fn must_own_batch(&self, asker: &Asker, id: &BatchId) -> Result<(), Problem> {
         let principal = self.principal(asker)?;
         let is_own = self.books(|view| match view.get_record::<Batches>(id)? {

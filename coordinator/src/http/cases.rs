@@ -1,5 +1,5 @@
-//! `/v1/cases`. Members of the team read its cases, make new ones and correct those that they made; its administrators change
-//! and delete all of them. To all others they are not there.
+//! `/v1/cases`. Team members can read and create cases and edit their own. Team administrators can edit and delete all
+//! of them. Everyone else gets 404.
 
 use super::{
     App, Shared,
@@ -39,7 +39,7 @@ pub(super) struct OfTeam {
     cursor: Option<String>,
 }
 
-/// `GET /v1/cases`, of one team with `?team=`.
+/// `GET /v1/cases`, optionally filtered by `?team=`.
 pub(super) async fn list(
     State(app): Shared,
     Extension(asker): Extension<Asker>,
@@ -132,7 +132,7 @@ pub(super) async fn update(
     app.case_as_written(&id).map(axum::Json)
 }
 
-/// `DELETE /v1/cases/{id}`: its materials are deleted with it, step by step.
+/// `DELETE /v1/cases/{id}`. The case's materials are deleted in the background.
 pub(super) async fn delete(
     State(app): Shared,
     Extension(asker): Extension<Asker>,
@@ -155,17 +155,17 @@ impl App {
     async fn must_head_case(&self, asker: &Asker, case: &CaseId) -> Result<(), Problem> {
         match self.role_in_case(asker, case).await? {
             TeamRole::Administrator => Ok(()),
-            TeamRole::Member => Err(forbidden("only the administrators of its team delete a case")),
+            TeamRole::Member => Err(forbidden("only the team's administrators can delete a case")),
         }
     }
 
-    /// Administrators of the team change a case, and so does the member who made it.
+    /// Requires a team administrator or the creator of the case.
     async fn must_correct_case(&self, asker: &Asker, id: &CaseId) -> Result<(), Problem> {
         let role = self.role_in_case(asker, id).await?;
         if role == TeamRole::Administrator || self.case_as_written(id)?.created_by == asker.name() {
             return Ok(());
         }
-        Err(forbidden("only the member who made a case, and the administrators of its team, change it"))
+        Err(forbidden("only its creator and the team's administrators can change a case"))
     }
 
     fn case_as_written(&self, id: &CaseId) -> Result<Case, Problem> {
@@ -174,5 +174,5 @@ impl App {
 }
 
 fn no_case(id: &CaseId) -> Problem {
-    Problem::new(Code::NotFound, format!("there is no case {id} of a team of yours"))
+    Problem::new(Code::NotFound, format!("there is no case {id} in your teams"))
 }

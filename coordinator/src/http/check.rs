@@ -1,4 +1,4 @@
-//! Limits on what comes from outside. Each refusal names the part and its limit.
+//! Input validation. Each error names the field and its limit.
 
 use crate::config::is_base_url;
 use axum::http::{HeaderMap, HeaderName};
@@ -13,12 +13,12 @@ use microtome_proto::{
 
 /// Longest `Idempotency-Key`, in bytes.
 const KEY_LEN_MAX: usize = 128;
-/// Longest URL of a server, in bytes: a name of 253 letters, and what stands around it.
+/// Maximum length of a server URL in bytes: a 253-character host name plus scheme and port.
 const URL_LEN_MAX: usize = 300;
 
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
-/// A name that people see.
+/// Validates a user-visible name.
 pub(super) fn name(what: &str, name: &str) -> Result<(), Problem> {
     if name.is_empty() {
         return Err(bad(format!("{what} is empty")));
@@ -27,33 +27,32 @@ pub(super) fn name(what: &str, name: &str) -> Result<(), Problem> {
         return Err(bad(format!("{what} has {} bytes: at most {NAME_LEN_MAX} are allowed", name.len())));
     }
     if name.chars().any(char::is_control) {
-        return Err(bad(format!("{what} has a control character in it")));
+        return Err(bad(format!("{what} contains a control character")));
     }
     Ok(())
 }
 
-/// A space's name: what a token claims, `hospital/lab` for one. In a path it is one part, its slashes escaped.
+/// Validates a space name, such as `hospital/lab`. In a URL it is one path segment, with the slashes escaped.
 pub(super) fn space_name(text: &str) -> Result<(), Problem> {
     name("space", text)
 }
 
-/// The key under which a space serves a file: names with slashes between them, and never a path.
+/// Validates a file key: names separated by slashes, without empty, `.` or `..` segments.
 pub(super) fn file_key(key: &str) -> Result<(), Problem> {
     if key.is_empty() || key.len() > FILE_KEY_LEN_MAX {
         return Err(bad(format!("key has {} bytes: it must have 1 to {FILE_KEY_LEN_MAX}", key.len())));
     }
     if key.chars().any(char::is_control) {
-        return Err(bad("key has a control character in it"));
+        return Err(bad("key contains a control character"));
     }
     match key.split('/').find(|part| matches!(*part, "" | "." | "..")) {
         Some(part) => {
-            Err(bad(format!("key has the part '{part}' in it: its parts are names, with one slash between two")))
+            Err(bad(format!("key contains the invalid segment '{part}': use names separated by single slashes")))
         }
         None => Ok(()),
     }
 }
 
-/// A user's name as it comes.
 pub(super) fn user_name(text: &str) -> Result<(), Problem> {
     name("name", text)?;
     match text.chars().count() {
@@ -64,7 +63,7 @@ pub(super) fn user_name(text: &str) -> Result<(), Problem> {
     }
 }
 
-/// A password that is to be one.
+/// Validates a new password.
 pub(super) fn password(password: &Confidential) -> Result<(), Problem> {
     match password.0.len() {
         PASSWORD_LEN_MIN..=PASSWORD_LEN_MAX => Ok(()),
@@ -72,7 +71,7 @@ pub(super) fn password(password: &Confidential) -> Result<(), Problem> {
     }
 }
 
-/// What a case is about.
+/// Validates a case description.
 pub(super) fn description(text: &str) -> Result<(), Problem> {
     match text.len() > DESCRIPTION_LEN_MAX {
         true => Err(bad(format!("description has {} bytes: at most {DESCRIPTION_LEN_MAX} are allowed", text.len()))),
@@ -80,7 +79,7 @@ pub(super) fn description(text: &str) -> Result<(), Problem> {
     }
 }
 
-/// How long something is to live, in seconds.
+/// Validates a duration in seconds.
 pub(super) fn life(what: &str, seconds: Option<u64>) -> Result<(), Problem> {
     match seconds {
         Some(seconds) if !(1..=LIFE_S_MAX).contains(&seconds) => {
@@ -90,21 +89,21 @@ pub(super) fn life(what: &str, seconds: Option<u64>) -> Result<(), Problem> {
     }
 }
 
-/// A material's length.
+/// Validates a material's size.
 pub(super) fn size(size: u64) -> Result<(), Problem> {
     if size > MATERIAL_SIZE_MAX {
-        return Err(Problem::new(Code::TooLarge, format!("{size} bytes: a material has at most {MATERIAL_SIZE_MAX}")));
+        return Err(Problem::new(Code::TooLarge, format!("{size} bytes: a material is limited to {MATERIAL_SIZE_MAX}")));
     }
     Ok(())
 }
 
-/// A header's number of bytes: digits only. More digits than a number has are a number beyond every limit.
+/// Parses a header value that consists only of digits. Saturates on overflow.
 pub(super) fn digits(text: &str) -> Option<u64> {
     let plain = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     plain.then(|| text.parse().unwrap_or(u64::MAX))
 }
 
-/// A number of copies.
+/// Validates a replica count.
 pub(super) fn population(population: u32) -> Result<(), Problem> {
     if (1..=POPULATION_MAX).contains(&population) {
         return Ok(());
@@ -112,7 +111,7 @@ pub(super) fn population(population: u32) -> Result<(), Problem> {
     Err(bad(format!("population is {population}: it must be 1 to {POPULATION_MAX}")))
 }
 
-/// A media type: `type/subtype`, with parameters.
+/// Validates `type/subtype` with optional parameters.
 pub(super) fn media_type(text: &str) -> Result<(), Problem> {
     let whole = text.split(';').next().unwrap_or_default().trim().split_once('/');
     let fits = whole.is_some_and(|(kind, rest)| is_token(kind) && is_token(rest));
@@ -126,7 +125,7 @@ fn is_token(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"!#$&-^_.+".contains(&byte))
 }
 
-/// A BLAKE3 hash: 64 hexadecimal digits. Comes back in lower case.
+/// Validates a hexadecimal BLAKE3 hash and returns it in lower case.
 pub(super) fn blake3(text: &str) -> Result<String, Problem> {
     if text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return Ok(text.to_ascii_lowercase());
@@ -134,15 +133,15 @@ pub(super) fn blake3(text: &str) -> Result<String, Problem> {
     Err(bad("blake3 must be 64 hexadecimal digits"))
 }
 
-/// A server's base URL.
+/// Validates a server's base URL.
 pub(super) fn base_url(text: &str) -> Result<(), Problem> {
     if text.len() <= URL_LEN_MAX && is_base_url(text) && !text.ends_with('/') {
         return Ok(());
     }
-    Err(bad(format!("url must be http://HOST:PORT in at most {URL_LEN_MAX} bytes, without a slash at its end")))
+    Err(bad(format!("url must be http://HOST:PORT in at most {URL_LEN_MAX} bytes, without a trailing slash")))
 }
 
-/// The caller's `Idempotency-Key`, where one is sent.
+/// Validates and returns the `Idempotency-Key` header, if present.
 pub(super) fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, Problem> {
     let Some(value) = headers.get(IDEMPOTENCY_KEY) else { return Ok(None) };
     let text = value.to_str().unwrap_or_default();
@@ -162,7 +161,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn refusals_name_the_part() {
+    fn errors_name_the_field() {
         assert!(name("name", "Präparat 7.svs").is_ok());
         assert_eq!(name("name", "").unwrap_err().detail, "name is empty");
         assert!(name("name", &"é".repeat(128)).unwrap_err().detail.contains("256 bytes"));
@@ -186,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn forms_are_checked() {
+    fn formats_are_validated() {
         assert!(media_type("image/tiff").is_ok() && media_type("text/plain; charset=utf-8").is_ok());
         assert!(media_type("image").is_err() && media_type("a/b\r\nX: y").is_err() && media_type("/").is_err());
         assert_eq!(blake3(&"AB".repeat(32)).unwrap(), "ab".repeat(32));

@@ -16,7 +16,7 @@ use microtome_server::{
 /// `GET /v1/cluster`.
 pub(super) async fn show(State(app): Shared, client: ClientAddresses) -> Result<axum::Json<Cluster>, Problem> {
     let (overview, rebalance) = app.study(|scene| Ok((scene.overview()?, scene.rebalance()?))).await?;
-    let id = overview.id.ok_or_else(|| Problem::new(Code::NotReady, "the cluster is being founded"))?;
+    let id = overview.id.ok_or_else(|| Problem::new(Code::NotReady, "the cluster is being initialised"))?;
     let healing = app.control.healing().await?;
     let (term, _) = app.group.position();
     let mut coordinators = app.group.coordinators();
@@ -43,7 +43,7 @@ pub(super) async fn show(State(app): Shared, client: ClientAddresses) -> Result<
     Ok(shown(&client, cluster))
 }
 
-/// `POST /v1/coordinators`: all coordinators afterwards, or as they are now for a dry run.
+/// `POST /v1/coordinators`. Returns the new list of coordinators, or the current one for a dry run.
 pub(super) async fn add_coordinator(
     State(app): Shared,
     client: ClientAddresses,
@@ -61,7 +61,7 @@ pub(super) async fn add_coordinator(
     Ok(shown(&client, app.group.coordinators()))
 }
 
-/// `DELETE /v1/coordinators/{id}`: the others.
+/// `DELETE /v1/coordinators/{id}`. Returns the remaining coordinators.
 pub(super) async fn remove_coordinator(
     State(app): Shared,
     client: ClientAddresses,
@@ -75,7 +75,7 @@ pub(super) async fn remove_coordinator(
     Ok(shown(&client, app.group.coordinators()))
 }
 
-/// `POST /v1/cluster/rebalance`. It ends by itself.
+/// `POST /v1/cluster/rebalance`. Rebalancing stops automatically when it is done.
 pub(super) async fn rebalance(
     State(app): Shared,
     Query(how): Query<How>,
@@ -86,28 +86,29 @@ pub(super) async fn rebalance(
     let is_due = told.to_move.copies > 0 || !told.waits_for.is_empty();
     if is_due && !how.dry_run && !told.goes_on {
         app.group.propose_by(by, Command::Rebalance { wanted: true }).await?.accepted()?;
-        tracing::info!("copies are moved until the nodes are equally full");
+        tracing::info!("rebalancing started");
         told.goes_on = true;
     }
     Ok(axum::Json(told))
 }
 
-/// `DELETE /v1/cluster/rebalance`: copies under way for its sake are given up, the others stay where they are.
+/// `DELETE /v1/cluster/rebalance`. Aborts moves in progress. Completed moves are not undone.
 pub(super) async fn leave_as_it_is(State(app): Shared, By(by): By) -> Result<StatusCode, Problem> {
     app.group.propose_by(by, Command::Rebalance { wanted: false }).await?.accepted()?;
-    tracing::info!("copies are not moved any more to make the nodes equally full");
+    tracing::info!("rebalancing cancelled");
     Ok(StatusCode::NO_CONTENT)
 }
 
 impl App {
-    /// Writes down what was done and is no command. It is done: where it cannot be written it is in the log of this server alone.
+    /// Adds an audit log entry for an action that is not a command. The action has already happened, so a failure is
+    /// only logged.
     async fn note(&self, by: Option<Actor>, act: &str, object: String) {
         let Some(actor) = by else { return };
         let note = Command::Account(AccountCommand::Note { act: act.to_owned(), object });
         match self.group.propose_by(Some(actor), note).await.map(Outcome::accepted) {
             Ok(Ok(_)) => {}
-            Ok(Err(error)) => tracing::warn!(target: "audit", act, %error, "not in the trail"),
-            Err(error) => tracing::warn!(target: "audit", act, %error, "not in the trail"),
+            Ok(Err(error)) => tracing::warn!(target: "audit", act, %error, "cannot write to the audit log"),
+            Err(error) => tracing::warn!(target: "audit", act, %error, "cannot write to the audit log"),
         }
     }
 }

@@ -1,16 +1,16 @@
-//! `If-Match` and `If-None-Match` of who writes under a key: what must stand there.
+//! `If-Match` and `If-None-Match` preconditions for writes to a key.
 
 use super::check::bad;
 use axum::http::{HeaderMap, header};
 use microtome_proto::{Problem, limits::CONDITION_TAGS_MAX, material::Condition};
 
-/// The condition that a request's headers make.
+/// Parses the precondition from the request headers.
 pub(super) fn condition(headers: &HeaderMap) -> Result<Option<Condition>, Problem> {
     let text = |name| match headers.get(&name) {
         None => Ok(None),
         Some(value) => match value.to_str() {
             Ok(text) => Ok(Some(text.trim())),
-            Err(_) => Err(bad(format!("the header '{name}' has other than ASCII in it"))),
+            Err(_) => Err(bad(format!("the header '{name}' contains non-ASCII characters"))),
         },
     };
     match (text(header::IF_MATCH)?, text(header::IF_NONE_MATCH)?) {
@@ -18,12 +18,12 @@ pub(super) fn condition(headers: &HeaderMap) -> Result<Option<Condition>, Proble
         (Some("*"), None) => Ok(Some(Condition::Something)),
         (Some(tags), None) => matching(tags).map(Some),
         (None, Some("*")) => Ok(Some(Condition::Nothing)),
-        (None, Some(_)) => Err(bad("If-None-Match of who writes can be '*' only: nothing stands there")),
-        (Some(_), Some(_)) => Err(bad("If-Match is there, and If-None-Match, too: send one of them")),
+        (None, Some(_)) => Err(bad("If-None-Match must be '*' for a write")),
+        (Some(_), Some(_)) => Err(bad("If-Match and If-None-Match are mutually exclusive")),
     }
 }
 
-/// Tags are compared strongly: a weak one is never the file's.
+/// Parses an `If-Match` list. Comparison is strong, so weak tags never match.
 fn matching(tags: &str) -> Result<Condition, Problem> {
     let mut hashes = Vec::new();
     for (nth, tag) in tags.split(',').map(str::trim).enumerate() {
@@ -32,7 +32,7 @@ fn matching(tags: &str) -> Result<Condition, Problem> {
         }
         let opaque = tag.strip_prefix("W/").unwrap_or(tag);
         let opaque = opaque.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
-        let opaque = opaque.ok_or_else(|| bad(format!("If-Match: {tag} is no ETag: it stands in quotes")))?;
+        let opaque = opaque.ok_or_else(|| bad(format!("If-Match: {tag} is not a valid ETag: it must be quoted")))?;
         if !tag.starts_with("W/") {
             hashes.push(opaque.to_owned());
         }

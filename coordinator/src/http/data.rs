@@ -1,4 +1,4 @@
-//! Everything about a material's bytes: the asker is sent to a node that has them, the least busy one.
+//! Redirects requests for a material's data to the least busy node that has it.
 
 use super::{App, Shared};
 use axum::{
@@ -72,7 +72,7 @@ pub(super) async fn iiif_rest(
     app.to_holder(&identified(&id)?, &uri).await
 }
 
-/// `/v1/uploads/{id}`: the node that receives it, or that has received it.
+/// `/v1/uploads/{id}`. Redirects to the node that is receiving or has received the upload.
 pub(super) async fn upload(
     State(app): Shared,
     OriginalUri(uri): OriginalUri,
@@ -84,7 +84,7 @@ pub(super) async fn upload(
 }
 
 impl App {
-    /// Where a material is.
+    /// Returns the nodes that store or are receiving a material.
     pub(super) async fn located(&self, id: &MaterialId) -> Result<Located, Problem> {
         self.group.linearize_by_lease().await?;
         let located = self.glance(|scene| scene.located(id))?;
@@ -94,7 +94,7 @@ impl App {
     pub(super) async fn to_holder(&self, id: &MaterialId, uri: &Uri) -> Result<Response, Problem> {
         let located = self.located(id).await?;
         self.must_be_shown(id)?;
-        // The node that receives it may have all of it already, and nobody has heard of that yet.
+        // The receiving node may have finished without having reported it yet.
         let node = match located.holders.into_iter().next().or(located.receiving) {
             Some(node) => Some(node),
             None => self.glance(|scene| scene.arriving(id))?,
@@ -104,7 +104,7 @@ impl App {
 }
 
 fn unavailable(id: &MaterialId) -> Problem {
-    Problem::new(Code::Unavailable, format!("none of the nodes that hold {id} answers"))
+    Problem::new(Code::Unavailable, format!("none of the nodes that hold {id} is reachable"))
 }
 
 fn redirect(node: &str, uri: &Uri) -> Response {
@@ -112,9 +112,9 @@ fn redirect(node: &str, uri: &Uri) -> Response {
     (StatusCode::TEMPORARY_REDIRECT, [(header::LOCATION, format!("{node}{path}"))]).into_response()
 }
 
-/// The IIIF Image API wants 404 for identifiers of nothing, whatever they look like.
+/// Parses an id. The IIIF Image API requires 404 even for malformed identifiers.
 fn identified(id: &str) -> Result<MaterialId, Problem> {
-    id.parse().map_err(|_| Problem::new(Code::NotFound, format!("'{id}' is no material's id")))
+    id.parse().map_err(|_| Problem::new(Code::NotFound, format!("'{id}' is not a material id")))
 }
 
 fn named(name: &str, ending: &str) -> Result<MaterialId, Problem> {

@@ -1,4 +1,4 @@
-//! Where the files that a run makes go, where its submitter says it.
+//! User-specified destinations for the output files of runs.
 
 use super::{
     App,
@@ -18,12 +18,12 @@ use microtome_proto::{
 };
 use microtome_server::auth::Asker;
 
-/// Whether different runs have different keys.
+/// Whether the key template differs between runs.
 pub(super) fn is_of_each_run(key: &str) -> bool {
     ["{key}", "{name}", "{run}"].iter().any(|placeholder| key.contains(placeholder))
 }
 
-/// A key with its placeholders filled in.
+/// Substitutes the placeholders in a key template.
 fn filled(key: &str, values: &[String; PLACEHOLDERS.len()]) -> String {
     let (mut text, mut rest) = (String::new(), key);
     while let Some(start) = rest.find('{') {
@@ -37,7 +37,7 @@ fn filled(key: &str, values: &[String; PLACEHOLDERS.len()]) -> String {
     text + rest
 }
 
-/// A name without its extension, as one part of a key.
+/// Strips the extension and replaces slashes, so that the name is a single key segment.
 fn stem(name: &str) -> String {
     let stem = match name.rsplit_once('.') {
         Some((stem, _)) if !stem.is_empty() => stem,
@@ -47,10 +47,10 @@ fn stem(name: &str) -> String {
 }
 
 impl App {
-    /// A destination with its space's name as it is stored.
+    /// Validates a destination and normalises its space name.
     ///
     /// # Errors
-    /// Where the key can be none, or the asker may not overwrite files there.
+    /// Fails if the key is invalid or the caller may not overwrite files in the space.
     pub(super) fn destination(&self, asker: &Asker, to: &Destination) -> Result<Destination, Problem> {
         space_name(&to.space)?;
         let space = self.stored_space(asker, &to.space)?;
@@ -58,7 +58,7 @@ impl App {
         let sample = filled(&key, &PLACEHOLDERS.map(|_| "x".to_owned()));
         if let Some(at) = sample.find('{').filter(|at| sample[*at..].contains('}')) {
             let unknown: String = sample[at..].chars().take(40).collect();
-            return Err(bad(format!("the key has '{unknown}': {} can be filled in", PLACEHOLDERS.join(", "))));
+            return Err(bad(format!("the key has an unknown placeholder at '{unknown}': use one of {}", PLACEHOLDERS.join(", "))));
         }
         file_key(&sample)?;
         let (_, rights) = self.rights_in(asker, &space)?;
@@ -68,7 +68,7 @@ impl App {
         }
     }
 
-    /// The terms of a file that goes to where its run's submitter wants it.
+    /// Returns the storage options for an output of a run with a destination.
     pub(super) fn terms_at(
         &self,
         run: (&RunId, &RunRecord),

@@ -1,4 +1,4 @@
-//! `/v1/events`: what changes, as it does, as server-sent events. Each listener hears of what they may read.
+//! `/v1/events`: a stream of changes as server-sent events, filtered by the listener's read access.
 
 use super::{App, Shared, addresses::Addresses};
 use crate::{
@@ -35,16 +35,16 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-/// Changes of one thing within this time are told as one.
+/// Changes to one object within this window are merged into one event.
 const GATHER: Duration = Duration::from_millis(100);
-/// How often a silent stream looks whether it may go on.
+/// Interval at which an idle stream rechecks leadership and authorisation.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// After this a stream ends, and the listener comes back by itself: whoever may no more does not.
+/// Streams end after this time, so that clients reconnect and authenticate again.
 const ASKED_AGAIN_AFTER: Duration = Duration::from_secs(300);
-/// How often a silent stream says that it is there: proxies end what says nothing.
+/// Keep-alive interval. Proxies close idle connections.
 const ALIVE_EVERY: Duration = Duration::from_secs(15);
 
-/// Tells proxies (nginx, and others that have taken it over) to pass on what comes as it comes.
+/// Disables response buffering in nginx and compatible proxies.
 pub(super) const UNBUFFERED: HeaderName = HeaderName::from_static("x-accel-buffering");
 
 struct Listener {
@@ -75,7 +75,7 @@ pub(super) async fn listen(
     Ok(response)
 }
 
-/// The kind is the event's name, so that browsers hand each to whom it is for.
+/// Encodes an event. Its kind becomes the SSE event name, on which browsers dispatch.
 fn written(event: &Event) -> sse::Event {
     let json = serde_json::to_value(event).unwrap_or_default();
     let data = json.get("data").map(ToString::to_string).unwrap_or_else(|| "{}".to_owned());
@@ -83,7 +83,7 @@ fn written(event: &Event) -> sse::Event {
 }
 
 impl Listener {
-    /// The next event; none where this coordinator does not lead any more, or the listener's login has ended.
+    /// Returns the next event, or `None` once this coordinator is no longer the leader or the session has ended.
     async fn next(&mut self) -> Option<Event> {
         loop {
             if let Some(event) = self.told.pop_front() {
@@ -112,19 +112,19 @@ impl Listener {
             for changed in changed {
                 match self.event(&asker, changed) {
                     Ok(event) => self.told.extend(event),
-                    Err(problem) => tracing::debug!(%problem, "a listener misses an event"),
+                    Err(problem) => tracing::debug!(%problem, "cannot build an event for a listener"),
                 }
             }
         }
     }
 
-    /// How something is now, where the listener may know.
+    /// Builds an event with the object's current state, if the caller may read it.
     fn event(&self, asker: &Principal, changed: Changed) -> Result<Option<Event>, Problem> {
         let app = &self.app;
         let everything = app.books(|view| asker.is_administrator(view))?;
         Ok(match changed {
             Changed::Run(id) => {
-                // Of a part the whole is told: how far that is hangs on it.
+                // For a shard, report the split run, whose progress depends on it.
                 let whole = app.books(|view| {
                     Ok(view.get_record::<Runs>(&id)?.and_then(|run| run.part_of().map(|(of, _)| of.clone())))
                 })?;
@@ -143,7 +143,7 @@ impl Listener {
                 batch.map(|batch| Event::Batch(Box::new(batch)))
             }
             Changed::Material(id) => match app.books(|view| view.get_record::<Materials>(&id))? {
-                // Whose it was is not known any more, and its id tells nothing.
+                // The owner is no longer known, and the id alone reveals nothing.
                 None => Some(Event::MaterialDeleted(id)),
                 Some(record) if record.is_partial() => None,
                 Some(record) if app.books(|view| asker.rights_on(view, &id, &record))?.read => {

@@ -1,5 +1,4 @@
-//! Addresses that files had in another system, known to people and written in documents: they lead to the space that has the files
-//! now.
+//! Redirects the URLs that files had in a previous system to their space, so that existing links keep working.
 
 use super::{App, check::bad};
 use crate::core::{tables::FormerAddresses, view::Typed as _};
@@ -14,7 +13,7 @@ use microtome_proto::{
 use microtome_server::routes::nothing_here;
 use std::{fmt::Write as _, sync::Arc};
 
-/// Leads to the space whose files had the requested address; all else is not found.
+/// Fallback handler. Redirects a legacy URL and returns 404 for anything else.
 pub(super) async fn lead(app: Arc<App>, method: Method, uri: Uri) -> Response {
     let reads = matches!(method, Method::GET | Method::HEAD);
     match app.present_address(&uri) {
@@ -30,7 +29,7 @@ impl App {
         if path.len() > FORMER_ADDRESS_LEN_MAX + 3 * microtome_proto::limits::FILE_KEY_LEN_MAX {
             return Ok(None);
         }
-        // The longest beginning counts.
+        // The longest prefix wins.
         let ends = path.match_indices('/').map(|(at, _)| at + 1).take_while(|end| *end <= FORMER_ADDRESS_LEN_MAX + 1);
         let ends: Vec<_> = ends.collect();
         self.books(|view| {
@@ -46,7 +45,7 @@ impl App {
     }
 }
 
-/// Refuses what is no beginning of a path, and ends each with a slash.
+/// Validates path prefixes and ensures that each ends with a slash.
 pub(super) fn check(addresses: &mut Vec<String>) -> Result<(), Problem> {
     for address in addresses.iter_mut() {
         let is_short = address.len() <= FORMER_ADDRESS_LEN_MAX;
@@ -56,8 +55,8 @@ pub(super) fn check(addresses: &mut Vec<String>) -> Result<(), Problem> {
         let is_path = address.starts_with('/') && address.len() > 1 && !address.contains("//");
         let is_plain = address.bytes().all(|byte| byte.is_ascii_graphic() && !b"?#".contains(&byte));
         if !is_path || !is_plain || !is_short {
-            let detail = format!("former_addresses: '{}' is no beginning of a path", address.escape_debug());
-            return Err(bad(format!("{detail}: write it as it stands in addresses, as '/v1/AUTH_lab/reports/'")));
+            let detail = format!("former_addresses: '{}' is not a path prefix", address.escape_debug());
+            return Err(bad(format!("{detail}: write it as it appears in URLs, e.g. '/v1/AUTH_lab/reports/'")));
         }
     }
     addresses.sort_unstable();
@@ -70,13 +69,13 @@ pub(super) fn check(addresses: &mut Vec<String>) -> Result<(), Problem> {
     }
 }
 
-/// The path of the page that shows the files of a space whose keys begin so.
+/// Returns the path of the web page that lists a space's files under `prefix`.
 pub(super) fn page_of(space: &str, prefix: &str) -> String {
     let prefix: Vec<_> = prefix.split('/').map(encoded).collect();
     format!("/spaces/{}/{}", encoded(space), prefix.join("/"))
 }
 
-/// A text as one part of a path.
+/// Percent-encodes a path segment.
 pub(super) fn encoded(text: &str) -> String {
     text.bytes().fold(String::new(), |mut path, byte| {
         match byte.is_ascii_alphanumeric() || b"-_~".contains(&byte) {
@@ -92,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn beginnings_of_paths_end_with_a_slash_and_nonsense_is_refused() {
+    fn prefixes_are_validated_and_get_a_trailing_slash() {
         let mut addresses = vec!["/v1/AUTH_lab/reports".to_owned(), "/P/".to_owned(), "/P".to_owned()];
         check(&mut addresses).unwrap();
         assert_eq!(addresses, ["/P/", "/v1/AUTH_lab/reports/"]);

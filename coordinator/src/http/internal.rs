@@ -1,4 +1,4 @@
-//! What nodes tell and ask: `/internal/v1/nodes` and `/internal/v1/materials`.
+//! The API for nodes: `/internal/v1/nodes` and `/internal/v1/materials`.
 
 mod registration;
 
@@ -35,9 +35,9 @@ use registration::identity_taken;
 
 /// Longest reason that a node may give, in bytes.
 const REASON_LEN_MAX: usize = 4 << 10;
-/// Names of what checked a file: a program and a service.
+/// Maximum number of checker names per file: one program and one service.
 const CHECKED_BY_MAX: usize = 2;
-/// Materials on their way to a node whose progress listeners hear of.
+/// Maximum number of incoming materials per heartbeat for which progress events are sent.
 const ARRIVING_TOLD_MAX: usize = 100;
 
 /// `POST /internal/v1/nodes`.
@@ -72,7 +72,7 @@ pub(super) async fn register(
         version: node.version,
     };
     let Outcome::Node { node: id } = app.group.propose(command).await?.accepted()? else {
-        return Err(Problem::new(Code::Internal, "a command had an outcome that is not its own"));
+        return Err(Problem::new(Code::Internal, "a command returned an unexpected outcome"));
     };
     let (now_ms, timing) = (app.control.now_ms(), *app.control.timing());
     app.public_urls.forget();
@@ -110,17 +110,17 @@ pub(super) async fn inventory(
     Json(page): Json<Inventory>,
 ) -> Result<axum::Json<Settled>, Problem> {
     if page.held.len() > INVENTORY_PAGE_MAX {
-        return Err(check::bad(format!("{} copies: a page has at most {INVENTORY_PAGE_MAX}", page.held.len())));
+        return Err(check::bad(format!("{} replicas: a page is limited to {INVENTORY_PAGE_MAX}", page.held.len())));
     }
     if !page.held.is_sorted_by(|a, b| a.material < b.material) {
-        return Err(check::bad("the copies must be in ascending order of materials"));
+        return Err(check::bad("replicas must be sorted by material id"));
     }
     app.group.linearize().await?;
     app.member(&id)?;
     let _settling = app.control.settling().await;
     match page.count {
         Some(count) if app.control.hear(|observed| observed.is_counting(&id, count)) => {}
-        Some(_) => return Err(Problem::new(Code::Conflict, format!("{id} has changed since it counted: count again"))),
+        Some(_) => return Err(Problem::new(Code::Conflict, format!("the replicas of {id} have changed since its inventory started: start a new one"))),
         None if page.after.is_none() => app.control.hear(|observed| observed.inventory_began(&id, None)),
         None => {}
     }
@@ -130,8 +130,8 @@ pub(super) async fn inventory(
             tracing::warn!(
                 node = %id,
                 %generation,
-                "a node has copies that are newer than this cluster state: it was restored from an older copy. All counters are \
-                 raised, and files made since can be recovered by 'microtome recover'"
+                "a node has replicas that are newer than the cluster state, which was restored from an older copy. \
+                 Raising all counters; use 'microtome recover' to recover the newer files"
             );
         }
         app.group.propose(command).await?.accepted()?;
@@ -208,7 +208,8 @@ pub(super) async fn replica(
     Json(report): Json<ReplicaReport>,
 ) -> Result<StatusCode, Problem> {
     if matches!(report, ReplicaReport::Checked { .. }) && app.group.protocol() < protocol::RECOVERY {
-        // Not all coordinators can note it yet. The node would repeat it, and each report has it count anew all that it holds.
+        // Not all coordinators support this command yet. After an error the node would retry, and every report restarts
+        // its inventory.
         return Ok(StatusCode::NO_CONTENT);
     }
     app.control.overtake(&node).await;
@@ -225,15 +226,15 @@ pub(super) async fn replica(
         }
         ReplicaReport::Failed { generation, reason } => {
             let reason = shortened(reason);
-            tracing::warn!(%material, %node, reason, "a node cannot keep a copy");
+            tracing::warn!(%material, %node, reason, "a node cannot store a replica");
             let now_ms = app.control.now_ms();
             app.control.hear(|observed| observed.replica_failed(&material, &node, now_ms));
             Command::ReplicaGone { material, node, generation }
         }
         ReplicaReport::Refused { generation, reason } => {
             let reason = shortened(reason);
-            tracing::info!(%material, %node, reason, "a node's check refuses an upload");
-            // Coordinators of the version before tell nobody.
+            tracing::info!(%material, %node, reason, "a node's check rejected an upload");
+            // Coordinators of the previous version do not send this notification.
             let reason = Some(reason).filter(|_| app.group.protocol() >= protocol::RECOVERY);
             Command::Life(Life::Refuse { material, node, generation, reason })
         }
@@ -261,7 +262,7 @@ pub(super) async fn run(
         RunReport::Done { attempt, outputs, result, bytes_moved, logs } => {
             let logs = kept(logs);
             match app.fault_of_done(&run, &outputs, &result)? {
-                // It would be so on every node.
+                // A retry on another node would fail the same way.
                 Some(reason) => Command::RunFailed { run, attempt, reason: shortened(reason), logs },
                 None => Command::RunDone { run, attempt, outputs, result, bytes_moved, logs },
             }
@@ -271,14 +272,14 @@ pub(super) async fn run(
         }
         RunReport::Refused { attempt, reason } => {
             let reason = shortened(reason);
-            tracing::warn!(%run, %node, reason, "a node cannot carry out a run");
+            tracing::warn!(%run, %node, reason, "a node cannot execute a run");
             let now_ms = app.control.now_ms();
             app.control.hear(|observed| observed.run_refused(&run, &node, now_ms));
             Command::RequeueRun { run, attempt, reason }
         }
     };
     app.group.propose(command).await?.accepted()?;
-    // Its place is free, or its parts are to be joined.
+    // A slot may have become free, or shards may be ready to merge.
     app.control.wake();
     Ok(StatusCode::NO_CONTENT)
 }
@@ -306,7 +307,7 @@ impl App {
         found.ok_or_else(|| Problem::new(Code::NotReady, self.unfounded()))
     }
 
-    /// Why what an attempt has made cannot be kept, where it cannot.
+    /// Validates the outputs and result of an attempt. Returns the reason if they are invalid.
     fn fault_of_done(
         &self,
         run: &RunId,
@@ -315,7 +316,7 @@ impl App {
     ) -> Result<Option<String>, Problem> {
         let record = self.books(|view| view.get_record::<Runs>(run))?;
         let installs = record.is_some_and(|record| record.pipeline == INSTALL);
-        // What was found in a package is its manifest and its form.
+        // The result of an installation holds the package's manifest and parameter schema.
         let len_max = if installs { 2 * PIPELINE_TEXT_LEN_MAX + 1_000 } else { RUN_PARAMETERS_LEN_MAX };
         if let Err(problem) = check_sized("result", result, len_max) {
             return Ok(Some(problem.detail));
@@ -329,8 +330,8 @@ impl App {
             .or_else(|| if installs { form::fault(&result["form"]) } else { None }))
     }
 
-    /// A node has heard of more entries of the log than there are: this state was set back to an earlier one. Nothing is to end
-    /// by what it says, and no number to be issued twice, before the node's inventory tells how much is missing.
+    /// Detects that the state was rolled back, because a node has seen a higher log index than exists. Expiry must
+    /// pause and no id may be reissued until the node's inventory shows how much is missing.
     async fn note_older_state(&self, node: &NodeId, heard: u64) -> Result<(), Problem> {
         if heard <= *self.group.applied().borrow() || self.group.protocol() < protocol::RECOVERY {
             return Ok(());
@@ -339,11 +340,11 @@ impl App {
         if meta.was_restored_lately(Timestamp::now()) {
             return Ok(());
         }
-        tracing::warn!(%node, "a node has heard of a newer cluster state: this one was restored from an older copy");
+        tracing::warn!(%node, "a node has seen a newer cluster state: this one was restored from an older copy");
         let generation = Generation(meta.generation_last + 1);
         let command = Command::Recovery(RecoveryCommand::RaiseCounters { generation });
         self.group.propose(command).await?.accepted()?;
-        // Nodes that went on through the restore hold files that this state does not know.
+        // Nodes that kept running during the restore hold files that this state does not know.
         self.control.recount_all().map_err(|error| unreadable(&error))
     }
 
@@ -383,7 +384,7 @@ fn shortened(mut reason: String) -> String {
     reason
 }
 
-/// The last lines of logs, as far as the books keep them.
+/// Truncates the log tails to the length stored in the cluster state.
 fn kept(logs: Tails) -> Tails {
     let last = |text: String| text[text.ceil_char_boundary(text.len().saturating_sub(LOG_TAIL_LEN_MAX))..].to_owned();
     Tails { stdout: last(logs.stdout), stderr: last(logs.stderr) }

@@ -1,4 +1,4 @@
-//! `/v1/invitations` and `/v1/people`: users who administer a team find people and invite them.
+//! `/v1/invitations` and `/v1/people`: lets team administrators find and invite people.
 
 use super::{
     App, Shared,
@@ -47,7 +47,7 @@ struct Search {
     q: String,
 }
 
-/// Routes for users.
+/// Routes that require a token.
 pub(super) fn routes() -> Router<Arc<App>> {
     Router::new()
         .route("/v1/people", get(find))
@@ -65,13 +65,13 @@ async fn find(
     app.group.linearize().await?;
     let principal = app.principal(&asker)?;
     if !app.glance(|scene| scene.may_invite(&principal))? {
-        return Err(forbidden("only administrators of a team look for people: make a team first"));
+        return Err(forbidden("only team administrators can search for people: create a team first"));
     }
     let items = app.glance(|scene| scene.find_people(&q))?;
     Ok(axum::Json(Page { items, next_cursor: None }))
 }
 
-/// `GET /v1/invitations`, of one team with `?team=`.
+/// `GET /v1/invitations`, optionally filtered by `?team=`.
 async fn list(
     State(app): Shared,
     Extension(asker): Extension<Asker>,
@@ -124,13 +124,13 @@ async fn create(
         Some(address) => {
             let team = invitation.team_name.as_ref().map(|name| format!("the team '{name}' in ")).unwrap_or_default();
             let text = format!(
-                "You are invited to {team}{}. Open this link:\n\n{url}\n\nor run one of these, without an account and with \
+                "You are invited to {team}{}. Open this link:\n\n{url}\n\nor run the first command to create an account, or the second if you have \
                  one:\n\n    microtome register NAME --with {token}\n    microtome teams accept {token}\n",
                 app.config.cluster_name,
                 token = drawn.text.0,
             );
             app.registrations.letters.post(address, &format!("Invitation to {}", app.config.cluster_name), text);
-            // Only the invited person gets it, which proves the address.
+            // Only the invitee receives the token, which verifies the address.
             CreatedInvitation { invitation, token: None, url: None }
         }
         None => CreatedInvitation { invitation, token: Some(drawn.text), url: Some(Confidential(url)) },
@@ -166,13 +166,13 @@ async fn accept(
     By(by): By,
     Json(wanted): Json<AcceptInvitation>,
 ) -> Result<axum::Json<Team>, Problem> {
-    let none = || Problem::new(Code::NotFound, "this is no invitation's token: copy all of it");
+    let none = || Problem::new(Code::NotFound, "this is not a valid invitation token: make sure to copy all of it");
     let pass = InvitationToken::parse(&wanted.token.0).ok_or_else(none)?;
     app.group.linearize().await?;
     let Some(user) = app.account_of(&asker)? else {
         return Err(Problem::new(
             Code::Conflict,
-            "your token belongs to no user: log in, and accept the invitation then",
+            "your token does not belong to a user: log in, then accept the invitation",
         ));
     };
     let team = app.glance(|scene| scene.invitation(&pass.invitation))?.and_then(|invitation| invitation.team);
@@ -182,14 +182,14 @@ async fn accept(
 }
 
 impl App {
-    /// Refuses everybody but administrators of the cluster.
+    /// Requires a cluster administrator, who alone may invite without a team.
     pub(super) async fn must_invite_alone(&self, asker: &Asker) -> Result<Principal, Problem> {
         self.group.linearize().await?;
         let principal = self.principal(asker)?;
         match self.books(|view| principal.is_administrator(view))? {
             true => Ok(principal),
             false => {
-                Err(forbidden("name a 'team' that you administer: only administrators of the cluster invite without"))
+                Err(forbidden("specify a 'team' that you administer: only cluster administrators can invite without one"))
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Whatever needs the leader goes to the leader: a follower passes the whole request on and the answer back.
+//! Forwarding of requests from followers to the leader.
 
 use super::{Shared, public::ENTRY_COORDINATOR};
 use crate::raft::Leader;
@@ -15,21 +15,21 @@ use microtome_server::{Peer, Scheme, extract};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The header of a request that was passed on: it is not passed on again.
+/// Marks a forwarded request, which is never forwarded again.
 const FORWARDED: HeaderName = HeaderName::from_static("microtome-forwarded");
-/// Where a request that was passed on came from.
+/// Client address of a forwarded request.
 const PEER: HeaderName = HeaderName::from_static("microtome-peer");
-/// Whether it came there encrypted.
+/// Scheme that the client used.
 const SCHEME: HeaderName = HeaderName::from_static("microtome-scheme");
-/// A token of the server that has passed a request on: what it says of where it came from is true.
+/// Server token of the forwarding coordinator. It authenticates the client address.
 const VOUCHER: HeaderName = HeaderName::from_static("microtome-voucher");
-/// How long a request waits for a leader to be found.
+/// How long a request waits for a leader to be elected.
 const LEADER_WITHIN: Duration = Duration::from_millis(2_500);
-/// How long the leader may take to answer.
+/// Timeout for the leader's response.
 const ANSWER_WITHIN: Duration = Duration::from_secs(20);
-/// A leader that cannot be reached is asked again after this long: it may be the wrong one, or just starting.
+/// Delay before retrying an unreachable leader, which may be outdated or still starting.
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
-/// Headers about one connection, not about the message.
+/// Hop-by-hop headers, which are not forwarded.
 const HOP_BY_HOP: [HeaderName; 8] = [
     header::CONNECTION,
     header::CONTENT_LENGTH,
@@ -41,7 +41,7 @@ const HOP_BY_HOP: [HeaderName; 8] = [
     header::UPGRADE,
 ];
 
-/// Middleware: the leader answers itself, everybody else asks it.
+/// Middleware that handles the request on the leader and forwards it on a follower.
 pub(super) async fn lead(State(app): Shared, request: Request, next: Next) -> Response {
     let deadline = Instant::now() + LEADER_WITHIN;
     let mut leader = app.group.leader();
@@ -52,7 +52,7 @@ pub(super) async fn lead(State(app): Shared, request: Request, next: Next) -> Re
         return lead_on(&app, request, next).await;
     }
     if was_forwarded(request.headers()) {
-        return Problem::new(Code::NoLeader, "this coordinator does not lead any more").into_response();
+        return Problem::new(Code::NoLeader, "this coordinator is no longer the leader").into_response();
     }
     let (parts, body) = request.into_parts();
     let body = match extract::whole(body).await {
@@ -68,10 +68,10 @@ pub(super) async fn lead(State(app): Shared, request: Request, next: Next) -> Re
                     Ok(answer) => return answer,
                     Err(failure) => failure,
                 };
-                // It was not reached: whoever leads next may be asked the same.
+                // Only connection errors are safe to retry, because the request was never sent.
                 if !failure.is_connect() {
-                    tracing::warn!(error = %failure, %url, "the leader did not answer a request");
-                    return Problem::new(Code::NoLeader, "the leader did not answer: whether it acted is not known")
+                    tracing::warn!(error = %failure, %url, "the leader did not respond to a forwarded request");
+                    return Problem::new(Code::NoLeader, "the leader did not respond: the request may or may not have taken effect")
                         .into_response();
                 }
                 if Instant::now() + AGAIN_AFTER >= deadline {
@@ -84,14 +84,14 @@ pub(super) async fn lead(State(app): Shared, request: Request, next: Next) -> Re
     }
 }
 
-/// Middleware for answers that go on for as long as somebody listens: the leader's is passed on as it comes.
+/// Like [`forward_to_leader`], but streams the response.
 pub(super) async fn lead_stream(State(app): Shared, request: Request, next: Next) -> Response {
     let leader = app.group.leader_after(&Leader::Unknown, Instant::now() + LEADER_WITHIN).await;
     match leader {
         Leader::Own => lead_on(&app, request, next).await,
         Leader::Unknown => nobody().into_response(),
         Leader::Other(..) if was_forwarded(request.headers()) => {
-            Problem::new(Code::NoLeader, "this coordinator does not lead any more").into_response()
+            Problem::new(Code::NoLeader, "this coordinator is no longer the leader").into_response()
         }
         Leader::Other(_, url) => {
             let (parts, _) = request.into_parts();
@@ -110,7 +110,7 @@ pub(super) async fn lead_stream(State(app): Shared, request: Request, next: Next
     }
 }
 
-/// The answer is for whoever asked first, and for the way that it came.
+/// Handles the request here, using the original client's scheme and addresses in the response.
 async fn lead_on(app: &super::App, mut request: Request, next: Next) -> Response {
     let told = request.headers().get(SCHEME).filter(|_| request.headers().contains_key(FORWARDED));
     if let Some(told) = told {
@@ -123,20 +123,20 @@ async fn lead_on(app: &super::App, mut request: Request, next: Next) -> Response
     addresses.lead_on(next.run(request).await)
 }
 
-/// The same for what is answered with a redirect: the body is meant for the server that is redirected to.
+/// Like [`forward_to_leader`], for routes that redirect. Drops the body, which is meant for the redirect target.
 pub(super) async fn lead_unread(state: Shared, request: Request, next: Next) -> Response {
     let (parts, _unread) = request.into_parts();
     lead(state, Request::from_parts(parts, Body::empty()), next).await
 }
 
-/// Whether another coordinator has passed a request on.
+/// Whether another coordinator forwarded the request.
 pub(super) fn was_forwarded(headers: &HeaderMap) -> bool {
     headers.contains_key(FORWARDED)
 }
 
 async fn forward(app: &super::App, leader: &str, parts: &Parts, body: Bytes) -> Result<Response, reqwest::Error> {
     let request = passed_on(app, leader, parts).await;
-    // The error goes to the log, and the address may carry a token.
+    // The error is logged, and the URL may contain a token.
     let sent = request.body(body).timeout(ANSWER_WITHIN).send().await;
     let mut answer = sent.map_err(reqwest::Error::without_url)?;
     let (status, headers) = (answer.status(), end_to_end(&std::mem::take(answer.headers_mut())));
@@ -146,7 +146,7 @@ async fn forward(app: &super::App, leader: &str, parts: &Parts, body: Bytes) -> 
     Ok(response)
 }
 
-/// The same request to the leader, without its body.
+/// Builds the request to the leader, without a body.
 async fn passed_on(app: &super::App, leader: &str, parts: &Parts) -> reqwest::RequestBuilder {
     let path = parts.uri.path_and_query().map_or("/", |path| path.as_str());
     let mut headers = end_to_end(&parts.headers);
@@ -162,7 +162,7 @@ async fn passed_on(app: &super::App, leader: &str, parts: &Parts) -> reqwest::Re
     app.group.peers().pass_on(parts.method.clone(), &format!("{leader}{path}")).headers(headers)
 }
 
-/// The address that a request comes from, or came from before it was passed on; empty where it is not known.
+/// Returns the original client's address without verifying it, or an empty string if it is unknown.
 pub(super) fn peer(parts: &Parts) -> String {
     match parts.headers.get(PEER).filter(|_| was_forwarded(&parts.headers)) {
         Some(told) => told.to_str().unwrap_or_default().to_owned(),
@@ -170,8 +170,7 @@ pub(super) fn peer(parts: &Parts) -> String {
     }
 }
 
-/// The same where nobody may feign another, as far as tokens are checked: whoever says that they pass a request on must be
-/// a server.
+/// Like [`peer`], but with authentication on, trusts a forwarded address only if it comes with a server token.
 pub(super) async fn address(app: &super::App, parts: &Parts) -> String {
     let own = || parts.extensions.get::<Peer>().map(|peer| peer.0.to_string()).unwrap_or_default();
     if !parts.headers.contains_key(FORWARDED) || !app.auth.is_on() {
@@ -193,5 +192,5 @@ fn end_to_end(headers: &HeaderMap) -> HeaderMap {
 }
 
 fn nobody() -> Problem {
-    Problem::new(Code::NoLeader, "no coordinator leads: they are electing one, or fewer than half of them run")
+    Problem::new(Code::NoLeader, "there is no leader: an election is in progress, or too few coordinators are running for a majority")
 }

@@ -1,6 +1,7 @@
-//! `/v1/login`: a name and a password for tokens, and a refresh token for the next ones.
+//! `/v1/login`: exchanges a password or a refresh token for new tokens.
 //!
-//! A refused login tells nothing: who is not there, or shut out, is answered as who has mistyped, and as slowly.
+//! A failed login reveals nothing. Unknown and disabled users get the same response as a wrong password, after the same
+//! delay.
 
 use super::{App, Shared, check, leader};
 use crate::{
@@ -58,7 +59,7 @@ pub(super) async fn login(
     let by = Actor { name: user.to_string(), address };
     match app.group.propose_by(Some(by), Command::Account(command)).await?.accepted() {
         Ok(_) => app.logged_in(&user, refresh).map(axum::Json),
-        // Shut out, or with another password, a moment ago.
+        // The user was just disabled, or the password was just changed.
         Err(problem) if matches!(problem.code, Code::NotFound | Code::Conflict | Code::WrongLogin) => {
             Err(wrong_login())
         }
@@ -73,7 +74,7 @@ pub(super) async fn refresh(
     Json(wanted): Json<Refresh>,
 ) -> Result<axum::Json<LoggedIn>, Problem> {
     app.auth.must_be_on()?;
-    let none = || Problem::new(Code::Unauthorized, "the refresh token counts no more, or is none: log in again");
+    let none = || Problem::new(Code::Unauthorized, "the refresh token is invalid or has expired: log in again");
     let old = RefreshToken::parse(&wanted.refresh_token.0).ok_or_else(none)?;
     app.group.linearize().await?;
     let hash = old.hash();
@@ -81,7 +82,7 @@ pub(super) async fn refresh(
         let known = [&record.refresh, &record.refreshed, &record.overtaken];
         known.into_iter().any(|known| known.as_deref() == Some(hash.as_str()))
     };
-    // What is made up writes nothing to the log.
+    // Reject forged tokens before they cause a write to the raft log.
     let session = app.books(|view| view.get_record::<Sessions>(&old.session))?.filter(is_its_own).ok_or_else(none)?;
     let new = RefreshToken::draw(&old.session);
     let command =
@@ -89,7 +90,7 @@ pub(super) async fn refresh(
     let by = Actor { name: session.user.to_string(), address: leader::address(&app, &parts).await };
     match app.group.propose_by(Some(by), Command::Account(command)).await?.accepted()? {
         Outcome::Stolen { .. } => {
-            let detail = "the refresh token was used before: somebody may have a copy, and the login has ended";
+            let detail = "the refresh token was used before and may have been stolen, so the session has been ended";
             Err(Problem::new(Code::TokenRevoked, detail))
         }
         _ => app.logged_in(&session.user, new).map(axum::Json),
@@ -97,10 +98,10 @@ pub(super) async fn refresh(
 }
 
 impl App {
-    /// Holds a password against a hash, or against none at the same cost; whether it is to be hashed anew.
+    /// Verifies a password, at the same cost if there is no hash. Returns whether it should be rehashed.
     ///
     /// # Errors
-    /// `wrong_login`, or `too_many_requests` where there were too many wrong ones.
+    /// `wrong_login`, or `too_many_requests` after too many failures.
     pub(super) async fn prove_password(
         &self,
         name: &str,
@@ -142,5 +143,5 @@ fn refresh_ends() -> Timestamp {
 }
 
 fn wrong_login() -> Problem {
-    Problem::new(Code::WrongLogin, "name and password do not belong to somebody who may log in")
+    Problem::new(Code::WrongLogin, "wrong name or password, or the account may not log in")
 }

@@ -1,5 +1,5 @@
-//! `/v1/runs/{id}/logs/{stdout|stderr}`: what a run's program writes, from the node that has it, as it comes; where that node
-//! does not answer, the last lines, which stand in the books.
+//! `/v1/runs/{id}/logs/{stdout|stderr}`: streams a run's output from its node. Falls back to the last lines in the
+//! cluster state if the node is unreachable.
 
 use super::{App, Shared, events::UNBUFFERED, runs::no_run};
 use crate::core::{
@@ -21,18 +21,17 @@ use microtome_server::{
 use serde::Deserialize;
 use std::time::Duration;
 
-/// Time in which a node begins to answer.
+/// Timeout for the node's response headers.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
-/// Says that these are the last lines only.
+/// Marks a response that only contains the last lines.
 const CUT: HeaderName = HeaderName::from_static("microtome-log");
 
-/// How much of a log is wanted.
 #[derive(Debug, Deserialize)]
 pub(super) struct LogQuery {
-    /// From this byte on.
+    /// Byte offset to start at.
     #[serde(default)]
     offset: u64,
-    /// Whether the answer goes on until the run has ended.
+    /// Whether to keep streaming until the run ends.
     #[serde(default)]
     follow: bool,
 }
@@ -63,7 +62,8 @@ fn text_headers() -> [(HeaderName, HeaderValue); 2] {
 }
 
 impl App {
-    /// The log as the node has it; none where no node has, or it does not answer.
+    /// Streams the log from the node. Returns `None` if no node has it, or if the run has ended and its node is
+    /// unreachable.
     async fn log_at_node(
         &self,
         id: &RunId,
@@ -82,7 +82,7 @@ impl App {
             Ok(Ok(answer)) if answer.status().is_client_error() => Ok(None),
             Ok(Ok(_)) | Ok(Err(_)) | Err(_) if record.state.is_final() => Ok(None),
             _ => {
-                let detail = format!("the node that carries out run {id} does not answer just now");
+                let detail = format!("the node that executes run {id} is currently unreachable");
                 Err(Problem::new(Code::Unavailable, detail))
             }
         }

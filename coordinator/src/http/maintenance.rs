@@ -1,4 +1,4 @@
-//! `/v1/nodes/{id}/maintenance`: an operator works on a node for a while.
+//! `/v1/nodes/{id}/maintenance`: maintenance windows of nodes.
 
 use super::{Shared, access::By, check};
 use crate::core::{
@@ -16,7 +16,7 @@ use microtome_proto::{
 };
 use microtome_server::extract::{Json, Path, Query};
 
-/// `POST /v1/nodes/{id}/maintenance`: begins it, or gives it another end.
+/// `POST /v1/nodes/{id}/maintenance`: starts maintenance or changes its end time.
 pub(super) async fn begin(
     state: Shared,
     Path(id): Path<NodeId>,
@@ -25,7 +25,7 @@ pub(super) async fn begin(
     Json(wanted): Json<BeginMaintenance>,
 ) -> Result<axum::Json<Maintained>, Problem> {
     if !(1..=MAINTENANCE_S_MAX).contains(&wanted.for_s) {
-        let detail = format!("for_s is {}: a node's maintenance lasts 1 to {MAINTENANCE_S_MAX} seconds", wanted.for_s);
+        let detail = format!("for_s is {}: maintenance must last 1 to {MAINTENANCE_S_MAX} seconds", wanted.for_s);
         return Err(check::bad(detail));
     }
     set(state, id, Some(wanted.for_s), how, by).await
@@ -57,14 +57,14 @@ async fn set(
         .await?;
     let (record, departure) = found.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no node {id}")))?;
     if record.lifecycle == Lifecycle::Removed {
-        return Err(Problem::new(Code::Gone, format!("node {id} was removed from the cluster, for good")));
+        return Err(Problem::new(Code::Gone, format!("node {id} was permanently removed from the cluster")));
     }
     let for_ms = for_s.map(|seconds| seconds * 1_000);
     if !how.dry_run && (for_ms.is_some() || record.maintenance_until.is_some()) {
         app.group.propose_by(by, Command::MaintainNode { node: id.clone(), for_ms }).await?.accepted()?;
         match for_s {
-            Some(seconds) => tracing::info!(node = %id, name = record.name, seconds, "maintenance of a node begins"),
-            None => tracing::info!(node = %id, name = record.name, "maintenance of a node ends"),
+            Some(seconds) => tracing::info!(node = %id, name = record.name, seconds, "node maintenance started"),
+            None => tracing::info!(node = %id, name = record.name, "node maintenance ended"),
         }
     }
     let until = for_ms.map(|ms| Timestamp::now().plus_millis(ms));

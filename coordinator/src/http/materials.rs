@@ -30,27 +30,25 @@ use microtome_server::{
 use serde::Deserialize;
 use std::collections::BTreeSet;
 
-/// What is special about how a material's bytes come.
+/// Upload details that are not part of [`CreateMaterial`].
 #[derive(Debug, Default)]
 pub(super) struct Sending {
-    /// The sender tells the size later, to the node.
+    /// The client sends the size to the node later.
     pub(super) size_deferred: bool,
-    /// It is a part of a file that is put together later, from this sender.
+    /// The uploader, if this is a part for later concatenation.
     pub(super) part_from: Option<String>,
-    /// Whose upload it is.
     pub(super) owner: Option<Owner>,
-    /// Where it belongs, and how long it lives.
     pub(super) terms: Terms,
-    /// Address of its sender, for a message when the upload has ended.
+    /// The uploader's address, notified when the upload ends.
     pub(super) notify: Option<String>,
-    /// What its sender says of it, as it came.
+    /// The `Upload-Metadata` header as received.
     pub(super) metadata: Option<String>,
-    /// Who asks for it.
+    /// Actor for the audit log.
     pub(super) by: Option<Actor>,
 }
 
-/// Which materials are listed: those of a space, or all that the asker may read. `where` may be there several times, see
-/// [`wanted_metadata`].
+/// Selects the materials of one space, or all that the caller may read. The repeatable `where` parameter is parsed by
+/// [`metadata_filter`].
 #[derive(Debug, Deserialize)]
 pub(super) struct ListQuery {
     space: Option<String>,
@@ -58,7 +56,7 @@ pub(super) struct ListQuery {
     cursor: Option<String>,
 }
 
-/// What a material is said to be, checked.
+/// Validated fields of a new material, with defaults applied.
 struct Described {
     request: Option<String>,
     name: String,
@@ -95,19 +93,19 @@ pub(super) async fn list(
     page.map(|page| shown(&client, page))
 }
 
-/// The metadata that listed materials are to have: `where=batch=2412&where=type=raw`.
+/// Parses metadata filters such as `where=batch=2412&where=type=raw`.
 fn wanted_metadata(query: &str) -> Result<Vec<(String, String)>, Problem> {
     let conditions = form_urlencoded::parse(query.as_bytes()).filter(|(name, _)| name == "where");
     let metadata = conditions.map(|(_, condition)| {
         let pair = condition.split_once('=').map(|(key, value)| (key.trim().to_owned(), value.to_owned()));
         pair.ok_or_else(|| {
-            check::bad(format!("where is '{condition}': it must be a key and its value, as 'batch=2412'"))
+            check::bad(format!("where is '{condition}': it must be a key and its value, e.g. 'batch=2412'"))
         })
     });
     let metadata: BTreeSet<_> = metadata.collect::<Result<_, _>>()?;
     match metadata.len() <= METADATA_ENTRIES_MAX {
         true => Ok(metadata.into_iter().collect()),
-        false => Err(check::bad(format!("where is there more than {METADATA_ENTRIES_MAX} times"))),
+        false => Err(check::bad(format!("where is given more than {METADATA_ENTRIES_MAX} times"))),
     }
 }
 
@@ -143,7 +141,7 @@ pub(super) async fn create(
         let location = [(header::LOCATION, format!("/v1/materials/{id}"))];
         return Ok((StatusCode::OK, location, shown(&client, app.material_as_written(&id)?)).into_response());
     }
-    // What nodes make the cluster makes by itself.
+    // Outputs of runs are created by the cluster and have no actor.
     let by = by.filter(|_| wanted.origin.is_none());
     let notify = app.address_of(&asker);
     let sending = Sending { owner, terms, notify, by, ..Sending::default() };
@@ -188,20 +186,20 @@ pub(super) async fn delete(State(app): Shared, Path(id): Path<MaterialId>, By(by
 }
 
 impl App {
-    /// A material as it is shown.
+    /// Returns a material, using a linearizable read.
     pub(super) async fn material(&self, id: &MaterialId) -> Result<Material, Problem> {
         self.group.linearize().await?;
         self.material_as_written(id)
     }
 
-    /// The same behind a write of the caller's, which was applied here when it was answered: what is shown holds it and
-    /// all that was acknowledged before it was asked for, without asking the others once more.
+    /// Returns a material from the local state. After the caller's own write this is up to date without another quorum
+    /// round trip, because that write and all earlier ones have been applied here.
     pub(super) fn material_as_written(&self, id: &MaterialId) -> Result<Material, Problem> {
         let found = self.glance(|scene| scene.material(id))?;
         found.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no material {id}")))
     }
 
-    /// Refuses a part of a file that is put together later, as if it were not there.
+    /// Reports partial uploads as not found.
     pub(super) fn must_be_shown(&self, id: &MaterialId) -> Result<(), Problem> {
         match self.glance(|scene| scene.is_hidden(id))? {
             true => Err(Problem::new(Code::NotFound, format!("there is no material {id}"))),
@@ -209,14 +207,14 @@ impl App {
         }
     }
 
-    /// The address of somebody who only sends files, where messages may go there.
+    /// Returns the notification address in an uploader's token, if it is an allowed recipient.
     pub(super) fn address_of(&self, asker: &Asker) -> Option<String> {
         let to = asker.bearer().and_then(|bearer| bearer.email.as_ref()).map(|email| format!("mailto:{email}"))?;
         let is_understood = self.group.protocol() >= protocol::RECOVERY;
         (is_understood && self.check_notify(std::slice::from_ref(&to)).is_ok()).then_some(to)
     }
 
-    /// Checks what is wanted, makes it, and shows it.
+    /// Validates the request and creates the material.
     pub(super) async fn create(
         &self,
         headers: &HeaderMap,
@@ -249,7 +247,7 @@ impl App {
         Ok((self.material(&created.id).await?, created))
     }
 
-    /// The same for one that is put together from parts, as the header `given` names them.
+    /// Like [`App::create`], for a concatenation of the parts in the `Upload-Concat` header.
     pub(super) async fn join(
         &self,
         headers: &HeaderMap,
@@ -281,7 +279,7 @@ impl App {
         self.material(&id).await
     }
 
-    /// One request with a key at a time.
+    /// Serialises requests with the same idempotency key.
     async fn turn(&self, key: Option<&str>) -> Option<Turn<'_>> {
         match key {
             Some(key) => Some(self.turns.take(key).await),

@@ -1,4 +1,4 @@
-//! `/v1/me` and `/v1/logout`: whoever asks, about themselves.
+//! `/v1/me` and `/v1/logout`: the caller's own account.
 
 use super::{App, Shared, access::By, check, registration::email};
 use crate::{
@@ -60,7 +60,7 @@ pub(super) async fn update(
     patch.display_name.iter().flatten().try_for_each(|name| check::name("display_name", name))?;
     patch.email.iter().flatten().try_for_each(|address| email(address))?;
     app.group.linearize().await?;
-    let not_there = || Problem::new(Code::Conflict, "your token belongs to no user of this cluster: log in first");
+    let not_there = || Problem::new(Code::Conflict, "your token does not belong to a user of this cluster: log in first");
     let user = app.account_of(&asker)?.ok_or_else(not_there)?;
     let record = app.books(|view| view.get_record::<Users>(&user))?.ok_or_else(not_there)?;
     if let Some(identity) = &record.identity {
@@ -68,9 +68,9 @@ pub(super) async fn update(
         return Err(Problem::new(Code::Conflict, detail));
     }
     if patch.email.is_some() {
-        // With the address comes the password: somebody who found an open session must not get both.
+        // The address allows a password reset, so an open session alone must not be enough to change it.
         let Some(password) = &patch.password else {
-            return Err(check::bad("password is missing: whoever changes 'email' sends the present one, too"));
+            return Err(check::bad("password is missing: changing 'email' requires the current password"));
         };
         let address = by.as_ref().map(|by| by.address.clone()).unwrap_or_default();
         app.prove_password(&record.name, &address, password, record.password.as_ref()).await?;
@@ -97,7 +97,7 @@ pub(super) async fn change_password(
     let record = app.books(|view| view.get_record::<Users>(&user))?;
     let record = record.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no user {user}")))?;
     let Some(hash) = &record.password else {
-        return Err(Problem::new(Code::Conflict, format!("{user} has no password here: nothing is changed")));
+        return Err(Problem::new(Code::Conflict, format!("{user} has no local password to change")));
     };
     let address = by.as_ref().map(|by| by.address.clone()).unwrap_or_default();
     app.prove_password(&record.name, &address, &wanted.old, Some(hash)).await?;
@@ -120,14 +120,14 @@ pub(super) async fn logout(
 }
 
 impl App {
-    /// The user who asks, and their session.
+    /// Returns the caller's user and session.
     fn logged_in_as(&self, asker: &Asker) -> Result<(UserId, SessionId), Problem> {
         let session = asker.bearer().and_then(|bearer| bearer.session.clone());
         match (self.principal(asker)?, session) {
             (Principal::User(user), Some(session)) => Ok((user, session)),
             _ => Err(Problem::new(
                 Code::Conflict,
-                "this is no token of a login: it belongs to no user of the cluster's own",
+                "this is not a login token: it does not belong to a local user",
             )),
         }
     }

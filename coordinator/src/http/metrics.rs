@@ -1,4 +1,4 @@
-//! The coordinator's own metrics, read when they are asked for.
+//! Coordinator metrics, collected at scrape time.
 
 use super::App;
 use crate::core::{present::Scene, view::ViewError};
@@ -18,7 +18,7 @@ pub(super) fn register(metrics: &Metrics, app: &Arc<App>) {
     metrics.register(|registry| registry.register_collector(Box::new(gauges)));
 }
 
-/// Knows the server without keeping it alive.
+/// Holds a weak reference so that it does not keep the server alive.
 struct Gauges(Weak<App>);
 
 impl fmt::Debug for Gauges {
@@ -34,25 +34,25 @@ impl Collector for Gauges {
         let leads = app.group.leads_in_term().is_some();
         let mut gauges = vec![
             ("raft_term", "Raft's term", term),
-            ("raft_is_leader", "1 where this coordinator leads", u64::from(leads)),
+            ("raft_is_leader", "1 if this coordinator is the leader", u64::from(leads)),
             ("raft_last_applied", "Index of the last log entry applied", applied),
             ("passwords_hashed", "Passwords hashed since the start", app.passwords.computed()),
         ];
-        // What nodes do is known to the leader only.
+        // Only the leader receives heartbeats.
         let look = |scene: Scene<'_>| Ok::<_, ViewError>((scene.overview()?, scene.observed.clock_offset_max_ms()));
         if leads && let Ok((overview, clocks_ms)) = app.glance(look) {
             gauges.extend([
                 ("nodes", "Nodes that belong to the cluster", overview.nodes),
-                ("nodes_up", "Nodes that answer", overview.nodes_up),
-                ("nodes_clock_offset_max_ms", "Milliseconds that the worst node clock is wrong", clocks_ms),
+                ("nodes_up", "Nodes that are up", overview.nodes_up),
+                ("nodes_clock_offset_max_ms", "Largest clock offset of any node, in milliseconds", clocks_ms),
                 ("materials", "Materials", overview.materials),
                 ("materials_bytes", "Bytes of materials, each counted once", overview.bytes),
             ]);
         }
         if let Some(healing) = app.control.healing_found() {
             gauges.extend([
-                ("healing_materials", "Materials with fewer copies than wanted", healing.materials),
-                ("healing_copies", "Copies under way", healing.copies),
+                ("healing_materials", "Under-replicated materials", healing.materials),
+                ("healing_copies", "Clones in progress", healing.copies),
                 ("healing_bytes_left", "Bytes still to copy", healing.bytes_left),
             ]);
         }

@@ -1,9 +1,9 @@
-//! What a coordinator answers over HTTP.
+//! The coordinator's HTTP API.
 //!
-//! It owns routes, checks of what comes from outside, and the words of refusals. It keeps no state of its own and decides
-//! nothing: it asks `control`, which leads, and `raft`, which writes.
+//! This module contains the routes, input validation and error messages. It leaves state and decisions to `control` and
+//! `raft`.
 //!
-//! Whatever needs the leader goes to the leader, by whomever it was asked (see [`leader`]).
+//! Any coordinator accepts any request and forwards it to the leader if necessary (see [`leader`]).
 
 mod access;
 mod activity;
@@ -73,7 +73,7 @@ use microtome_server::{Auth, Metrics, Tls, routes::assemble};
 use parking_lot::Mutex;
 use std::sync::Arc;
 
-/// What all handlers share.
+/// State shared by all handlers.
 pub(crate) struct App {
     group: Arc<Group>,
     control: Arc<Control>,
@@ -88,7 +88,7 @@ pub(crate) struct App {
     public_urls: public::PublicUrls,
 }
 
-/// A handler's share of [`App`].
+/// Extractor for [`App`].
 type Shared = axum::extract::State<Arc<App>>;
 
 impl App {
@@ -115,13 +115,13 @@ impl App {
         }
     }
 
-    /// Shows what was acknowledged before this call, or says that it cannot.
+    /// Performs a linearizable read, which sees every write acknowledged before the call.
     async fn show<T, E: Into<PresentError>>(&self, look: impl FnOnce(Scene<'_>) -> Result<T, E>) -> Result<T, Problem> {
         self.group.linearize().await?;
         self.glance(look)
     }
 
-    /// The same where many materials have to be looked at.
+    /// Performs an expensive linearizable read on a blocking thread.
     async fn study<T: Send + 'static>(
         &self,
         look: impl FnOnce(Scene<'_>) -> Result<T, ViewError> + Send + 'static,
@@ -130,7 +130,7 @@ impl App {
         self.control.study(look).await.map_err(|error| unreadable(&error))
     }
 
-    /// Shows what this coordinator has applied.
+    /// Reads the locally applied state, which may be stale.
     fn glance<T, E: Into<PresentError>>(&self, look: impl FnOnce(Scene<'_>) -> Result<T, E>) -> Result<T, Problem> {
         self.control.scene(look).map_err(|error| match error.into() {
             PresentError::View(error) => unreadable(&error),
@@ -138,14 +138,14 @@ impl App {
         })
     }
 
-    /// Why there is no cluster yet.
+    /// Explains why the cluster does not exist yet.
     fn unfounded(&self) -> String {
-        self.control.founding_obstacle().unwrap_or_else(|| "the cluster is being founded".to_owned())
+        self.control.founding_obstacle().unwrap_or_else(|| "the cluster is being initialised".to_owned())
     }
 
     fn ready(&self) -> Result<(), String> {
         if !self.group.takes_part() {
-            return Err("it waits for the other coordinators to start".to_owned());
+            return Err("waiting for the other coordinators to start".to_owned());
         }
         if let Some(reason) = self.group.without_majority() {
             return Err(reason.to_owned());
@@ -157,7 +157,7 @@ impl App {
     }
 }
 
-/// The whole server.
+/// Builds the router with all routes.
 pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, console: Router) -> Router {
     let lead = middleware::from_fn_with_state(Arc::clone(app), leader::lead);
     let guard = middleware::from_fn_with_state(Arc::clone(app), access::guard);
@@ -222,10 +222,10 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, console: Router) -> Rout
         .route("/regions/{id}", get(data::material))
         .route_layer(guard.clone())
         .route_layer(lead.clone());
-    // Before the leader is asked: it is not for the bytes that may come along.
+    // Runs before forwarding, so that upload data in the request is not sent to the leader.
     let tus = middleware::from_fn_with_state(Arc::clone(app), uploads::speak_tus);
     let created = Router::new().route("/v1/uploads", post(uploads::create));
-    // Where clients of tusd, and of goup, create theirs.
+    // The creation URL used by clients of tusd and goup.
     let created = created.route("/files/", post(uploads::create));
     let created = created.route_layer(guard.clone()).route_layer(lead.clone()).route_layer(tus);
     let with_bytes = middleware::from_fn_with_state(Arc::clone(app), files::with_bytes);
@@ -244,7 +244,7 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, console: Router) -> Rout
         .route_layer(guard.clone())
         .route_layer(lead_stream);
     let unread = middleware::from_fn_with_state(Arc::clone(app), leader::lead_unread);
-    // Nobody has to be known to ask what tus can do here: it is answered without a look at the books.
+    // tus discovery needs no user, and does not read the cluster state.
     let of_tus = get(data::upload).post(data::upload).patch(data::upload).delete(data::upload);
     let sent_on = Router::new().route("/v1/uploads/{id}", of_tus.route_layer(unread).options(uploads::options));
     let users = Router::new()
@@ -259,7 +259,7 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, console: Router) -> Rout
         .merge(sent_on)
         .layer(middleware::from_fn(never_kept))
         .with_state(Arc::clone(app));
-    // Whoever logs in has no token yet.
+    // Login routes require no token.
     let open = Router::new()
         .route("/v1/login", post(login::login))
         .route("/v1/login/refresh", post(login::refresh))
@@ -291,7 +291,7 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, console: Router) -> Rout
     swift::routes(api.clone(), Arc::clone(&app.group)).merge(api)
 }
 
-/// Answers of the API are true for the moment only.
+/// Adds `Cache-Control: no-store` unless the handler has set the header.
 async fn never_kept(request: Request, next: Next) -> Response {
     let mut response = next.run(request).await;
     response.headers_mut().entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));

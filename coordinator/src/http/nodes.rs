@@ -44,7 +44,7 @@ pub(super) async fn operate(
     let known = Operation::ALL.into_iter().find(|operation| operation.as_str() == act);
     let operation = known.ok_or_else(|| {
         let known = Operation::ALL.map(Operation::as_str).join(", ");
-        Problem::new(Code::NotFound, format!("nothing of this name is done to a node, only {known}"))
+        Problem::new(Code::NotFound, format!("unknown node operation: use one of {known}"))
     })?;
     let node = id.clone();
     let foreseen = app.study(move |scene| operate::foresee(&scene, &node, operation, how)).await?;
@@ -57,10 +57,10 @@ pub(super) async fn operate(
     }
     if operated.changes {
         app.group.propose_by(by, operate::command(&id, operation, how)).await?.accepted()?;
-        tracing::info!(node = %id, name = operated.name, %operation, force = how.force, "an operator's act on a node");
+        tracing::info!(node = %id, name = operated.name, %operation, force = how.force, "node operation applied");
     }
     if operation == Operation::Drain {
-        // It waits for answers of nodes.
+        // Runs in the background because it waits for nodes.
         tokio::spawn(async move { app.control.move_empty_uploads(&id).await });
     }
     Ok(axum::Json(operated))

@@ -1,4 +1,4 @@
-//! The same file is not sent twice.
+//! Avoids uploading the same file twice.
 
 use super::App;
 use crate::core::same::{Sought, same};
@@ -9,7 +9,7 @@ use microtome_proto::{
 use microtome_server::auth::Asker;
 
 impl App {
-    /// A material that is what is wanted already, where its hash is told, and where it is to be.
+    /// Finds an existing material with the announced hash at the requested location.
     pub(super) async fn same_file(
         &self,
         asker: &Asker,

@@ -1,5 +1,5 @@
-//! `/v1/pipelines`: those of the program, and packages that are installed. A package may come with the request: then it
-//! becomes a material first, as any file does.
+//! `/v1/pipelines`: built-in pipelines and installed packages. A package sent in the request body is first stored as a
+//! material.
 
 use super::{
     App, Shared,
@@ -34,13 +34,13 @@ use microtome_server::{
 };
 use std::{sync::Arc, time::Duration};
 
-/// Time in which the upload of a package is made.
+/// Timeout for creating the upload of a package.
 const MADE_WITHIN: Duration = Duration::from_secs(20);
-/// Time for a node to unpack a package of which a document is read first.
+/// Timeout for a document request, which may require the node to unpack the package first.
 const UNPACKED_WITHIN: Duration = Duration::from_secs(60);
-/// A page without scripts, forms and an origin, that loads nothing.
+/// Content security policy that disables scripts, forms, the origin and external resources.
 const INERT: &str = "default-src 'none'; img-src data:; style-src 'unsafe-inline'; sandbox";
-/// Media types of packages that come as they are.
+/// Media types accepted for a raw package body.
 const PACKAGES: [&str; 7] = [
     "application/zip",
     "application/zstd",
@@ -50,7 +50,6 @@ const PACKAGES: [&str; 7] = [
     "application/x-tar",
     "application/octet-stream",
 ];
-/// What a package is called that comes without a name.
 const NAME_DEFAULT: &str = "pipeline";
 
 /// `GET /v1/pipelines`.
@@ -65,7 +64,7 @@ pub(super) async fn show(State(app): Shared, Path(named): Path<String>) -> Resul
     let id = match app.books(|view| choose(view, &named))? {
         Some(Chosen::BuiltIn(name)) => name.to_owned(),
         Some(Chosen::Installed(id, _)) => id.to_string(),
-        // One on its way has no name yet.
+        // A pipeline that is still being installed has no name yet.
         None => named,
     };
     app.pipeline_as_written(&id).map(axum::Json)
@@ -81,7 +80,7 @@ pub(super) async fn install(
     let request = check::idempotency_key(&headers)?;
     let command = Command::Work(Work::Install { request, package: wanted.package });
     let Outcome::Pipeline { pipeline } = app.group.propose_by(by, command).await?.accepted()? else {
-        return Err(Problem::new(Code::Internal, "a command had an outcome that is not its own"));
+        return Err(Problem::new(Code::Internal, "a command returned an unexpected outcome"));
     };
     app.control.wake();
     let shown = app.pipeline_as_written(pipeline.as_str())?;
@@ -94,7 +93,7 @@ pub(super) async fn remove(State(app): Shared, By(by): By, Path(named): Path<Str
     app.group.linearize().await?;
     let pipeline = match app.books(|view| choose(view, &named))? {
         Some(Chosen::BuiltIn(name)) => {
-            return Err(Problem::new(Code::Conflict, format!("'{name}' is part of the program and stays")));
+            return Err(Problem::new(Code::Conflict, format!("'{name}' is built in and cannot be removed")));
         }
         Some(Chosen::Installed(id, _)) => id,
         None => named.parse::<PipelineId>().map_err(|_| unknown(&named))?,
@@ -103,8 +102,8 @@ pub(super) async fn remove(State(app): Shared, By(by): By, Path(named): Path<Str
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// `GET /v1/pipelines/{id}/documents/{*path}`: the icon or a document of a package, from a node that has the package. It came from
-/// somebody else: no browser carries out anything in it, or takes it for a page of this server.
+/// `GET /v1/pipelines/{id}/documents/{*path}`: proxies a package's icon or document from a node. The content is
+/// untrusted, so browsers must not execute it or give it this server's origin.
 pub(super) async fn document(
     State(app): Shared,
     Path((named, path)): Path<(String, String)>,
@@ -133,7 +132,7 @@ pub(super) async fn document(
             return Ok((document_headers(&path), Body::from_stream(answer.bytes_stream())).into_response());
         }
     }
-    Err(Problem::new(Code::Unavailable, format!("no node that holds the package of {id} answers")))
+    Err(Problem::new(Code::Unavailable, format!("no node that holds the package of {id} is reachable")))
 }
 
 fn document_headers(path: &str) -> [(HeaderName, HeaderValue); 5] {
@@ -164,7 +163,7 @@ fn unknown(named: &str) -> Problem {
     Problem::new(Code::NotFound, format!("there is no pipeline '{shown}'"))
 }
 
-/// Middleware: a package that comes along becomes a material, and the request one that names it.
+/// Middleware that stores a package in the body as a material and rewrites the request to refer to it.
 pub(super) async fn with_package(State(app): Shared, request: Request, next: Next) -> Response {
     let kind = request.headers().get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
     let kind = kind.to_owned();
@@ -188,9 +187,9 @@ async fn receive(app: &Arc<App>, parts: &Parts, body: Body, kind: &str) -> Resul
     let asker = Asker::of(&parts.extensions)?;
     let principal = app.principal(asker)?;
     if asker.is_by_books() && !app.books(|view| principal.is_administrator(view))? {
-        return Err(forbidden("only an administrator of the cluster installs pipelines"));
+        return Err(forbidden("only an administrator of the cluster can install pipelines"));
     }
-    // The same request once more needs no second package.
+    // A retry reuses the stored package.
     if let Some(request) = check::idempotency_key(&parts.headers)?
         && let Some(known) = app.books(|view| package_of(view, &request))?
     {
@@ -205,11 +204,11 @@ async fn receive(app: &Arc<App>, parts: &Parts, body: Body, kind: &str) -> Resul
                 return store(app, parts, &name, field).await;
             }
         }
-        return Err(check::bad("no field of the form is a file: the package is missing"));
+        return Err(check::bad("the package is missing: the form has no file field"));
     }
     if !PACKAGES.contains(&kind) {
-        let detail = "a package is named as application/json, or comes as multipart/form-data, application/zip, \
-                      application/gzip, application/x-xz or application/zstd";
+        let detail = "refer to a package with application/json, or send it as multipart/form-data, application/zip, \
+             application/gzip, application/x-xz or application/zstd";
         return Err(Problem::new(Code::UnsupportedMediaType, detail));
     }
     store(app, parts, NAME_DEFAULT, bytes).await
@@ -220,7 +219,7 @@ fn package_of(view: &dyn View, request: &String) -> Result<Option<MaterialId>, V
     Ok(view.get_record::<Pipelines>(&pipeline)?.map(|record| record.package))
 }
 
-/// An upload as anybody makes one, at the leader and in the asker's name.
+/// Uploads the package through the leader's regular tus endpoint, with the caller's token.
 async fn store<S, E>(app: &Arc<App>, parts: &Parts, name: &str, bytes: S) -> Result<MaterialId, Problem>
 where
     S: futures_util::Stream<Item = Result<bytes::Bytes, E>> + Send + 'static,
@@ -244,14 +243,14 @@ where
         return Err(made.json::<Problem>().await.map_err(silent)?);
     }
     let location = made.headers().get(header::LOCATION).and_then(|location| location.to_str().ok());
-    let unnamed = || Problem::new(Code::Internal, "an upload has an address that is none");
+    let unnamed = || Problem::new(Code::Internal, "the upload URL is invalid");
     let upload = location.ok_or_else(unnamed)?.to_owned();
     let id: MaterialId = upload.rsplit('/').next().and_then(|id| id.parse().ok()).ok_or_else(unnamed)?;
     let transfer =
         Transfer { app: Arc::clone(app), url: format!("{upload}{query}"), token, id: id.clone(), length: None };
-    // Who sends may go away: what becomes of the upload then is for this to see to.
+    // Spawned so that the upload is completed or aborted even if the client disconnects.
     let sent = tokio::spawn(transfer.run(bytes)).await;
-    sent.map_err(|_| Problem::new(Code::Internal, "passing the bytes on failed"))??;
+    sent.map_err(|_| Problem::new(Code::Internal, "forwarding the upload failed"))??;
     Ok(id)
 }
 
@@ -260,7 +259,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn documents_are_never_carried_out() {
+    fn documents_are_sandboxed() {
         for (path, media_type, disposition) in [
             ("README.md", "text/markdown; charset=utf-8", "inline"),
             ("docs/page.html", "text/html; charset=utf-8", "inline"),

@@ -1,4 +1,4 @@
-//! Public addresses: which base URLs clients get for the base URLs that servers use.
+//! Maps the servers' internal base URLs to the public ones that clients use.
 
 use super::App;
 use crate::core::{tables::Nodes, view::Typed as _};
@@ -12,27 +12,27 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// The coordinator that a client asked, where another one has passed the request on: its base URL for servers and the client's,
-/// with a space between them.
+/// On a forwarded request, the coordinator that the client contacted: its internal URL, a space, and the URL that the
+/// client used.
 pub(super) const ENTRY_COORDINATOR: HeaderName = HeaderName::from_static("microtome-asked");
-/// How long the nodes' public addresses are kept before the cluster state is read again.
+/// How long the public URLs are cached.
 const KEPT_FOR: Duration = Duration::from_secs(1);
 
 type Urls = Arc<BTreeMap<String, String>>;
 
-/// The public base URLs that were read last, by the base URLs that servers use.
+/// Cache of public base URLs by internal URL.
 #[derive(Debug, Default)]
 pub(super) struct PublicUrls(Mutex<Option<(Instant, Urls)>>);
 
 impl PublicUrls {
-    /// A node has registered: what was read is not true any more.
+    /// Clears the cache. Called when a node registers.
     pub(super) fn forget(&self) {
         *self.0.lock() = None;
     }
 }
 
 impl App {
-    /// All public base URLs, by the base URLs that servers use.
+    /// Returns all public base URLs by internal URL.
     pub(super) fn public_urls(&self) -> Urls {
         let mut kept = self.public_urls.0.lock();
         if let Some((read, urls)) = &*kept
@@ -63,13 +63,13 @@ impl App {
         urls
     }
 
-    /// The public base URLs of these servers, by the ones that servers use.
+    /// Returns the public base URLs of `servers` by internal URL.
     pub(super) fn public_urls_of<'a>(&self, servers: impl IntoIterator<Item = &'a String>) -> BTreeMap<String, String> {
         let public = self.public_urls();
         servers.into_iter().filter_map(|url| Some((url.clone(), public.get(url)?.clone()))).collect()
     }
 
-    /// The addresses for whoever sent a request with these headers; servers go on using their own.
+    /// Returns the address mapping for a request's client. Servers keep using internal URLs.
     pub(super) fn client_addresses(
         &self,
         headers: &HeaderMap,
@@ -82,7 +82,7 @@ impl App {
         ClientAddresses { scheme, public: self.public_urls(), asked: self.asked(headers, extensions) }
     }
 
-    /// The coordinator that was asked, by its base URL for servers and by the one that the client used.
+    /// Returns the internal and the client-facing URL of the coordinator that the client contacted.
     pub(super) fn asked(&self, headers: &HeaderMap, extensions: &Extensions) -> Option<(String, String)> {
         if super::leader::was_forwarded(headers) {
             let (own, public) = headers.get(ENTRY_COORDINATOR)?.to_str().ok()?.split_once(' ')?;
@@ -93,7 +93,7 @@ impl App {
         Some((self.own_url(), format!("{}://{host}", Scheme::of(extensions).as_str())))
     }
 
-    /// The same as a header's value, for the coordinator that a request is passed on to.
+    /// Returns the [`ENTRY_COORDINATOR`] value for a forwarded request.
     pub(super) fn asked_header(&self, headers: &HeaderMap, extensions: &Extensions) -> Option<HeaderValue> {
         let (own, public) = self.asked(headers, extensions)?;
         HeaderValue::try_from(format!("{own} {public}")).ok()

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::{io, sync::Arc};
 use tokio::task::spawn_blocking;
 
-/// Largest message, in bytes: one entry of any size that the API lets in, or many small ones.
+/// Maximum message size in bytes. Fits the largest entry that the API accepts, or many small ones.
 const MESSAGE_LEN_MAX: usize = 32 << 20;
 
 pub(super) fn routes() -> Router<Arc<App>> {
@@ -33,7 +33,7 @@ pub(super) fn routes() -> Router<Arc<App>> {
         .route("/internal/v1/raft/snapshot", post(snapshot))
 }
 
-/// The query of [`standing`].
+/// The query of [`status`].
 #[derive(Debug, Deserialize)]
 struct Asked {
     of: CoordinatorId,
@@ -81,12 +81,12 @@ async fn snapshot(State(app): Shared, headers: HeaderMap, body: Body) -> Result<
 }
 
 impl App {
-    /// Reads a message, if it is meant for this coordinator of this cluster, and if this one takes part.
+    /// Checks a message's recipient and parses it.
     async fn message<T: DeserializeOwned>(&self, request: Request) -> Result<T, Problem> {
         self.meant_for_us(request.headers())?;
         let bytes = axum::body::to_bytes(request.into_body(), MESSAGE_LEN_MAX).await;
-        let bytes = bytes.map_err(|error| Problem::new(Code::TooLarge, format!("the message: {error}")))?;
-        serde_json::from_slice(&bytes).map_err(|error| Problem::new(Code::BadRequest, format!("the message: {error}")))
+        let bytes = bytes.map_err(|error| Problem::new(Code::TooLarge, format!("cannot read the message: {error}")))?;
+        serde_json::from_slice(&bytes).map_err(|error| Problem::new(Code::BadRequest, format!("invalid message: {error}")))
     }
 
     fn meant_for_us(&self, headers: &HeaderMap) -> Result<(), Problem> {
@@ -98,25 +98,26 @@ impl App {
         if let (Some(theirs), Some(ours)) = (text(CLUSTER), self.group.peers().cluster())
             && theirs != ours.as_str()
         {
-            tracing::warn!(%ours, theirs, "a coordinator of another cluster was refused");
+            tracing::warn!(%ours, theirs, "a coordinator of another cluster was rejected");
             return Err(Problem::new(Code::WrongCluster, format!("coordinator {own} belongs to cluster {ours}")));
         }
-        // One that knows its cluster has a state, and says of which lineage it is.
+        // A sender that knows its cluster has a state, and sends that state's lineage.
         if let (Some(ours), true) = (self.group.lineage(), headers.contains_key(CLUSTER))
             && ours.as_deref() != text(LINEAGE)
         {
             let detail = format!(
-                "the cluster's state was restored since, and coordinator {own} has another one than the sender: if the sender's \
-                 is the old one, start it with another data folder and add it with 'microtome coordinators add'"
+                "the cluster state was restored, and coordinator {own} has a different state than the sender: if the \
+                 sender's is the old one, start it with a new data folder and add it with 'microtome coordinators \
+                 add'"
             );
-            tracing::warn!(detail, "a coordinator with another state was refused");
+            tracing::warn!(detail, "rejected a coordinator with a different state");
             return Err(Problem::new(Code::WrongCluster, detail));
         }
         let theirs = text(PROTOCOL).and_then(|protocol| protocol.parse().ok()).unwrap_or_else(protocol::untold);
         let ours = self.group.peers().protocol;
         if !protocol::work_together(theirs, ours) {
             let detail = format!("coordinator {own} speaks protocol {ours}, the sender {theirs}");
-            tracing::warn!(detail, "a coordinator whose version is too far away was refused");
+            tracing::warn!(detail, "rejected a coordinator with an incompatible version");
             return Err(Problem::new(Code::VersionGap, detail));
         }
         if !self.group.takes_part() {

@@ -1,4 +1,5 @@
-//! `/v1/recovery`: files on nodes that the cluster does not know; and the descriptions that nodes keep beside copies.
+//! `/v1/recovery`: files on nodes that are missing from the cluster state. Also serves the descriptions that nodes
+//! store with their replicas.
 
 use super::{App, Shared, access::By, check};
 use crate::control::recovery::Recovering;
@@ -39,7 +40,7 @@ pub(super) async fn recover(
         }
         false => app.control.delete_unknown(wanted.delete, by).await?,
     };
-    // Copies that lack are made.
+    // Adopted materials may need more replicas.
     app.control.wake();
     Ok(axum::Json(page))
 }
@@ -58,7 +59,7 @@ pub(super) async fn descriptions(
 }
 
 impl App {
-    /// Logs that a node holds copies that the cluster does not know, when their number has grown.
+    /// Logs a warning when a node's number of unknown replicas grows.
     pub(super) fn log_unknown(&self, node: &NodeId, report: &NodeReport) {
         let copies = report.unknown_copies;
         let before = self.control.hear(|observed| observed.seen(node).map_or(0, |seen| seen.report.unknown_copies));
@@ -66,7 +67,7 @@ impl App {
             tracing::warn!(
                 %node,
                 copies,
-                "a node holds copies that belong to no known material; they are kept: 'microtome recover --dry-run' lists them"
+                "a node holds replicas that belong to no known material; they are kept: 'microtome recover --dry-run' lists them"
             );
         }
     }

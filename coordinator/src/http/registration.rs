@@ -1,7 +1,7 @@
-//! `/v1/register`, `/v1/login/forgotten` and `/v1/login/reset`: people get an account, or a new password, without anybody's help.
+//! `/v1/register`, `/v1/login/forgotten` and `/v1/login/reset`: self-service registration and password reset.
 //!
-//! Callers need no token. Without a link or an invitation the answer does not tell whether there is an account, and takes as
-//! long where there is none.
+//! No token is required. Without a link or an invitation, neither the response nor its timing reveals whether an
+//! account exists.
 
 use super::{App, Shared, check, leader, never_kept, users::unexpected};
 use crate::{
@@ -37,10 +37,10 @@ use std::sync::Arc;
 const REGISTRATION_LINK_S: u64 = 86_400;
 /// How long a link to set a new password is valid, in seconds.
 const RESET_LINK_S: u64 = 3_600;
-/// Most accounts with the same e-mail address that get a link at once.
+/// Maximum number of reset links sent at once for accounts that share an e-mail address.
 const RESET_LINKS_MAX: usize = 5;
 
-/// What registering needs of the leader's memory, and the way to the mail server.
+/// Mailer and rate limiter for registrations.
 pub(super) struct Registrations {
     pub(super) letters: Letters,
     attempts: Mutex<Attempts>,
@@ -103,7 +103,7 @@ async fn register(State(app): Shared, parts: Parts, Json(wanted): Json<Register>
             }
         },
     }
-    // The address that a link was sent to is the one that was proven.
+    // Keep the address that the link has verified.
     if !new.by_mail {
         new.email = wanted.email.or(new.email);
     }
@@ -114,7 +114,7 @@ async fn register(State(app): Shared, parts: Parts, Json(wanted): Json<Register>
     let has_token = wanted.token.is_some();
     let made = app.propose_for_people(Some(by), PeopleCommand::Add(Box::new(new))).await;
     match made {
-        // Whoever needs no token to register could try out names.
+        // Respond identically without a token, to prevent user name enumeration.
         Ok(_) if !has_token => Ok(StatusCode::ACCEPTED.into_response()),
         Err(problem) if !has_token && problem.code == Code::Conflict => Ok(StatusCode::ACCEPTED.into_response()),
         Err(problem) => Err(problem),
@@ -141,7 +141,7 @@ async fn register_by_mail(
     }
     if !accounts.allows(&wanted.email) {
         let domains = accounts.mail_domains.join(", ");
-        return Err(Problem::new(Code::Forbidden, format!("only addresses of these domains register here: {domains}")));
+        return Err(Problem::new(Code::Forbidden, format!("only addresses in these domains can register here: {domains}")));
     }
     app.must_reach(&wanted.email)?;
     let address = leader::address(&app, &parts).await;
@@ -174,14 +174,14 @@ async fn reset(State(app): Shared, parts: Parts, Json(wanted): Json<ResetPasswor
     app.auth.must_be_on()?;
     check::password(&wanted.password)?;
     let used = || {
-        Problem::new(Code::TokenRevoked, "the link was used, or the password was changed since: ask for another one")
+        Problem::new(Code::TokenRevoked, "the link was already used, or the password has changed since: request a new one")
     };
     let link = app.auth.check_link(&wanted.token.0, Purpose::PasswordReset)?;
     let (Ok(user), Some(proven)) = (link.sub.parse::<UserId>(), link.proof) else { return Err(used()) };
     let address = leader::address(&app, &parts).await;
     app.group.linearize().await?;
     let record = app.books(|view| view.get_record::<Users>(&user))?.ok_or_else(used)?;
-    // A used link costs no hash.
+    // Reject a used link before the expensive hash.
     if record.password.as_ref().is_none_or(|hash| proof(hash).0 != proven) {
         return Err(used());
     }
@@ -190,7 +190,7 @@ async fn reset(State(app): Shared, parts: Parts, Json(wanted): Json<ResetPasswor
     let by = Actor { name: user.to_string(), address: address.clone() };
     match app.propose_for_people(Some(by), command).await {
         Ok(_) => {
-            // Wrong passwords before do not keep the user out now.
+            // Reset the rate limit for failed logins.
             app.attempts.lock().succeeded(&record.name, &address);
             Ok(StatusCode::NO_CONTENT)
         }
@@ -199,7 +199,7 @@ async fn reset(State(app): Shared, parts: Parts, Json(wanted): Json<ResetPasswor
     }
 }
 
-/// Does what depends on whether there is an account after the answer, whose time would tell it.
+/// Runs `send` in the background, so that the response time does not reveal whether an account exists.
 fn in_background(send: impl FnOnce() -> Result<(), Problem> + Send + 'static) {
     tokio::spawn(async move {
         if let Err(problem) = send() {
@@ -212,8 +212,8 @@ impl App {
     fn send_registration_link(&self, email: &str) -> Result<(), Problem> {
         let text = match self.glance(|scene| scene.users_with_email(email))?.first() {
             Some((_, user)) => format!(
-                "Somebody asked to register with this e-mail address.\n\nThere is an account already: its name is {}. If you \
-                 forgot the password, ask for a new one at\n{}\n",
+                "We received a request to register with this e-mail address.\n\nIt already belongs to the account \
+                 {}. If you forgot the password, request a new one at\n{}\n",
                 user.name,
                 self.page()
             ),
@@ -242,7 +242,7 @@ impl App {
             let token = self.auth.link_token(&Link { proof: Some(proof(hash).0), ..link })?;
             let text = format!(
                 "To set a new password for the account {}, open this link within an hour:\n\n{}\n\nor run:\n\n    microtome \
-                 passwd --reset {token}\n\nIf you did not ask for it, ignore this e-mail: the password stays as it is.\n",
+                 passwd --reset {token}\n\nIf you did not ask for it, ignore this e-mail: your password will not change.\n",
                 user.name,
                 self.link("reset", &token)
             );
@@ -268,12 +268,12 @@ impl App {
         format!("{}/", url.trim_end_matches('/'))
     }
 
-    /// A link to the web page. The token stands behind `#`: browsers send that to no server.
+    /// Builds a link to the web page. The token is in the fragment, which browsers do not send to servers.
     pub(super) fn link(&self, kind: &str, token: &str) -> String {
         format!("{}#{kind}={token}", self.page())
     }
 
-    /// Refuses addresses that no e-mail can be sent to.
+    /// Checks that e-mail can be sent to the address.
     pub(super) fn must_reach(&self, email: &str) -> Result<(), Problem> {
         if !self.registrations.letters.can_send() {
             return Err(no_mail_server("ask an administrator of the cluster"));
@@ -281,10 +281,10 @@ impl App {
         messages::check(&[format!("mailto:{email}")], &self.config.messages).map_err(check::bad)
     }
 
-    /// Counts a registration, or an e-mail to somebody, and refuses it where there were too many.
+    /// Applies the rate limit for registrations and account e-mails.
     pub(super) fn count_registration(&self, name: &str, address: &str) -> Result<(), Problem> {
         self.registrations.attempts.lock().begin(name, address, self.control.now_ms()).map_err(|wait_s| {
-            tracing::warn!(target: "audit", name, address, wait_s, "a registration was refused: there were too many");
+            tracing::warn!(target: "audit", name, address, wait_s, "a registration was refused: too many attempts");
             let detail = format!("too many requests for this account or from this address: try again in {wait_s} s");
             Problem { retry_after_s: Some(wait_s), ..Problem::new(Code::TooManyRequests, detail) }
         })
@@ -292,7 +292,7 @@ impl App {
 
     fn not_open(&self) -> Problem {
         let detail = match self.config.accounts.registration {
-            RegistrationMode::Closed => "nobody registers here: ask an administrator of the cluster for an account",
+            RegistrationMode::Closed => "registration is closed: ask an administrator of the cluster for an account",
             RegistrationMode::Invitation => "registering needs an invitation: send its 'token'",
             RegistrationMode::Domain | RegistrationMode::Open => {
                 "registering needs an invitation, or the link of POST /v1/register/mail: send its 'token'"
@@ -302,7 +302,7 @@ impl App {
     }
 }
 
-/// An e-mail address.
+/// Validates an e-mail address.
 pub(super) fn email(text: &str) -> Result<(), Problem> {
     match is_email(text) {
         true => Ok(()),

@@ -94,7 +94,7 @@ pub(super) async fn create(
         manner: Manner { priority: wanted.priority, notify: wanted.notify, to, ..manner },
     };
     let Outcome::Run { run } = app.group.propose_by(by, command).await?.accepted()? else {
-        return Err(Problem::new(Code::Internal, "a command had an outcome that is not its own"));
+        return Err(Problem::new(Code::Internal, "a command returned an unexpected outcome"));
     };
     app.control.wake();
     let run = app.run_as_written(&run)?;
@@ -132,7 +132,7 @@ pub(super) async fn cancel(
 }
 
 impl App {
-    /// Halts a run, lets it go on or ends it, and tells the nodes that are at it.
+    /// Pauses, resumes or cancels a run and notifies its nodes.
     async fn change_run(
         &self,
         asker: &Asker,
@@ -142,14 +142,15 @@ impl App {
     ) -> Result<axum::Json<Run>, Problem> {
         self.group.linearize().await?;
         if !self.rights_on_run(asker, id)?.change {
-            return Err(forbidden("only who submitted a run, or may change all its inputs, halts or ends it"));
+            return Err(forbidden("to pause, resume or cancel a run, you must have submitted it or be allowed to change all its inputs"));
         }
         self.group.propose_by(by, command).await?.accepted()?;
         self.tell_doers(id)?;
         self.run_as_written(id).map(axum::Json)
     }
 
-    /// What is meant by a pipeline's name, and how a run of it is carried out with these inputs and parameters.
+    /// Resolves a pipeline name and validates the inputs and parameters. Returns the pipeline's title and the run
+    /// options.
     pub(super) fn pipeline(
         &self,
         named: &str,
@@ -162,14 +163,13 @@ impl App {
         let (Inputs { min, max }, count) = (pipeline.inputs(), inputs.len());
         if count < min as usize || count > max as usize {
             let wanted = if min == max { min.to_string() } else { format!("{min} to {max}") };
-            return Err(bad_run(format!("{count} inputs: a run of '{}' has {wanted}", pipeline.title())));
+            return Err(bad_run(format!("{count} inputs: a run of '{}' takes {wanted}", pipeline.title())));
         }
         self.books(|view| pipeline.fits(view, inputs, parameters))?.map_err(bad_run)?;
         let manner = self.books(|view| pipeline.manner(view, parameters, parts))?.map_err(bad_run)?;
         Ok((pipeline.title(), manner))
     }
 
-    /// The pipeline that is meant by a name.
     pub(super) fn chosen(&self, named: &str) -> Result<Chosen, Problem> {
         self.books(|view| choose(view, named))?.ok_or_else(|| {
             let shown: String = named.chars().filter(|char| !char.is_control()).take(60).collect();
@@ -177,12 +177,12 @@ impl App {
         })
     }
 
-    /// Refuses those to whom nothing may be sent.
+    /// Checks that all notification recipients are allowed.
     pub(super) fn check_notify(&self, notify: &[String]) -> Result<(), Problem> {
         messages::check(notify, &self.config.messages).map_err(check::bad)
     }
 
-    /// The nodes that a run, or its parts, are on have something to do.
+    /// Notifies the nodes of a run and of its shards.
     fn tell_doers(&self, run: &RunId) -> Result<(), Problem> {
         let nodes = self.books(|view| {
             let Some(record) = view.get_record::<Runs>(run)? else { return Ok(Vec::new()) };
@@ -197,13 +197,13 @@ impl App {
         Ok(())
     }
 
-    /// Whether something was asked for under the same key before.
+    /// Whether the idempotency key has been used before.
     pub(super) fn is_known(&self, request: Option<&String>) -> Result<bool, Problem> {
         let Some(request) = request else { return Ok(false) };
         self.books(|view| Ok(view.get_record::<Requests>(request)?.is_some()))
     }
 
-    /// Refuses so many more runs where too many wait.
+    /// Checks that the queue can take `more` runs.
     pub(super) fn check_waiting(&self, more: usize) -> Result<(), Problem> {
         let is_full =
             self.books(|view| Ok(view.scan_keys::<WaitingRuns>(&[], None).nth(RUNS_WAITING_MAX - more).is_some()))?;
@@ -211,18 +211,18 @@ impl App {
             return Ok(());
         }
         let detail =
-            format!("{more} more would be over {RUNS_WAITING_MAX} runs that wait for a node: cancel some, or wait");
+            format!("{more} more would exceed the limit of {RUNS_WAITING_MAX} queued runs: cancel some, or wait");
         Err(Problem::new(Code::TooManyRequests, detail))
     }
 
-    /// A run that its asker may see.
+    /// Returns a run if the caller may read it.
     async fn run(&self, asker: &Asker, id: &RunId) -> Result<Run, Problem> {
         self.group.linearize().await?;
         self.rights_on_run(asker, id)?;
         self.run_as_written(id)
     }
 
-    /// What an asker may do to a run; without any right it is not there.
+    /// Returns the caller's rights on a run. Without read access, the run is reported as not found.
     pub(super) fn rights_on_run(&self, asker: &Asker, id: &RunId) -> Result<Rights, Problem> {
         let principal = self.principal(asker)?;
         let rights = self.books(|view| match view.get_record::<Runs>(id)? {
@@ -232,7 +232,7 @@ impl App {
         rights.filter(|rights| rights.read).ok_or_else(|| no_run(id))
     }
 
-    /// Whoever runs a program on materials reads them.
+    /// Requires read access to all inputs.
     pub(super) fn must_read_all(&self, principal: &Principal, inputs: &[MaterialId]) -> Result<(), Problem> {
         for input in inputs {
             if self.rights_on(principal, input)?.is_some_and(|rights| !rights.read) {
@@ -242,7 +242,7 @@ impl App {
         Ok(())
     }
 
-    /// The same behind a write of the caller's, see [`App::material_as_written`].
+    /// Returns a run from the local state. See [`App::local_material`].
     fn run_as_written(&self, id: &RunId) -> Result<Run, Problem> {
         let found = self.glance(|scene| scene.run(id))?;
         found.ok_or_else(|| no_run(id))
@@ -263,7 +263,6 @@ fn check_run(wanted: &CreateRun) -> Result<(), Problem> {
     check_object("parameters", &wanted.parameters)
 }
 
-/// How urgent something is.
 pub(super) fn check_priority(priority: i8) -> Result<(), Problem> {
     match (-PRIORITY_MAX..=PRIORITY_MAX).contains(&priority) {
         true => Ok(()),
@@ -271,21 +270,21 @@ pub(super) fn check_priority(priority: i8) -> Result<(), Problem> {
     }
 }
 
-/// Materials that are named, none twice.
+/// Rejects duplicate inputs.
 pub(super) fn check_inputs(inputs: &[MaterialId]) -> Result<(), Problem> {
     let mut seen = BTreeSet::new();
     match inputs.iter().find(|input| !seen.insert(*input)) {
-        Some(twice) => Err(Problem::new(Code::BadRun, format!("{twice} is an input twice"))),
+        Some(twice) => Err(Problem::new(Code::BadRun, format!("{twice} is listed twice as an input"))),
         None => Ok(()),
     }
 }
 
-/// A JSON object from outside that is kept in the books.
+/// Validates a client's JSON object before it is stored in the cluster state.
 pub(super) fn check_object(what: &str, value: &serde_json::Value) -> Result<(), Problem> {
     check_sized(what, value, RUN_PARAMETERS_LEN_MAX)
 }
 
-/// The same of at most so many bytes.
+/// Like [`check_object`], with a custom size limit in bytes.
 pub(super) fn check_sized(what: &str, value: &serde_json::Value, len_max: usize) -> Result<(), Problem> {
     let len = serde_json::to_vec(value).map_or(usize::MAX, |text| text.len());
     if !value.is_object() {
@@ -294,8 +293,8 @@ pub(super) fn check_sized(what: &str, value: &serde_json::Value, len_max: usize)
     if len > len_max {
         return Err(Problem::new(Code::TooLarge, format!("{what} has {len} bytes: at most {len_max}")));
     }
-    // serde_json writes any depth and reads 128: what is deeper, with the log's own levels around it, could be written
-    // to the log and never be read again.
+    // serde_json writes any depth but reads only 128 levels, including those of the log entry. A deeper value would
+    // make the log unreadable.
     if depth(value) > RUN_PARAMETERS_DEPTH_MAX {
         let detail = format!("{what} is nested deeper than {RUN_PARAMETERS_DEPTH_MAX} levels");
         return Err(Problem::new(Code::BadRun, detail));
@@ -317,7 +316,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn runs_that_do_not_fit_are_refused_with_the_reason() {
+    fn invalid_runs_are_rejected_with_a_reason() {
         let input: MaterialId = "m-0000000001".parse().unwrap();
         let fits = CreateRun::of("tissue", vec![input.clone()]);
         assert!(check_run(&fits).is_ok());

@@ -1,4 +1,4 @@
-//! `/v1/schedules`: batches that begin by the calendar.
+//! `/v1/schedules`: batches that start automatically.
 
 use super::{App, Shared, access::By, check};
 use crate::{
@@ -64,14 +64,14 @@ pub(super) async fn create(
     wanted.batch = app.with_stored_places(&asker, wanted.batch)?;
     app.check_batch(&app.principal(&asker)?, &wanted.batch)?;
     if let Some(other) = app.books(|view| leads_back(view, &wanted))? {
-        let detail = format!("it would begin again and again by itself: what it makes leads back to it by {other}");
+        let detail = format!("the schedule would loop: its outputs trigger it again through {other}");
         return Err(Problem::new(Code::Conflict, detail));
     }
     app.must_be_there(&wanted.batch.inputs)?;
     let request = check::idempotency_key(&headers)?;
     let command = Work::Schedule { request, wanted: Box::new(wanted), owner: asker.owner(), next_at };
     let Outcome::Schedule { schedule } = app.group.propose_by(by, Command::Work(command)).await?.accepted()? else {
-        return Err(Problem::new(Code::Internal, "a command had an outcome that is not its own"));
+        return Err(Problem::new(Code::Internal, "a command returned an unexpected outcome"));
     };
     let location = format!("/v1/schedules/{schedule}");
     let shown = app.schedule_as_written(&schedule)?;
@@ -109,7 +109,7 @@ pub(super) async fn delete(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// `POST /v1/schedules/{id}/run`: now, whatever the calendar says.
+/// `POST /v1/schedules/{id}/run`: fires the schedule immediately.
 pub(super) async fn run(
     State(app): Shared,
     Extension(asker): Extension<Asker>,
@@ -127,7 +127,7 @@ pub(super) async fn run(
 }
 
 impl App {
-    /// What was never there no schedule waits for.
+    /// Checks that all inputs exist.
     fn must_be_there(&self, inputs: &[MaterialId]) -> Result<(), Problem> {
         let missing = self.books(|view| {
             for input in inputs {
@@ -140,7 +140,7 @@ impl App {
         missing.map_or(Ok(()), |id| Err(Problem::new(Code::NotFound, format!("there is no material {id}"))))
     }
 
-    /// Somebody else's schedule is not there.
+    /// Reports other users' schedules as not found.
     fn own_schedule(&self, asker: &Asker, id: &ScheduleId) -> Result<ScheduleRecord, Problem> {
         let principal = self.principal(asker)?;
         let own = self.books(|view| match view.get_record::<Schedules>(id)? {
@@ -157,23 +157,24 @@ impl App {
     }
 }
 
-/// When a schedule begins something first: one that waits for files begins with those that are there; one that waits for another
-/// schedule does at no certain time.
+/// Returns the first time at which a schedule fires. An `on_arrival` schedule fires immediately for the existing files.
+/// An `after` schedule has no fixed time.
 fn first_time(wanted: &CreateSchedule) -> Result<Option<Timestamp>, String> {
     match (wanted.cron.is_empty(), wanted.on_arrival, wanted.after.is_some()) {
         (false, false, false) => match calendar::next(&wanted.cron, Timestamp::now())? {
-            None => Err(format!("'{}' is a time that never comes", wanted.cron)),
+            None => Err(format!("'{}' never matches a date", wanted.cron)),
             next_at => Ok(next_at),
         },
         (true, true, false) if wanted.batch.force => {
-            Err("'force' is there, and 'on_arrival': each new file would have all others worked on again".to_owned())
+            Err("'force' cannot be combined with 'on_arrival': each new file would cause all others to be processed \
+                 again".to_owned())
         }
         (true, true, false) if wanted.batch.space.is_none() => {
-            Err("'on_arrival' is there, and the batch has no 'space' in which files arrive".to_owned())
+            Err("'on_arrival' requires a 'space' in the batch".to_owned())
         }
         (true, true, false) => Ok(Some(Timestamp::now())),
         (true, false, true) => Ok(None),
-        _ => Err("one of 'cron', 'on_arrival' and 'after' says when it begins".to_owned()),
+        _ => Err("exactly one of 'cron', 'on_arrival' and 'after' is required".to_owned()),
     }
 }
 

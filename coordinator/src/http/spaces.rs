@@ -1,4 +1,4 @@
-//! `/v1/spaces`: what spaces there are, for whom, and how much they hold.
+//! `/v1/spaces`: spaces, their members and their usage.
 
 use super::{
     App, Shared,
@@ -50,7 +50,7 @@ pub(super) async fn show(
     let name = app.stored_space(&asker, &name)?;
     let (principal, rights) = app.rights_in(&asker, &name)?;
     if rights == SpaceRights::default() {
-        // Whether it is there is told to those who have to do with it.
+        // Do not reveal whether the space exists to callers without rights in it.
         return Err(if principal == Principal::Nobody { denied(&principal, "") } else { not_there(&name) });
     }
     app.space(&name, rights).map(axum::Json)
@@ -66,7 +66,7 @@ pub(super) async fn put(
 ) -> Result<Response, Problem> {
     check::space_name(&name)?;
     app.group.linearize().await?;
-    app.must_administer(&asker, "describe spaces")?;
+    app.must_administer(&asker, "configure spaces")?;
     let name = app.stored_space(&asker, &name)?;
     let is_new = app.books(|view| view.get_record::<Spaces>(&name))?.is_none();
     let space = app.describe(name, description, true, by).await?;
@@ -90,9 +90,9 @@ pub(super) async fn patch(
             return Err(not_there(&name));
         }
         if rights.manage {
-            app.must_administer(&asker, "change more of a space than its members")?;
+            app.must_administer(&asker, "change settings of a space other than its members")?;
         } else {
-            return Err(denied(&principal, "only a manager of the space says who its members are"));
+            return Err(denied(&principal, "only a manager of the space can change its members"));
         }
     }
     app.describe(name, patch, false, by).await.map(axum::Json)
@@ -110,7 +110,7 @@ pub(super) async fn tell_arrival(
     check::file_key(notice.prefix.trim_end_matches('/'))?;
     app.check_notify(&notice.notify)?;
     if notice.notify.is_empty() {
-        return Err(check::bad("'notify' names nobody to be told"));
+        return Err(check::bad("'notify' must contain at least one recipient"));
     }
     app.group.linearize().await?;
     let space = app.stored_space(&asker, &name)?;
@@ -120,7 +120,7 @@ pub(super) async fn tell_arrival(
     }
     let prefix = keys::text(&space).into_iter().chain(notice.prefix.bytes()).collect::<Vec<_>>();
     if app.books(|view| Ok(view.scan_keys::<Keys>(&prefix, None).next().is_none()))? {
-        let detail = format!("no file lies under '{}' in the space '{space}'", notice.prefix);
+        let detail = format!("there are no files under '{}' in the space '{space}'", notice.prefix);
         return Err(Problem::new(Code::NotFound, detail));
     }
     let address = format!("{}{}", app.own_url(), former::page_of(&space, &notice.prefix));
@@ -139,7 +139,7 @@ pub(super) async fn delete(
     By(by): By,
 ) -> Result<StatusCode, Problem> {
     app.group.linearize().await?;
-    app.must_administer(&asker, "take spaces away")?;
+    app.must_administer(&asker, "delete spaces")?;
     let name = app.stored_space(&asker, &name)?;
     app.group.propose_by(by, Command::Space(SpaceCommand::Forget { space: name })).await?.accepted()?;
     Ok(StatusCode::NO_CONTENT)
@@ -167,7 +167,7 @@ impl App {
         self.glance(|scene| scene.space(name, rights))?.ok_or_else(|| not_there(name))
     }
 
-    /// Who asks, and what they may do in a space.
+    /// Returns the caller's principal and its rights in a space.
     pub(super) fn rights_in(&self, asker: &Asker, space: &str) -> Result<(Principal, SpaceRights), Problem> {
         check::space_name(space)?;
         let principal = self.principal(asker)?;
@@ -179,11 +179,11 @@ impl App {
         let principal = self.principal(asker)?;
         match self.books(|view| principal.is_administrator(view))? {
             true => Ok(()),
-            false => Err(denied(&principal, &format!("only administrators of the cluster {what}"))),
+            false => Err(denied(&principal, &format!("only administrators of the cluster can {what}"))),
         }
     }
 }
 
 fn not_there(name: &str) -> Problem {
-    Problem::new(Code::NotFound, format!("there is no space '{name}' that you have to do with"))
+    Problem::new(Code::NotFound, format!("there is no space '{name}' that you have access to"))
 }

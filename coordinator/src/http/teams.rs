@@ -1,4 +1,4 @@
-//! `/v1/teams`. To who does not belong to a team, and does not administer the cluster, it is not there.
+//! `/v1/teams`. A team is only visible to its members and to cluster administrators.
 
 use super::{
     App, Shared,
@@ -52,14 +52,14 @@ pub(super) async fn create(
         (None, Some(user)) => user,
         (None, None) => {
             return Err(check::bad(
-                "administrator is missing: whoever is no user of the cluster's own says who administers the team",
+                "administrator is missing: it is required if the caller has no user account",
             ));
         }
         (Some(named), own) => {
             let user = app.user_named(named)?;
             if own.as_ref() != Some(&user) && !app.books(|view| principal.is_administrator(view))? {
                 return Err(forbidden(
-                    "whoever makes a team administers it: 'administrator' is for those of the cluster",
+                    "only cluster administrators can name another user as 'administrator'",
                 ));
             }
             user
@@ -110,7 +110,7 @@ pub(super) async fn delete(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// `PUT /v1/teams/{id}/members/{user}`, the user by id or name: put in at once, without an invitation.
+/// `PUT /v1/teams/{id}/members/{user}`. Adds a user, given by id or name, without an invitation.
 pub(super) async fn set_member(
     State(app): Shared,
     Extension(asker): Extension<Asker>,
@@ -125,7 +125,7 @@ pub(super) async fn set_member(
     app.team_as_written(&id).map(axum::Json)
 }
 
-/// `DELETE /v1/teams/{id}/members/{user}`, the user by id or name. Whoever deletes themselves leaves.
+/// `DELETE /v1/teams/{id}/members/{user}`, by user id or name. Members may remove themselves.
 pub(super) async fn remove_member(
     State(app): Shared,
     Extension(asker): Extension<Asker>,
@@ -143,7 +143,7 @@ pub(super) async fn remove_member(
 }
 
 impl App {
-    /// What somebody is in a team. The books hold all that was acknowledged before.
+    /// Returns the caller's role in a team, using a linearizable read.
     pub(super) async fn role_in_team(&self, asker: &Asker, team: &TeamId) -> Result<TeamRole, Problem> {
         self.group.linearize().await?;
         let principal = self.principal(asker)?;
@@ -171,7 +171,7 @@ impl App {
 }
 
 fn no_team(id: &TeamId) -> Problem {
-    Problem::new(Code::NotFound, format!("there is no team {id} of yours"))
+    Problem::new(Code::NotFound, format!("there is no team {id} that you belong to"))
 }
 
 fn not_head(id: &TeamId) -> Problem {

@@ -1,4 +1,4 @@
-//! Where something that is made belongs: what its maker says, what their token says, and whether they may.
+//! Derives and authorises the storage options of a new material from the request and the caller's token.
 
 use super::{
     App,
@@ -22,21 +22,21 @@ use microtome_proto::{
 use microtome_server::auth::Asker;
 use std::collections::BTreeMap;
 
-/// How long something lives unless it is said of itself, in seconds: in any case, and without a reader.
+/// Default lifetime and idle timeout, in seconds.
 type Lives = (Option<u64>, Option<u64>);
 
 impl App {
-    /// The terms of a material that somebody wants to make.
+    /// Returns the storage options for a new material.
     ///
     /// # Errors
-    /// Where they may not, or what they want does not fit together.
+    /// Fails if the caller lacks permission or the options are inconsistent.
     pub(super) fn terms(&self, asker: &Asker, wanted: &CreateMaterial, headers: &HeaderMap) -> Result<Terms, Problem> {
         let principal = self.principal(asker)?;
         life("expires_in_s", wanted.expires_in_s)?;
         life("idle_expires_in_s", wanted.idle_expires_in_s)?;
         check_metadata(&wanted.metadata)?;
         if wanted.case.is_some() && wanted.space.is_some() {
-            return Err(bad("'case' is there, and 'space', too: a material belongs to one of them"));
+            return Err(bad("'case' and 'space' are mutually exclusive"));
         }
         let space = match &wanted.case {
             Some(_) => None,
@@ -50,13 +50,13 @@ impl App {
         if let Some(key) = &wanted.key {
             file_key(key)?;
             if space.is_none() {
-                return Err(bad("'key' is there, and no space: a file is served under a key of a space"));
+                return Err(bad("'key' requires a space"));
             }
         }
         let condition = match (&wanted.key, condition(headers)?) {
             (Some(_), condition) => overwriting(condition, only_drops)?,
             (None, Some(_)) => {
-                return Err(bad("If-Match or If-None-Match is there, and no key: they say what must stand under one"));
+                return Err(bad("If-Match and If-None-Match require a key"));
             }
             (None, None) => None,
         };
@@ -67,7 +67,7 @@ impl App {
             case: wanted.case.clone(),
             expires_at: wanted.expires_in_s.or(expires_in_s).map(ends_at),
             idle_s: wanted.idle_expires_in_s.or(idle_s),
-            // Coordinators of the version before would not store it.
+            // Coordinators of the previous version would not store it.
             metadata: match self.group.protocol() >= protocol::RECOVERY {
                 true => wanted.metadata.clone(),
                 false => BTreeMap::new(),
@@ -75,8 +75,8 @@ impl App {
         })
     }
 
-    /// Whose an output of a run is, and its terms: those of what it was made of, but for the key, and for the end of what was
-    /// overwritten meanwhile, which is that version's alone.
+    /// Returns the owner and storage options of a run's output. They are inherited from the input, except for the key
+    /// and for the expiry of an input that has since been overwritten.
     pub(super) fn terms_of_output(
         &self,
         origin: &Origin,
@@ -105,11 +105,11 @@ impl App {
         let Some(id) = &wanted.case else { return Ok((None, None)) };
         match self.books(|view| principal.role_in_case(view, id))? {
             Some((_, case)) => Ok((case.expires_in_s, case.idle_expires_in_s)),
-            None => Err(Problem::new(Code::NotFound, format!("there is no case {id} of a team of yours"))),
+            None => Err(Problem::new(Code::NotFound, format!("there is no case {id} in your teams"))),
         }
     }
 
-    /// How long things live there, and whether the asker reads nothing back.
+    /// Requires write access to a space. Returns its default expiry and whether the access is write-only.
     fn must_write_in(&self, principal: &Principal, name: &str) -> Result<(Lives, bool), Problem> {
         space_name(name)?;
         let (rights, space) = self.books(|view| Ok((principal.rights_in(view, name)?, access::space(view, name)?)))?;
@@ -120,7 +120,7 @@ impl App {
     }
 }
 
-/// Refuses metadata that is too large to be kept with each material.
+/// Limits metadata, which is stored in every material's record.
 fn check_metadata(metadata: &BTreeMap<String, String>) -> Result<(), Problem> {
     let len: usize = metadata.iter().map(|(key, value)| key.len() + value.len()).sum();
     if metadata.len() > METADATA_ENTRIES_MAX || len > METADATA_LEN_MAX {
@@ -128,32 +128,32 @@ fn check_metadata(metadata: &BTreeMap<String, String>) -> Result<(), Problem> {
         return Err(bad(format!("{detail}: at most {METADATA_ENTRIES_MAX} and {METADATA_LEN_MAX}")));
     }
     match metadata.keys().find(|key| key.is_empty() || !key.bytes().all(|byte| byte.is_ascii_graphic())) {
-        Some(key) => Err(bad(format!("metadata has the key '{}': keys are ASCII without blanks", key.escape_debug()))),
+        Some(key) => Err(bad(format!("metadata has the key '{}': keys must be ASCII without spaces", key.escape_debug()))),
         None => Ok(()),
     }
 }
 
-/// Who does not see what stands under a key overwrites only what they name: otherwise whoever drops files off could take
-/// others' away.
+/// Write-only callers may only overwrite a file whose ETag they know. Otherwise they could destroy other users' files.
 fn overwriting(condition: Option<Condition>, only_drops: bool) -> Result<Option<Condition>, Problem> {
     match condition {
         None if only_drops => Ok(Some(Condition::Nothing)),
         Some(Condition::Something) if only_drops => {
-            Err(forbidden("who only drops files off says which file is overwritten: 'If-Match' with its ETag"))
+            Err(forbidden("with write-only access, overwriting a file requires 'If-Match' with its ETag"))
         }
         condition => Ok(condition),
     }
 }
 
-/// The end of what lives for so many seconds from now on.
+/// Returns the time `seconds` from now.
 pub(super) fn ends_at(seconds: u64) -> Timestamp {
     Timestamp::now().plus_millis(seconds.saturating_mul(1_000))
 }
 
-/// The space that something lies in: a token's own comes before what its bearer says, and what is not private is seen by all.
+/// Chooses the space for a material. The token's space overrides the request, and non-private files go to the public
+/// space.
 fn space(principal: &Principal, wanted: &CreateMaterial) -> Option<String> {
     match principal {
-        // Users may name any space: whether they may write there is looked up.
+        // Users may name any space. Write access is checked later.
         Principal::Person(..) if wanted.space.is_some() => wanted.space.clone(),
         Principal::Member(owner) | Principal::Uploader(owner) | Principal::Person(_, owner) => {
             let is_own = wanted.private == Some(true) || wanted.space.as_ref() == Some(&owner.space);
@@ -168,7 +168,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_only_drops_off_overwrites_what_they_name() {
+    fn write_only_callers_need_the_etag_to_overwrite() {
         let named = Some(Condition::AnyOf(vec!["ab".to_owned()]));
         assert_eq!(overwriting(None, false).unwrap(), None);
         assert_eq!(overwriting(None, true).unwrap(), Some(Condition::Nothing));
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_token_says_comes_before_what_its_bearer_says() {
+    fn the_tokens_space_overrides_the_request() {
         let lab = Principal::Uploader(Owner { space: "lab".to_owned(), name: String::new() });
         let wanted = |space: Option<&str>, private| CreateMaterial {
             space: space.map(str::to_owned),

@@ -1,4 +1,4 @@
-//! Tokens: made for one material, and taken back.
+//! Creation of material tokens, and token revocation.
 
 use super::{
     Shared,
@@ -28,8 +28,8 @@ use microtome_server::{
     extract::{Json, Path},
 };
 
-/// `POST /v1/materials/{id}/tokens`: a token for this material's pixels, to be put where others may see it. An empty body
-/// asks for one of the usual length.
+/// `POST /v1/materials/{id}/tokens`: creates a shareable token for this material's pixels. An empty body selects the
+/// default lifetime.
 pub(super) async fn create(
     State(app): Shared,
     Path(id): Path<MaterialId>,
@@ -46,8 +46,8 @@ pub(super) async fn create(
     Ok((StatusCode::CREATED, axum::Json(made)).into_response())
 }
 
-/// `POST /v1/tokens/revoke`: the token counts no more, here at once and at the nodes from their next heartbeat on. One that has
-/// ended, or was taken back before, is so already.
+/// `POST /v1/tokens/revoke`. Takes effect here immediately, and on nodes with their next heartbeat. Succeeds if the
+/// token is already expired or revoked.
 pub(super) async fn revoke(
     State(app): Shared,
     Extension(asker): Extension<Asker>,
@@ -59,13 +59,13 @@ pub(super) async fn revoke(
         Ok(bearer) => bearer,
         Err(problem) if ENDED.contains(&problem.code) => return Ok(StatusCode::NO_CONTENT),
         Err(problem) if problem.code == Code::Unauthorized => {
-            return Err(bad(format!("this is no token that counts here: {}", problem.detail)));
+            return Err(bad(format!("the token is not valid for this cluster: {}", problem.detail)));
         }
         Err(problem) => return Err(problem),
     };
     if bearer.role == Role::Server {
         return Err(forbidden(
-            "servers make tokens for their own calls, one after another: change the secret or the key",
+            "server tokens are reissued continuously and cannot be revoked: change the secret or the key",
         ));
     }
     app.group.linearize().await?;
@@ -73,11 +73,11 @@ pub(super) async fn revoke(
     let is_own = asker.bearer().is_some_and(|own| is_same(own, &bearer));
     if !app.books(|view| principal.is_administrator(view))? {
         if !is_own {
-            return Err(forbidden("only an administrator of the cluster takes back the tokens of others"));
+            return Err(forbidden("only an administrator of the cluster can revoke other users' tokens"));
         }
         if !app.books(access::may_revoke_own)? {
             let detail =
-                "many tokens are taken back already: wait until some of them have ended, or ask an administrator";
+                "too many tokens are revoked already: wait until some of them expire, or ask an administrator";
             return Err(Problem::new(Code::TooManyRequests, detail));
         }
     }
@@ -92,10 +92,10 @@ pub(super) async fn revoke(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// What says that a token counts no more already.
+/// Error codes of tokens that need no revocation.
 const ENDED: [Code; 3] = [Code::TokenExpired, Code::MaterialTokenExpired, Code::TokenRevoked];
 
-/// Whether a token is of who asks: of the same kind, or made by them for one material.
+/// Whether `other` is the caller's own token: one of the same kind, or a material token that they created.
 fn is_same(own: &Bearer, other: &Bearer) -> bool {
     let is_of_kind = (own.role, &own.space, &own.material) == (other.role, &other.space, &other.material);
     own.name == other.name && !own.name.is_empty() && (is_of_kind || other.role == Role::Viewer)

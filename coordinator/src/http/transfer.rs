@@ -1,4 +1,4 @@
-//! Bytes that a coordinator passes on: as they come, to the node that receives them.
+//! Streams upload data through the coordinator to the receiving node.
 
 use super::App;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, header};
@@ -13,17 +13,15 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// Time that a node has for a question.
+/// Timeout for requests without upload data.
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
-/// How long the books may take to hear of a copy that is whole.
+/// How long to wait for a completed upload to appear in the cluster state.
 const HEARD_WITHIN: Duration = Duration::from_secs(30);
-/// Pause between two looks at the books.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// Bytes on their way to a node.
 pub(super) struct Transfer {
     pub(super) app: Arc<App>,
-    /// The upload at its node.
+    /// URL of the upload on its node.
     pub(super) url: String,
     pub(super) token: Option<HeaderValue>,
     pub(super) id: MaterialId,
@@ -31,7 +29,7 @@ pub(super) struct Transfer {
 }
 
 impl Transfer {
-    /// Sends them all; answers the file's tag when it stands under its key.
+    /// Sends the body and waits until the file is visible under its key. Returns its ETag.
     pub(super) async fn run<S, E>(self, body: S) -> Result<Option<HeaderValue>, Problem>
     where
         S: Stream<Item = Result<Bytes, E>> + Send + 'static,
@@ -56,7 +54,7 @@ impl Transfer {
         };
         let etag = match sent {
             Ok(etag) => etag,
-            // Without its last byte it never becomes whole, whatever is still on its way.
+            // The body was not read to the end, so the upload can never complete.
             Err(problem) if !has_ended.load(Ordering::Acquire) => {
                 self.end().await;
                 return Err(problem);
@@ -73,7 +71,7 @@ impl Transfer {
         HeaderMap::from_iter(spoken.into_iter().chain(self.token.clone().map(|token| (header::AUTHORIZATION, token))))
     }
 
-    /// One tus PATCH; the file's tag where the node knows it by then.
+    /// Sends one tus PATCH. Returns the ETag if the node already knows it.
     async fn patch(
         &self,
         offset: u64,
@@ -91,14 +89,14 @@ impl Transfer {
             Ok(answer) if answer.status().is_success() => Ok(answer.headers().get(header::ETAG).cloned()),
             Ok(answer) => {
                 let status = answer.status();
-                let unread = |_| Problem::new(Code::Unavailable, format!("the node answers {status}"));
+                let unread = |_| Problem::new(Code::Unavailable, format!("the node returned {status}"));
                 Err(answer.json::<Problem>().await.unwrap_or_else(unread))
             }
             Err(error) => {
-                // Its address may carry a token.
+                // The URL may contain a token.
                 let error = error.without_url();
-                tracing::debug!(%error, material = %self.id, "the bytes of a file did not all reach their node");
-                Err(Problem::new(Code::Unavailable, "the file did not reach its node whole: send it again"))
+                tracing::debug!(%error, material = %self.id, "forwarding an upload was interrupted");
+                Err(Problem::new(Code::Unavailable, "the file did not reach its node completely: send it again"))
             }
         }
     }
@@ -108,11 +106,11 @@ impl Transfer {
         let end = peers.pass_on(Method::DELETE, &self.url).headers(self.asking()).timeout(ANSWER_WITHIN);
         if let Err(error) = end.send().await {
             let error = error.without_url();
-            tracing::debug!(%error, material = %self.id, "an upload that broke off ends by itself later");
+            tracing::debug!(%error, material = %self.id, "cannot abort an interrupted upload; it will expire");
         }
     }
 
-    /// Waits until the books have heard of the copy: from then on it is what readers of the key get.
+    /// Waits until the cluster state has the replica. From then on, readers of the key get this file.
     async fn heard(&self) -> Result<(), Problem> {
         let until = Instant::now() + HEARD_WITHIN;
         loop {
@@ -122,7 +120,7 @@ impl Transfer {
                     return Err(Problem::new(Code::Gone, format!("{} was deleted meanwhile", self.id)));
                 }
                 _ if Instant::now() >= until => {
-                    let detail = format!("the file has arrived as {}, and no coordinator has heard of it yet", self.id);
+                    let detail = format!("the file has arrived as {}, but the coordinators have not confirmed it yet", self.id);
                     return Err(Problem::new(Code::Unavailable, detail));
                 }
                 _ => tokio::time::sleep(LOOK_EVERY).await,
@@ -132,7 +130,7 @@ impl Transfer {
 }
 
 impl App {
-    /// Where a material is, as the leader says, whoever that is.
+    /// Locates a material through the current leader.
     async fn located_anywhere(&self, id: &MaterialId) -> Result<Located, Problem> {
         let crate::raft::Leader::Other(_, url) = self.group.leader() else { return self.located(id).await };
         let peers = self.group.peers();

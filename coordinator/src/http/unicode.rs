@@ -1,5 +1,7 @@
-//! Names in the two forms of Unicode: macOS writes 'é' as two characters (NFD), most others as one (NFC). Both mean the same file
-//! and the same space. New ones are stored in NFC; those that were stored otherwise before are found by both forms.
+//! Unicode normalisation of names.
+//!
+//! macOS writes 'é' as two code points (NFD) and most other systems as one (NFC). Both refer to the same file or space.
+//! New names are stored in NFC, and existing names are found in either form.
 
 use super::App;
 use crate::core::{
@@ -10,17 +12,15 @@ use microtome_proto::{Problem, material::CreateMaterial};
 use microtome_server::auth::Asker;
 use unicode_normalization::{UnicodeNormalization as _, is_nfc};
 
-/// A text in NFC.
 pub(super) fn nfc(text: &str) -> String {
     if is_nfc(text) { text.to_owned() } else { text.nfc().collect() }
 }
 
-/// A text in NFD.
 pub(super) fn nfd(text: &str) -> String {
     text.nfd().collect()
 }
 
-/// The form of a name that is there already, or else NFC.
+/// Returns the form in which the name already exists, or else NFC.
 fn stored(name: &str, mut is_there: impl FnMut(&String) -> Result<bool, ViewError>) -> Result<String, ViewError> {
     if name.is_ascii() {
         return Ok(name.to_owned());
@@ -38,10 +38,7 @@ fn has_space(view: &dyn View, name: &String) -> Result<bool, ViewError> {
 }
 
 impl App {
-    /// A space's name as it is stored. A token's own space is named as the token names it.
-    ///
-    /// # Errors
-    /// Where the state cannot be read.
+    /// Returns the stored form of a space name. The token's own space keeps the token's spelling.
     pub(super) fn stored_space(&self, asker: &Asker, name: &str) -> Result<String, Problem> {
         let own = asker.bearer().and_then(|bearer| bearer.space.as_ref());
         match own.filter(|own| nfc(own) == nfc(name)) {
@@ -50,21 +47,15 @@ impl App {
         }
     }
 
-    /// A file's key as it is stored in a space.
-    ///
-    /// # Errors
-    /// Where the state cannot be read.
+    /// Returns the stored form of a file key.
     pub(super) fn stored_key(&self, space: &str, key: &str) -> Result<String, Problem> {
         self.books(|view| stored(key, |form| Ok(view.get_record::<Keys>(&(space.to_owned(), form.clone()))?.is_some())))
     }
 
-    /// What is to be made, with its space and key as they are stored. Its own name stays as its sender wrote it.
-    ///
-    /// # Errors
-    /// Where the state cannot be read.
+    /// Converts the space and key of a request to their stored forms. The material's name is unchanged.
     pub(super) fn with_stored_names(&self, asker: &Asker, wanted: CreateMaterial) -> Result<CreateMaterial, Problem> {
         let space = wanted.space.as_deref().map(|space| self.stored_space(asker, space)).transpose()?;
-        // A token may put it elsewhere: the key is looked for in the space that is named.
+        // The key is looked up in the requested space, although the token may select another.
         let own = asker.bearer().and_then(|bearer| bearer.space.as_deref());
         let key = match (&wanted.key, space.as_deref().or(own)) {
             (Some(key), Some(space)) => Some(self.stored_key(space, key)?),
@@ -79,12 +70,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_is_stored_in_nfc_unless_it_is_there_in_another_form() {
+    fn a_name_is_stored_in_nfc_unless_it_exists_in_another_form() {
         let (composed, decomposed) = ("Caf\u{e9}/1.svs", "Cafe\u{301}/1.svs");
         for name in [composed, decomposed] {
             assert_eq!(stored(name, |_| Ok(false)).unwrap(), composed);
             assert_eq!(stored(name, |form| Ok(form == decomposed)).unwrap(), decomposed);
-            assert_eq!(stored(name, |_| Ok(true)).unwrap(), name, "both are there: each is itself");
+            assert_eq!(stored(name, |_| Ok(true)).unwrap(), name, "if both exist, the exact form wins");
         }
         assert_eq!(stored("plain", |_| panic!("it has one form")).unwrap(), "plain");
     }

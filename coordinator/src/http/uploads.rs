@@ -1,5 +1,5 @@
-//! `/v1/uploads`: creation by tus 1.0. The bytes go to a node: `Location` tells which. Where some come with the creation
-//! they are passed on there as they come.
+//! `/v1/uploads`: tus 1.0 upload creation. `Location` points to the node that receives the data. Data sent with the
+//! creation request is streamed to that node.
 
 use super::{
     App, Shared,
@@ -25,7 +25,6 @@ use microtome_proto::{
 use microtome_server::{Scheme, auth::Asker};
 use std::time::Duration;
 
-/// What an upload without a file name is called.
 const NAME_DEFAULT: &str = "upload";
 
 /// The keys of `Upload-Metadata` that become other fields of the material. All others are kept as its metadata, `node`, `zone` and
@@ -44,11 +43,10 @@ const UNDERSTOOD: [&str; 11] = [
     "idle_expires_in_s",
 ];
 
-/// Time that a node has to tell how far an upload is.
+/// Timeout for querying an upload's offset.
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 
-/// Middleware: refuses other versions of tus, puts the version on each answer, and passes on the bytes that come with a
-/// creation.
+/// Middleware that checks the tus version, adds it to every response, and implements `creation-with-upload`.
 pub(super) async fn speak_tus(State(app): Shared, request: Request, next: Next) -> Response {
     let spoken = request.headers().get(tus::RESUMABLE).is_some_and(|version| version == tus::VERSION);
     let wanted = request.headers().get(tus::METHOD_OVERRIDE).map(|method| method.as_bytes().to_ascii_uppercase());
@@ -58,11 +56,11 @@ pub(super) async fn speak_tus(State(app): Shared, request: Request, next: Next) 
             Problem::new(Code::MethodNotAllowed, "only POST and OPTIONS are served at /v1/uploads").into_response()
         }
         _ if spoken && brings_bytes(&request) && is_final(request.headers()) => {
-            bad("a file that is put together from parts takes no bytes: send none with its creation").into_response()
+            bad("a concatenation request must not have a body").into_response()
         }
         _ if spoken && brings_bytes(&request) => create_with_bytes(&app, request, next).await,
         _ if spoken => next.run(request).await,
-        _ => Problem::new(Code::TusVersion, "the request does not say 'Tus-Resumable: 1.0.0'").into_response(),
+        _ => Problem::new(Code::TusVersion, "the request lacks the header 'Tus-Resumable: 1.0.0'").into_response(),
     };
     let headers = response.headers_mut();
     headers.insert(tus::RESUMABLE, HeaderValue::from_static(tus::VERSION));
@@ -83,13 +81,15 @@ fn text<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
     headers.get(name).map(|value| value.to_str().unwrap_or_default())
 }
 
-/// Makes the upload without its bytes, as the leader does, and sends them to the node that takes them. What the node says
-/// of them is the answer; where it does not say, it is asked how far they came. Trailers are not passed on: where the
-/// checksum is in one nothing is taken, and the sender goes on at `Location`.
+/// Creates the upload, then streams the body to its node and relays the result. If the node does not respond, its
+/// offset is queried.
+///
+/// Trailers are not forwarded. If the checksum is in a trailer, no data is accepted and the client continues at
+/// `Location`.
 async fn create_with_bytes(app: &App, request: Request, next: Next) -> Response {
     let (mut parts, body) = request.into_parts();
     let client = app.client_addresses(&parts.headers, &parts.extensions, Scheme::of(&parts.extensions));
-    // The bytes go to the node by the address that servers use, and the client gets its own.
+    // Send the data to the node's internal URL, but return the public one to the client.
     parts.headers.insert(proxy::ADDRESSES, HeaderValue::from_static(proxy::INTERNAL));
     client.lead_on(pass_bytes_on(app, parts, body, next).await)
 }
@@ -101,7 +101,7 @@ async fn pass_bytes_on(app: &App, mut parts: Parts, body: Body, next: Next) -> R
     let mut sending = asking.clone();
     sending.insert(header::CONTENT_TYPE, HeaderValue::from_static(tus::PATCH_TYPE));
     sending.insert(tus::OFFSET, HeaderValue::from(0));
-    // They are the body's, and the creation itself has none.
+    // These headers describe the body, so they move to the PATCH request.
     for name in [header::CONTENT_LENGTH, HeaderName::from_static(tus::CHECKSUM)] {
         sending.extend(parts.headers.remove(&name).map(|value| (name, value)));
     }
@@ -127,9 +127,9 @@ async fn pass_bytes_on(app: &App, mut parts: Parts, body: Body, next: Next) -> R
         }
         Ok(answer) => Ok(answer),
         Err(error) => {
-            // Its address may carry a token.
+            // The URL may contain a token.
             let error = error.without_url();
-            tracing::debug!(%error, "the bytes of a creation did not all reach their node");
+            tracing::debug!(%error, "forwarding the body of a creation request was interrupted");
             peers.pass_on(Method::HEAD, &url).headers(asking).timeout(ANSWER_WITHIN).send().await
         }
     };
@@ -187,7 +187,7 @@ pub(super) async fn create(State(app): Shared, request: Parts) -> Result<Respons
                 ..sending(&request, asker)
             };
             let material = app.join(headers, wanted, (parts, given.to_owned()), sending).await?;
-            // Where it has no place just now, whoever is asked leads there when it has.
+            // If no node is assigned yet, any coordinator redirects from this path once there is one.
             let place = place(&material).unwrap_or_else(|_| format!("/v1/uploads/{}", material.id));
             return Ok((StatusCode::CREATED, [(header::LOCATION, place)]).into_response());
         }
@@ -198,9 +198,9 @@ pub(super) async fn create(State(app): Shared, request: Parts) -> Result<Respons
     Ok(response)
 }
 
-/// Where its bytes go, or are told of.
+/// Returns the tus URL of a material's upload.
 pub(super) fn place(material: &Material) -> Result<String, Problem> {
-    // An empty file has arrived when it is made; whoever asks there is told that it is whole.
+    // An empty file completes on creation. Its node reports the upload as finished.
     let whole = || material.replicas.first().map(|replica| format!("{}/v1/uploads/{}", replica.url, material.id));
     let url = material.upload_url.clone().or_else(whole);
     url.ok_or_else(|| Problem::new(Code::Gone, format!("{} was deleted meanwhile", material.id)))
@@ -219,17 +219,17 @@ fn wanted(headers: &HeaderMap) -> Result<CreateMaterial, Problem> {
             digits(length).ok_or_else(|| bad(format!("Upload-Length is '{length}': it must be a number of bytes")))?
         }
         (None, Some("1")) => 0,
-        (None, Some(other)) => return Err(bad(format!("Upload-Defer-Length is '{other}': it can be 1 only"))),
-        (None, None) => return Err(bad("Upload-Length is missing, and Upload-Defer-Length, too")),
-        (Some(_), Some(_)) => return Err(bad("Upload-Length is there, and Upload-Defer-Length, too")),
+        (None, Some(other)) => return Err(bad(format!("Upload-Defer-Length is '{other}': it must be 1"))),
+        (None, None) => return Err(bad("either Upload-Length or Upload-Defer-Length is required")),
+        (Some(_), Some(_)) => return Err(bad("Upload-Length and Upload-Defer-Length are mutually exclusive")),
     };
     described(headers, size)
 }
 
-/// Of a file that is put together the parts tell the length.
+/// Parses a concatenation request, whose length comes from its parts.
 fn wanted_of_parts(headers: &HeaderMap) -> Result<CreateMaterial, Problem> {
     match [tus::LENGTH, tus::DEFER_LENGTH].into_iter().find(|name| headers.contains_key(*name)) {
-        Some(name) => Err(bad(format!("'{name}' is there, and the parts tell the length of what is put together"))),
+        Some(name) => Err(bad(format!("'{name}' is not allowed: the length of a concatenation is the sum of its parts"))),
         None => described(headers, 0),
     }
 }
@@ -253,7 +253,7 @@ fn described(headers: &HeaderMap, size: u64) -> Result<CreateMaterial, Problem> 
         _ => Err(bad(format!("private in Upload-Metadata is '{text}': it must be true or false"))),
     });
     let case = value("case")
-        .map(|text| text.parse().map_err(|_| bad(format!("case in Upload-Metadata is '{text}': it is no case's id"))));
+        .map(|text| text.parse().map_err(|_| bad(format!("case in Upload-Metadata is '{text}': it must be a case id"))));
     Ok(CreateMaterial {
         name: value("filename").or_else(|| value("name")).unwrap_or_else(|| NAME_DEFAULT.to_owned()),
         size,
@@ -286,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_put_together_has_no_length_of_its_own() {
+    fn a_concatenation_rejects_length_headers() {
         let of_parts = |pairs: &[(&'static str, &str)]| {
             wanted_of_parts(
                 &pairs.iter().map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap())).collect(),
@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn a_length_is_needed_or_that_it_comes_later() {
+    fn the_length_must_be_given_or_deferred() {
         let (length, deferred) = (("upload-length", "7"), ("upload-defer-length", "1"));
         for headers in [&[][..], &[("upload-length", "-1")], &[("upload-length", "x")], &[length, deferred]] {
             assert_eq!(read(headers).unwrap_err().code, Code::BadRequest);

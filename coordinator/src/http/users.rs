@@ -1,4 +1,4 @@
-//! `/v1/users`: the administrators' work, but for what everybody may know of themselves.
+//! `/v1/users`: user management. Non-administrators can only access their own account.
 
 use super::{
     App, Shared,
@@ -40,7 +40,7 @@ pub(super) struct Removal {
     materials: bool,
 }
 
-/// `GET /v1/users`, those that nobody used for some time with `?unused_for_s=`.
+/// `GET /v1/users`. `?unused_for_s=` selects accounts that have been inactive for that long.
 pub(super) async fn list(
     State(app): Shared,
     Query(Wanted { unused_for_s, limit, cursor }): Query<Wanted>,
@@ -76,7 +76,7 @@ pub(super) async fn create(
     let request = check::idempotency_key(&headers)?;
     let CreateUser { name, service, administrator, display_name, email, .. } = wanted;
     let command = match (&display_name, &email) {
-        // As all versions know it.
+        // All versions support this command.
         (None, None) => AccountCommand::CreateUser { request, name, service, administrator, password },
         _ => {
             let new =
@@ -131,7 +131,7 @@ pub(super) async fn update(
     app.user_as_written(&id).map(axum::Json)
 }
 
-/// `DELETE /v1/users/{id}`, with all files with `?materials=true`: those are deleted step by step, and the user goes with the last.
+/// `DELETE /v1/users/{id}`. With `?materials=true`, the files are deleted in the background, followed by the user.
 pub(super) async fn delete(
     State(app): Shared,
     By(by): By,
@@ -199,14 +199,13 @@ pub(super) async fn end_session(
 }
 
 impl App {
-    /// Whoever is not an administrator of the cluster asks about themselves only.
     async fn must_be_or_head(&self, asker: &Asker, user: &UserId) -> Result<(), Problem> {
         self.group.linearize().await?;
         let principal = self.principal(asker)?;
         if principal.user() == Some(user) || self.books(|view| principal.is_administrator(view))? {
             return Ok(());
         }
-        Err(forbidden("only an administrator of the cluster knows others"))
+        Err(forbidden("only an administrator of the cluster can access other users"))
     }
 
     fn user_as_written(&self, id: &UserId) -> Result<User, Problem> {
@@ -216,5 +215,5 @@ impl App {
 }
 
 pub(super) fn unexpected() -> Problem {
-    Problem::new(Code::Internal, "a command had an outcome that is not its own")
+    Problem::new(Code::Internal, "a command returned an unexpected outcome")
 }

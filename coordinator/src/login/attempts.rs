@@ -1,8 +1,8 @@
-//! How many wrong passwords a name and an address take: so many in a quarter of an hour. The leader's own memory; a new leader
-//! begins anew.
+//! Limits failed logins per name and per address within 15 minutes. The counters are in the leader's memory, so a new
+//! leader starts from zero.
 //!
-//! The time is handed in. An attempt counts before its password is looked at, so that many at once gain nothing, and a right
-//! one is taken back.
+//! Callers pass in the time. An attempt is counted before the password is verified, so that parallel attempts gain
+//! nothing, and is uncounted on success.
 
 use microtome_proto::limits::{LOGIN_FAILURES_PER_ADDRESS_MAX, LOGIN_FAILURES_PER_NAME_MAX};
 use std::{
@@ -10,22 +10,22 @@ use std::{
     net::{IpAddr, Ipv6Addr},
 };
 
-/// Failures count for so long from the first one on, in milliseconds.
+/// Length of the window that starts with the first failure, in milliseconds.
 const WINDOW_MS: u64 = 15 * 60_000;
-/// Most names, and most addresses, that are remembered: whoever tries more of them has the older half forgotten.
+/// Maximum number of names, and of addresses, to track. When it is reached, the older half is evicted.
 const REMEMBERED_MAX: usize = 10_000;
 
-/// Most requests for one account or e-mail address in [`WINDOW_MS`] that make an account or send an e-mail.
+/// Maximum registration or e-mail requests per account or e-mail address within [`WINDOW_MS`].
 pub(crate) const REGISTRATIONS_PER_NAME_MAX: u32 = 5;
-/// Most such requests from one network address.
+/// Maximum such requests per network address.
 pub(crate) const REGISTRATIONS_PER_ADDRESS_MAX: u32 = 50;
 
-/// Attempts to log in, or to do something else that is limited in the same way.
+/// Rate limiter for logins and similar requests.
 #[derive(Debug)]
 pub(crate) struct Attempts {
     names: Counted,
     addresses: Counted,
-    /// Most attempts for a name, and from an address.
+    /// Limits per name and per address.
     most: (u32, u32),
 }
 
@@ -40,15 +40,15 @@ impl Attempts {
         Self { names: Counted::default(), addresses: Counted::default(), most: (per_name, per_address) }
     }
 
-    /// For registrations and what sends e-mails. Each one counts.
+    /// Creates a limiter for registrations and e-mail requests, where every attempt counts.
     pub(crate) fn to_register() -> Self {
         Self::limited(REGISTRATIONS_PER_NAME_MAX, REGISTRATIONS_PER_ADDRESS_MAX)
     }
 
-    /// Somebody tries.
+    /// Counts an attempt.
     ///
     /// # Errors
-    /// Where there were too many wrong passwords: the seconds until there may be others.
+    /// Returns the seconds to wait if a limit is reached.
     pub(crate) fn begin(&mut self, name: &str, address: &str, now_ms: u64) -> Result<(), u32> {
         let (name, address) = (name.to_lowercase(), network(address));
         let waits =
@@ -63,7 +63,8 @@ impl Attempts {
         }
     }
 
-    /// The password was right: the name's failures are forgotten. The address's stay, or its own password would reset them.
+    /// Resets the name's counter after a successful login. The address keeps its earlier failures, or an attacker could
+    /// reset them by logging in to their own account.
     pub(crate) fn succeeded(&mut self, name: &str, address: &str) {
         self.names.0.remove(&name.to_lowercase());
         if let Some(failures) = self.addresses.0.get_mut(&network(address)) {
@@ -108,7 +109,7 @@ impl Counted {
     }
 }
 
-/// Whoever has one address of the newer kind has a whole network of them.
+/// Maps an IPv6 address to its /64 network, since one client usually controls all of it.
 fn network(address: &str) -> String {
     let parsed = address.parse::<std::net::SocketAddr>().map(|address| address.ip());
     match parsed.or_else(|_| address.parse::<IpAddr>()) {
@@ -126,12 +127,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_takes_so_many_wrong_passwords_and_its_right_one_resets_them() {
+    fn failures_are_limited_per_name_and_reset_by_a_login() {
         let mut attempts = Attempts::default();
         for nth in 0..LOGIN_FAILURES_PER_NAME_MAX {
             assert_eq!(attempts.begin("Ada", &format!("10.0.0.{nth}"), 1_000), Ok(()));
         }
-        // From wherever, in whatever case.
+        // The limit applies from any address and ignores case.
         assert_eq!(attempts.begin("ADA", "10.0.1.1", 61_000), Err(840));
         assert_eq!(attempts.begin("bob", "10.0.1.1", 61_000), Ok(()));
         assert_eq!(attempts.begin("ada", "10.0.1.1", 1_000 + WINDOW_MS), Ok(()), "a quarter of an hour later");
@@ -142,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_takes_more_whatever_the_names_and_its_own_right_password_does_not_reset_it() {
+    fn failures_are_limited_per_address_and_not_reset_by_a_login() {
         let mut attempts = Attempts::default();
         for nth in 0..LOGIN_FAILURES_PER_ADDRESS_MAX {
             assert_eq!(attempts.begin(&format!("name {nth}"), "10.0.0.1", 0), Ok(()));

@@ -1,9 +1,9 @@
-//! Tokens of invitations: an invitation's id and 256 random bits. The cluster state has their hash.
+//! Invitation tokens: an invitation id and 256 random bits. The cluster state only stores their hash.
 
 use crate::core::command::InvitationPass;
 use microtome_proto::{InvitationId, account::Confidential};
 
-/// A new token, and what the cluster state keeps of it.
+/// A new token with its id and hash.
 pub(crate) struct InvitationToken {
     pub(crate) text: Confidential,
     pub(crate) pass: InvitationPass,
@@ -18,7 +18,7 @@ impl InvitationToken {
         Self { text: Confidential(text), pass }
     }
 
-    /// What a token from outside proves; none where it is of another form.
+    /// Returns a token's invitation id and hash, or `None` if it is malformed.
     pub(crate) fn parse(text: &str) -> Option<InvitationPass> {
         let (id, secret) = text.split_once('.')?;
         let is_secret = secret.len() == 64 && secret.bytes().all(|byte| byte.is_ascii_hexdigit());
@@ -35,7 +35,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_is_read_again_and_its_hash_does_not_tell_it() {
+    fn a_token_round_trips_and_differs_from_its_hash() {
         let drawn = InvitationToken::draw();
         assert_eq!(InvitationToken::parse(&drawn.text.0), Some(drawn.pass.clone()));
         assert!(!drawn.text.0.contains(&drawn.pass.token));

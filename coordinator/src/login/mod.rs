@@ -1,5 +1,4 @@
-//! Logging in, as far as the leader's memory and processor have to do with it: passwords are hashed, attempts counted, refresh
-//! tokens drawn. What follows from a login is the books'.
+//! The parts of logging in that run outside the state machine: password hashing, rate limiting and token generation.
 
 mod attempts;
 mod invitation;

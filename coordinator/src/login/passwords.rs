@@ -1,6 +1,6 @@
-//! Passwords: hashed by Argon2id, a few at a time, on threads that wait for nothing else.
+//! Argon2id password hashing on blocking threads, with limited concurrency.
 //!
-//! Whoever is not there, or shut out, has as much computed for them as anybody: the time that an answer takes tells nothing.
+//! Unknown and disabled users are checked against a dummy hash, so the response time reveals nothing.
 
 use crate::core::tables::Hidden;
 use argon2::{
@@ -14,12 +14,11 @@ use std::sync::{
 };
 use tokio::sync::Semaphore;
 
-/// Memory in KiB, passes and lanes: what OWASP asks for at least. With others here, each hash is made anew at its owner's next
-/// login.
+/// Memory in KiB, passes and lanes: the OWASP minimum. If they change, each password is rehashed at the next login.
 const PARAMETERS: (u32, u32, u32) = (19 * 1024, 2, 1);
-/// Passwords that are hashed at once; each takes 19 MiB.
+/// Number of concurrent hashes. Each uses 19 MiB.
 const AT_ONCE: usize = 2;
-/// Stands for the hash of who has none: nobody knows a password for it.
+/// Used when there is no real hash. No password for it is known.
 const NOBODYS: &str =
     "$argon2id$v=19$m=19456,t=2,p=1$AAAAAAAAAAAAAAAAAAAAAA$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
 
@@ -27,15 +26,15 @@ const NOBODYS: &str =
 pub(crate) struct Passwords {
     computing: Arc<Semaphore>,
     waiting: Arc<Semaphore>,
-    /// How often it was computed.
+    /// Number of hashes computed.
     computed: Arc<AtomicU64>,
 }
 
-/// What a password proved to be.
+/// Result of verifying a password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Verdict {
     pub(crate) is_right: bool,
-    /// Whether the hash was made by other parameters than those of today.
+    /// Whether the hash uses outdated parameters.
     pub(crate) is_outdated: bool,
 }
 
@@ -48,7 +47,7 @@ impl Passwords {
         }
     }
 
-    /// A new hash, in the PHC string format.
+    /// Hashes a password into the PHC string format.
     pub(crate) async fn hash(&self, password: &str) -> Result<Hidden, Problem> {
         let password = password.to_owned();
         let hash = move || {
@@ -62,31 +61,31 @@ impl Passwords {
         self.compute(hash).await?
     }
 
-    /// Holds a password against a hash, or against none at the same cost.
+    /// Verifies a password. Takes equally long if there is no hash.
     pub(crate) async fn check(&self, password: &str, hash: Option<&Hidden>) -> Result<Verdict, Problem> {
         let is_somebodys = hash.is_some();
         let (password, hash) = (password.to_owned(), hash.map_or_else(|| NOBODYS.to_owned(), |hash| hash.0.clone()));
         let check = move || {
             let Ok(hash) = PasswordHash::new(&hash) else { return Verdict { is_right: false, is_outdated: false } };
-            // By the parameters in the hash.
+            // Uses the parameters stored in the hash.
             let is_right = Argon2::default().verify_password(password.as_bytes(), &hash).is_ok();
             Verdict { is_right: is_right && is_somebodys, is_outdated: is_outdated(&hash) }
         };
         self.compute(check).await
     }
 
-    /// How often a password was hashed.
+    /// Returns the number of hashes computed.
     pub(crate) fn computed(&self) -> u64 {
         self.computed.load(Ordering::Relaxed)
     }
 
     async fn compute<T: Send + 'static>(&self, compute: impl FnOnce() -> T + Send + 'static) -> Result<T, Problem> {
-        let busy = || Problem::new(Code::TooManyRequests, format!("{LOGINS_WAITING_MAX} logins wait already"));
+        let busy = || Problem::new(Code::TooManyRequests, format!("{LOGINS_WAITING_MAX} logins are already waiting"));
         let place = Arc::clone(&self.waiting).try_acquire_owned().map_err(|_| busy())?;
         let turn = Arc::clone(&self.computing).acquire_owned().await.map_err(|_| busy())?;
         drop(place);
         self.computed.fetch_add(1, Ordering::Relaxed);
-        // It goes on where its asker does not wait, and keeps its turn as long.
+        // The task keeps running if the caller is cancelled, so it must hold the permit.
         let computed = tokio::task::spawn_blocking(move || {
             let computed = compute();
             drop(turn);
@@ -96,7 +95,7 @@ impl Passwords {
     }
 }
 
-/// What tells the books which hash a password was held against.
+/// Returns a digest of a password hash. Commands carry it to detect a password change since verification.
 pub(crate) fn proof(hash: &Hidden) -> Hidden {
     Hidden(blake3::hash(hash.0.as_bytes()).to_hex().to_string())
 }
@@ -120,7 +119,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_password_is_right_for_its_hash_alone_and_a_hash_of_yesterday_is_told() {
+    async fn passwords_are_verified_and_outdated_hashes_detected() {
         let passwords = Passwords::new();
         let hash = passwords.hash("correct horse").await.unwrap();
         assert!(hash.0.starts_with("$argon2id$v=19$m=19456,t=2,p=1$"), "{}", hash.0);
@@ -139,16 +138,16 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_is_not_there_costs_as_much_and_is_never_right() {
+    async fn an_unknown_user_costs_the_same_and_never_matches() {
         let passwords = Passwords::new();
         let before = passwords.computed();
         assert!(!passwords.check("", None).await.unwrap().is_right);
         assert_eq!(passwords.computed(), before + 1);
-        assert!(!is_outdated(&PasswordHash::new(NOBODYS).unwrap()), "the same cost as everybody's");
+        assert!(!is_outdated(&PasswordHash::new(NOBODYS).unwrap()), "the same cost as a real hash");
     }
 
     #[tokio::test]
-    async fn so_many_wait_and_no_more() {
+    async fn the_queue_is_limited() {
         let passwords = Arc::new(Passwords::new());
         let held = Arc::clone(&passwords.computing).acquire_many_owned(2).await.unwrap();
         let wait = |passwords: Arc<Passwords>| tokio::spawn(async move { passwords.check("x", None).await });

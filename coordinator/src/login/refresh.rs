@@ -1,21 +1,21 @@
-//! Refresh tokens: a session's id and 256 random bits. Of the form of no access token, and none is taken for the other.
+//! Refresh tokens: a session id and 256 random bits. The format cannot be confused with an access token.
 
 use microtome_proto::{SessionId, account::Confidential, limits::REFRESH_TOKEN_LEN_MAX};
 
-/// A refresh token. The books have its hash.
+/// A refresh token. The cluster state only stores its hash.
 pub(crate) struct RefreshToken {
     pub(crate) session: SessionId,
     text: String,
 }
 
 impl RefreshToken {
-    /// The next one of a session.
+    /// Generates the next token for a session.
     pub(crate) fn draw(session: &SessionId) -> Self {
         let bits = rand::random::<[u128; 2]>();
         Self { session: session.clone(), text: format!("{session}.{:032x}{:032x}", bits[0], bits[1]) }
     }
 
-    /// One that came from outside; none where it is of another form.
+    /// Returns `None` if the text is malformed.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         if text.len() > REFRESH_TOKEN_LEN_MAX {
             return None;
@@ -25,12 +25,11 @@ impl RefreshToken {
         Some(Self { session: session.parse().ok().filter(|_| is_secret)?, text: text.to_owned() })
     }
 
-    /// What the books keep of it.
     pub(crate) fn hash(&self) -> String {
         blake3::hash(self.text.as_bytes()).to_hex().to_string()
     }
 
-    /// To be told to its bearer, once.
+    /// Returns the token for sending to the client.
     pub(crate) fn into_text(self) -> Confidential {
         Confidential(self.text)
     }
@@ -41,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_drawn_is_read_again_and_nothing_else() {
+    fn only_well_formed_tokens_are_parsed() {
         let drawn = RefreshToken::draw(&SessionId::from_random(7));
         let (hash, text) = (drawn.hash(), drawn.into_text().0);
         let read = RefreshToken::parse(&text).unwrap();

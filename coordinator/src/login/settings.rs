@@ -1,22 +1,22 @@
-//! `[accounts]`: how people get accounts, and what becomes of those that nobody uses.
+//! The `[accounts]` settings: registration and unused accounts.
 
 use crate::config::is_base_url;
 use microtome_proto::account::RegistrationMode;
 use std::time::Duration;
 
-/// Shortest time after which an account is called unused: activity is recorded to the hour.
+/// Minimum for `unused_after`, because activity is only recorded to the hour.
 const UNUSED_AFTER_MIN: Duration = Duration::from_secs(86_400);
 
-/// How people get accounts, the same on all coordinators.
+/// Account settings, the same on all coordinators.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Accounts {
     /// Who may register.
     pub registration: RegistrationMode,
     /// The domains of e-mail addresses that may register.
     pub mail_domains: Vec<String>,
-    /// The address of the web page, for links in e-mails; the coordinator's where it is left out.
+    /// URL of the web page, for links in e-mails. Defaults to the coordinator's URL.
     pub url: Option<String>,
-    /// After how much time without activity an account is unused; none where nobody is told.
+    /// Inactivity after which an account counts as unused. `None` disables the check.
     pub unused_after: Option<Duration>,
     /// What happens to unused accounts.
     pub unused: Unused,
@@ -25,12 +25,12 @@ pub struct Accounts {
 /// What happens to unused accounts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Unused {
-    /// Administrators are told, once for each.
+    /// Report each account to the administrators once.
     #[default]
     Report,
-    /// The same, and a week later the account is removed. The files stay.
+    /// Report the account and remove it a week later, keeping its files.
     Remove,
-    /// The same, and the files are deleted, too.
+    /// Like `Remove`, but also delete the files.
     RemoveWithMaterials,
 }
 
@@ -51,43 +51,43 @@ impl std::str::FromStr for Unused {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let found = Self::ALL.into_iter().find(|one| one.as_str() == text);
-        found.ok_or_else(|| format!("'{text}' is nothing to do: report, remove and remove-with-materials are"))
+        found.ok_or_else(|| format!("'{text}' is not a valid action: use report, remove or remove-with-materials"))
     }
 }
 
 impl Accounts {
-    /// Refuses what cannot work.
+    /// Validates the settings.
     ///
     /// # Errors
-    /// A sentence that begins with the key.
+    /// Returns a message that starts with the offending key.
     pub(crate) fn check(&self, has_mail_server: bool) -> Result<(), String> {
         let is_domain = |domain: &String| microtome_proto::account::is_email(&format!("a@{domain}"));
         if let Some(domain) = self.mail_domains.iter().find(|domain| !is_domain(domain)) {
-            return Err(format!("mail_domains: '{domain}' is no domain: write lab.example, for example"));
+            return Err(format!("mail_domains: '{domain}' is not a valid domain: use one like lab.example"));
         }
         if self.registration == RegistrationMode::Domain {
             if self.mail_domains.is_empty() {
-                return Err("registration is 'domain', and no domain is named: set 'mail_domains', too".to_owned());
+                return Err("registration is 'domain', but no domains are listed: set 'mail_domains'".to_owned());
             }
             if !has_mail_server {
                 return Err(
-                    "registration is 'domain', and no link can be sent: set 'smtp' under [messages], too".to_owned()
+                    "registration is 'domain', which requires a mail server: set 'smtp' under [messages]".to_owned()
                 );
             }
         }
         if let Some(url) = self.url.as_ref().filter(|url| !is_base_url(url)) {
-            return Err(format!("url: '{url}' is no server's address: write https://HOST, without a path"));
+            return Err(format!("url: '{url}' is not a valid server address: use https://HOST, without a path"));
         }
         match self.unused_after {
             Some(after) if after < UNUSED_AFTER_MIN => Err("unused_after must be at least a day".to_owned()),
             None if self.unused != Unused::Report => {
-                Err("unused is set, and no account is ever unused: set 'unused_after', too".to_owned())
+                Err("unused has no effect without 'unused_after': set both".to_owned())
             }
             _ => Ok(()),
         }
     }
 
-    /// Whether an address may register by itself.
+    /// Whether an address may register without an invitation.
     pub(crate) fn allows(&self, email: &str) -> bool {
         let domain = email.rsplit_once('@').map_or("", |(_, domain)| domain);
         match self.registration {
@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_cannot_work_is_refused_with_its_key() {
+    fn validation_errors_name_the_key() {
         let day = Duration::from_secs(86_400);
         let domain = Accounts {
             registration: RegistrationMode::Domain,

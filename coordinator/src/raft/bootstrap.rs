@@ -1,10 +1,12 @@
-//! How a group comes into being, and how a coordinator that lost its disk is kept from harming it.
+//! Forms the raft group, and keeps out a coordinator that has lost its disk.
 //!
-//! Each coordinator of the configuration that has never been in a group asks the others first. Where all of them answer, and
-//! none is in a group, it begins with the membership of the configuration: all that do so begin alike. While one is silent
-//! nothing begins: that one may have the state of the cluster, and a majority of empty folders would found another. Where a
-//! group exists, it waits to be contacted, unless that group knows it already: then its folder was lost, with votes and
-//! entries that it had vouched for.
+//! A coordinator that has never been a member first queries the others:
+//! - If all respond and none is a member, it initialises the group with the configured membership, which is the same
+//!   for all.
+//! - If one is unreachable, it waits. That one may have the cluster state, and a majority of empty folders would create
+//!   a second cluster.
+//! - If a group exists, it waits to be contacted. But if the group already knows it, it has lost votes and acknowledged
+//!   entries with its folder, and must not rejoin.
 
 use super::Group;
 use crate::CoordinatorError;
@@ -17,30 +19,28 @@ use openraft::{
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, time::Duration};
 
-/// How often the others are asked.
 const ASK_EVERY: Duration = Duration::from_millis(150);
-/// How long one may take to answer.
 const ANSWER_WITHIN: Duration = Duration::from_millis(700);
-/// After this long without a majority the log says who is missing, and then again.
+/// Interval between warnings about missing coordinators.
 const COMPLAIN_EVERY: Duration = Duration::from_secs(10);
 
-/// What a coordinator says of itself, `GET /internal/v1/raft/standing?of=ID`.
+/// Response of `GET /internal/v1/raft/standing?of=ID`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Standing {
-    /// Who answers.
+    /// The responding coordinator.
     pub(crate) id: CoordinatorId,
     /// Its cluster, once it knows it.
     #[serde(default)]
     pub(crate) cluster: Option<ClusterId>,
     /// Whether it is in a group.
     pub(crate) is_member: bool,
-    /// Whether anything was written in that group since it began.
+    /// Whether the group has written any entry since initialisation.
     pub(crate) has_history: bool,
-    /// Whether it leads, and a majority has agreed on something since.
+    /// Whether it is the leader and has committed an entry in its term.
     pub(crate) leads: bool,
-    /// For a leader: whether the asker has confirmed entries to it.
+    /// On a leader, whether the caller has acknowledged entries.
     pub(crate) knows_asker: bool,
-    /// The protocol that it speaks.
+    /// Its protocol version.
     #[serde(default = "protocol::untold")]
     pub(crate) protocol: u32,
     /// The lineage of its state.
@@ -49,13 +49,13 @@ pub(crate) struct Standing {
 }
 
 impl Group {
-    /// What this coordinator says of itself to `asker`.
+    /// Returns this coordinator's status with respect to `caller`.
     pub(crate) async fn standing(&self, asker: CoordinatorId) -> Standing {
         let is_member = self.raft().is_initialized().await.unwrap_or(false);
         let metrics = self.raft().metrics();
         let metrics = metrics.borrow_watched();
-        // Before a majority has agreed on an entry of its own term a leader does not know what was agreed on before: the one who
-        // asks may have been among those who did.
+        // Until it has committed an entry in its own term, a leader does not know which earlier entries are committed.
+        // The caller may have acknowledged some of them.
         let agreed_in = metrics.last_applied.as_ref().map(|applied| applied.leader_id.term);
         let matched = metrics.replication.as_ref().and_then(|all| all.get(&asker));
         Standing {
@@ -70,7 +70,7 @@ impl Group {
         }
     }
 
-    /// Brings this coordinator into its group: returns when it takes part.
+    /// Joins or initialises the group. Returns once this coordinator participates.
     pub(crate) async fn bootstrap(&self) -> Result<(), CoordinatorError> {
         let stopped = |error: String| CoordinatorError::Stopped(error);
         if self.raft().is_initialized().await.map_err(|error| stopped(error.to_string()))? {
@@ -84,7 +84,7 @@ impl Group {
             match decide(self.id(), members.len(), &standings) {
                 Decision::Begin => break,
                 Decision::Follow => {
-                    // One of a state that was given up must not win this coordinator's vote.
+                    // A candidate with an abandoned state must not win this coordinator's vote.
                     if let Some(leader) = standings.values().find(|standing| standing.leads)
                         && let Some(cluster) = &leader.cluster
                     {
@@ -101,9 +101,9 @@ impl Group {
                         let missing: Vec<_> = members.keys().filter(|id| !standings.contains_key(id)).collect();
                         tracing::warn!(
                             ?missing,
-                            "this data folder is empty, and the coordinators that are missing may have the cluster's state: \
-                             waiting for them. A new cluster is founded when all that are listed run; take those that do not \
-                             exist out of 'coordinators'"
+                            "this data folder is empty, and the missing coordinators may have the cluster state: \
+                             waiting for them. A new cluster is created once all listed coordinators are running; \
+                             remove any that do not exist from 'coordinators'"
                         );
                     }
                     tokio::time::sleep(ASK_EVERY).await;
@@ -125,7 +125,7 @@ impl Group {
             let request = self.peers().request(reqwest::Method::GET, &url, *id).timeout(ANSWER_WITHIN);
             let standing: Standing = request.send().await.ok()?.error_for_status().ok()?.json().await.ok()?;
             if standing.id != *id {
-                tracing::warn!(%url, expected = id, found = standing.id, "another coordinator answers there");
+                tracing::warn!(%url, expected = id, found = standing.id, "a different coordinator is running at this URL");
                 return None;
             }
             Some((*id, standing))
@@ -142,7 +142,7 @@ enum Decision {
     Lost,
 }
 
-/// What one that has never been in a group does, by what the others say.
+/// Decides what a coordinator that has never been a member does, given the others' statuses.
 fn decide(own: CoordinatorId, members: usize, standings: &BTreeMap<CoordinatorId, Standing>) -> Decision {
     debug_assert!(!standings.contains_key(&own));
     if let Some(leader) = standings.values().find(|standing| standing.leads) {
@@ -180,10 +180,10 @@ mod tests {
         atomic::{AtomicBool, Ordering},
     };
 
-    /// Everything that is awaited has come by then, also on a busy machine.
+    /// Generous enough for a busy machine.
     const PATIENCE: Duration = Duration::from_secs(240);
 
-    /// Another coordinator: it votes for whoever asks, and takes entries while it `agrees`. Its base URL.
+    /// Starts a mock coordinator that grants every vote and accepts entries while `agrees` is set. Returns its URL.
     async fn voter(agrees: &Arc<AtomicBool>) -> String {
         let agrees = Arc::clone(agrees);
         let vote = |Json(asked): Json<VoteRequest<TypeConfig>>| async move {
@@ -207,9 +207,10 @@ mod tests {
         group.raft().wait(Some(PATIENCE)).metrics(is_so, "in time").await.unwrap();
     }
 
-    /// One that was just elected did not know that the asker had confirmed entries before: its lost folder was let in.
+    /// Regression test: a new leader did not know that the caller had acknowledged entries, and admitted it with a lost
+    /// folder.
     #[tokio::test(flavor = "multi_thread")]
-    async fn one_that_was_elected_leads_only_when_something_was_agreed_on_in_its_term() {
+    async fn a_leader_reports_leadership_only_after_a_commit_in_its_term() {
         let agrees = Arc::new(AtomicBool::new(false));
         let members = BTreeMap::from([(1, "http://127.0.0.1:1".to_owned()), (2, voter(&agrees).await)]);
         let root = tempfile::tempdir().unwrap();
@@ -225,7 +226,7 @@ mod tests {
         let standing = group.standing(2).await;
         assert!(standing.leads && standing.knows_asker);
 
-        // Another one leads and falls silent: when this one leads again all that it has applied is of an earlier term.
+        // Another leader takes over and fails. After re-election, all applied entries are from an earlier term.
         agrees.store(false, Ordering::Release);
         let term = group.position().0 + 1;
         let (vote, prev_log_id, entries, leader_commit) = (Vote::new_committed(term, 2), None, Vec::new(), None);
@@ -241,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn a_group_begins_once_and_a_lost_folder_stays_out() {
+    fn a_group_is_initialised_once_and_a_lost_folder_is_rejected() {
         let decide = |standings: &[(u64, Standing)]| decide(1, 3, &standings.iter().cloned().collect());
         assert_eq!(decide(&[]), Decision::Wait);
         let empty = |id| standing(id, false, false, false, false);
@@ -256,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn one_alone_begins_at_once() {
+    fn a_single_coordinator_initialises_immediately() {
         assert_eq!(decide(1, 1, &BTreeMap::new()), Decision::Begin);
     }
 }

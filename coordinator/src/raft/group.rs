@@ -1,4 +1,4 @@
-//! This coordinator's part in the group: proposing, reading, and answering the others. Who leads is in `leader`.
+//! Handle to the raft group: proposals, reads and incoming RPCs. Leader tracking is in `leader`.
 
 use super::{
     Leader,
@@ -41,25 +41,24 @@ use std::{
 use tokio::{sync::watch, time::timeout};
 
 type Raft = openraft::Raft<TypeConfig, Machine>;
-/// What openraft answers to a message, when it has not stopped.
+/// Result of an incoming RPC. Fails if raft has stopped.
 type Answered<T> = Result<T, Unavailable>;
 
 /// How long a proposal may take to be applied.
 const WRITE_WITHIN: Duration = Duration::from_secs(10);
-/// How long a leader may take to prove that it still leads.
+/// Timeout for confirming leadership with a quorum.
 const READ_WITHIN: Duration = Duration::from_secs(3);
 
-/// The group cannot serve just now.
+/// The group cannot serve requests at the moment.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Unavailable {
-    /// This one does not lead, or not any more.
-    #[error("this coordinator does not lead")]
+    #[error("this coordinator is not the leader")]
     NotLeader,
-    /// It leads, but a majority does not answer.
-    #[error("fewer than half of the coordinators answer")]
+    /// This coordinator is the leader but has no quorum.
+    #[error("a majority of the coordinators cannot be reached")]
     NoMajority,
-    /// It may have been written, or may yet be.
-    #[error("the write was not confirmed in time: whether it was made is not known")]
+    /// The write may have been committed, or may still be.
+    #[error("the write was not confirmed in time: it may or may not have taken effect")]
     Unconfirmed,
     /// Raft has stopped.
     #[error("this coordinator has stopped: {0}")]
@@ -76,7 +75,7 @@ impl From<Unavailable> for Problem {
     }
 }
 
-/// This coordinator's part in the group.
+/// This coordinator's handle to the raft group.
 pub(crate) struct Group {
     raft: Raft,
     log: Log,
@@ -86,13 +85,13 @@ pub(crate) struct Group {
     applied: watch::Receiver<u64>,
     touched: Arc<Mutex<Touched>>,
     news: News,
-    /// Whether it takes part: an empty one that should not be empty must neither vote nor follow.
+    /// False until bootstrap finishes. A coordinator that has lost its data must neither vote nor follow.
     takes_part: AtomicBool,
-    /// Why the coordinators work by an older protocol than this one speaks.
+    /// The reason why the cluster still uses an older protocol than this coordinator.
     pub(super) held_back: Mutex<String>,
-    /// When a leader was heard last.
+    /// Time of the last message from a leader.
     heard: Mutex<Option<Instant>>,
-    /// Longest silence of a leader that is not lost, with room for a busy machine.
+    /// Time without contact after which the leader counts as lost. Includes slack for busy machines.
     silence_max: Duration,
 }
 
@@ -122,43 +121,40 @@ impl Group {
         }
     }
 
-    /// This coordinator's number.
     pub(crate) fn id(&self) -> CoordinatorId {
         self.peers.id
     }
 
-    /// How the others are reached.
     pub(crate) fn peers(&self) -> &Arc<Peers> {
         &self.peers
     }
 
-    /// Tells the index of the last entry applied, whenever there is a new one.
+    /// Subscribes to the last applied index.
     pub(crate) fn applied(&self) -> watch::Receiver<u64> {
         self.applied.clone()
     }
 
-    /// What was written since the last call; called within [`Group::read`] it is all that is read there, and no more.
+    /// Returns the changes since the last call. Inside [`RaftGroup::read`], they match exactly the state being read.
     pub(crate) fn take_touched(&self) -> Touched {
         mem::take(&mut *self.touched.lock())
     }
 
-    /// What changes, for whoever listens.
     pub(crate) fn news(&self) -> &News {
         &self.news
     }
 
-    /// Reads the applied state, with no write between the reads.
+    /// Reads a consistent view of the applied state.
     pub(crate) fn read<T>(&self, read: impl FnOnce(&dyn View) -> T) -> T {
         self.state.read(read)
     }
 
-    /// Puts a command through the log: durable on a majority and applied here when this returns. One that some
-    /// coordinator does not understand yet is refused.
+    /// Replicates a command. On return it is durable on a majority and applied here. Commands that not all coordinators
+    /// support yet are rejected.
     pub(crate) async fn propose(&self, command: Command) -> Result<Outcome, Unavailable> {
         self.propose_by(None, command).await
     }
 
-    /// The same for somebody: it is written who asked for it, in the books and in the log.
+    /// Like [`RaftGroup::propose`], and records the actor in the audit log and the server log.
     pub(crate) async fn propose_by(&self, by: Option<Actor>, command: Command) -> Result<Outcome, Unavailable> {
         if let Some(refused) = self.not_understood(&command) {
             return Ok(refused);
@@ -186,7 +182,7 @@ impl Group {
         }
     }
 
-    /// Puts commands through the log in one go; the answers come in the same order.
+    /// Replicates a batch of commands. Returns the outcomes in the same order.
     pub(crate) async fn propose_all(&self, commands: Vec<Command>) -> Result<Vec<Outcome>, Unavailable> {
         let write = async {
             let proposals: Vec<Proposal> = commands.into_iter().map(proposal).collect();
@@ -201,14 +197,14 @@ impl Group {
         timeout(WRITE_WITHIN, write).await.unwrap_or(Err(Unavailable::Unconfirmed))
     }
 
-    /// Makes sure that this coordinator leads and that what it reads from now on holds all that was acknowledged: a
-    /// majority confirms it, whatever the clocks do.
+    /// Confirms leadership with a quorum, so that subsequent reads see all acknowledged writes. Does not depend on
+    /// clocks.
     pub(crate) async fn linearize(&self) -> Result<(), Unavailable> {
         self.ensure(ReadPolicy::ReadIndex.into()).await
     }
 
-    /// As [`Group::linearize`], but a confirmation of the last moments counts: for what is asked often and hurts nobody
-    /// should two clocks run apart.
+    /// Like [`RaftGroup::linearize`], but relies on the leader lease. For frequent reads that tolerate staleness caused
+    /// by clock drift.
     pub(crate) async fn linearize_by_lease(&self) -> Result<(), Unavailable> {
         self.ensure(LinearizerOption::new(None, true)).await
     }
@@ -225,7 +221,7 @@ impl Group {
         }
     }
 
-    /// Returns when raft has stopped by itself, and says why.
+    /// Waits until raft stops unexpectedly and returns the cause.
     pub(crate) async fn failed(&self) -> Unavailable {
         let mut metrics = self.raft.metrics();
         loop {
@@ -238,12 +234,12 @@ impl Group {
         }
     }
 
-    /// What the disk said when a write failed.
+    /// Takes the storage error of a failed log write.
     pub(crate) fn fault(&self) -> Option<StoreError> {
         self.log.take_fault()
     }
 
-    /// The lineage of the state, once there is one: `Some(None)` where it was founded with the cluster.
+    /// Returns the state's lineage: `None` without a state, and `Some(None)` if it was never restored.
     pub(crate) fn lineage(&self) -> Option<Option<String>> {
         if self.peers.lineage().is_none() {
             let lineage = self.read(|view| {
@@ -257,7 +253,7 @@ impl Group {
         self.peers.lineage().cloned()
     }
 
-    /// Whether it takes part: see [`super::bootstrap`].
+    /// Whether this coordinator participates in raft. See [`super::bootstrap`].
     pub(crate) fn takes_part(&self) -> bool {
         self.takes_part.load(Ordering::Acquire)
     }
@@ -270,7 +266,7 @@ impl Group {
         &self.raft
     }
 
-    /// A message of the leader's.
+    /// Handles an `AppendEntries` request.
     pub(crate) async fn append(
         &self,
         message: AppendEntriesRequest<TypeConfig>,
@@ -279,17 +275,17 @@ impl Group {
         self.raft.append_entries(message).await.map_err(|error| Unavailable::Stopped(error.to_string()))
     }
 
-    /// A candidate asks for the vote.
+    /// Handles a vote request.
     pub(crate) async fn vote(&self, message: VoteRequest<TypeConfig>) -> Answered<VoteResponse<TypeConfig>> {
         self.raft.vote(message).await.map_err(|error| Unavailable::Stopped(error.to_string()))
     }
 
-    /// A candidate asks whether it would get the vote.
+    /// Handles a pre-vote request.
     pub(crate) async fn pre_vote(&self, message: VoteRequest<TypeConfig>) -> Answered<VoteResponse<TypeConfig>> {
         self.raft.pre_vote(message).await.map_err(|error| Unavailable::Stopped(error.to_string()))
     }
 
-    /// The leader gives its place to another one.
+    /// Handles a leadership transfer.
     pub(crate) async fn transfer(
         &self,
         message: TransferLeaderRequest<TypeConfig>,
@@ -297,19 +293,19 @@ impl Group {
         self.raft.handle_transfer_leader(message).await.map_err(|fatal| stopped(&fatal))
     }
 
-    /// Why nothing can be written or read by the coordinators' agreement just now, as far as this one knows.
+    /// Returns the reason if this coordinator currently sees no quorum.
     pub(crate) fn without_majority(&self) -> Option<&'static str> {
         let is_recent = |at: Option<Instant>| at.is_some_and(|at| at.elapsed() < self.silence_max);
         match self.leader() {
-            Leader::Unknown => Some("no coordinator leads just now: more than half of them must run"),
+            Leader::Unknown => Some("there is no leader: more than half of the coordinators must be running"),
             Leader::Own if self.is_confirmed(self.silence_max) => None,
-            Leader::Own => Some("this coordinator leads, and fewer than half of all coordinators answer it"),
+            Leader::Own => Some("this coordinator is the leader, but cannot reach a majority of the coordinators"),
             Leader::Other(..) if is_recent(*self.heard.lock()) => None,
-            Leader::Other(..) => Some("the leading coordinator is not heard any more: more than half of them must run"),
+            Leader::Other(..) => Some("lost contact with the leader: more than half of the coordinators must be running"),
         }
     }
 
-    /// The leader's snapshot has arrived whole.
+    /// Installs a snapshot received from the leader.
     pub(crate) async fn install(&self, vote: Vote, snapshot: Snapshot) -> io::Result<SnapshotResponse<TypeConfig>> {
         let snapshot = super::machine::with_meta(snapshot)?;
         self.raft.install_full_snapshot(vote, snapshot).await.map_err(|fatal| io::Error::other(fatal.to_string()))
@@ -320,19 +316,18 @@ impl Group {
         &self.state
     }
 
-    /// Where snapshots are received.
     pub(crate) fn snapshots(&self) -> &Arc<Snapshots> {
         &self.snapshots
     }
 
-    /// Leaves: a leader hands its place to the follower that is furthest, then raft stops and the state is flushed.
+    /// Transfers leadership to the most up-to-date follower, stops raft and flushes the state.
     pub(crate) async fn stop(&self) {
         self.give_way().await;
         if let Err(error) = self.raft.shutdown().await {
-            tracing::warn!(%error, "raft did not stop in order");
+            tracing::warn!(%error, "raft did not shut down cleanly");
         }
         if let Err(error) = self.state.flush() {
-            tracing::warn!(%error, "the state was not flushed: the log rebuilds what is missing");
+            tracing::warn!(%error, "cannot flush the state; it will be rebuilt from the log");
         }
     }
 }

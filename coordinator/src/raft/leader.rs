@@ -1,4 +1,4 @@
-//! Who leads, how far the others are, and giving the lead away: raft's standing, as this coordinator knows it.
+//! Leader tracking, follower progress and leadership transfer.
 
 use super::{Group, types::TypeConfig};
 use microtome_proto::{CoordinatorId, cluster::Coordinator};
@@ -8,15 +8,14 @@ use openraft::{
 use std::time::Duration;
 use tokio::time::{Instant, timeout, timeout_at};
 
-/// What raft tells of itself as it changes.
 type Metrics = WatchReceiverOf<TypeConfig, RaftMetrics<TypeConfig>>;
 
-/// How long a leader that stops waits for another one.
+/// How long to wait for a leadership transfer.
 const TRANSFER_WITHIN: Duration = Duration::from_secs(2);
-/// A follower that has not answered for longer is told as not live.
+/// A follower counts as live if it has responded within this time.
 const LIVE_WITHIN: Duration = Duration::from_secs(2);
 
-/// A cluster without a leader for so long is worth a word.
+/// Time without a leader after which a warning is logged.
 const LEADERLESS_MAX: Duration = Duration::from_secs(5);
 
 /// Logs each change of the leader, until raft ends.
@@ -38,7 +37,7 @@ pub(super) async fn log_changes(own: CoordinatorId, mut metrics: Metrics) {
                         before,
                         term,
                         silent_ms,
-                        "coordinator {leader} leads now; coordinator {before} led before, and stopped or did not answer"
+                        "coordinator {leader} leads now; coordinator {before} led before, and stopped or was unreachable"
                     ),
                 }
                 last = now;
@@ -47,7 +46,8 @@ pub(super) async fn log_changes(own: CoordinatorId, mut metrics: Metrics) {
                 complained = true;
                 tracing::warn!(
                     before = last,
-                    "no coordinator leads: fewer than half of them answer, or their disks are too slow for election_timeout_ms"
+                    "there is no leader: a majority of the coordinators cannot be reached, or their disks are too \
+                     slow for election_timeout_ms"
                 );
             }
             _ => {}
@@ -61,19 +61,18 @@ pub(super) async fn log_changes(own: CoordinatorId, mut metrics: Metrics) {
     }
 }
 
-/// Who leads.
+/// The current leader, as seen by this coordinator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Leader {
     /// This coordinator.
     Own,
     /// Another one, at this base URL.
     Other(CoordinatorId, String),
-    /// Nobody, as far as is known here.
+    /// No leader is known.
     Unknown,
 }
 
 impl Group {
-    /// Who leads.
     pub(crate) fn leader(&self) -> Leader {
         self.look(|metrics| self.leader_in(metrics))
     }
@@ -83,7 +82,7 @@ impl Group {
         self.look(|metrics| (self.leader_in(metrics) == Leader::Own).then_some(metrics.current_term))
     }
 
-    /// Waits until somebody else leads than `before`, at most until `deadline`.
+    /// Waits until there is a leader other than `before`, or until `deadline`.
     pub(crate) async fn leader_after(&self, before: &Leader, deadline: Instant) -> Leader {
         let mut metrics = self.raft().metrics();
         loop {
@@ -95,7 +94,7 @@ impl Group {
         }
     }
 
-    /// Returns when raft's standing changes: its leader, its term, or that it has stopped.
+    /// Waits until the leader or the term changes, or raft stops.
     pub(crate) async fn changed(&self) {
         let mut metrics = self.raft().server_metrics();
         let _ = metrics.borrow_and_update();
@@ -122,10 +121,10 @@ impl Group {
         all.into_iter().map(|coordinator| coordinator.url).collect()
     }
 
-    /// Has another one lead, if this one does.
+    /// Transfers leadership if this coordinator is the leader.
     pub(super) async fn give_way(&self) {
         if let Some(heir) = self.look(|metrics| self.heir(metrics)) {
-            tracing::info!(to = heir, "this coordinator stops, and has another one lead");
+            tracing::info!(to = heir, "transferring leadership before stopping");
             let deadline = Instant::now() + TRANSFER_WITHIN;
             if self.raft().trigger().transfer_leader(heir).await.is_ok() {
                 self.leader_after(&Leader::Own, deadline).await;
@@ -172,7 +171,7 @@ impl Group {
         }
     }
 
-    /// The follower with a vote that is furthest, where this coordinator leads.
+    /// On the leader, returns the most up-to-date voting follower.
     fn heir(&self, metrics: &RaftMetrics<TypeConfig>) -> Option<CoordinatorId> {
         if self.leader_in(metrics) != Leader::Own {
             return None;

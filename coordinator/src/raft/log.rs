@@ -1,4 +1,4 @@
-//! openraft's log over the log on disk: entries as JSON.
+//! Adapts the on-disk log to openraft. Entries are stored as JSON.
 
 use super::types::{Entry, LogId, TypeConfig, Vote};
 use crate::store::log::{Fact, Log};
@@ -16,10 +16,10 @@ use std::{
     sync::Arc,
 };
 
-/// Bytes of entries in one message to a follower; a larger entry travels alone.
+/// Maximum bytes of entries per message to a follower. A larger entry is sent alone.
 const MESSAGE_LEN_MAX: usize = 4 << 20;
 
-/// Vote and log as openraft wants them. Clones share them.
+/// openraft's log storage. Clones share their state.
 #[derive(Clone)]
 pub(crate) struct RaftLog {
     log: Log,

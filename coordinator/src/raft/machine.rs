@@ -1,4 +1,4 @@
-//! openraft's state machine: the core's `apply` over the state on disk, and snapshots of it.
+//! openraft's state machine. Applies the core's commands to the on-disk state and builds snapshots.
 
 use super::types::{Entry, LogId, SnapshotMeta, Stamp, StoredMembership, TypeConfig};
 use crate::{
@@ -22,30 +22,29 @@ use tokio::{sync::watch, task::spawn_blocking};
 
 /// Entries applied in one go.
 const CHUNK_LEN: usize = 128;
-/// So many are applied at once where nobody has the state: handing them to another thread and back would take longer.
+/// Up to this many entries are applied inline if the state is not locked. Switching threads would take longer.
 const BRIEF_LEN: usize = 4;
 
-/// Every entry since the newest snapshot stands for so many records of the next one.
+/// A snapshot is due after one new log entry per this many records.
 const RECORDS_PER_ENTRY: u64 = 64;
-/// After so many entries a snapshot is taken, however large it is: what the log keeps behind the newest one has to reach
-/// back to the one before ([`Tuning::kept_entries`](super::Tuning::kept_entries)).
+/// Number of entries after which a snapshot is always taken. The retained log must reach back to the previous snapshot
+/// ([`Tuning::kept_entries`](super::Tuning::kept_entries)).
 const UNSAVED_ENTRIES_MAX: u64 = 50_000;
 
-/// Whether the log has grown enough for a snapshot. One writes all records, so the more there are the rarer it comes:
-/// what it costs is shared by more entries.
+/// Whether the log has grown enough for a snapshot. A snapshot writes all records, so a larger state amortises it over
+/// more entries.
 fn is_worth_a_snapshot(entries: u64, records: u64) -> bool {
     entries >= (records / RECORDS_PER_ENTRY).min(UNSAVED_ENTRIES_MAX)
 }
 
-/// The applied state as openraft wants it.
 pub(crate) struct Machine {
     state: Arc<State>,
     snapshots: Arc<Snapshots>,
     stamp: Stamp,
-    /// What was written, for the planner.
+    /// Changed records, for the planner.
     touched: Arc<Mutex<Touched>>,
     news: News,
-    /// Tells the index of the last entry applied.
+    /// Publishes the last applied index.
     applied: watch::Sender<u64>,
 }
 
@@ -54,12 +53,11 @@ impl Machine {
         Self { state, snapshots, stamp, touched: Arc::default(), news: News::default(), applied }
     }
 
-    /// What was written since it was last taken. Taken while the state is read it fits what is read.
+    /// Returns the set of changed records. It is consistent with the state if taken during a read.
     pub(crate) fn touched(&self) -> Arc<Mutex<Touched>> {
         Arc::clone(&self.touched)
     }
 
-    /// Tells listeners what is applied.
     pub(crate) fn news(&self) -> News {
         self.news.clone()
     }
@@ -122,7 +120,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
         let stamp = Stamp { applied: meta.last_log_id, membership: meta.last_membership.clone() };
         let bytes = serde_json::to_vec(&stamp)?;
         let installed = spawn_blocking(move || {
-            // Durable first: from here on the state can be rebuilt from it.
+            // Persist the snapshot first, so that the state can be rebuilt from it after a crash.
             let snapshot = snapshots.keep(snapshot)?;
             state.replace(bytes, snapshot.records()?)
         });
@@ -167,13 +165,13 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
     }
 }
 
-/// A snapshot, and what its header says in openraft's terms.
+/// Pairs a snapshot with the openraft metadata from its header.
 pub(crate) fn with_meta(snapshot: Snapshot) -> io::Result<SnapshotOf<TypeConfig, Snapshot>> {
     let meta = serde_json::from_str::<Stamp>(&snapshot.header().stamp)?.meta();
     Ok(SnapshotOf::<TypeConfig, Snapshot> { meta, snapshot })
 }
 
-/// Applies an entry; the state stands at it afterwards, also where it changes nothing.
+/// Applies an entry. The applied position advances even if nothing changes.
 pub(super) fn apply_one(
     state: &State,
     (touched, news): (&Mutex<Touched>, &News),
@@ -194,7 +192,7 @@ pub(super) fn apply_one(
         EntryPayload::Blank | EntryPayload::Membership(_) => Ok((Vec::new(), Outcome::Done)),
     });
     let outcome = outcome.map_err(|error: ViewError| io::Error::new(io::ErrorKind::InvalidData, error))?;
-    // Who hears of it can read it.
+    // Publish after the write, so that listeners can read the change.
     news.tell(written);
     Ok(outcome)
 }
@@ -204,7 +202,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn large_books_are_saved_less_often_but_before_the_log_gets_too_long() {
+    fn a_large_state_is_snapshotted_less_often_but_within_the_retained_log() {
         assert!(is_worth_a_snapshot(5_000, 100_000));
         assert!(!is_worth_a_snapshot(5_000, 1_000_000));
         assert!(is_worth_a_snapshot(20_000, 1_000_000));

@@ -1,7 +1,7 @@
-//! Who belongs to the group: coordinators join and leave while it works.
+//! Online membership changes.
 //!
-//! One that joins is brought up to date first, as a learner without a vote, and gets its vote then: so a vote is never with
-//! one that has nothing yet. Each step may be repeated, and goes on where the one before ended.
+//! A new coordinator catches up as a learner before it becomes a voter, so an empty coordinator never votes. Each step
+//! is idempotent, and a retry continues where the last attempt stopped.
 
 use super::{Group, bootstrap::Standing, types::TypeConfig};
 use microtome_proto::{Code, CoordinatorId, Problem, cluster::Coordinator, limits::COORDINATORS_MAX};
@@ -13,9 +13,8 @@ use openraft::{
 use std::{collections::BTreeSet, time::Duration};
 use tokio::time::timeout;
 
-/// How long a coordinator has to say who it is.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
-/// How long a request waits until a learner is up to date, and until a change is agreed on.
+/// Timeout for a learner to catch up, and for a membership change to commit.
 const CHANGE_WITHIN: Duration = Duration::from_secs(15);
 
 /// A member as the leader knows it.
@@ -25,7 +24,7 @@ pub(super) struct Member {
     votes: bool,
 }
 
-/// What is left to be done for one that is to join.
+/// The remaining steps for adding a coordinator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Join {
     Nothing,
@@ -33,21 +32,21 @@ enum Join {
     LearnAndVote,
 }
 
-/// What there is to be done for one that is to leave.
+/// The step needed to remove a coordinator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Leave {
     Nothing,
-    /// It never got its vote: it stopped, or was stopped, while it learned.
+    /// It stopped while catching up and never became a voter.
     Learner,
     Voter,
 }
 
 impl Group {
-    /// Takes a coordinator in that runs at `url` with an empty folder.
+    /// Adds a coordinator that is running at `url` with an empty data folder.
     ///
     /// # Errors
-    /// `conflict` where another one has its number or its address, or it is no empty coordinator of that number;
-    /// `not_ready` where it is not up to date yet: repeat it.
+    /// - `conflict` if the id or URL is taken, or if the server is not an empty coordinator with that id.
+    /// - `not_ready` if it has not caught up yet. The request can be retried.
     pub(crate) async fn add(&self, id: CoordinatorId, url: &str, dry_run: bool) -> Result<(), Problem> {
         let join = join(&self.members(), id, url)?;
         if join == Join::LearnAndVote {
@@ -67,9 +66,10 @@ impl Group {
         Ok(())
     }
 
-    /// Waits until a learner has all that the log has now. What openraft waits for before is less: a lag as long as
-    /// what is kept of the log, so in a young group nothing at all, and a vote with one that takes no entries stops a
-    /// group of one.
+    /// Waits until a learner has the entire current log.
+    ///
+    /// openraft's own wait tolerates a lag as long as the retained log, so in a young group it does not wait at all.
+    /// Promoting a learner that accepts no entries would stall a group of one.
     async fn has_learned(&self, id: CoordinatorId) -> Result<(), Problem> {
         let all = self.raft().metrics().borrow_watched().last_log_index;
         let has_all = |metrics: &RaftMetrics<TypeConfig>| {
@@ -78,16 +78,16 @@ impl Group {
         };
         let waited = self.raft().wait(Some(CHANGE_WITHIN)).metrics(has_all, "a learner has all of the log").await;
         waited.map(drop).map_err(|_| {
-            let detail = format!("coordinator {id} learns the log, and has no vote yet: repeat it, or remove it again");
+            let detail = format!("coordinator {id} is still catching up and cannot vote yet: retry, or remove it again");
             Problem::new(Code::NotReady, detail)
         })
     }
 
-    /// Takes a coordinator out for good.
+    /// Removes a coordinator permanently.
     ///
     /// # Errors
-    /// `conflict` where the others could not go on without it; `no_leader` where it is this one, which gives its place
-    /// away first: ask again.
+    /// - `conflict` if the others would have no quorum.
+    /// - `no_leader` if it is this coordinator, which first transfers leadership. The request can be retried.
     pub(crate) async fn remove(&self, id: CoordinatorId, dry_run: bool) -> Result<(), Problem> {
         let mut members = self.members();
         self.look_who_lives(&mut members).await;
@@ -99,7 +99,7 @@ impl Group {
             self.give_way().await;
             return Err(Problem::new(
                 Code::NoLeader,
-                format!("coordinator {id} leads, and gives its place away first"),
+                format!("coordinator {id} is the leader and is transferring leadership first"),
             ));
         }
         let leaving = BTreeSet::from([id]);
@@ -118,7 +118,7 @@ impl Group {
         coordinators.map(|coordinator| Member { votes: voters.contains(&coordinator.id), coordinator }).collect()
     }
 
-    /// Asks all others, now: a change that those who are left do not agree on would stay half done until they do.
+    /// Probes all other members. Without a quorum among the remaining ones, a membership change would be stuck halfway.
     async fn look_who_lives(&self, members: &mut [Member]) {
         let asked = members.iter().map(|Member { coordinator, .. }| async move {
             coordinator.id == self.id() || self.standing_at(coordinator.id, &coordinator.url).await.is_ok()
@@ -135,20 +135,20 @@ impl Group {
         request.send().await?.error_for_status()?.json().await
     }
 
-    /// Whether an empty coordinator of that number answers there.
+    /// Checks that an empty coordinator with this id is running at `url`.
     async fn fits(&self, id: CoordinatorId, url: &str) -> Result<(), Problem> {
         let standing = self.standing_at(id, url).await.map_err(|error| {
-            let detail = format!("no coordinator answers at {url}: start it first, on a new data folder ({error})");
+            let detail = format!("no coordinator is reachable at {url}: start it first, on a new data folder ({error})");
             Problem::new(Code::Conflict, detail)
         })?;
         match () {
             () if standing.id != id => {
-                Err(Problem::new(Code::Conflict, format!("at {url} coordinator {} runs, not {id}", standing.id)))
+                Err(Problem::new(Code::Conflict, format!("coordinator {} is running at {url}, not {id}", standing.id)))
             }
             () if standing.protocol < self.protocol() => Err(Problem::new(
                 Code::VersionGap,
                 format!(
-                    "coordinator {id} speaks protocol {}, the cluster works by {}",
+                    "coordinator {id} speaks protocol {}, the cluster uses {}",
                     standing.protocol,
                     self.protocol()
                 ),
@@ -168,22 +168,22 @@ impl Group {
 fn join(members: &[Member], id: CoordinatorId, url: &str) -> Result<Join, Problem> {
     let conflict = |detail: String| Err(Problem::new(Code::Conflict, detail));
     if let Some(other) = members.iter().find(|member| member.coordinator.id != id && member.coordinator.url == url) {
-        return conflict(format!("coordinator {} runs at {url} already", other.coordinator.id));
+        return conflict(format!("coordinator {} is already running at {url}", other.coordinator.id));
     }
     match members.iter().find(|member| member.coordinator.id == id) {
         Some(member) if member.coordinator.url != url => conflict(format!(
-            "coordinator {id} is at {}: remove it first, or choose a number that nobody had",
+            "coordinator {id} is at {}: remove it first, or choose an id that has never been used",
             member.coordinator.url
         )),
         Some(member) => Ok(if member.votes { Join::Nothing } else { Join::Vote }),
         None if members.len() >= COORDINATORS_MAX => {
-            conflict(format!("more than {COORDINATORS_MAX} coordinators only make writes slow"))
+            conflict(format!("at most {COORDINATORS_MAX} coordinators are allowed: more would only slow down writes"))
         }
         None => Ok(Join::LearnAndVote),
     }
 }
 
-/// What there is to be done; the others must be able to go on.
+/// Plans a removal. The remaining voters must have a quorum.
 fn leave(members: &[Member], id: CoordinatorId) -> Result<Leave, Problem> {
     let Some(leaving) = members.iter().find(|member| member.coordinator.id == id) else { return Ok(Leave::Nothing) };
     let others = || members.iter().filter(|member| member.votes && member.coordinator.id != id);
@@ -194,7 +194,7 @@ fn leave(members: &[Member], id: CoordinatorId) -> Result<Leave, Problem> {
     let detail = match all {
         0 => format!("coordinator {id} is the only one"),
         _ => format!(
-            "without coordinator {id} only {live} of {all} answer, fewer than a majority: bring them back first"
+            "without coordinator {id} only {live} of {all} are reachable, fewer than a majority: bring them back first"
         ),
     };
     Err(Problem::new(Code::Conflict, detail))
@@ -207,16 +207,16 @@ fn changed<T>(written: Written<T>) -> Result<(), Problem> {
     let refused = match written {
         Ok(Ok(_)) => return Ok(()),
         Ok(Err(error)) => error,
-        Err(_) => return Err(Problem::new(Code::NotReady, "the change is under way, but not done yet: repeat it")),
+        Err(_) => return Err(Problem::new(Code::NotReady, "the membership change is still in progress: retry")),
     };
     Err(match refused {
         RaftError::APIError(ClientWriteError::ChangeMembershipError(ChangeMembershipError::InProgress(_))) => {
-            Problem::new(Code::NotReady, "another change of coordinators is under way: repeat it")
+            Problem::new(Code::NotReady, "another membership change is in progress: retry")
         }
         RaftError::APIError(ClientWriteError::ChangeMembershipError(error)) => {
             Problem::new(Code::Conflict, error.to_string())
         }
-        RaftError::APIError(_) => Problem::new(Code::NoLeader, "this coordinator does not lead any more"),
+        RaftError::APIError(_) => Problem::new(Code::NoLeader, "this coordinator is no longer the leader"),
         RaftError::Fatal(fatal) => Problem::new(Code::NotReady, format!("this coordinator has stopped: {fatal}")),
     })
 }
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn one_joins_under_a_number_and_an_address_of_its_own_and_goes_on_where_it_stood() {
+    fn joining_needs_a_unique_id_and_url_and_can_be_resumed() {
         let members = [member(1, true, true), member(2, true, true), member(3, true, false)];
         assert_eq!(join(&members, 4, "http://c4"), Ok(Join::LearnAndVote));
         assert_eq!(join(&members, 3, "http://c3"), Ok(Join::Vote));
@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn one_leaves_only_where_the_others_go_on() {
+    fn removal_requires_a_remaining_quorum() {
         let members = |live: &[bool]| -> Vec<_> { (1..).zip(live).map(|(id, &live)| member(id, live, true)).collect() };
         assert_eq!(leave(&members(&[true, true, true]), 3), Ok(Leave::Voter));
         assert_eq!(leave(&members(&[true, true, false]), 3), Ok(Leave::Voter), "the one that is dead");

@@ -1,7 +1,7 @@
-//! The group of coordinators that agrees on one log. openraft is known in this folder only.
+//! The coordinators' raft group. This is the only module that uses openraft.
 //!
-//! It owns the adapters between openraft and the store, the messages between coordinators, and the answer to "who leads".
-//! It must never know what a command means: that is the core's.
+//! It contains the storage adapters, the network layer and leader tracking. It must not interpret commands, which is
+//! the core's job.
 
 pub(crate) mod bootstrap;
 mod group;
@@ -31,34 +31,34 @@ use std::time::Duration;
 /// Raft's timing and sizes.
 #[derive(Debug, Clone, Copy)]
 pub struct Tuning {
-    /// How often a leader makes itself heard, in milliseconds.
+    /// Interval between leader heartbeats, in milliseconds.
     pub heartbeat_ms: u64,
-    /// Shortest silence after which a follower asks for votes, in milliseconds.
+    /// Minimum election timeout, in milliseconds.
     pub election_ms_min: u64,
-    /// Longest such silence, and how long a leader's word holds, in milliseconds.
+    /// Maximum election timeout and length of the leader lease, in milliseconds.
     pub election_ms_max: u64,
-    /// Entries between two snapshots, at the least: of large books they are taken more rarely.
+    /// Minimum number of entries between snapshots. The interval grows with the size of the state.
     pub snapshot_every: u64,
-    /// Entries kept behind the newest snapshot. More than two of the longest intervals, so that the snapshot before it
-    /// and the log still tell everything should the newest be damaged.
+    /// Number of entries kept before the newest snapshot. It exceeds two of the longest snapshot intervals, so the
+    /// previous snapshot and the log suffice if the newest is damaged.
     pub kept_entries: u64,
-    /// The protocol that it speaks.
+    /// Protocol version of this coordinator.
     pub protocol: u32,
-    /// Whether the silences are longer where the disk is slow: an election waits for several writes.
+    /// Whether to lengthen the election timeout on slow disks. An election waits for several writes.
     pub fits_disk: bool,
 }
 
-/// An election takes a write of the candidate's and one of each voter's, which may wait for another one.
+/// An election needs one write on the candidate and one on each voter, and each may queue behind another.
 const WRITES_PER_ELECTION: u64 = 4;
-/// Longest silence that a slow disk leads to, in milliseconds.
+/// Upper limit for an election timeout derived from disk latency, in milliseconds.
 const ELECTION_MS_MAX: u64 = 20_000;
 
 impl Tuning {
-    /// With the setting `election_timeout_ms`, which all coordinators share; without it the times follow from the disk.
+    /// Derives the timing from `election_timeout_ms`, which all coordinators share. Without it, disk latency decides.
     pub fn of_timeout(election_timeout_ms: Option<u64>) -> Self {
         let default = Self::default();
         let Some(max) = election_timeout_ms else { return default };
-        // Heartbeats may be lost: three fit into the shortest silence.
+        // About three heartbeats fit into the minimum timeout, so some may be lost.
         Self {
             heartbeat_ms: (max / 4).max(1),
             election_ms_min: (max * 7 / 10).max(2),
@@ -68,8 +68,8 @@ impl Tuning {
         }
     }
 
-    /// The same for a disk that takes so long to make a write durable. Heartbeats stay: they wait for no disk, and another
-    /// coordinator may have a faster one.
+    /// Scales the election timeout to the latency of a durable write. The heartbeat interval is unchanged, because
+    /// heartbeats do not wait for the disk and other coordinators may have shorter timeouts.
     fn for_disk(self, write: Duration) -> Self {
         let write_ms = u64::try_from(write.as_millis()).unwrap_or(u64::MAX);
         let needed_ms = write_ms.saturating_mul(WRITES_PER_ELECTION).min(ELECTION_MS_MAX * 7 / 10);
@@ -87,8 +87,8 @@ impl Tuning {
 }
 
 impl Default for Tuning {
-    /// A lost leader is replaced after about two seconds, twice the longest silence, within which requests wait for the
-    /// next one; a busy machine does not look like a lost one.
+    /// A failed leader is replaced in about two seconds, twice the maximum timeout. That is short enough for requests
+    /// to wait, and long enough not to mistake a busy machine for a failed one.
     fn default() -> Self {
         Self {
             heartbeat_ms: 250,
@@ -107,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_slow_disk_has_elections_wait_and_a_fast_one_does_not() {
+    fn only_a_slow_disk_lengthens_the_election_timeout() {
         let times = |tuning: Tuning| (tuning.heartbeat_ms, tuning.election_ms_min, tuning.election_ms_max);
         let fast = Tuning::default().for_disk(Duration::from_millis(20));
         assert_eq!(times(fast), (250, 700, 1000));
@@ -116,6 +116,6 @@ mod tests {
         let stuck = Tuning::default().for_disk(Duration::from_secs(3600));
         assert_eq!(stuck.election_ms_max, ELECTION_MS_MAX);
         let set = Tuning::of_timeout(Some(4000)).for_disk(Duration::from_secs(5));
-        assert_eq!(times(set), (1000, 2800, 4000), "what is set counts");
+        assert_eq!(times(set), (1000, 2800, 4000), "an explicit setting wins");
     }
 }

@@ -1,5 +1,5 @@
-//! Messages to the other coordinators: JSON over HTTP/1.1, encrypted where there is a secret, one connection per message under way, so that a snapshot or a
-//! large batch never holds up a heartbeat.
+//! RPCs to other coordinators: JSON over HTTP/1.1, with TLS if a secret is configured. Each request in flight has a
+//! separate connection, so a snapshot or a large batch never delays a heartbeat.
 
 use super::types::{TypeConfig, Vote};
 use crate::store::snapshot::Snapshot;
@@ -27,13 +27,13 @@ use std::{
 };
 use tokio::task::spawn_blocking;
 
-/// The header that names the coordinator for whom a message is meant.
+/// The header with the recipient's id.
 pub(crate) const TO: &str = "microtome-to";
 /// The header with the sender's cluster, once it knows it.
 pub(crate) const CLUSTER: &str = "microtome-cluster";
-/// The header with the lineage of the sender's state, where that was founded from a backup or a survivor's log.
+/// The header with the lineage of the sender's state, if it was restored from a backup or a survivor's log.
 pub(crate) const LINEAGE: &str = "microtome-lineage";
-/// The header with the protocol that the sender speaks.
+/// The header with the sender's protocol version.
 pub(crate) const PROTOCOL: &str = "microtome-protocol";
 /// The header with the leader's vote beside a snapshot.
 pub(crate) const VOTE: &str = "microtome-vote";
@@ -46,15 +46,15 @@ const CHUNK_LEN: usize = 256 << 10;
 
 type Failure = RPCError<TypeConfig>;
 
-/// How the other coordinators are reached.
+/// URLs of the coordinators, and the HTTP client for calls to other servers.
 pub(crate) struct Peers {
     pub(crate) id: CoordinatorId,
-    /// From the configuration; they count more than what the log says.
+    /// Configured URLs. They take precedence over those in the log.
     urls: BTreeMap<CoordinatorId, String>,
     cluster: Mutex<Option<ClusterId>>,
     /// See [`FoundingRecord::lineage`](crate::core::founding::FoundingRecord::lineage); none while it is not known.
     lineage: OnceLock<Option<String>>,
-    /// The protocol that this coordinator speaks.
+    /// This coordinator's protocol version.
     pub(crate) protocol: u32,
     auth: Auth,
     tls: Tls,
@@ -82,12 +82,12 @@ impl Peers {
         Ok(Self { id, urls, cluster: Mutex::new(cluster), lineage: OnceLock::new(), protocol, auth, tls, http })
     }
 
-    /// Coordinators of the configuration, this one among them.
+    /// Returns the configured coordinators, including this one.
     pub(crate) fn configured(&self) -> &BTreeMap<CoordinatorId, String> {
         &self.urls
     }
 
-    /// Where a coordinator is: the configuration's word, or else the log's.
+    /// Returns a coordinator's URL from the configuration, or else from the log.
     pub(crate) fn url(&self, id: CoordinatorId, node: Option<&BasicNode>) -> Option<String> {
         self.urls.get(&id).cloned().or_else(|| node.map(|node| node.addr.clone()))
     }
@@ -100,22 +100,22 @@ impl Peers {
         self.cluster.lock().get_or_insert_with(|| cluster.clone());
     }
 
-    /// The lineage of this coordinator's state, once it is known that there is one or none.
+    /// Returns the lineage of this coordinator's state. The outer `None` means that it is not known yet.
     pub(crate) fn lineage(&self) -> Option<&Option<String>> {
         self.lineage.get()
     }
 
-    /// Keeps the lineage: messages of any other are refused from now on.
+    /// Sets the lineage once. Messages with another lineage are rejected from then on.
     pub(crate) fn keep_lineage(&self, lineage: Option<String>) {
         self.lineage.get_or_init(|| lineage);
     }
 
-    /// A call to another server in somebody else's name: over TLS, unless the cluster's servers do without.
+    /// Builds a request without this server's token. Uses TLS if the cluster does.
     pub(crate) fn pass_on(&self, method: reqwest::Method, url: &str) -> reqwest::RequestBuilder {
         self.http.request(method, &*self.tls.call(url))
     }
 
-    /// A call to another server, with a token that says who calls, where tokens are checked.
+    /// Builds a request with this server's token, if authentication is on.
     pub(crate) fn call(&self, method: reqwest::Method, url: &str) -> reqwest::RequestBuilder {
         let request = self.pass_on(method, url);
         match self.auth.server_token(&format!("coordinator {}", self.id)) {
@@ -124,7 +124,7 @@ impl Peers {
         }
     }
 
-    /// A call to another coordinator.
+    /// Builds a request to another coordinator, with the raft headers.
     pub(crate) fn request(&self, method: reqwest::Method, url: &str, target: CoordinatorId) -> reqwest::RequestBuilder {
         let request = self.call(method, url).header(TO, target).header(PROTOCOL, self.protocol);
         let request = match self.lineage() {
@@ -138,7 +138,6 @@ impl Peers {
     }
 }
 
-/// Makes the connections.
 pub(crate) struct Network(pub(crate) Arc<Peers>);
 
 impl RaftNetworkFactory<TypeConfig> for Network {
@@ -150,7 +149,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     }
 }
 
-/// The way to one coordinator.
+/// RPC client for one coordinator.
 pub(crate) struct Connection {
     peers: Arc<Peers>,
     target: CoordinatorId,
@@ -180,7 +179,7 @@ impl Connection {
         let status = response.status();
         if !status.is_success() {
             let text = response.text().await.unwrap_or_default();
-            return Err(Unreachable::<TypeConfig>::from_string(format!("{} answers {status}: {text}", self.url)).into());
+            return Err(Unreachable::<TypeConfig>::from_string(format!("{} returned {status}: {text}", self.url)).into());
         }
         response.json().await.map_err(|error| self.failure(action, &error, within))
     }
@@ -255,7 +254,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
     }
 }
 
-/// A file's bytes, read off the runtime's threads, one chunk ahead of nobody.
+/// Streams a file in chunks that are read on demand on blocking threads.
 fn chunks(reader: impl Read + Send + 'static) -> impl Stream<Item = io::Result<Bytes>> {
     futures_util::stream::try_unfold(reader, |mut reader| async move {
         let read = spawn_blocking(move || {

@@ -1,7 +1,7 @@
-//! Opening the data folder, and starting raft on it.
+//! Opens the data folder and starts raft.
 //!
-//! The state is trusted only as far as its ledger proves it and the log or a snapshot reaches; where it is not, it begins
-//! empty, and openraft brings the newest snapshot and the log behind it back into it.
+//! The state is trusted only if it matches its digest and is not ahead of the log and snapshots. Otherwise it is
+//! cleared, and openraft rebuilds it from the newest snapshot and the log.
 
 use super::{
     Group, Tuning,
@@ -30,7 +30,6 @@ const SNAPSHOT_WITHIN_MS: u64 = 600_000;
 /// Entries in one message to a follower.
 const MESSAGE_ENTRIES_MAX: u64 = 512;
 
-/// The parts of the store, opened.
 pub(crate) struct Parts {
     pub(crate) log: Log,
     pub(crate) raft_log: RaftLog,
@@ -43,7 +42,7 @@ impl Parts {
     /// Opens log, snapshots and state, in this order. Blocks.
     pub(crate) fn open(folder: &Folder) -> Result<Self, StoreError> {
         if folder.cluster().is_some() && !folder.log().exists() {
-            // Its votes and what it vouched for are gone: it must not take part as if it had never done so.
+            // Votes and acknowledged entries are lost, so it must not rejoin as if it were new.
             return Err(StoreError::Damaged { path: folder.log(), reason: "it is missing".to_owned() });
         }
         let log = Log::open(&folder.log())?;
@@ -56,16 +55,17 @@ impl Parts {
         let (state, opened) = State::open(&folder.state())?;
         let mut stamp = match &opened {
             Opened::At(stamp) => serde_json::from_slice(stamp).unwrap_or_else(|error| {
-                tracing::warn!(%error, "the state does not tell where it stands");
+                tracing::warn!(%error, "cannot parse the state's applied position");
                 Stamp::default()
             }),
             Opened::Empty => Stamp::default(),
             Opened::Emptied(reason) => {
-                tracing::warn!(reason, "the state was damaged: snapshot and log rebuild it");
+                tracing::warn!(reason, "the state was damaged: rebuilding it from the snapshot and the log");
                 Stamp::default()
             }
         };
-        // The state may have come to disk before the log: what the log does not hold was never this server's word.
+        // The state may have reached the disk before the log. Entries missing from the log were never acknowledged
+        // here.
         let snapshot = snapshots.newest().map(with_meta).transpose().map_err(unreadable)?;
         let known = raft_log.last().map_err(unreadable)?.max(snapshot.and_then(|snapshot| snapshot.meta.last_log_id));
         if stamp.applied > known || (stamp == Stamp::default() && opened != Opened::Empty) {
@@ -76,7 +76,7 @@ impl Parts {
     }
 }
 
-/// Opens the folder's parts and starts raft on them.
+/// Opens the store and starts raft on it.
 pub(crate) async fn open(folder: Arc<Folder>, peers: Arc<Peers>, tuning: Tuning) -> Result<Group, CoordinatorError> {
     let opened = tokio::task::spawn_blocking(move || Parts::open(&folder)).await;
     let parts = opened.map_err(|error| CoordinatorError::Stopped(error.to_string()))??;
@@ -94,7 +94,7 @@ pub(crate) async fn open(folder: Arc<Folder>, peers: Arc<Peers>, tuning: Tuning)
     tokio::spawn(log_changes(peers.id, raft.metrics()));
     let silence_max = Duration::from_millis(2 * tuning.election_ms_max);
     let group = Group::new(raft, parts.log, parts.state, parts.snapshots, peers, (watched, touched, news), silence_max);
-    // Before the first message from another coordinator.
+    // Load the lineage before the first message from another coordinator.
     group.lineage();
     Ok(group)
 }
@@ -111,9 +111,9 @@ fn config(tuning: Tuning) -> Result<openraft::Config, openraft::ConfigError> {
         snapshot_policy: SnapshotPolicy::LogsSinceLast(tuning.snapshot_every),
         max_in_snapshot_log_to_keep: tuning.kept_entries,
         purge_batch_size: tuning.snapshot_every / 8 + 1,
-        // A coordinator that was cut off or is slow must not unseat a leader that works.
+        // A partitioned or slow coordinator must not unseat a healthy leader.
         enable_pre_vote: Some(true),
-        // What is committed is kept lazily, so after a start it may be old: leading again takes an election.
+        // The commit index is persisted lazily and may be stale after a restart, so require a new election.
         enable_leader_restore: Some(false),
         backoff: "100ms 200ms 400ms ...1s".to_owned(),
         ..openraft::Config::default()

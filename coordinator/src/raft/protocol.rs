@@ -1,4 +1,4 @@
-//! Coordinators of two versions in one group: by which protocol they work, and who holds it back.
+//! Protocol version negotiation for a group with mixed program versions.
 
 use super::Group;
 use crate::{
@@ -13,24 +13,23 @@ use futures_util::future::join_all;
 use microtome_proto::{Code, CoordinatorId, protocol};
 use std::time::Duration;
 
-/// How often what was applied is looked at, at most.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 
 impl Group {
-    /// The protocol by which the coordinators work, as far as this one knows.
+    /// Returns the cluster's protocol version according to the local state.
     pub(crate) fn protocol(&self) -> u32 {
         let meta = self.read(|view| view.get_record::<Meta>(&()));
         meta.ok().flatten().map_or(protocol::FIRST, |meta| meta.protocol())
     }
 
-    /// Refuses a program that is older than the one that ran here before.
+    /// Fails if the cluster uses a newer protocol than this program.
     pub(crate) fn speaks_enough(&self) -> Result<(), CoordinatorError> {
         let (cluster, own) = (self.protocol(), self.peers().protocol);
         if cluster > own { Err(CoordinatorError::TooOld { cluster, own }) } else { Ok(()) }
     }
 
-    /// Returns when the log has told that the cluster works by a protocol that this program does not speak: what the state
-    /// had of the log when it was opened may not have told it yet.
+    /// Waits until an applied entry raises the protocol beyond what this program supports. The state at startup may not
+    /// include that entry yet.
     pub(crate) async fn outgrown(&self) -> CoordinatorError {
         let mut applied = self.applied();
         loop {
@@ -44,15 +43,15 @@ impl Group {
         }
     }
 
-    /// The refusal of a command that not all coordinators understand.
+    /// Returns a rejection if not all coordinators support the command.
     pub(super) fn not_understood(&self, command: &Command) -> Option<Outcome> {
         let needed = command.protocol();
         let is_understood = needed <= protocol::FIRST || needed <= self.protocol();
-        let detail = || format!("it needs coordinators that speak protocol {needed}: {}", self.held_back.lock());
+        let detail = || format!("this request needs coordinators that speak protocol {needed}: {}", self.held_back.lock());
         (!is_understood).then(|| Outcome::Refused { code: Code::Upgrading, detail: detail() })
     }
 
-    /// Asks all coordinators what they speak, and raises the protocol to what all of them do.
+    /// Raises the protocol to this coordinator's version if all others support it.
     pub(crate) async fn raise_protocol(&self) {
         let own = self.peers().protocol;
         if self.protocol() >= own {
@@ -68,22 +67,22 @@ impl Group {
         if !lagging.is_empty() {
             let mut before = self.held_back.lock();
             if *before != lagging {
-                tracing::warn!(lagging, "what this version brings waits until all coordinators are upgraded");
+                tracing::warn!(lagging, "new features of this version are disabled until all coordinators are upgraded");
                 *before = lagging;
             }
             return;
         }
         match self.propose(Command::RaiseProtocol { protocol: own }).await {
-            Ok(_) => tracing::info!(protocol = own, "all coordinators speak it"),
+            Ok(_) => tracing::info!(protocol = own, "raised the protocol version"),
             Err(error) => tracing::debug!(%error, "the protocol was not raised"),
         }
     }
 }
 
-/// Who does not speak `own`, in words; nothing where all do.
+/// Describes the coordinators that are unreachable or older than `own`. Empty if there are none.
 fn lagging(own: u32, told: &[(CoordinatorId, Option<u32>)]) -> String {
     let lagging = told.iter().filter_map(|(id, spoken)| match spoken {
-        None => Some(format!("coordinator {id} does not answer")),
+        None => Some(format!("coordinator {id} is unreachable")),
         Some(spoken) if *spoken < own => Some(format!("coordinator {id} speaks {spoken}")),
         Some(_) => None,
     });
@@ -95,9 +94,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_is_older_or_silent_holds_the_others_back() {
+    fn older_or_unreachable_coordinators_block_the_upgrade() {
         assert_eq!(lagging(2, &[(2, Some(2)), (3, Some(3))]), "");
-        assert_eq!(lagging(2, &[(2, Some(1)), (3, None)]), "coordinator 2 speaks 1, coordinator 3 does not answer");
+        assert_eq!(lagging(2, &[(2, Some(1)), (3, None)]), "coordinator 2 speaks 1, coordinator 3 is unreachable");
         assert_eq!(lagging(2, &[]), "");
     }
 }

@@ -1,4 +1,4 @@
-//! A data folder that begins with a given state, as if a leader's snapshot had brought it.
+//! Initialises a data folder with a given state, as if it had received a snapshot from a leader.
 
 use super::types::{LogId, Stamp, StoredMembership};
 use crate::{
@@ -17,10 +17,10 @@ use std::{
 /// Records written in one go.
 const CHUNK_LEN: usize = 512;
 
-/// Fills the data folder of a coordinator that is alone: when it starts it has these books. Blocks.
+/// Initialises a single coordinator's data folder with `state`. Blocks.
 ///
 /// # Errors
-/// [`CoordinatorError`], where the folder is another's or cannot be written.
+/// [`CoordinatorError`] if the folder belongs to another coordinator or cannot be written.
 pub fn seed(config: &Config, books: &Memory) -> Result<(), CoordinatorError> {
     let mut records = books.iter();
     let next = || {
@@ -31,8 +31,7 @@ pub fn seed(config: &Config, books: &Memory) -> Result<(), CoordinatorError> {
     found_folder((&config.data_dir, config.id, &config.cluster_name), books.len() as u64, next)
 }
 
-/// Makes an empty folder the data folder of a coordinator that is its cluster's only one and has the `count` records that
-/// `next` brings. Blocks.
+/// Initialises an empty folder for a sole coordinator with the `count` records that `next` yields. Blocks.
 pub(crate) fn found_folder(
     (path, id, cluster_name): (&Path, CoordinatorId, &str),
     count: u64,
@@ -42,7 +41,7 @@ pub(crate) fn found_folder(
     Ok(())
 }
 
-/// Writes the snapshot with which the log of a group begins that has one member.
+/// Writes the initial snapshot of a single-member group.
 pub(super) fn write_first_snapshot(
     folder: &Path,
     id: CoordinatorId,
@@ -51,7 +50,7 @@ pub(super) fn write_first_snapshot(
 ) -> Result<(), StoreError> {
     let failed = |error: io::Error| StoreError::io(folder, error);
     let begin = LogId::new(LeaderId { term: 1, node_id: id }, 0);
-    // Its address is what it is started with.
+    // The address comes from the configuration at startup.
     let nodes = BTreeMap::from([(id, BasicNode::default())]);
     let membership =
         Membership::new(vec![BTreeSet::from([id])], nodes).map_err(|error| failed(io::Error::other(error)))?;

@@ -1,5 +1,5 @@
-//! openraft's own suite over our store, and the ways in which a disk can let it down: whatever is lost or damaged, the
-//! store opens with all that was acknowledged, or says that it cannot.
+//! Runs openraft's storage test suite and simulates disk failures. The store must either recover all acknowledged
+//! writes or report an error.
 
 use super::{
     log::RaftLog,
@@ -45,7 +45,7 @@ async fn openrafts_suite_passes() {
     Suite::test_all(Builder).await.unwrap();
 }
 
-/// The parts of one coordinator, as raft holds them.
+/// The storage of one coordinator.
 struct Store {
     lock: Lock,
     log: RaftLog,
@@ -62,7 +62,7 @@ impl Store {
         Ok(Self { lock, log: parts.raft_log, machine, state })
     }
 
-    /// Opens it and brings it to where it was, as raft does when it starts.
+    /// Opens the store and replays the log, as raft does at startup.
     async fn recover(path: &Path) -> Result<Self, String> {
         let mut store = Self::open(path).await?;
         let mut helper = StorageHelper::new(&mut store.log, &mut store.machine).with_id(1);
@@ -115,7 +115,7 @@ fn entry(index: u64) -> Entry {
     Entry { log_id: log_id(index), payload: EntryPayload::Normal(Proposal { at, by: None, command }) }
 }
 
-/// A folder as a process killed at this moment leaves it: what is still in its memory is lost.
+/// Copies the folder as a crash at this moment would leave it.
 fn killed(path: &Path, name: &str) -> PathBuf {
     let copy = path.with_file_name(name);
     copy_folder(path, &copy);
@@ -149,7 +149,7 @@ fn flip_in_the_middle(file: &Path) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whatever_happens_to_the_state_everything_acknowledged_is_there_again() {
+async fn acknowledged_writes_survive_any_damage_to_the_state() {
     let root = tempfile::tempdir().unwrap();
     let path = root.path().join("data");
     let mut store = Store::recover(&path).await.unwrap();
@@ -173,14 +173,14 @@ async fn whatever_happens_to_the_state_everything_acknowledged_is_there_again() 
         damage(&copy);
         let mut store = Store::recover(&copy).await.unwrap();
         assert_eq!(store.nodes(), 159, "{name}");
-        // And it goes on.
+        // New writes still work.
         store.write(160..170).await;
         assert_eq!(store.nodes(), 169, "{name}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_damaged_snapshot_is_bridged_by_the_one_before_or_told() {
+async fn a_damaged_snapshot_falls_back_to_the_previous_one_or_fails() {
     let root = tempfile::tempdir().unwrap();
     let path = root.path().join("data");
     let mut store = Store::recover(&path).await.unwrap();
@@ -200,7 +200,7 @@ async fn a_damaged_snapshot_is_bridged_by_the_one_before_or_told() {
     store.purge(80).await;
     let error = Store::recover(&damaged("told")).await.err().unwrap();
     assert!(error.contains("80"), "{error}");
-    // With its state whole, the same coordinator needs no snapshot: it takes a new one.
+    // With an intact state, the coordinator needs no snapshot and takes a new one.
     drop(store);
     let _idle = Store::open(&path).await.unwrap();
     let copy = killed(&path, "whole");
@@ -208,10 +208,9 @@ async fn a_damaged_snapshot_is_bridged_by_the_one_before_or_told() {
     assert_eq!(Store::recover(&copy).await.unwrap().nodes(), 119);
 }
 
-/// Power failed after the applied state had come to disk, but not the log entries that it came from: the state knew more
-/// than the log, and raft took the gap for purged entries.
+/// Regression test: after a power failure the state was ahead of the log, and raft mistook the gap for purged entries.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_state_that_is_ahead_of_the_log_is_not_believed() {
+async fn a_state_that_is_ahead_of_the_log_is_discarded() {
     let root = tempfile::tempdir().unwrap();
     let path = root.path().join("data");
     let mut store = Store::recover(&path).await.unwrap();
@@ -219,7 +218,7 @@ async fn a_state_that_is_ahead_of_the_log_is_not_believed() {
     let log = fs::read(path.join("log.redb")).unwrap();
     store.write(20..30).await;
     drop(store);
-    // Another file under the same name: the old one is still being closed.
+    // Replace the file instead of overwriting it, because the old one is still being closed.
     fs::write(path.join("older"), log).unwrap();
     fs::rename(path.join("older"), path.join("log.redb")).unwrap();
     let mut store = Store::recover(&path).await.unwrap();
@@ -227,14 +226,13 @@ async fn a_state_that_is_ahead_of_the_log_is_not_believed() {
     assert_eq!(store.log.get_log_state().await.unwrap().last_purged_log_id, None);
 }
 
-/// A folder that was filled with books opens as if a leader's snapshot had brought them.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_seeded_folder_has_the_books_and_goes_on() {
+async fn a_seeded_folder_has_the_state_and_accepts_writes() {
     let root = tempfile::tempdir().unwrap();
     let (there, here) = (root.path().join("there"), root.path().join("here"));
     let mut store = Store::recover(&there).await.unwrap();
     store.write(0..2000).await;
-    // Behind what the state keeps about itself.
+    // Skip the state's metadata key.
     let books = store.state.read(|view| view.scan(b"", Some(b"\0about")).collect::<Result<Memory, _>>()).unwrap();
     let config = Config { data_dir: here.clone(), cluster_name: "lab".to_owned(), ..Config::default() };
     super::seed(&config, &books).unwrap();

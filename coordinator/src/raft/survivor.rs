@@ -1,7 +1,7 @@
-//! Making a stopped coordinator the only member of its group, when the majority is gone for good.
+//! Turns a stopped coordinator into the sole member of its group after the majority is permanently lost.
 //!
-//! Everything in its log counts from then on, also what the others had not confirmed yet. The group begins anew, with a
-//! snapshot of that and an empty log.
+//! All entries in its log are applied, including uncommitted ones. The group restarts with a snapshot of the result and
+//! an empty log.
 
 use super::{log::RaftLog, machine::apply_one, seed::write_first_snapshot, types::Stamp};
 use crate::{
@@ -21,8 +21,8 @@ use std::{
 /// Bytes of entries that are applied in one go.
 const ENTRIES_LEN: usize = 4 << 20;
 
-/// Begins the folder anew with the state at the end of its log and the changes to it that `found` returns, and the
-/// coordinator as the only member. Returns where the old log is kept. Blocks.
+/// Reinitialises the folder with the state at the end of its log plus the changes from `init`. Returns the path of the
+/// old data. Blocks.
 pub(crate) fn keep_only(
     (path, id, cluster_name): (&Path, CoordinatorId, &str),
     found: impl FnOnce(&dyn View) -> Result<Vec<Change>, ViewError>,
@@ -34,7 +34,7 @@ pub(crate) fn keep_only(
     if !folder.log().exists() {
         return Err(StoreError::Damaged { path: folder.log(), reason: "it is missing".to_owned() }.into());
     }
-    // A state of its own: the old one stays as it is.
+    // Use a scratch state so that the old one stays unchanged.
     let scratch = tempfile::tempdir_in(path).map_err(|error| StoreError::io(path, error))?;
     let (state, _) = State::open(&scratch.path().join("state"))?;
     let unusable = |error: io::Error| CoordinatorError::Unrecoverable(error.to_string());
@@ -49,7 +49,7 @@ pub(crate) fn keep_only(
     Ok(replaced)
 }
 
-/// Fills an empty state from the newest snapshot and the log behind it.
+/// Fills an empty state from the newest snapshot and the log after it.
 fn rebuild(folder: &Folder, state: &State) -> io::Result<Stamp> {
     let log = Log::open(&folder.log()).map_err(io::Error::other)?;
     let entries = RaftLog::new(log.clone())?;

@@ -1,11 +1,11 @@
-//! What openraft's types are here.
+//! The openraft type configuration.
 
 use crate::core::command::{Outcome, Proposal};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
 openraft::declare_raft_types!(
-    /// One entry of the log is one proposal; what applying it answers goes back to its proposer.
+    /// Each log entry holds one proposal. Its outcome is returned to the proposer.
     pub(crate) TypeConfig:
         D = Proposal,
         R = Outcome,
@@ -18,7 +18,7 @@ pub(crate) type Entry = openraft::alias::EntryOf<TypeConfig>;
 pub(crate) type StoredMembership = openraft::alias::StoredMembershipOf<TypeConfig>;
 pub(crate) type SnapshotMeta = openraft::alias::SnapshotMetaOf<TypeConfig>;
 
-/// Where the applied state stands in the log. It lies beside the state and in each snapshot, in JSON.
+/// Position of the applied state in the log. Stored as JSON with the state and in each snapshot.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Stamp {
     /// The last entry applied.
@@ -33,7 +33,7 @@ impl Stamp {
     }
 }
 
-/// Longest text of a proposal in the log of the program.
+/// Maximum length of a proposal in log messages.
 const SHOWN_LEN_MAX: usize = 200;
 
 impl fmt::Display for Proposal {

@@ -1,4 +1,4 @@
-//! The file behind the log: what stands where in redb's tables. Durable since the answer to each commit (fsync).
+//! The redb tables that store the log. Every commit is fsynced.
 
 use super::{StoreError, renew::renew, tail::Bytes};
 use redb::{Builder, DatabaseError, ReadableDatabase as _, ReadableTable as _, TableDefinition, TableError};
@@ -12,26 +12,26 @@ use std::{
 
 const ENTRIES: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("entries");
 const FACTS: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("facts");
-/// Where the form of the tables is kept, as eight bytes, the lowest first.
+/// Key of the format version, a little-endian `u64`.
 const FORM: &str = "version";
-/// Where the index behind the last purged entry is kept, eight bytes, the lowest first.
+/// Key of the index after the last purged entry, a little-endian `u64`.
 const START: &str = "start";
 
-/// The form of the tables.
+/// Format version of the tables.
 const VERSION: u32 = 1;
 /// redb's own page cache, in bytes.
 const CACHE_LEN: usize = 32 << 20;
-/// What has just ended may hold the file a little longer. Another process never does: the folder's lock is taken first.
+/// A handle that was just dropped may hold the file a little longer. Other processes are excluded by the folder's lock.
 const OPEN_WITHIN: Duration = Duration::from_secs(60);
 
-/// Small facts beside the entries.
+/// Metadata stored with the entries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fact {
     /// The vote.
     Vote,
     /// The last purged entry.
     Purged,
-    /// The last entry known to be committed. Written with the next write: it only spares work after a start.
+    /// The last entry known to be committed. Saved with the next write, since it only speeds up startup.
     Committed,
 }
 
@@ -45,15 +45,13 @@ impl Fact {
     }
 }
 
-/// What is done to entries and facts.
+/// A write to the log.
 pub(super) enum Change {
-    /// Entries come behind the last one.
     Append(Vec<(u64, Bytes)>),
-    /// Another vote.
     Vote(Vec<u8>),
-    /// The entries from this index on go.
+    /// Removes the entries from this index on.
     Truncate(u64),
-    /// The entries up to `upto` go, about which `mark` is kept.
+    /// Removes the entries up to and including `upto`, and stores `mark` as the last purged entry.
     Purge { upto: u64, mark: Vec<u8> },
 }
 
@@ -61,14 +59,14 @@ pub(super) enum Change {
 pub(super) struct Database(redb::Database);
 
 impl Database {
-    /// Opens the file at `path`, or makes it, and tells which entries there are.
+    /// Opens or creates the file. Also returns the range of stored entries.
     pub(super) fn open(path: &Path) -> Result<(Self, Range<u64>), StoreError> {
         let db = open(path)?;
         let entries = prepare(&db, path)?;
         Ok((Self(db), entries))
     }
 
-    /// A fact as it stood at the last commit.
+    /// Reads committed metadata.
     pub(super) fn fact(&self, fact: Fact) -> io::Result<Option<Vec<u8>>> {
         let read = self.0.begin_read().map_err(failed)?;
         let facts = read.open_table(FACTS).map_err(failed)?;
@@ -76,7 +74,7 @@ impl Database {
         Ok(value.map(|value| value.value().to_vec()))
     }
 
-    /// Hands the entries of `range` to `take`, in order, until it takes no more; whether it took all.
+    /// Passes the entries in `range` to `take` in order until it returns `false`. Returns whether it took all.
     pub(super) fn read(&self, range: Range<u64>, mut take: impl FnMut(u64, &[u8]) -> bool) -> io::Result<bool> {
         let read = self.0.begin_read().map_err(failed)?;
         let table = read.open_table(ENTRIES).map_err(failed)?;
@@ -89,8 +87,8 @@ impl Database {
         Ok(true)
     }
 
-    /// Makes changes, all or none, and notes what is `committed`. Durable when this returns. Where entries were appended it
-    /// tells the index behind the last of them that is still there.
+    /// Atomically and durably applies `changes` and saves `committed`. If entries were appended, returns the index
+    /// after the last one that remains.
     pub(super) fn commit<'c>(
         &self,
         changes: impl IntoIterator<Item = &'c Change>,
@@ -151,7 +149,7 @@ fn open(path: &Path) -> Result<redb::Database, StoreError> {
     }
 }
 
-/// Makes the tables where they are not there, and tells which entries there are.
+/// Creates the tables if needed and returns the range of stored entries.
 fn prepare(db: &redb::Database, path: &Path) -> Result<Range<u64>, StoreError> {
     let damaged = |reason: String| StoreError::Damaged { path: path.to_owned(), reason };
     let eight = |bytes: &[u8]| bytes.try_into().map(u64::from_le_bytes);

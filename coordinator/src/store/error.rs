@@ -1,4 +1,4 @@
-//! Why the data folder cannot be used. Each text tells how to go on.
+//! Storage errors. Each message says how to fix the problem.
 
 use microtome_proto::CoordinatorId;
 use std::{io, path::Path, path::PathBuf};
@@ -7,32 +7,32 @@ use std::{io, path::Path, path::PathBuf};
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// Another process has it open.
-    #[error("{} is in use by another coordinator: stop that one, or name another data folder", .0.display())]
+    #[error("{} is in use by another coordinator: stop that one, or choose another data folder", .0.display())]
     Locked(PathBuf),
     /// The user may not write there.
-    #[error("cannot write in {}: give this user the right to, or name another data folder", .0.display())]
+    #[error("cannot write in {}: give this user write permission, or choose another data folder", .0.display())]
     NotWritable(PathBuf),
     /// The disk is full.
     #[error("the disk that holds {} is full: free some space there, then start the coordinator again", .0.display())]
     Full(PathBuf),
     /// The folder should be new.
     #[error(
-        "{} is not empty: name another data folder, or move what lies there to a safe place first", .0.display()
+        "{} is not empty: choose another data folder, or move its contents to a safe place first", .0.display()
     )]
     NotEmpty(PathBuf),
-    /// The folder was made by another coordinator.
+    /// The folder belongs to another coordinator.
     #[error(
         "{} belongs to coordinator {found} of cluster '{found_cluster}', not to coordinator {wanted} of '{wanted_cluster}': \
-         correct the id or the cluster's name, or name another data folder", .path.display()
+         correct the id or the cluster's name, or choose another data folder", .path.display()
     )]
     Stranger {
         /// The folder.
         path: PathBuf,
-        /// Whose it is.
+        /// Id of the folder's coordinator.
         found: CoordinatorId,
         /// Its cluster.
         found_cluster: String,
-        /// Who was started.
+        /// Id of the coordinator being started.
         wanted: CoordinatorId,
         /// Its cluster.
         wanted_cluster: String,
@@ -45,15 +45,15 @@ pub enum StoreError {
         /// Its format.
         found: u32,
     },
-    /// Votes and log entries cannot be read. They must never be made up.
+    /// The vote or log is unreadable. It must never be silently recreated.
     #[error(
-        "{} is damaged ({reason}). Move the data folder to a safe place, and start a coordinator with a number that nobody had \
+        "{} is damaged ({reason}). Move the data folder to a safe place, and start a coordinator with an id that was never used \
          instead; if there are no other coordinators, see 'microtome help restore'", .path.display()
     )]
     Damaged {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The cause.
         reason: String,
     },
     /// Anything else.
@@ -61,13 +61,13 @@ pub enum StoreError {
     Io {
         /// The file or folder.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         source: io::Error,
     },
 }
 
 impl StoreError {
-    /// The variant that fits what the system said of `path`.
+    /// Classifies an I/O error on `path`.
     pub(crate) fn io(path: &Path, source: io::Error) -> Self {
         let path = path.to_owned();
         match source.kind() {

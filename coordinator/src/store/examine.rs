@@ -1,7 +1,7 @@
-//! Whether what sled brings back can be trusted.
+//! Verifies sled's contents on open.
 //!
-//! Its flush is no fsync, so after a power cut it may hold any older state, a mixture, or nothing. An opening walks all
-//! records, and compares them with the ledger that came with the last batch.
+//! sled's flush is not an fsync, so after a power failure it may hold an older state, a mixture, or nothing. All
+//! records are therefore compared with the digest written in the last batch.
 
 use super::{
     StoreError,
@@ -15,24 +15,25 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// The one key that is not a record of the core's: no table has the tag 0.
+/// The only key that is not a record of the core. No table has the tag 0.
 pub(super) const ABOUT: &[u8] = b"\0about";
-/// The form of what stands there.
+/// Format version of the metadata value.
 const VERSION: u8 = 1;
 /// sled's page cache, in bytes.
 const CACHE_LEN: u64 = 128 << 20;
-/// What has just ended may hold the files a little longer. Another process never does: the folder's lock is taken first.
+/// A handle that was just dropped may hold the files a little longer. Other processes are excluded by the folder's
+/// lock.
 const OPEN_WITHIN: Duration = Duration::from_secs(60);
 
-/// A state that is what its ledger says.
+/// A state that matches its digest.
 pub(super) struct Found {
     pub(super) db: sled::Db,
     pub(super) ledger: Ledger,
-    /// Where it stands; empty where nothing is in it.
+    /// The applied position. Empty if the state is empty.
     pub(super) stamp: Vec<u8>,
 }
 
-/// What stands at [`ABOUT`].
+/// Encodes the value stored at [`METADATA_KEY`].
 pub(super) fn about(ledger: &Ledger, stamp: &[u8]) -> Vec<u8> {
     let mut bytes = vec![VERSION];
     bytes.extend_from_slice(&ledger.to_bytes());
@@ -40,10 +41,10 @@ pub(super) fn about(ledger: &Ledger, stamp: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// Opens sled and compares its records with its ledger: what it holds, or why it cannot be trusted.
+/// Opens sled and verifies it. The inner error says why the state cannot be trusted.
 pub(super) fn examine(path: &Path) -> Result<Result<Found, String>, StoreError> {
     let path = path.to_owned();
-    // sled may panic on damaged files: in a thread of its own that is one more way of telling so.
+    // sled may panic on damaged files. A separate thread turns that into an error.
     let examined = thread::spawn(move || {
         let db = match open(&path) {
             Ok(db) => db,
@@ -57,7 +58,7 @@ pub(super) fn examine(path: &Path) -> Result<Result<Found, String>, StoreError> 
     examined.join().unwrap_or_else(|_| Ok(Err("it cannot be opened".to_owned())))
 }
 
-/// The ledger that fits the records, and the stamp.
+/// Checks the records against the stored digest. Returns the digest and the applied position.
 fn compare(db: &sled::Db) -> Result<(Ledger, Vec<u8>), String> {
     let mut found = Ledger::default();
     for entry in db.range::<&[u8], _>((Excluded(ABOUT), Unbounded)) {
@@ -68,18 +69,18 @@ fn compare(db: &sled::Db) -> Result<(Ledger, Vec<u8>), String> {
         return if found == Ledger::default() {
             Ok((found, Vec::new()))
         } else {
-            Err("its ledger is missing".to_owned())
+            Err("its digest is missing".to_owned())
         };
     };
-    let (version, rest) = about.split_first().ok_or("its ledger is empty")?;
-    let (ledger, stamp) = rest.split_first_chunk::<{ ledger::LEN }>().ok_or("its ledger is cut off")?;
+    let (version, rest) = about.split_first().ok_or("its digest is empty")?;
+    let (ledger, stamp) = rest.split_first_chunk::<{ ledger::LEN }>().ok_or("its digest is truncated")?;
     if *version != VERSION {
         return Err(format!("its format is {version}"));
     }
     let ledger = Ledger::from_bytes(ledger);
     if ledger != found {
         return Err(format!(
-            "it holds {} records that are not the {} it should hold",
+            "its {} records do not match the digest of {} records",
             found.records(),
             ledger.records()
         ));
@@ -100,12 +101,12 @@ fn open(path: &Path) -> sled::Result<sled::Db> {
     }
 }
 
-/// sled tells of a lock that is held as `Other`, with `WouldBlock` in its text.
+/// sled reports a held lock as `Other`, with `WouldBlock` in the message.
 fn is_busy(error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::WouldBlock || error.to_string().contains("WouldBlock")
 }
 
-/// Begins anew with nothing.
+/// Deletes the state and creates an empty one.
 pub(super) fn empty(path: &Path) -> Result<sled::Db, StoreError> {
     match fs::remove_dir_all(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(StoreError::io(path, error)),
@@ -118,7 +119,7 @@ pub(super) fn empty(path: &Path) -> Result<sled::Db, StoreError> {
     }
 }
 
-/// The file that says that the state at `path` could not be read while it was used.
+/// Path of the marker file that records a read failure at runtime.
 pub(super) fn distrust_marker(path: &Path) -> PathBuf {
     path.with_extension("damaged")
 }

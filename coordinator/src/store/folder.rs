@@ -1,14 +1,14 @@
-//! The data folder: who may use it, and whose it is.
+//! Layout, lock and identity of the data folder.
 //!
-//! | name | what |
+//! | name | contents |
 //! |---|---|
-//! | `LOCK` | held by the one process that uses the folder |
-//! | `coordinator.json` | whose folder it is |
-//! | `log.redb` | vote and log: what must not be lost |
-//! | `state/` | the applied state: what snapshot and log can rebuild |
+//! | `LOCK` | held by the process that uses the folder |
+//! | `coordinator.json` | coordinator id and cluster |
+//! | `log.redb` | vote and log, which must not be lost |
+//! | `state/` | the applied state, which can be rebuilt from a snapshot and the log |
 //! | `snapshots/` | the newest two snapshots |
-//! | `replaced-…/` | log, state and snapshots from before the coordinator was made its cluster's only one |
-//! | `first-password` | the password of the first user, of the coordinator that made them known |
+//! | `replaced-…/` | log, state and snapshots from before this became the sole coordinator |
+//! | `first-password` | the first user's password, on the coordinator that created the user |
 
 use super::StoreError;
 use microtome_proto::{ClusterId, CoordinatorId};
@@ -21,25 +21,24 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The form of `coordinator.json`.
+/// Format version of `coordinator.json`.
 const VERSION: u32 = 1;
 
-/// Whose folder it is.
+/// Contents of `coordinator.json`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Identity {
     version: u32,
     id: CoordinatorId,
     cluster_name: String,
-    /// Known once the cluster was founded and this coordinator has heard of it.
+    /// Set once this coordinator has learned the cluster id.
     #[serde(default)]
     cluster: Option<ClusterId>,
 }
 
-/// While it lives, no other process uses the folder. It is apart from [`Folder`] so that its owner alone decides when it
-/// ends.
+/// Exclusive lock on the folder. It is separate from [`DataFolder`] so that a single owner controls its release.
 pub(crate) type Lock = File;
 
-/// A data folder, and whose it is.
+/// A coordinator's data folder.
 #[derive(Debug)]
 pub(crate) struct Folder {
     path: PathBuf,
@@ -47,7 +46,7 @@ pub(crate) struct Folder {
 }
 
 impl Folder {
-    /// Takes the folder at `path`, which is made where it is not there, for coordinator `id`.
+    /// Opens or creates the folder for coordinator `id`, and locks it.
     pub(crate) fn open(path: &Path, id: CoordinatorId, cluster_name: &str) -> Result<(Self, Lock), StoreError> {
         private::private_folder(path).map_err(|error| StoreError::io(path, error))?;
         let lock = lock(path)?;
@@ -76,8 +75,8 @@ impl Folder {
         Ok((Self { path: path.to_owned(), identity: Mutex::new(identity) }, lock))
     }
 
-    /// Makes the folder at `path` one of coordinator `id`, whose snapshots `fill` writes into the folder that it is given.
-    /// Only an empty folder is taken. The coordinator's name comes last: one that was interrupted before is not there yet.
+    /// Initialises an empty folder for coordinator `id`. `fill` writes the snapshots into the path it is given. The
+    /// identity is written last, so an interrupted attempt leaves none.
     pub(crate) fn found(
         path: &Path,
         id: CoordinatorId,
@@ -94,8 +93,8 @@ impl Folder {
         write_identity(path, &Identity { version: VERSION, id, cluster_name: cluster_name.to_owned(), cluster: None })
     }
 
-    /// Begins the folder anew with the snapshots that `fill` writes into the folder that it is given. What was there is moved
-    /// into a folder beside, whose path this returns. The owner of the lock calls it, and opens the folder again afterwards.
+    /// Replaces the folder's contents with the snapshots that `fill` writes. Returns the subfolder that holds the old
+    /// contents. The caller must hold the lock and reopen the folder afterwards.
     pub(crate) fn replace(&self, fill: impl FnOnce(&Path) -> Result<(), StoreError>) -> Result<PathBuf, StoreError> {
         let io = |error| StoreError::io(&self.path, error);
         let since_epoch = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
@@ -116,7 +115,7 @@ impl Folder {
         self.identity.lock().cluster.clone()
     }
 
-    /// Keeps the cluster's id for good: messages of any other cluster are refused from now on.
+    /// Stores the cluster id permanently. Messages from other clusters are rejected from then on.
     pub(crate) fn belong_to(&self, cluster: &ClusterId) -> Result<(), StoreError> {
         let mut identity = self.identity.lock();
         if identity.cluster.is_none() {
@@ -139,7 +138,6 @@ impl Folder {
         self.path.join(SNAPSHOTS)
     }
 
-    /// The folder itself.
     pub(crate) fn path(&self) -> &Path {
         &self.path
     }
@@ -155,10 +153,10 @@ const LOCK: &str = "LOCK";
 const SNAPSHOTS: &str = "snapshots";
 const STATE: &str = "state";
 
-/// Whether nothing is in a folder but what an interrupted restore and a new file system leave.
+/// Whether a folder is empty, ignoring `lost+found` and leftovers of an interrupted restore.
 ///
 /// # Errors
-/// Where the folder cannot be read.
+/// Fails if the folder cannot be read.
 pub fn is_unused(path: &Path) -> io::Result<bool> {
     let entries = match fs::read_dir(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(true),
@@ -180,14 +178,14 @@ pub fn is_unused(path: &Path) -> io::Result<bool> {
     Ok(true)
 }
 
-/// Where a replacement is written.
+/// Staging folder for a replacement.
 const PREPARED: &str = "replacement.new";
-/// How the name of a replacement begins that is whole, followed by when it was made.
+/// Name prefix of a complete replacement, followed by its creation time.
 const REPLACEMENT: &str = "replacement-";
-/// How the name of the folder begins that keeps what was replaced.
+/// Name prefix of the folder that keeps the replaced data.
 const REPLACED: &str = "replaced-";
 
-/// Puts a replacement that is whole in the place of what is there, and goes on where an earlier attempt was interrupted.
+/// Moves a complete replacement into place. Resumes an interrupted attempt.
 fn finish_replacement(path: &Path) -> io::Result<()> {
     for entry in fs::read_dir(path)? {
         let entry = entry?;
@@ -196,7 +194,7 @@ fn finish_replacement(path: &Path) -> io::Result<()> {
         let (new, old) = (entry.path(), path.join(format!("{REPLACED}{made}")));
         durable::create_folder(&old)?;
         let is_there = |path: &Path| fs::exists(path);
-        // The log first: without its snapshots it must not be started from. What has its new version goes last.
+        // Move the log first, since it must not be used without its snapshots. Files that have a replacement go last.
         if is_there(&new.join(SNAPSHOTS))? {
             for name in [LOG, STATE, SNAPSHOTS] {
                 if is_there(&path.join(name))? {
@@ -217,12 +215,12 @@ fn finish_replacement(path: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Takes the rights of others away from files that older versions made.
+/// Restricts the permissions of files created by older versions.
 fn close_to_others(path: &Path) {
     let files = fs::read_dir(path).into_iter().flatten().flatten();
     for path in files.map(|entry| entry.path()) {
         if let Err(error) = private::restrict(&path) {
-            tracing::warn!(path = %path.display(), %error, "cannot look at its permissions");
+            tracing::warn!(path = %path.display(), %error, "cannot restrict the file's permissions");
         }
     }
 }
@@ -293,7 +291,6 @@ mod tests {
         assert!(matches!(Folder::open(folder.path(), 1, "lab"), Err(StoreError::Damaged { .. })));
     }
 
-    /// Yesterday's bytes stay readable.
     #[test]
     fn version_1_is_readable() {
         let folder = tempfile::tempdir().unwrap();

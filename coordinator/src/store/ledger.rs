@@ -1,13 +1,12 @@
-//! A proof of what the applied state holds, kept up to date with every change: the number of its records, and a digest
-//! that does not depend on their order.
+//! An incremental checksum of the applied state: the record count and an order-independent hash.
 //!
-//! sled may lose or revive records when power fails, and may open as if nothing had happened. The ledger is written in
-//! the batch with the changes that it tells of, so whatever sled brings back is checked against it.
+//! sled may silently lose or revive records on power failure. The digest is written in the same batch as each change,
+//! so the state can be verified on open.
 
-/// Length of a ledger's bytes.
+/// Length of an encoded digest.
 pub(crate) const LEN: usize = 40;
 
-/// The number of records, and the exclusive or of their hashes.
+/// The number of records and the XOR of their hashes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Ledger {
     records: u64,
@@ -15,13 +14,11 @@ pub(crate) struct Ledger {
 }
 
 impl Ledger {
-    /// A record was added.
     pub(crate) fn add(&mut self, key: &[u8], record: &[u8]) {
         self.records = self.records.wrapping_add(1);
         self.toggle(key, record);
     }
 
-    /// A record was removed.
     pub(crate) fn remove(&mut self, key: &[u8], record: &[u8]) {
         self.records = self.records.wrapping_sub(1);
         self.toggle(key, record);

@@ -1,7 +1,7 @@
-//! Vote and log: what must not be lost. Durable since the answer to each write.
+//! Durable storage for the vote and the log.
 //!
-//! One thread writes. It takes everything that waits in the queue into one commit and tells all of them, in order, when
-//! that is on disk: the more load, the larger the batches. The log knows indexes and bytes; what they mean is known above.
+//! A single writer thread commits all queued writes together and then acknowledges them in order, so batches grow with
+//! load. Entries are opaque bytes here.
 
 use super::{
     StoreError,
@@ -21,7 +21,7 @@ use tokio::sync::{mpsc, oneshot};
 
 pub(crate) use super::database::Fact;
 
-/// Writes that may wait at once; more wait with their callers.
+/// Queue capacity. Callers wait when it is full.
 const QUEUE_LEN_MAX: usize = 1024;
 
 /// Called once a write is durable, or has failed.
@@ -48,7 +48,7 @@ struct Shared {
 }
 
 impl Log {
-    /// Opens the log at `path`, or makes it.
+    /// Opens or creates the log.
     pub(crate) fn open(path: &Path) -> Result<Self, StoreError> {
         let (db, entries) = Database::open(path)?;
         let shared = Arc::new(Shared {
@@ -65,21 +65,20 @@ impl Log {
         Ok(Self { shared, queue })
     }
 
-    /// A fact as it stood at the last durable write.
+    /// Reads metadata as of the last durable write.
     pub(crate) fn fact(&self, fact: Fact) -> io::Result<Option<Vec<u8>>> {
         self.shared.db.fact(fact)
     }
 
-    /// The first index that may be in the log, and the index behind its last entry.
+    /// Returns the half-open range of indexes in the log.
     pub(crate) fn bounds(&self) -> Range<u64> {
         let tail = self.shared.tail.lock();
         tail.start()..tail.end()
     }
 
-    /// The entries of `range` that are in the log: all, or as many from the first one on as fit into `len_max` bytes,
-    /// at least one.
+    /// Reads the entries in `range`, up to `len_max` bytes but at least one.
     pub(crate) fn read(&self, range: Range<u64>, len_max: usize) -> io::Result<Vec<(u64, Bytes)>> {
-        // Memory first: an entry leaves it only after it has come to disk.
+        // Check memory first. Entries are only evicted once they are on disk.
         let (from_disk, here) = self.shared.tail.lock().split(range);
         let mut fitting = Fitting { entries: Vec::new(), len: 0, len_max };
         if from_disk.is_empty() || self.shared.db.read(from_disk, |index, bytes| fitting.take(index, bytes))? {
@@ -103,12 +102,12 @@ impl Log {
         self.write(Change::Append(entries), done).await
     }
 
-    /// Keeps the vote: durable when this returns.
+    /// Saves the vote durably.
     pub(crate) async fn save_vote(&self, value: Vec<u8>) -> io::Result<()> {
         self.durably(Change::Vote(value)).await
     }
 
-    /// Keeps what is committed, with the next write.
+    /// Sets the commit index to be saved with the next write.
     pub(crate) fn note_committed(&self, value: Option<Vec<u8>>) {
         *self.shared.committed.lock() = value;
     }
@@ -119,13 +118,13 @@ impl Log {
         self.durably(Change::Truncate(from)).await
     }
 
-    /// Removes the entries up to `upto`, about which `mark` is kept.
+    /// Removes the entries up to and including `upto`, and stores `mark` as the last purged entry.
     pub(crate) async fn purge(&self, upto: u64, mark: Vec<u8>) -> io::Result<()> {
         self.shared.tail.lock().purge(upto);
         self.durably(Change::Purge { upto, mark }).await
     }
 
-    /// How long the disk takes to make a write durable: the longest of three that change nothing.
+    /// Measures durable write latency as the slowest of three no-op writes.
     pub(crate) async fn measure_write(&self) -> Result<Duration, StoreError> {
         let mut longest = Duration::ZERO;
         for _ in 0..3 {
@@ -137,7 +136,7 @@ impl Log {
         Ok(longest)
     }
 
-    /// The first write that failed, if one did: for the last words of the process.
+    /// Takes the first write error, for the process's exit message.
     pub(crate) fn take_fault(&self) -> Option<StoreError> {
         self.shared.fault.lock().take()
     }
@@ -153,13 +152,13 @@ impl Log {
     }
 }
 
-/// The writer's thread: ends when all handles of the log are dropped, or with the first failure: what a failed fsync
-/// has left on disk nobody knows, so nothing more may be promised.
+/// The writer thread. Exits when all handles are dropped, or on the first failure, because the disk's contents are
+/// unknown after a failed fsync.
 fn write_all(shared: &Shared, mut queue: mpsc::Receiver<Write>) {
     let mut batch = Vec::new();
     while let Some(first) = queue.blocking_recv() {
-        // Looked at before the queue is emptied: what is committed was queued earlier, so it is never on disk without
-        // its entries.
+        // Read before draining the queue. Committed entries were queued earlier, so the commit index never reaches the
+        // disk without them.
         let committed = shared.committed.lock().clone();
         batch.push(first);
         while batch.len() <= QUEUE_LEN_MAX
@@ -185,7 +184,7 @@ fn write_all(shared: &Shared, mut queue: mpsc::Receiver<Write>) {
     }
 }
 
-/// Entries, as many as fit into `len_max` bytes, at least one.
+/// Collects entries up to `len_max` bytes, but at least one.
 struct Fitting {
     entries: Vec<(u64, Bytes)>,
     len: usize,
@@ -193,7 +192,7 @@ struct Fitting {
 }
 
 impl Fitting {
-    /// Takes an entry if it fits; whether it did.
+    /// Adds an entry if it fits, and returns whether it did.
     fn take(&mut self, index: u64, bytes: impl AsRef<[u8]> + Into<Bytes>) -> bool {
         self.len += bytes.as_ref().len();
         let fits = self.len <= self.len_max || self.entries.is_empty();
@@ -237,7 +236,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_was_acknowledged_is_there_after_an_end_without_warning() {
+    async fn acknowledged_writes_survive_a_crash() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("log.redb");
         let copy = folder.path().join("copy.redb");
@@ -247,7 +246,7 @@ mod tests {
         log.note_committed(Some(b"eight".to_vec()));
         log.truncate(8).await.unwrap();
         log.purge(2, b"two".to_vec()).await.unwrap();
-        // The file as it is on disk now, as a process killed at this moment would leave it.
+        // Copy the file as a crash at this moment would leave it.
         std::fs::copy(&path, &copy).unwrap();
         let log = Log::open(&copy).unwrap();
         assert_eq!(indexes(&log), [3, 4, 5, 6, 7]);
@@ -277,7 +276,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_read_stops_at_the_wanted_bytes_but_brings_something() {
+    async fn a_read_respects_the_size_limit_but_returns_at_least_one_entry() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("log.redb");
         let log = Log::open(&path).unwrap();
@@ -290,7 +289,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_damaged_log_is_told_and_never_started_anew() {
+    async fn a_damaged_log_is_reported_and_never_recreated() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("log.redb");
         std::fs::write(&path, vec![7; 8192]).unwrap();

@@ -1,8 +1,11 @@
-//! What a coordinator keeps on its disk.
+//! The coordinator's on-disk storage.
 //!
-//! It owns the data folder: its lock and identity ([`folder`]), vote and log ([`log`]: durable when acknowledged), the
-//! applied state ([`state`]: rebuilt from the other two whenever it cannot be trusted) and snapshots ([`snapshots`]). It
-//! knows indexes, keys and bytes; it must never know what raft or the core mean by them.
+//! - [`folder`]: lock and identity of the data folder.
+//! - [`log`]: vote and log, durable once acknowledged.
+//! - [`snapshots`]: snapshots of the state.
+//! - [`state`]: the applied state, rebuilt from the log and a snapshot if it cannot be trusted.
+//!
+//! This module deals only in indexes, keys and bytes. It must not interpret them.
 
 mod database;
 mod error;

@@ -1,4 +1,4 @@
-//! What the system shows of a file, and what its disk has.
+//! Forces a file's cached contents to disk.
 
 use redb::{DatabaseError, StorageError};
 use std::{
@@ -8,12 +8,12 @@ use std::{
     path::Path,
 };
 
-/// Bytes that are written at once.
 const PIECE_LEN: usize = 1 << 20;
 
-/// Writes the bytes of a database's file anew, where they are. After a sync that failed, the system may go on to show what
-/// the disk does not have, and not try it again: a process that is started then would build on it. When this returns, the
-/// disk has what is shown.
+/// Rewrites a database file in place and syncs it.
+///
+/// After a failed fsync, the page cache may hold data that is not on disk and is never written again. A restarted
+/// process would rely on that data. On return, the disk matches the cache.
 pub(super) fn renew(path: &Path) -> Result<(), DatabaseError> {
     let failed = |error| DatabaseError::Storage(StorageError::Io(error));
     let file = match File::options().read(true).write(true).open(path) {
@@ -21,7 +21,7 @@ pub(super) fn renew(path: &Path) -> Result<(), DatabaseError> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         Err(error) => return Err(failed(error)),
     };
-    // As redb locks it.
+    // Take the same lock as redb.
     match file.try_lock() {
         Ok(()) => write_again(&file).map_err(failed),
         Err(TryLockError::WouldBlock) => Err(DatabaseError::DatabaseAlreadyOpen),

@@ -1,9 +1,12 @@
-//! A snapshot: one file, whole or not there.
+//! The snapshot file format.
 //!
-//! It is: 8 bytes of magic, the header's length (u32, lowest byte first), the header in JSON, the records in key order
-//! (length of the key, length of the record, both u32, then both), and BLAKE3 of everything before, 32 bytes. The hash
-//! stands at the end so that a snapshot is written in one go, whatever its size. It is checked when the file is opened or
-//! has been received: no record of a file that fails is ever used.
+//! 1. 8 magic bytes.
+//! 2. The header length (little-endian `u32`) and the JSON header.
+//! 3. The records in key order: key length and record length (both `u32`), key, record.
+//! 4. A 32-byte BLAKE3 hash of all preceding bytes.
+//!
+//! The hash comes last so that a snapshot of any size is written in one pass. It is verified when the file is opened or
+//! received, before any record is used.
 
 use super::walk::Record;
 use serde::{Deserialize, Serialize};
@@ -15,22 +18,21 @@ use std::{
 };
 
 const MAGIC: &[u8; 8] = b"mtsnap\r\n";
-/// The form of header and records.
+/// File format version.
 pub(super) const VERSION: u32 = 1;
 const HASH_LEN: u64 = 32;
 /// Largest header, key or record, in bytes.
 const PART_LEN_MAX: u32 = 64 << 20;
 const BUFFER_LEN: usize = 256 << 10;
 
-/// What a snapshot says of itself.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Header {
     version: u32,
     /// The index of the last log entry in it.
     pub(crate) index: u64,
-    /// How many records it has.
+    /// Number of records.
     pub(crate) records: u64,
-    /// Where it stands, as the state keeps it.
+    /// The applied position, as stored in the state.
     pub(crate) stamp: String,
 }
 
@@ -40,18 +42,18 @@ impl Header {
     }
 }
 
-/// A snapshot whose hash was checked.
+/// A snapshot whose hash has been verified.
 #[derive(Debug)]
 pub(crate) struct Snapshot {
     header: Arc<Header>,
     file: Arc<File>,
     len: u64,
-    /// Its file, while it is received and not yet in its place; removed where it never gets there.
+    /// Temporary path until the snapshot is moved into place. The file is deleted on drop.
     pub(super) received: Option<tempfile::TempPath>,
 }
 
 impl Snapshot {
-    /// Writes a snapshot into an empty file: `next` brings its records. The file is durable when this returns.
+    /// Writes the records from `next` into an empty file and syncs it.
     pub(super) fn write(
         to: tempfile::NamedTempFile,
         header: &Header,
@@ -65,7 +67,7 @@ impl Snapshot {
         Ok(Self { header: Arc::new(header.clone()), file: Arc::new(file), len, received: Some(path) })
     }
 
-    /// Reads the whole file once and compares its hash.
+    /// Reads the entire file and verifies its hash.
     pub(super) fn check(file: File) -> io::Result<Self> {
         let len = file.metadata()?.len();
         let file = Arc::new(file);
@@ -91,7 +93,7 @@ impl Snapshot {
         self.len
     }
 
-    /// The file's bytes, from the first one.
+    /// Returns a reader over the entire file.
     pub(crate) fn reader(&self) -> impl Read + Send + use<> {
         Positioned { file: Arc::clone(&self.file), at: 0, end: self.len }
     }
@@ -103,12 +105,12 @@ impl Snapshot {
         Ok((0..self.header.records).map(move |_| read_record(&mut reader)))
     }
 
-    /// The same snapshot, for one more to read.
+    /// Returns another handle to the same snapshot.
     pub(super) fn share(&self) -> Self {
         Self { header: Arc::clone(&self.header), file: Arc::clone(&self.file), len: self.len, received: None }
     }
 
-    /// Whether both are of one file.
+    /// Whether both handles refer to the same file.
     pub(super) fn is(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.file, &other.file)
     }
@@ -138,12 +140,12 @@ pub(crate) fn write_hashed(
     to.write_all(hash.as_bytes())
 }
 
-/// The JSON header behind the magic bytes that are expected.
+/// Checks the magic bytes and reads the JSON header.
 pub(crate) fn read_json(reader: &mut impl Read, magic: &[u8; 8]) -> io::Result<Vec<u8>> {
     let mut found = [0; MAGIC.len()];
     reader.read_exact(&mut found)?;
     if found != *magic {
-        return Err(damaged("it is a file of another kind"));
+        return Err(damaged("wrong file type"));
     }
     let len = read_length(reader)?;
     read_part(reader, len)
@@ -157,7 +159,6 @@ fn read_header(reader: &mut impl Read) -> io::Result<Header> {
     Ok(header)
 }
 
-/// The next record.
 pub(crate) fn read_record(reader: &mut impl Read) -> io::Result<Record> {
     let (key_len, record_len) = (read_length(reader)?, read_length(reader)?);
     Ok((read_part(reader, key_len)?, read_part(reader, record_len)?))
@@ -185,7 +186,6 @@ fn damaged(reason: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, reason)
 }
 
-/// Writes and hashes.
 struct Hashing<'a, W> {
     to: &'a mut W,
     hasher: blake3::Hasher,
@@ -198,7 +198,7 @@ impl<W: Write> Hashing<'_, W> {
     }
 }
 
-/// Reads a shared file at a position of its own.
+/// Reads a shared file with an independent offset.
 struct Positioned {
     file: Arc<File>,
     at: u64,

@@ -1,4 +1,4 @@
-//! The folder of snapshots: the newest one, and the one before.
+//! The snapshot folder, which holds the two newest snapshots.
 
 use super::{
     StoreError,
@@ -13,10 +13,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// How many are kept: should the newest be damaged, the one before and the log behind it still tell everything.
+/// If the newest snapshot is damaged, the previous one and the log can still rebuild the state.
 const KEPT: usize = 2;
 const EXTENSION: &str = "snapshot";
-/// How the names of files begin that are still written.
+/// Name prefix of incomplete files.
 const UNFINISHED: &str = ".new-";
 
 /// The folder of snapshots.
@@ -27,12 +27,12 @@ pub(crate) struct Snapshots {
 }
 
 impl Snapshots {
-    /// Opens the folder and checks the newest snapshot; a damaged one is set aside for the one before.
+    /// Opens the folder and verifies the newest snapshot. If it is damaged, renames it and uses the previous one.
     pub(crate) fn open(folder: &Path) -> Result<Self, StoreError> {
         let wrap = |error| StoreError::io(folder, error);
         durable::create_folder(folder).map_err(wrap)?;
-        // A rename that a former life did not live to sync is shown, and the disk may not have it: the log behind a snapshot
-        // goes only when that is there.
+        // A previous process may have crashed before syncing a rename. The snapshot must be durable before the log is
+        // purged.
         durable::sync_folder(folder).map_err(wrap)?;
         remove_unfinished(folder).map_err(wrap)?;
         let mut newest = None;
@@ -46,7 +46,7 @@ impl Snapshots {
                     return Err(StoreError::Newer { path, found: VERSION + 1 });
                 }
                 Err(error) => {
-                    tracing::warn!(%error, path = %path.display(), "a snapshot is damaged; trying the one before");
+                    tracing::warn!(%error, path = %path.display(), "a snapshot is damaged; trying the previous one");
                     fs::rename(&path, path.with_extension("damaged")).map_err(wrap)?;
                 }
             }
@@ -59,7 +59,7 @@ impl Snapshots {
         self.newest.lock().as_ref().map(Snapshot::share)
     }
 
-    /// Writes a snapshot: `next` brings its records. Durable when this returns.
+    /// Durably writes a snapshot of the records from `next`.
     pub(crate) fn write(
         &self,
         header: &Header,
@@ -68,14 +68,13 @@ impl Snapshots {
         self.keep(Snapshot::write(self.temporary()?, header, next)?)
     }
 
-    /// A file to receive a snapshot into.
+    /// Creates a temporary file for an incoming snapshot.
     pub(crate) fn receive(&self) -> io::Result<Receiving> {
         let (file, path) = self.temporary()?.into_parts();
         Ok(Receiving { file, path })
     }
 
-    /// Puts a snapshot in its place, where it stays the newest until there is a newer one. Durable when this returns.
-    /// What is in its place already stays as it is.
+    /// Durably moves a snapshot into the folder and deletes old ones. Does nothing if it is already there.
     pub(crate) fn keep(&self, snapshot: Snapshot) -> io::Result<Snapshot> {
         let is_here =
             snapshot.received.is_some() || self.newest.lock().as_ref().is_some_and(|newest| newest.is(&snapshot));
@@ -95,16 +94,16 @@ impl Snapshots {
         Ok(snapshot)
     }
 
-    /// Forgets snapshots that end before `index`: the log behind them is gone, so they lead nowhere.
+    /// Ignores snapshots that end before `index`. The log entries that follow them have been purged.
     pub(crate) fn forget_before(&self, index: u64) {
         let mut newest = self.newest.lock();
         if newest.as_ref().is_some_and(|snapshot| snapshot.header().index < index) {
-            tracing::warn!(index, "the newest snapshot that is whole is older than the log");
+            tracing::warn!(index, "the newest intact snapshot is older than the log");
             *newest = None;
         }
     }
 
-    /// A snapshot of another folder, brought into this one.
+    /// Copies a snapshot from another folder.
     fn copy(&self, snapshot: &Snapshot) -> io::Result<Snapshot> {
         let mut receiving = self.receive()?;
         io::copy(&mut snapshot.reader(), &mut receiving.file)?;
@@ -116,7 +115,6 @@ impl Snapshots {
     }
 }
 
-/// A snapshot that arrives.
 #[derive(Debug)]
 pub(crate) struct Receiving {
     file: File,
@@ -129,7 +127,7 @@ impl Receiving {
         self.file.write_all(bytes)
     }
 
-    /// All bytes have come: makes them durable and checks them.
+    /// Syncs and verifies the complete file.
     pub(crate) fn finish(self) -> io::Result<Snapshot> {
         self.file.sync_all()?;
         let mut snapshot = Snapshot::check(self.file)?;
@@ -138,7 +136,7 @@ impl Receiving {
     }
 }
 
-/// Removes what interrupted writes have left.
+/// Removes leftovers of interrupted writes.
 fn remove_unfinished(folder: &Path) -> io::Result<()> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
@@ -190,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_snapshot_gives_way_to_the_one_before() {
+    fn a_damaged_snapshot_falls_back_to_the_previous_one() {
         let folder = tempfile::tempdir().unwrap();
         let snapshots = Snapshots::open(folder.path()).unwrap();
         write(&snapshots, 1, 50);
@@ -204,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_received_is_checked_and_stays_only_where_it_is_kept() {
+    fn a_received_snapshot_is_verified_and_deleted_unless_persisted() {
         let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         let sent = write(&Snapshots::open(from.path()).unwrap(), 5, 1000);
         let mut bytes = Vec::new();

@@ -1,8 +1,7 @@
-//! The applied state, in sled: what snapshot and log can rebuild.
+//! The applied state, stored in sled.
 //!
-//! Every batch carries the log position that it brings the state to (the *stamp*) and a [`Ledger`] of all records. Where
-//! an opening finds records that are not what the ledger says ([`examine`]), the state is emptied, and snapshot and log
-//! rebuild it.
+//! Every batch includes the applied log position and a [`StateDigest`] of all records. If the records do not match the
+//! digest on open ([`open_verified`]), the state is cleared and rebuilt from a snapshot and the log.
 
 use super::{
     StoreError,
@@ -22,21 +21,20 @@ use std::{
 
 /// Records per batch.
 const CHUNK_LEN: usize = 512;
-/// Records per step of a walk: no write happens meanwhile.
+/// Records per step of a scan. Writes are blocked during a step.
 const STEP_LEN: usize = 64;
 
-/// The state at the opening.
+/// Condition of the state when it was opened.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Opened {
-    /// Nothing is in it.
     Empty,
-    /// It is whole, and stands at this stamp.
+    /// Intact, at this applied position.
     At(Vec<u8>),
-    /// It was not what its ledger said, and was emptied.
+    /// Cleared because verification failed for this reason.
     Emptied(String),
 }
 
-/// The applied state. Readers see no half of a write.
+/// The applied state. Writes are atomic for readers.
 #[derive(Debug)]
 pub(crate) struct State {
     path: PathBuf,
@@ -54,10 +52,10 @@ struct Gate {
 }
 
 impl State {
-    /// Opens the state at `path`, or makes it.
+    /// Opens or creates the state.
     pub(crate) fn open(path: &Path) -> Result<(Self, Opened), StoreError> {
         let distrusted = distrust_marker(path).exists();
-        let found = if distrusted { Err("it could not be read while it was used".to_owned()) } else { examine(path)? };
+        let found = if distrusted { Err("a read failed during the previous run".to_owned()) } else { examine(path)? };
         let (db, ledger, opened) = match found {
             Ok(found) if found.stamp.is_empty() => (found.db, found.ledger, Opened::Empty),
             Ok(found) => (found.db, found.ledger, Opened::At(found.stamp)),
@@ -68,23 +66,23 @@ impl State {
         Ok((Self { path: path.to_owned(), db, gate }, opened))
     }
 
-    /// Reads, with no write between the reads.
+    /// Reads a consistent view of the state.
     pub(crate) fn read<T>(&self, read: impl FnOnce(&dyn View) -> T) -> T {
         let _gate = self.gate.read();
         read(&Records(&self.db))
     }
 
-    /// The number of its records.
+    /// Returns the number of records.
     pub(crate) fn records(&self) -> u64 {
         self.gate.read().ledger.records()
     }
 
-    /// Whether nobody reads or writes at this moment.
+    /// Whether no read or write is in progress.
     pub(crate) fn is_idle(&self) -> bool {
         !self.gate.is_locked()
     }
 
-    /// Decides on changes by the state as it is, and makes them: all at once, together with `stamp`.
+    /// Computes changes from the current state and writes them atomically with `position`.
     pub(crate) fn apply<T>(
         &self,
         stamp: Vec<u8>,
@@ -119,8 +117,7 @@ impl State {
         Ok(answer)
     }
 
-    /// Puts a snapshot's records in the place of all that is there. Where it is interrupted, the next opening finds
-    /// no ledger that fits.
+    /// Replaces all records. If this is interrupted, verification fails on the next open.
     pub(crate) fn replace(
         &self,
         stamp: Vec<u8>,
@@ -150,7 +147,7 @@ impl State {
         Ok(())
     }
 
-    /// Begins a walk over the state as it is now.
+    /// Starts a point-in-time scan of the state.
     pub(crate) fn freeze(self: &Arc<Self>) -> Frozen {
         let mut gate = self.gate.write();
         gate.last_walk += 1;
@@ -166,14 +163,14 @@ impl State {
         }
     }
 
-    /// A record could not be read: the next opening empties the state and has it rebuilt.
+    /// Marks the state as damaged, so that the next open rebuilds it.
     pub(crate) fn distrust(&self) {
         if let Err(error) = fs::write(distrust_marker(&self.path), b"") {
             tracing::warn!(%error, path = %self.path.display(), "cannot mark the state as damaged");
         }
     }
 
-    /// Hands everything to the system's cache.
+    /// Flushes to the page cache. This is not an fsync.
     pub(crate) fn flush(&self) -> io::Result<()> {
         self.db.flush().map(|_| ()).map_err(io_error)
     }
@@ -191,24 +188,24 @@ pub(crate) struct Frozen {
 }
 
 impl Frozen {
-    /// Where the state stood.
+    /// Returns the applied position at the start of the scan.
     pub(crate) fn stamp(&self) -> &[u8] {
         &self.stamp
     }
 
-    /// The number of its records.
+    /// Returns the number of records.
     pub(crate) fn records(&self) -> u64 {
         self.ledger.records()
     }
 
-    /// The next records, in key order; none at the end. What has come is proven by then.
+    /// Returns the next records in key order. Returns `None` at the end, after verifying the digest.
     pub(crate) fn next(&mut self) -> io::Result<Option<Vec<Record>>> {
         while !self.is_done {
             let records = self.step()?;
             records.iter().for_each(|(key, record)| self.passed.add(key, record));
             if self.is_done && self.passed != self.ledger {
                 self.state.distrust();
-                return Err(io::Error::new(io::ErrorKind::InvalidData, "the state is not what its ledger says"));
+                return Err(io::Error::new(io::ErrorKind::InvalidData, "the state does not match its digest"));
             }
             if !records.is_empty() {
                 return Ok(Some(records));
@@ -217,8 +214,8 @@ impl Frozen {
         Ok(None)
     }
 
-    /// Reads on. Others read meanwhile; who wants to write waits for a few records, and comes next. What is written
-    /// between reading and passing was set aside before.
+    /// Reads the next few records, which blocks writers only briefly. Records that change between the two locks have
+    /// had their old values saved.
     fn step(&mut self) -> io::Result<Vec<Record>> {
         let present: Vec<Record> = {
             let gate = self.state.gate.read();
@@ -245,7 +242,7 @@ impl Drop for Frozen {
     }
 }
 
-/// sled as the core sees it.
+/// Adapts sled to the core's read interface.
 struct Records<'a>(&'a sled::Db);
 
 impl View for Records<'_> {
@@ -268,7 +265,7 @@ impl View for Records<'_> {
     }
 }
 
-// Taken whole, as `map_err` gives it.
+// Passed by value for use with `map_err`.
 #[allow(clippy::needless_pass_by_value)]
 fn failed(error: sled::Error) -> ViewError {
     ViewError::Store(error.to_string())

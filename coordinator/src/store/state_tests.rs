@@ -1,4 +1,4 @@
-//! What the applied state brings back after it was closed, killed or damaged.
+//! Recovery of the applied state after shutdown, crashes and damage.
 
 use super::*;
 
@@ -18,7 +18,7 @@ fn keys(state: &State) -> Vec<String> {
 }
 
 #[test]
-fn it_stands_at_the_last_stamp_after_reopening() {
+fn the_applied_position_survives_reopening() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("state");
     let (state, opened) = State::open(&path).unwrap();
@@ -33,7 +33,7 @@ fn it_stands_at_the_last_stamp_after_reopening() {
 }
 
 #[test]
-fn a_range_goes_on_behind_a_key_and_ends_with_its_prefix() {
+fn a_scan_resumes_after_a_key_and_ends_with_its_prefix() {
     let folder = tempfile::tempdir().unwrap();
     let (state, _) = State::open(&folder.path().join("state")).unwrap();
     put(&state, "one", &[("a1", Some("")), ("b1", Some("")), ("b2", Some("")), ("c1", Some(""))]);
@@ -45,10 +45,9 @@ fn a_range_goes_on_behind_a_key_and_ends_with_its_prefix() {
     assert_eq!((scan("b", None), scan("b", Some("b1")), scan("b", Some("b2")), scan("b", Some("a"))), (2, 1, 0, 2));
 }
 
-/// A power cut took some of sled's pages and left others: it opened without a complaint, with records that never were
-/// together.
+/// Regression test: a power failure lost some of sled's pages, and it opened without error in an inconsistent state.
 #[test]
-fn a_mixture_is_emptied() {
+fn an_inconsistent_state_is_cleared() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("state");
     let (state, _) = State::open(&path).unwrap();
@@ -63,7 +62,7 @@ fn a_mixture_is_emptied() {
 }
 
 #[test]
-fn cut_and_overwritten_files_are_noticed() {
+fn truncated_and_overwritten_files_are_detected() {
     for damage in [cut_off as fn(&Path), overwrite] {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("state");
@@ -76,7 +75,7 @@ fn cut_and_overwritten_files_are_noticed() {
         damage(&path.join("db"));
         let (state, opened) = State::open(&path).unwrap();
         match opened {
-            // An older state that is whole is as good as any: the log goes on from its stamp.
+            // An older but consistent state is fine, since the log is replayed from its position.
             Opened::At(stamp) => {
                 let stamp = String::from_utf8(stamp).unwrap();
                 let last: usize = stamp.strip_prefix("stamp ").unwrap().parse().unwrap();
@@ -111,7 +110,7 @@ fn a_state_that_could_not_be_read_is_emptied_at_the_next_start() {
 }
 
 #[test]
-fn a_walk_shows_its_moment_while_writes_go_on() {
+fn a_frozen_state_ignores_concurrent_writes() {
     let folder = tempfile::tempdir().unwrap();
     let (state, _) = State::open(&folder.path().join("state")).unwrap();
     let state = Arc::new(state);
@@ -137,7 +136,7 @@ fn a_walk_shows_its_moment_while_writes_go_on() {
 }
 
 #[test]
-fn a_replaced_state_ends_a_walk_and_holds_the_new_records_only() {
+fn replacing_the_state_aborts_scans_and_drops_old_records() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("state");
     let (state, _) = State::open(&path).unwrap();

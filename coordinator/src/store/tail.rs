@@ -1,5 +1,5 @@
-//! The newest log entries, in memory: what is not durable yet must be readable already, and what was written last is
-//! read first (by `apply` and by each follower's replication).
+//! In-memory cache of the newest log entries. Entries must be readable before they are durable, and `apply` and
+//! replication mostly read the newest ones.
 
 use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
@@ -9,26 +9,26 @@ pub(crate) type Bytes = Arc<[u8]>;
 /// Durable entries are kept up to this many bytes; those that are not durable are always kept.
 const KEPT_LEN_MAX: usize = 16 << 20;
 
-/// Everything from its first entry to the log's end, without a gap.
+/// A contiguous suffix of the log.
 #[derive(Debug)]
 pub(crate) struct Tail {
     entries: BTreeMap<u64, Bytes>,
     len: usize,
-    /// The index behind the last durable entry.
+    /// The index after the last durable entry.
     durable_end: u64,
-    /// The index behind the log's last entry.
+    /// The index after the log's last entry.
     end: u64,
-    /// The index behind the last purged entry.
+    /// The index after the last purged entry.
     start: u64,
 }
 
 impl Tail {
-    /// Of a log whose entries `start..end` are durable.
+    /// Creates an empty cache for a log whose entries `start..end` are durable.
     pub(crate) fn new(start: u64, end: u64) -> Self {
         Self { entries: BTreeMap::new(), len: 0, durable_end: end, end, start }
     }
 
-    /// The index behind the log's last entry.
+    /// The index after the log's last entry.
     pub(crate) fn end(&self) -> u64 {
         self.end
     }
@@ -46,7 +46,7 @@ impl Tail {
         }
     }
 
-    /// Entries before `end` are durable now: those that are too many leave.
+    /// Marks the entries before `end` as durable and evicts those over the size limit.
     pub(crate) fn durable(&mut self, end: u64) {
         self.durable_end = end;
         while self.len > KEPT_LEN_MAX {
@@ -57,7 +57,7 @@ impl Tail {
         }
     }
 
-    /// The entries from `from` on are gone.
+    /// Removes the entries from `from` on.
     pub(crate) fn truncate(&mut self, from: u64) {
         let cut = self.entries.split_off(&from);
         self.len -= cut.values().map(|bytes| bytes.len()).sum::<usize>();
@@ -65,7 +65,7 @@ impl Tail {
         self.durable_end = self.durable_end.min(from);
     }
 
-    /// The entries up to `upto` are gone.
+    /// Removes the entries up to and including `upto`.
     pub(crate) fn purge(&mut self, upto: u64) {
         let kept = self.entries.split_off(&(upto + 1));
         self.len -= self.entries.values().map(|bytes| bytes.len()).sum::<usize>();
@@ -75,7 +75,7 @@ impl Tail {
         self.durable_end = self.durable_end.max(self.start);
     }
 
-    /// What of `range` is here, and what of it must be read from disk.
+    /// Splits `range` into the part to read from disk and the cached entries.
     pub(crate) fn split(&self, range: Range<u64>) -> (Range<u64>, Vec<(u64, Bytes)>) {
         let range = range.start.max(self.start)..range.end.min(self.end);
         if range.is_empty() {
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn only_durable_entries_leave() {
+    fn only_durable_entries_are_evicted() {
         let mut tail = Tail::new(0, 0);
         for index in 0..20 {
             tail.push(index, vec![0; 1 << 20].into());

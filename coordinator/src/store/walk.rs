@@ -1,15 +1,14 @@
-//! A walk over all records as they were at one moment, while writes go on.
+//! A point-in-time scan of all records that runs concurrently with writes.
 //!
-//! A record that is about to change and has not been passed yet is set aside as it was; the walk takes what was set
-//! aside instead of what it found there, whether it found that before the change or after it. So a writer waits for a few
-//! records at most, and memory holds what changed meanwhile.
+//! Before a record that has not been scanned yet changes, its old value is saved. The scan substitutes that value for
+//! whatever it read. Writers therefore wait for a few records at most, and only changed records are held in memory.
 
 use std::collections::BTreeMap;
 
 /// A key and its record.
 pub(crate) type Record = (Vec<u8>, Vec<u8>);
 
-/// Where the walk is, and what was set aside for it.
+/// The scan's cursor and the saved old values.
 #[derive(Debug, Default)]
 pub(crate) struct Walk {
     passed: Option<Vec<u8>>,
@@ -17,7 +16,7 @@ pub(crate) struct Walk {
 }
 
 impl Walk {
-    /// The key behind which the walk goes on.
+    /// Returns the last key scanned.
     pub(crate) fn passed(&self) -> Option<&[u8]> {
         self.passed.as_deref()
     }
@@ -30,7 +29,8 @@ impl Walk {
         }
     }
 
-    /// Turns the next records that are there, in order, into those that were there. `is_last`: no more follow.
+    /// Advances past `present`, which is sorted, and returns these records as of the start of the scan. `is_last` marks
+    /// the final chunk.
     pub(crate) fn pass(&mut self, present: Vec<Record>, is_last: bool) -> Vec<Record> {
         let upto = if is_last { None } else { present.last().map(|(key, _)| key.clone()) };
         let aside = match &upto {
@@ -66,9 +66,9 @@ mod tests {
     use proptest::prelude::*;
 
     proptest! {
-        /// Whatever is written between the chunks, the walk brings what was there when it began.
+        /// Writes between chunks must not affect the result.
         #[test]
-        fn brings_the_first_moment(
+        fn returns_the_records_as_of_the_start(
             begin in proptest::collection::btree_map(0u8..40, any::<u8>(), 0..40),
             writes in proptest::collection::vec((0u8..3, 0u8..40, proptest::option::of(any::<u8>())), 0..80),
             chunk in 1usize..7,
@@ -86,7 +86,7 @@ mod tests {
                     .collect()
             };
             let mut is_last = false;
-            // What was found and is not passed yet.
+            // A chunk that has been read but not yet processed.
             let mut found: Option<Vec<Record>> = None;
             for (step, key, record) in writes {
                 if is_last {

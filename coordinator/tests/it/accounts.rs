@@ -1,4 +1,4 @@
-//! Users, teams and cases as the API has them, and the tokens that go with them.
+//! API tests for users, teams, cases and tokens.
 
 use crate::common::{Cluster, FakeNode, Server, alone, code, eventually, http, read, send, small};
 use microtome_coordinator::{Config, Tuning};
@@ -16,7 +16,7 @@ use std::{fs, os::unix::fs::PermissionsExt as _, time::Duration};
 const SECRET: &str = "a secret for stories about accounts";
 const PASSWORD: &str = "correct horse battery";
 
-/// One coordinator that checks tokens, and has its first user.
+/// Starts a coordinator with authentication and waits for its first user.
 async fn guarded() -> (Server, tempfile::TempDir) {
     let root = tempfile::tempdir().unwrap();
     let config = checked(alone(root.path().join("one")));
@@ -26,7 +26,7 @@ async fn guarded() -> (Server, tempfile::TempDir) {
     (server, root)
 }
 
-/// Waits until there is one: logins that come too early count as wrong ones.
+/// Waits for the first user. Earlier logins would count as failures.
 async fn first_user(server: &Server) {
     let administrator = made_by_hand("operator", Role::Administrator, None);
     eventually("the first user", || async {
@@ -37,7 +37,7 @@ async fn first_user(server: &Server) {
 }
 
 fn checked(config: Config) -> Config {
-    // The made-up node speaks no TLS.
+    // The fake node does not support TLS.
     let tls = tls::Settings { between_servers: Some(tls::BetweenServers::Off), ..tls::Settings::default() };
     Config { auth: Settings::of_secret(SECRET), tls, first_password: Some(Secret::new(PASSWORD)), ..config }
 }
@@ -84,7 +84,7 @@ async fn refresh(server: &Server, token: &str) -> Result<LoggedIn, (u16, String)
     }
 }
 
-/// A new user, logged in: id and access token.
+/// Creates a user and logs in. Returns the id and the access token.
 async fn joined(server: &Server, name: &str) -> (String, String) {
     let administrator = made_by_hand("operator", Role::Administrator, None);
     let made = ask(server, &administrator, "POST /v1/users", json!({ "name": name, "password": PASSWORD })).await;
@@ -103,10 +103,10 @@ async fn a_login_gives_tokens_that_are_refreshed_and_end_with_it() {
     assert_eq!((first.token_type.as_str(), first.user.administrator), ("Bearer", true));
     let me: Me = read(ask(&server, &first.access_token.0, "GET /v1/me", Value::Null).await, StatusCode::OK).await;
     assert_eq!((me.role.as_str(), me.administrator, me.user.unwrap().name.as_str()), ("user", true, "admin"));
-    // Neither is taken for the other.
+    // Access and refresh tokens are not interchangeable.
     assert_eq!(refusal(&server, &first.refresh_token.0, "GET /v1/me", Value::Null).await, wrong(401, "unauthorized"));
     assert_eq!(refresh(&server, &first.access_token.0).await.unwrap_err(), wrong(401, "unauthorized"));
-    // Each is good once, and once more for who never got the answer.
+    // A refresh token works once, plus one retry in case the response was lost.
     let second = refresh(&server, &first.refresh_token.0).await.unwrap();
     let third = refresh(&server, &first.refresh_token.0).await.unwrap();
     assert_eq!(refresh(&server, &second.refresh_token.0).await.unwrap_err(), wrong(403, "token_revoked"), "stolen");
@@ -120,7 +120,7 @@ async fn a_login_gives_tokens_that_are_refreshed_and_end_with_it() {
     assert_eq!(ask(&server, &again.access_token.0, "POST /v1/logout", Value::Null).await.status(), 204);
     assert_eq!(refusal(&server, &again.access_token.0, "GET /v1/me", Value::Null).await, wrong(403, "token_revoked"));
     assert_eq!(refresh(&server, &again.refresh_token.0).await.unwrap_err(), wrong(401, "unauthorized"));
-    // Others than users are told who they are, and log out nowhere.
+    // Tokens without a session can call `/v1/me` but cannot log out.
     let administrator = made_by_hand("operator", Role::Administrator, None);
     let me: Me = read(ask(&server, &administrator, "GET /v1/me", Value::Null).await, StatusCode::OK).await;
     assert_eq!((me.role.as_str(), me.name.as_str(), me.administrator), ("administrator", "operator", true));
@@ -131,9 +131,9 @@ async fn a_login_gives_tokens_that_are_refreshed_and_end_with_it() {
     server.stop().await;
 }
 
-/// Whoever tries names learns nothing: the same answer, and the same work behind it.
+/// Neither the response nor the hashing work reveals whether a name exists.
 #[tokio::test(flavor = "multi_thread")]
-async fn who_is_not_there_is_answered_as_who_has_mistyped() {
+async fn an_unknown_user_gets_the_same_response_as_a_wrong_password() {
     let (mut server, _root) = guarded().await;
     let (eve, token) = joined(&server, "eve").await;
     let administrator = made_by_hand("operator", Role::Administrator, None);
@@ -157,14 +157,14 @@ async fn who_is_not_there_is_answered_as_who_has_mistyped() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn wrong_passwords_are_taken_so_often_and_no_more() {
+async fn failed_logins_are_rate_limited() {
     let (mut server, _root) = guarded().await;
     joined(&server, "ada").await;
     for nth in 0..10 {
         let name = if nth % 2 == 0 { "ada" } else { "ADA" };
         assert_eq!(login(&server, name, "another password").await.unwrap_err(), wrong(401, "wrong_login"));
     }
-    // The right one, too, and from whoever says that they pass it on from elsewhere.
+    // The limit also applies to the correct password and to a forged forwarding header.
     let answer = http().post(format!("{}/v1/login", server.url)).header("microtome-forwarded", "1");
     let answer = answer.header("microtome-peer", "10.0.0.1:1").json(&json!({ "name": "ada", "password": PASSWORD }));
     let answer = answer.send().await.unwrap();
@@ -176,7 +176,7 @@ async fn wrong_passwords_are_taken_so_often_and_no_more() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn users_are_the_administrators_affair_but_for_their_own() {
+async fn only_administrators_manage_other_users() {
     let (mut server, _root) = guarded().await;
     let administrator = made_by_hand("operator", Role::Administrator, None);
     let (ada, token) = joined(&server, "ada").await;
@@ -189,7 +189,7 @@ async fn users_are_the_administrators_affair_but_for_their_own() {
     let own: User =
         read(ask(&server, &token, &format!("GET /v1/users/{ada}"), Value::Null).await, StatusCode::OK).await;
     assert_eq!(own.name, "ada");
-    // Their own password, which ends all their other sessions.
+    // Changing the password ends all other sessions.
     let change = |old: &str, new: &str| json!({ "old": old, "new": new });
     let path = "PUT /v1/me/password";
     assert_eq!(
@@ -208,7 +208,7 @@ async fn users_are_the_administrators_affair_but_for_their_own() {
     let end = format!("DELETE /v1/users/{ada}/sessions/{session}");
     assert_eq!(ask(&server, &administrator, &end, Value::Null).await.status(), 204);
     assert_eq!(refusal(&server, &token, "GET /v1/me", Value::Null).await, wrong(403, "token_revoked"));
-    // A service account has tokens, each of which ends by itself or is ended.
+    // Tokens of a service account expire or are revoked individually.
     let made = ask(&server, &administrator, "POST /v1/users", json!({ "name": "robot", "service": true })).await;
     let robot: User = read(made, StatusCode::CREATED).await;
     let make = format!("POST /v1/users/{}/tokens", robot.id);
@@ -222,7 +222,7 @@ async fn users_are_the_administrators_affair_but_for_their_own() {
     let end = format!("DELETE /v1/users/{}/sessions/{}", robot.id, made.session.id);
     assert_eq!(ask(&server, &administrator, &end, Value::Null).await.status(), 204);
     assert_eq!(refusal(&server, &made.access_token.0, "GET /v1/me", Value::Null).await, wrong(403, "token_revoked"));
-    // The last one who can log in and administer stays.
+    // The last active administrator cannot be removed.
     for (line, body) in [
         ("DELETE /v1/users/u-1", Value::Null),
         ("PATCH /v1/users/u-1", json!({ "disabled": true })),
@@ -230,7 +230,7 @@ async fn users_are_the_administrators_affair_but_for_their_own() {
     ] {
         assert_eq!(refusal(&server, &administrator, line, body).await, wrong(409, "conflict"), "{line}");
     }
-    // Who did what, and no secret in it.
+    // The audit log has all actions and no secrets.
     let trail = ask(&server, &administrator, "GET /v1/audit?limit=1000", Value::Null).await.text().await.unwrap();
     for act in ["create_user", "login", "change_password", "end_session", "create_token"] {
         assert!(trail.contains(&format!("\"{act}\"")), "{act}: {trail}");
@@ -239,7 +239,6 @@ async fn users_are_the_administrators_affair_but_for_their_own() {
     server.stop().await;
 }
 
-/// A6, role by role.
 #[tokio::test(flavor = "multi_thread")]
 async fn teams_and_cases_role_by_role() {
     let (mut server, _root) = guarded().await;
@@ -255,7 +254,7 @@ async fn teams_and_cases_role_by_role() {
         (1, ada.as_str(), "administrator")
     );
     let (path, members) = (format!("/v1/teams/{}", team.id), format!("/v1/teams/{}/members", team.id));
-    // By name, since whoever is no administrator of the cluster cannot list its users.
+    // By name, since only cluster administrators can list users.
     let put = ask(&server, &head, &format!("PUT {members}/Bob"), json!({ "role": "member" })).await;
     let team: Team = read(put, StatusCode::OK).await;
     assert_eq!(team.members.len(), 2);
@@ -280,7 +279,7 @@ async fn teams_and_cases_role_by_role() {
         assert_eq!(refusal(&server, token, &line, body).await, wanted, "{line}");
     }
 
-    // Members make and read cases. Who made one corrects it, and the team's administrators change and delete all.
+    // Members create and read cases and edit their own. Team administrators edit and delete all.
     let (_, other) = joined(&server, "carl").await;
     ask(&server, &head, &format!("PUT {members}/carl"), json!({ "role": "member" })).await;
     let made =
@@ -314,7 +313,7 @@ async fn teams_and_cases_role_by_role() {
     let case: Case = read(patched, StatusCode::OK).await;
     assert_eq!((case.description.as_str(), case.expires_in_s), ("liver", None));
 
-    // A member leaves, and reads no more.
+    // A member who leaves loses access.
     assert_eq!(ask(&server, &member, &format!("DELETE {members}/bob"), Value::Null).await.status(), 204);
     assert_eq!(refusal(&server, &member, &format!("GET {path}"), Value::Null).await, wrong(404, "not_found"));
     assert_eq!(
@@ -328,7 +327,7 @@ async fn teams_and_cases_role_by_role() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cases_materials_and_runs_are_its_teams() {
+async fn materials_and_runs_of_a_case_belong_to_its_team() {
     let (mut server, _root) = guarded().await;
     let (_, head) = joined(&server, "ada").await;
     let (_, member) = joined(&server, "bob").await;
@@ -348,7 +347,7 @@ async fn a_cases_materials_and_runs_are_its_teams() {
     let list = format!("GET /v1/cases/{}/materials", case.id);
     let listed: Page<Material> = read(ask(&server, &member, &list, Value::Null).await, StatusCode::OK).await;
     assert_eq!(listed.items[0].id, material.id);
-    // What they gave to the case is the team's, and theirs to take back; other members only read it.
+    // The uploader can delete the material. Other members can only read it.
     let (_, other) = joined(&server, "carl").await;
     ask(&server, &head, &format!("PUT /v1/teams/{}/members/carl", team.id), json!({ "role": "member" })).await;
     for (token, line, wanted) in [
@@ -368,7 +367,7 @@ async fn a_cases_materials_and_runs_are_its_teams() {
     let runs: Page<Value> = read(ask(&server, &stranger, "GET /v1/runs", Value::Null).await, StatusCode::OK).await;
     assert!(runs.items.is_empty());
     assert_eq!(ask(&server, &member, &format!("POST {run}/cancel"), Value::Null).await.status(), 200);
-    // With the case go its materials.
+    // Deleting the case deletes its materials.
     assert_eq!(ask(&server, &head, &format!("DELETE /v1/cases/{}", case.id), Value::Null).await.status(), 202);
     assert_eq!(refusal(&server, &member, "POST /v1/materials", wanted).await, wrong(404, "not_found"));
     let administrator = made_by_hand("operator", Role::Administrator, None);
@@ -382,7 +381,7 @@ async fn a_cases_materials_and_runs_are_its_teams() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_token_that_is_taken_back_counts_no_more_at_any_coordinator() {
+async fn a_revoked_token_is_rejected_by_every_coordinator() {
     let mut cluster = Cluster::start(3, small(), |config| *config = checked(config.clone())).await;
     let server = &cluster.servers[0];
     let administrator = made_by_hand("operator", Role::Administrator, None);
@@ -392,7 +391,7 @@ async fn a_token_that_is_taken_back_counts_no_more_at_any_coordinator() {
     assert_eq!(refusal(server, &others, "POST /v1/tokens/revoke", revoke(&stolen)).await, wrong(403, "forbidden"));
     assert_eq!(refusal(server, &others, "POST /v1/tokens/revoke", revoke("no token")).await, wrong(400, "bad_request"));
     assert_eq!(ask(server, &stolen, "GET /v1/me", Value::Null).await.status(), 200);
-    // Its bearer, or an administrator.
+    // A token's owner or an administrator can revoke it.
     assert_eq!(ask(server, &stolen, "POST /v1/tokens/revoke", revoke(&stolen)).await.status(), 204);
     assert_eq!(ask(server, &administrator, "POST /v1/tokens/revoke", revoke(&others)).await.status(), 204);
     assert_eq!(ask(server, &administrator, "POST /v1/tokens/revoke", revoke(&others)).await.status(), 204);
@@ -405,9 +404,9 @@ async fn a_token_that_is_taken_back_counts_no_more_at_any_coordinator() {
     cluster.stop().await;
 }
 
-/// The password is in the folder of whoever led when the first user was made, and nowhere else.
+/// Only the leader that created the first user has the password file.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_first_user_is_made_once_and_their_password_is_kept_where_it_is_told() {
+async fn the_first_user_is_created_once_with_one_password_file() {
     let change = |config: &mut Config| config.auth = Settings::of_secret(SECRET);
     let mut cluster = Cluster::start(3, small(), change).await;
     let kept = || {
@@ -423,7 +422,7 @@ async fn the_first_user_is_made_once_and_their_password_is_kept_where_it_is_told
     assert!(login(&cluster.servers[0], "admin", password.trim()).await.is_ok());
     assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
     assert_eq!(kept().count(), 1);
-    // All start again: the same user. A file with a password that is nobody's goes.
+    // After a restart the user is unchanged, and a stale password file is removed.
     cluster.stop().await;
     let misleading = cluster.servers.iter().map(|server| server.config.data_dir.join("first-password"));
     let misleading = misleading.filter(|other| *other != path).collect::<Vec<_>>();
@@ -440,9 +439,9 @@ async fn the_first_user_is_made_once_and_their_password_is_kept_where_it_is_told
     cluster.stop().await;
 }
 
-/// It wrote the password down, and died before the log had it: the password stays, and the user is made.
+/// The leader crashed after saving the password but before proposing the user.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_ends_between_the_password_and_the_user_goes_on_with_the_same() {
+async fn a_saved_first_password_is_reused_after_a_crash() {
     let root = tempfile::tempdir().unwrap();
     let config = Config { auth: Settings::of_secret(SECRET), ..alone(root.path().join("one")) };
     fs::create_dir_all(&config.data_dir).unwrap();
@@ -455,14 +454,14 @@ async fn a_leader_that_ends_between_the_password_and_the_user_goes_on_with_the_s
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn where_no_tokens_are_checked_nobody_logs_in() {
+async fn login_is_unavailable_without_authentication() {
     let mut server = Server::alone().await;
     let answer = post_open(&server, "/v1/login", json!({ "name": "admin", "password": PASSWORD })).await;
     assert_eq!(answer.status(), 409);
     let text = answer.text().await.unwrap();
     assert!(text.contains("cluster.toml"), "{text}");
     assert_eq!(post_open(&server, "/v1/login/refresh", json!({ "refresh_token": "x" })).await.status(), 409);
-    // Teams and cases work as with tokens, for everybody.
+    // Teams and cases still work, for any caller.
     let administrator = "none";
     let made = ask(&server, administrator, "POST /v1/users", json!({ "name": "ada", "password": PASSWORD })).await;
     assert_eq!(made.status(), 201);

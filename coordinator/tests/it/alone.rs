@@ -1,4 +1,4 @@
-//! One coordinator by itself: starting, starting again, and refusing what cannot work.
+//! A single coordinator: startup, restart and startup errors.
 
 use crate::common::{FakeNode, Server, alone, code, created_on, eventually, http, small};
 use microtome_coordinator::{CoordinatorError, StoreError, Tuning};
@@ -12,7 +12,7 @@ use reqwest::StatusCode;
 use std::fs;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn it_starts_again_with_what_it_had_acknowledged() {
+async fn acknowledged_writes_survive_a_restart() {
     let root = tempfile::tempdir().unwrap();
     let mut server = Server::start(alone(root.path().join("one")), small()).await.unwrap();
     server.ready().await;
@@ -72,7 +72,7 @@ async fn a_folder_and_a_port_have_one_owner() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_secret_keeps_strangers_out() {
+async fn a_secret_enables_authentication() {
     let root = tempfile::tempdir().unwrap();
     let mut config = alone(root.path().join("one"));
     config.auth = Settings::of_secret("a secret of some length");

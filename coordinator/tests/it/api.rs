@@ -1,4 +1,4 @@
-//! The API against nodes that are a few lines: copies, orders, tus, redirects, refusals.
+//! API tests with fake nodes: replicas, orders, tus, redirects and errors.
 
 use crate::common::{FakeNode, Server, code, created, http, read, ready, report, send};
 use microtome_proto::{
@@ -15,7 +15,7 @@ use reqwest::{RequestBuilder, StatusCode};
 use serde_json::json;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn copies_are_ordered_until_they_are_there_and_freed_when_it_is_deleted() {
+async fn clone_and_delete_orders_are_repeated_until_done() {
     let mut server = Server::alone().await;
     let first = FakeNode::join(&server, "first").await;
     let material = ready(&server, &first, "slide.svs").await;
@@ -44,9 +44,9 @@ async fn copies_are_ordered_until_they_are_there_and_freed_when_it_is_deleted() 
     server.stop().await;
 }
 
-/// Nodes heard of an order with their next heartbeat only: each short copy and run waited for up to a second.
+/// Regression test: orders only arrived with the next heartbeat, which delayed short clones and runs by up to a second.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_is_told_at_once_that_there_is_an_order_for_it() {
+async fn a_node_is_notified_of_an_order_immediately() {
     let mut server = Server::alone().await;
     let first = FakeNode::join(&server, "first").await;
     let material = ready(&server, &first, "slide.svs").await;
@@ -69,9 +69,9 @@ async fn a_node_is_told_at_once_that_there_is_an_order_for_it() {
     server.stop().await;
 }
 
-/// Planning adds up what lacks; who asks just behind a write is told what the write has changed.
+/// The planner computes the repair status, which must still reflect a write made just before.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_lacks_is_told_with_the_latest_writes() {
+async fn the_repair_status_includes_the_latest_writes() {
     let mut server = Server::alone().await;
     let node = FakeNode::join(&server, "first").await;
     let material = ready(&server, &node, "slide.svs").await;
@@ -98,7 +98,7 @@ async fn tus_clients_create_uploads() {
     assert_eq!(options.headers()[tus::TUS_VERSION], "1.0.0");
     assert_eq!(options.headers()[tus::EXTENSION], tus::EXTENSIONS);
     assert_eq!(options.headers()[tus::MAX_SIZE], (1u64 << 40).to_string());
-    // Nobody learns by it what is there: whoever asks so has no token.
+    // OPTIONS needs no token, so it must not reveal whether an upload exists.
     let of_any = http().request(reqwest::Method::OPTIONS, format!("{url}/m-0000000001")).send().await.unwrap();
     assert_eq!(of_any.status(), StatusCode::NO_CONTENT);
     let disguised = post().header(tus::METHOD_OVERRIDE, "OPTIONS").send().await.unwrap();
@@ -122,7 +122,7 @@ async fn tus_clients_create_uploads() {
     let id = location.strip_prefix(&format!("{}/v1/uploads/", node.url)).unwrap().to_owned();
     let material: Material = server.get(&format!("/v1/materials/{id}")).await;
     assert_eq!((material.name.as_str(), material.state), ("Präparat.svs", MaterialState::Receiving));
-    // Whoever asks the coordinator for the upload is sent to its node, with the method it came with.
+    // The coordinator redirects to the upload's node, preserving the method.
     let sent = http().patch(format!("{url}/{id}?x=1")).send().await.unwrap();
     assert_eq!(
         (sent.status().as_u16(), sent.headers()["location"].to_str().unwrap()),
@@ -132,7 +132,7 @@ async fn tus_clients_create_uploads() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn data_is_asked_of_the_node_that_holds_it() {
+async fn data_requests_are_redirected_to_a_replica() {
     let mut server = Server::alone().await;
     let node = FakeNode::join(&server, "first").await;
     let material = ready(&server, &node, "slide.svs").await;
@@ -164,13 +164,13 @@ async fn data_is_asked_of_the_node_that_holds_it() {
     assert_eq!(
         early.headers()["location"],
         format!("{}{path}", node.url),
-        "it may have all bytes and not have told yet"
+        "the node may have finished without reporting it yet"
     );
     server.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nonsense_is_refused_with_a_code() {
+async fn invalid_requests_are_rejected_with_a_code() {
     let mut server = Server::alone().await;
     let node = FakeNode::join(&server, "first").await;
     let at = |path: &str| format!("{}{path}", server.url);

@@ -1,4 +1,4 @@
-//! tus concatenation as a coordinator answers it: parts, what is put together from them, and what is refused.
+//! tus concatenation on the coordinator.
 
 use crate::common::{Cluster, FakeNode, Server, code, eventually, http, read, send};
 use microtome_coordinator::Config;
@@ -37,7 +37,7 @@ fn id(location: &str) -> MaterialId {
     location.rsplit('/').next().unwrap().parse().unwrap()
 }
 
-/// Parts that are whole, and where they are; all of them are on that node.
+/// Uploads `count` complete parts to `node` and returns their URLs.
 async fn whole_parts(server: &Server, node: &FakeNode, count: usize) -> Vec<String> {
     let mut parts = Vec::new();
     for _ in 0..count {
@@ -55,7 +55,7 @@ async fn shown(server: &Server, material: &MaterialId) -> Response {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn parts_are_put_together_by_the_node_that_has_them() {
+async fn parts_are_concatenated_on_their_node() {
     let mut server = Server::alone().await;
     let node = FakeNode::join(&server, "node").await;
     let parts = whole_parts(&server, &node, 3).await;
@@ -66,7 +66,7 @@ async fn parts_are_put_together_by_the_node_that_has_them() {
         assert_eq!(code(send(http().get(format!("{}/v1/{path}", server.url))).await).await, "not_found", "{path}");
     }
     let told = send(http().head(format!("{}/v1/uploads/{one}", server.url))).await;
-    assert_eq!(told.status(), StatusCode::TEMPORARY_REDIRECT, "its uploader is told how far it is");
+    assert_eq!(told.status(), StatusCode::TEMPORARY_REDIRECT, "the uploader can still query the offset");
 
     // By absolute and relative addresses, in this order.
     let given = [parts[2].clone(), format!("/v1/uploads/{one}"), parts[1].clone()];
@@ -103,13 +103,13 @@ async fn parts_are_put_together_by_the_node_that_has_them() {
         freed.insert(node.frees(&server, &[]).await);
     }
     assert_eq!(freed, ids.iter().cloned().collect());
-    assert_eq!(location(&send(keyed).await), place, "who lost the answer asks again");
+    assert_eq!(location(&send(keyed).await), place, "a retry returns the same URL");
     assert_eq!(code(send(joined(&server, &given)).await).await, "not_found", "its parts are gone");
     server.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_cannot_be_put_together_is_refused_in_words() {
+async fn invalid_concatenations_are_rejected() {
     let mut server = Server::alone().await;
     let node = FakeNode::join(&server, "node").await;
     let parts = whole_parts(&server, &node, 2).await;
@@ -136,13 +136,13 @@ async fn what_cannot_be_put_together_is_refused_in_words() {
     let typed = joined(&server, &parts).header("Content-Type", "application/offset+octet-stream").body("bytes");
     assert_eq!(refused(typed).await.0, "bad_request");
     assert_eq!(refused(post(&server).header("Upload-Concat", "whole")).await.0, "bad_request");
-    // Nothing was taken by all that.
+    // None of these requests claimed a part.
     location(&send(joined(&server, &parts)).await);
     server.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn where_there_is_no_room_the_parts_stay() {
+async fn parts_are_kept_when_there_is_no_free_space() {
     let mut server = Server::alone().await;
     let node = FakeNode::join(&server, "node").await;
     let parts = whole_parts(&server, &node, 2).await;
@@ -160,7 +160,7 @@ async fn where_there_is_no_room_the_parts_stay() {
     server.stop().await;
 }
 
-/// Whichever coordinator is asked: a follower hands on where a request came from.
+/// Holds for every coordinator, because followers forward the client address.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_senders_parts_go_to_one_node_and_other_senders_to_others() {
     let trusted = TrustedProxies::parse(["127.0.0.1"]).unwrap();
@@ -186,7 +186,7 @@ async fn a_senders_parts_go_to_one_node_and_other_senders_to_others() {
     }
     assert!(all.len() > 1);
     all.clear();
-    // Without a proxy the connection tells.
+    // Without a proxy, the connection's address is used.
     let direct = async |server: &Server, from: [u8; 4]| {
         let client =
             reqwest::Client::builder().no_proxy().tls_certs_only([]).local_address(IpAddr::from(from)).build().unwrap();

@@ -22,10 +22,10 @@ use tokio::{
 };
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_written_through_one_is_read_from_all() {
+async fn a_write_through_any_coordinator_is_visible_on_all() {
     let mut cluster = Cluster::start(3, Tuning::default(), |_| ()).await;
-    // One is ready with the log's entries; that it is heard the leader knows a moment later.
-    let info = eventually("all are heard", || async {
+    // A follower can be ready shortly before the leader sees it as live.
+    let info = eventually("all are live", || async {
         let info: Info = cluster.servers[0].get("/v1/cluster").await;
         info.coordinators.iter().all(|one| one.live).then_some(info)
     })
@@ -70,7 +70,7 @@ async fn a_lost_leader_is_replaced_and_catches_up_when_it_returns() {
     .await;
     assert!(begin.elapsed() < PATIENCE / 3, "{:?}", begin.elapsed());
     assert_eq!(nodes.items[0].id, node.id);
-    // The new leader has heard nothing yet: it knows no candidate until the node beats, but forgets nothing.
+    // The new leader has all state, but no placement candidates until the node's next heartbeat.
     let read_back: Material = other.get(&format!("/v1/materials/{}", before.id)).await;
     assert_eq!(read_back.name, "before");
     let after: Material = created_on(&node, other, "after", "k2").await;
@@ -82,7 +82,7 @@ async fn a_lost_leader_is_replaced_and_catches_up_when_it_returns() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_that_was_away_for_long_gets_a_snapshot() {
+async fn a_lagging_coordinator_receives_a_snapshot() {
     let mut cluster = Cluster::start(3, small(), |_| ()).await;
     let away = (cluster.leader().await + 1) % 3;
     cluster.servers[away].stop().await;
@@ -94,7 +94,7 @@ async fn one_that_was_away_for_long_gets_a_snapshot() {
     cluster.level(400).await;
     let snapshots = cluster.servers[away].config.data_dir.join("snapshots");
     assert!(std::fs::read_dir(snapshots).unwrap().count() > 0);
-    // What it was sent is all there: it serves the cluster together with one that has just started from its own disk.
+    // The snapshot is complete: this coordinator serves the cluster together with one restarted from its own disk.
     cluster.stop().await;
     cluster.servers[away].start_again().await.unwrap();
     cluster.servers[leader].start_again().await.unwrap();
@@ -104,7 +104,7 @@ async fn one_that_was_away_for_long_gets_a_snapshot() {
     cluster.stop().await;
 }
 
-/// Renames a material many times over, wherever the leadership goes meanwhile.
+/// Renames a material repeatedly, following leader changes.
 async fn rename(cluster: &Cluster, material: &Material, times: usize) {
     let mut leader = cluster.leader().await;
     for n in 0..times {
@@ -122,10 +122,9 @@ async fn rename(cluster: &Cluster, material: &Material, times: usize) {
     }
 }
 
-/// A tus client that kept a coordinator's address for its upload sends it gigabytes: whichever coordinator it is, the bytes
-/// are sent on to the node and not read.
+/// A tus client may send gigabytes to a coordinator's URL. Every coordinator must redirect without reading the body.
 #[tokio::test(flavor = "multi_thread")]
-async fn every_coordinator_sends_an_uploads_bytes_on() {
+async fn every_coordinator_redirects_upload_data() {
     let mut cluster = Cluster::start(3, Tuning::default(), |_| ()).await;
     let leader = cluster.leader().await;
     let node = FakeNode::join(&cluster.servers[leader], "node a").await;
@@ -136,7 +135,7 @@ async fn every_coordinator_sends_an_uploads_bytes_on() {
         let answer = eventually("an answer", || async {
             let mut stream = TcpStream::connect(address).await.unwrap();
             stream.write_all(head.as_bytes()).await.unwrap();
-            // Answered before a byte of the body was sent.
+            // The response arrives before any of the body is sent.
             let mut answer = vec![0; 4096];
             let len = stream.read(&mut answer).await.unwrap();
             let answer = String::from_utf8_lossy(&answer[..len]).into_owned();
@@ -150,7 +149,7 @@ async fn every_coordinator_sends_an_uploads_bytes_on() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_minority_says_so_in_time() {
+async fn a_minority_reports_that_it_is_unavailable() {
     let root = tempfile::tempdir().unwrap();
     let config = configs(root.path(), 3, |_| ()).remove(0);
     let mut server = Server::start(config, Tuning::default()).await.unwrap();
@@ -164,11 +163,11 @@ async fn a_minority_says_so_in_time() {
     server.stop().await;
 }
 
-/// A coordinator came back with an empty disk under its old number: it would have voted again in a term in which it had
-/// voted already, and vouched for entries that it no longer had.
+/// A coordinator that rejoined with an empty disk could vote twice in one term, and would lack entries that it had
+/// acknowledged.
 #[tokio::test(flavor = "multi_thread")]
-async fn one_that_lost_its_folder_is_kept_out() {
-    // Who leads must not change meanwhile: a new leader has not heard yet what the missing one had.
+async fn a_coordinator_that_lost_its_folder_cannot_rejoin() {
+    // The leader must not change, because a new one would not know what the wiped coordinator had acknowledged.
     let calm = Tuning { election_ms_min: 5_000, election_ms_max: 8_000, ..Tuning::default() };
     let mut cluster = Cluster::start(3, calm, |_| ()).await;
     let wiped = (cluster.leader().await + 1) % 3;
@@ -181,13 +180,13 @@ async fn one_that_lost_its_folder_is_kept_out() {
     cluster.stop().await;
 }
 
-/// One that joined took no entries: it got its vote all the same, and nothing could be agreed on. Without a vote it
-/// could not be taken out, and kept the others from being upgraded.
+/// Regression test: a learner that accepted no entries was promoted and stalled the group. If not promoted, it could
+/// not be removed and blocked upgrades.
 #[tokio::test(flavor = "multi_thread")]
-async fn one_that_never_got_its_vote_is_taken_out() {
+async fn a_stuck_learner_can_be_removed() {
     let mut cluster = Cluster::start(1, Tuning::default(), |_| ()).await;
     let server = &cluster.servers[0];
-    // It says who it is, and takes no entries.
+    // This server reports its status but accepts no entries.
     let standing = json!({ "id": 4, "is_member": false, "has_history": false, "leads": false, "knows_asker": false,
                            "protocol": PROTOCOL });
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -212,9 +211,9 @@ async fn one_that_never_got_its_vote_is_taken_out() {
     cluster.stop().await;
 }
 
-/// A fourth one is taken in while the three work, the leader is taken out, and everything is still there: nobody had to stop.
+/// Adds a fourth coordinator and removes the leader, without downtime or data loss.
 #[tokio::test(flavor = "multi_thread")]
-async fn coordinators_come_and_go_while_the_others_work() {
+async fn coordinators_are_added_and_removed_online() {
     let mut cluster = Cluster::start(3, small(), |_| ()).await;
     let node = FakeNode::join(cluster.follower().await, "node a").await;
     let before: Material = created_on(&node, cluster.follower().await, "before", "k1").await;
@@ -225,7 +224,7 @@ async fn coordinators_come_and_go_while_the_others_work() {
     let add = |id: u64, query: &str| {
         http().post(format!("{base}/v1/coordinators{query}")).json(&json!({ "id": id, "url": url })).send()
     };
-    assert_eq!(code(add(4, "").await.unwrap()).await, "conflict", "nobody answers there");
+    assert_eq!(code(add(4, "").await.unwrap()).await, "conflict", "nothing is running there");
 
     let mut config = alone(folder.path().to_owned());
     (config.id, config.listen) = (4, format!("127.0.0.1:{port}"));
@@ -244,9 +243,9 @@ async fn coordinators_come_and_go_while_the_others_work() {
     let read_back: Material = fourth.get(&format!("/v1/materials/{}", before.id)).await;
     assert_eq!(read_back.name, "before");
 
-    // The leader gives its place away first: who asks again finds the next one.
+    // The leader transfers leadership first, and a retry reaches its successor.
     let led = cluster.leader().await;
-    let left: Vec<Coordinator> = eventually("the leader is taken out", || async {
+    let left: Vec<Coordinator> = eventually("the leader is removed", || async {
         let answer = http().delete(format!("{}/v1/coordinators/{}", fourth.url, led + 1)).send().await.unwrap();
         if answer.status() == StatusCode::SERVICE_UNAVAILABLE { None } else { Some(read(answer, StatusCode::OK).await) }
     })
@@ -264,7 +263,7 @@ async fn coordinators_come_and_go_while_the_others_work() {
     })
     .await;
     assert_eq!(after.name, "after");
-    // Without a majority none is taken out.
+    // A removal that would lose the quorum is rejected.
     let last = (led + 2) % 3;
     let refused = http().delete(format!("{}/v1/coordinators/{}", fourth.url, last + 1)).send().await.unwrap();
     assert_eq!(code(refused).await, "conflict");

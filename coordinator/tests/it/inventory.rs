@@ -1,4 +1,4 @@
-//! What nodes tell of what they hold, against the books.
+//! Reconciliation of node inventories with the cluster state.
 
 use crate::common::{Books, FakeNode, Server, code, created_on, http, report, send, tell};
 use microtome_proto::{
@@ -9,21 +9,21 @@ use microtome_proto::{
 use reqwest::StatusCode;
 use serde_json::json;
 
-/// A page of what a node had counted is long on its way: what it tells of since is not taken for lost.
+/// A delayed inventory page must not mark replicas reported since then as lost.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_inventory_that_a_report_has_overtaken_is_not_settled() {
+async fn an_inventory_that_is_older_than_a_report_is_rejected() {
     let mut server = Server::alone().await;
     let node = FakeNode::join(&server, "a node").await;
     let made: Material = created_on(&node, &server, "slide", "key").await;
     let counting = node.begin_inventory(&server).await;
-    // Nothing was there when it counted; then the upload is whole.
+    // The upload completes after the node has listed an empty disk.
     node.verified(&server, &made.id, made.replicas[0].generation, 1000).await;
     let page = json!({ "held": [], "last": true, "incoming": [], "count": counting.count });
     let late = || send(http().post(format!("{}/internal/v1/nodes/{}/inventory", server.url, node.id)).json(&page));
     assert_eq!(code(late().await).await, "conflict");
     let kept: Material = server.get(&format!("/v1/materials/{}", made.id)).await;
     assert_eq!(kept.replicas.len(), 1, "{kept:?}");
-    // Counted anew it is told with all others; and once only.
+    // A new inventory is accepted, but only once.
     let counting = node.begin_inventory(&server).await;
     let held = json!([{ "material": made.id, "generation": made.replicas[0].generation, "size": 1000,
                         "blake3": "ab".repeat(32) }]);
@@ -34,9 +34,9 @@ async fn an_inventory_that_a_report_has_overtaken_is_not_settled() {
     server.stop().await;
 }
 
-/// The coordinator went down between writing an upload down and asking its node for room: the books waited for ever.
+/// Regression test: after a crash between recording an upload and reserving space, the upload was pending forever.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_does_not_tell_of_an_upload_for_a_minute_is_asked_what_it_holds() {
+async fn an_upload_unreported_for_a_minute_triggers_an_inventory() {
     let mut books = Books::new(Timestamp::from_millis(Timestamp::now().as_millis() - 60_000));
     let instance = "0".repeat(32);
     let (node, material, generation) = books.write_upload(&instance);
@@ -52,10 +52,10 @@ async fn a_node_that_does_not_tell_of_an_upload_for_a_minute_is_asked_what_it_ho
     server.stop().await;
 }
 
-/// The coordinator's folder was set back to an older copy, and the node went on: nothing may end by what that state says, and no
-/// number be given out again, before the node tells all that it holds.
+/// The coordinator's folder was rolled back while the node kept running. Nothing may expire and no id may be reissued
+/// before the node's inventory.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_has_heard_of_a_newer_state_has_all_numbers_skipped() {
+async fn ids_are_skipped_when_a_node_has_seen_a_newer_state() {
     let mut server = Server::alone().await;
     let node = FakeNode::join(&server, "a node").await;
     let newer =

@@ -1,4 +1,4 @@
-//! What is asked for has limits: the last that fits is taken, the first beyond it is refused in words.
+//! Boundary tests for request limits.
 
 use crate::common::{FakeNode, Server, code, http, ready, report, send};
 use microtome_proto::limits::{
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_fits_is_taken_and_one_more_is_refused() {
+async fn values_at_the_limit_are_accepted_and_beyond_it_rejected() {
     let mut server = Server::alone().await;
     let node = FakeNode::join(&server, "node").await;
     let input = ready(&server, &node, "slide.svs").await.id;

@@ -1,4 +1,4 @@
-//! Coordinators from outside, within this process: real sockets, real folders, and nodes that are a few lines.
+//! Integration tests: in-process coordinators with real sockets and folders, and fake nodes.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs)]
 

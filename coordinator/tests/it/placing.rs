@@ -1,4 +1,4 @@
-//! Where an upload goes: which node takes it, when it moves on, and when it must not.
+//! Upload placement, and when an upload may move to another node.
 
 use crate::common::{FakeNode, Server, code, create, created, http, read, send};
 use microtome_proto::{
@@ -34,13 +34,13 @@ async fn an_upload_moves_on_when_a_node_refuses_it() {
     assert_eq!(material.replicas.iter().filter(|replica| replica.node == other.id).count(), 1);
     let asked = other.reserved.lock().unwrap()[0].clone();
     assert_eq!((asked.material, asked.size, asked.name.as_str()), (material.id.clone(), 1000, "slide"));
-    // The same request again: the same material, and the node is asked again, for its first answer may be lost.
+    // A retry returns the same material and reserves again, in case the node's first response was lost.
     let answer = create(&server, "slide", "k1").await;
     assert_eq!(answer.headers()["cache-control"], "no-store");
     let again: Material = read(answer, StatusCode::OK).await;
     assert_eq!(again.id, material.id);
     assert_eq!(other.reserved.lock().unwrap().len(), 2);
-    // Nobody takes it: nothing stays behind.
+    // If no node accepts the upload, nothing is left behind.
     other.answer(StatusCode::INSUFFICIENT_STORAGE);
     let answer = create(&server, "slide 2", "k2").await;
     assert!(["no_space", "not_ready"].contains(&code(answer).await.as_str()));
@@ -49,18 +49,18 @@ async fn an_upload_moves_on_when_a_node_refuses_it() {
     server.stop().await;
 }
 
-/// A node that no coordinator heard took the last byte and said so to the sender. The sender's creation was repeated,
-/// the upload moved to another node, and what was acknowledged was dropped when the first node was heard again.
+/// Regression test: a partitioned node acknowledged the last byte. A retried creation then moved the upload, and the
+/// acknowledged data was deleted when the node came back.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_upload_stays_with_its_node_until_that_refuses_it_for_want_of_room() {
+async fn an_upload_only_moves_when_its_node_has_no_space() {
     let (mut server, [first, mut second], made) = placed().await;
     let place = |made: &Material| (made.replicas[0].node.clone(), made.replicas[0].generation);
-    // It does not tell of the upload: it has all of it.
+    // The heartbeat omits the upload because it is complete.
     first.beat(&server).await;
     for code_of_refusal in [Code::NotReady, Code::StaleGeneration, Code::Internal] {
         first.refuse(code_of_refusal);
         let answer = create(&server, "slide", "k").await;
-        assert_eq!(code(answer).await, "not_ready", "it is asked again");
+        assert_eq!(code(answer).await, "not_ready", "the client should retry");
     }
     let shown: Material = server.get(&format!("/v1/materials/{}", made.id)).await;
     assert_eq!(place(&shown), place(&made));
@@ -87,7 +87,7 @@ async fn an_upload_leaves_a_node_that_was_removed() {
     first.go_away().await;
     let remove = format!("{}/v1/nodes/{}/remove?force=true", server.url, first.id);
     assert_eq!(send(http().post(remove)).await.status(), StatusCode::OK);
-    // The same material, or another where the planner was faster.
+    // The same material, or a new one if the planner was faster.
     second.beat(&server).await;
     let again: Material = created(&server, "slide", "k").await;
     assert_eq!(again.upload_url, Some(format!("{}/v1/uploads/{}", second.url, again.id)));

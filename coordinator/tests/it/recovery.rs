@@ -1,4 +1,4 @@
-//! Copies on nodes that the cluster does not know.
+//! Recovery of replicas that are missing from the cluster state.
 
 use crate::common::{Books, FakeNode, Server, code, eventually, http, report, send, tell};
 use microtome_proto::{
@@ -31,7 +31,7 @@ fn unknown(nth: usize) -> UnknownCopy {
     UnknownCopy { held, description, is_part: false }
 }
 
-/// One that works by the protocol that brought recovery.
+/// Starts a coordinator and waits until its protocol supports recovery.
 async fn coordinator() -> Server {
     let server = Server::alone().await;
     eventually("its protocol", || async {
@@ -42,9 +42,9 @@ async fn coordinator() -> Server {
     server
 }
 
-/// A node whose copies were all on earlier pages went on to tell that they are unknown.
+/// Regression test: a node whose replicas were all on earlier pages kept reporting them as unknown.
 #[tokio::test(flavor = "multi_thread")]
-async fn after_a_recovery_each_node_that_had_unknown_copies_reports_again() {
+async fn recovery_requests_an_inventory_from_every_affected_node() {
     let mut server = coordinator().await;
     let (few, many) = (FakeNode::join(&server, "few").await, FakeNode::join(&server, "many").await);
     *few.unknown.lock().unwrap() = vec![unknown(0)];
@@ -69,9 +69,9 @@ async fn after_a_recovery_each_node_that_had_unknown_copies_reports_again() {
     server.stop().await;
 }
 
-/// Each file was looked for from the first page on.
+/// Regression test: the listing was restarted for each file.
 #[tokio::test(flavor = "multi_thread")]
-async fn unknown_files_are_deleted_with_one_look_at_all_of_them() {
+async fn unknown_files_are_deleted_in_a_single_pass() {
     let mut server = coordinator().await;
     let node = FakeNode::join(&server, "a node").await;
     *node.unknown.lock().unwrap() = (0..700).map(unknown).collect();
@@ -88,9 +88,9 @@ async fn unknown_files_are_deleted_with_one_look_at_all_of_them() {
     server.stop().await;
 }
 
-/// Two nodes have one name, the first answers, and the disk of the other is not mounted.
+/// Two nodes share a name. The first is up, and the second has an unmounted disk.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_node_is_told_of_the_namesake_that_does_not_answer() {
+async fn a_new_node_is_warned_of_an_unreachable_node_with_its_name() {
     let mut books = Books::new(Timestamp::now());
     let instances = ["0", "1", "2"].map(|digit| digit.repeat(32));
     let (up, ..) = books.write_upload(&instances[0]);

@@ -1,4 +1,4 @@
-//! Runs over HTTP: submitted, handed out, reported, cancelled.
+//! Submitting, assigning, reporting and cancelling runs over HTTP.
 
 use crate::common::{Books, FakeNode, Server, code, eventually, http, read, ready, send};
 use microtome_coordinator::core::{command::Command, tables::Manner};
@@ -21,7 +21,7 @@ async fn report(server: &Server, node: &FakeNode, run: &RunId, report: serde_jso
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_run_is_handed_out_started_and_done() {
+async fn a_run_is_assigned_started_and_finished() {
     let mut server = Server::alone().await;
     let pipelines: Page<Pipeline> = server.get("/v1/pipelines").await;
     assert_eq!(pipelines.items[0].id, "tissue");
@@ -68,9 +68,9 @@ async fn a_run_is_handed_out_started_and_done() {
     server.stop().await;
 }
 
-/// A script submitted runs without end: each round looked at all of them, and none was ever refused.
+/// Regression test: a script could queue unlimited runs, and every planning round scanned all of them.
 #[tokio::test(flavor = "multi_thread")]
-async fn runs_do_not_wait_without_bound() {
+async fn the_run_queue_is_limited() {
     let mut books = Books::new(Timestamp::now());
     let (_, material, _) = books.write_upload(&"0".repeat(32));
     for nth in 0..RUNS_WAITING_MAX {

@@ -1,4 +1,4 @@
-//! Operators' acts on nodes and on the balance between them, over HTTP.
+//! Node operations and rebalancing over HTTP.
 
 use crate::common::{FakeNode, Server, code, eventually, http, read, ready, report, send};
 use microtome_proto::{
@@ -53,7 +53,7 @@ async fn a_cordoned_node_gets_nothing_new_until_it_is_uncordoned() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_is_drained_then_removed_and_told_so() {
+async fn a_node_is_drained_removed_and_then_rejected() {
     let mut server = Server::alone().await;
     let first = FakeNode::join(&server, "first").await;
     let material = ready(&server, &first, "slide.svs").await;
@@ -113,19 +113,19 @@ async fn a_node_is_drained_then_removed_and_told_so() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_lost_with_a_node_is_lost_only_where_it_is_meant() {
+async fn a_forced_removal_accepts_data_loss() {
     let mut server = Server::alone().await;
     let first = FakeNode::join(&server, "first").await;
     let material = ready(&server, &first, "slide.svs").await;
     let removed = act(&server, &first, "remove?force=true").await;
     assert!(removed.changes && removed.departure.unwrap().only_here_materials == [material.id.clone()]);
     let shown: Material = server.get(&format!("/v1/materials/{}", material.id)).await;
-    assert_eq!((shown.population_live, shown.replicas.len()), (0, 1), "the books tell where it was");
+    assert_eq!((shown.population_live, shown.replicas.len()), (0, 1), "the state still records the lost replica");
     server.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_are_made_equally_full_also_over_a_restart() {
+async fn rebalancing_survives_a_restart() {
     let mut server = Server::alone().await;
     let first = FakeNode::join(&server, "first").await;
     let size = 1u64 << 37;
@@ -159,13 +159,13 @@ async fn nodes_are_made_equally_full_also_over_a_restart() {
     server.stop().await;
     server.start_again().await.unwrap();
     server.ready().await;
-    assert!(cluster(&server).await.rebalance.is_some(), "what was asked for survives");
+    assert!(cluster(&server).await.rebalance.is_some(), "rebalancing is still active");
     for node in [&first, &second] {
         node.beat(&server).await;
     }
     let (material, generation) = second.ordered_copy(&server).await;
     second.verified(&server, &material, generation, size).await;
-    assert_eq!(first.frees(&server, &[&second]).await, material, "only now that the other copy is whole");
+    assert_eq!(first.frees(&server, &[&second]).await, material, "only after the new replica is complete");
     eventually("its end", || async { cluster(&server).await.rebalance.is_none().then_some(()) }).await;
     let shown: Material = server.get(&format!("/v1/materials/{material}")).await;
     assert_eq!((shown.replicas.len(), &shown.replicas[0].node), (1, &second.id));

@@ -1,4 +1,4 @@
-//! Names as macOS writes them, and as all others do.
+//! Names in NFD (macOS) and NFC.
 
 use crate::common::{FakeNode, Server, http, read, send};
 use microtome_proto::{batch::Batch, material::Material, page::Page};

@@ -1,4 +1,4 @@
-//! Coordinators of two versions in one group, upgraded one after the other while they work.
+//! Rolling upgrades of coordinators.
 
 use crate::common::{Cluster, FakeNode, alone, code, created_on, eventually, free_port, http, report, send, tell};
 use microtome_coordinator::{CoordinatorError, Tuning};
@@ -12,14 +12,14 @@ use microtome_proto::{
 use reqwest::StatusCode;
 use serde_json::{Value, json};
 
-/// A coordinator of the version that speaks this.
+/// Simulates a version with this protocol.
 fn speaking(protocol: u32) -> Tuning {
     Tuning { protocol, ..Tuning::default() }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_version_brings_waits_until_all_coordinators_are_upgraded() {
-    // Schedules came with it.
+async fn new_features_wait_until_all_coordinators_are_upgraded() {
+    // Schedules were introduced with `PIPELINES`.
     const BEFORE: u32 = PIPELINES - 1;
     let mut cluster = Cluster::start(3, speaking(BEFORE), |_| ()).await;
     let node = FakeNode::join(&cluster.servers[0], "node a").await;
@@ -27,7 +27,7 @@ async fn what_a_version_brings_waits_until_all_coordinators_are_upgraded() {
         "name": "nightly", "cron": "30 2 * * *", "batch": { "pipeline": "tissue", "space": "public" },
     });
     let schedule = http().post(format!("{}/v1/schedules", cluster.servers[0].url)).json(&nightly);
-    // One after the other; all goes on meanwhile.
+    // Upgrade one at a time while the cluster keeps serving.
     for upgraded in 0..3 {
         let refused = eventually("a refusal", || async {
             node.beat(&cluster.servers[0]).await;
@@ -47,17 +47,17 @@ async fn what_a_version_brings_waits_until_all_coordinators_are_upgraded() {
                 .await;
         assert_eq!(made.name, format!("slide {upgraded}"));
     }
-    eventually("all work by the new protocol", || async {
+    eventually("all use the new protocol", || async {
         let info: Info = cluster.servers[1].get("/v1/cluster").await;
         (info.protocol == PIPELINES).then_some(())
     })
     .await;
     node.beat(&cluster.servers[0]).await;
     assert_eq!(send(schedule).await.status(), StatusCode::CREATED);
-    // There is no way back for one of them.
+    // Downgrading is not possible.
     cluster.servers[2].stop().await;
     cluster.servers[2].tuning = speaking(BEFORE);
-    // It knows at once, or when it has read its log.
+    // It fails at startup or after replaying its log.
     let refused = match cluster.servers[2].start_again().await {
         Err(refused) => refused,
         Ok(()) => cluster.servers[2].ended().await,
@@ -66,7 +66,7 @@ async fn what_a_version_brings_waits_until_all_coordinators_are_upgraded() {
     cluster.stop().await;
 }
 
-/// Older coordinators cannot decide about unknown copies, so nodes have to report them again.
+/// Older coordinators ignore unknown replicas, so nodes have to report them again.
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_report_once_more_when_all_coordinators_are_upgraded() {
     let mut cluster = Cluster::start(1, speaking(NEIGHBOURS), |_| ()).await;
@@ -76,7 +76,7 @@ async fn nodes_report_once_more_when_all_coordinators_are_upgraded() {
     })
     .await;
     let node = FakeNode::join(&cluster.servers[0], "node a").await;
-    // The cluster state is older than this copy.
+    // The cluster state is older than this replica.
     let held = json!([{ "material": "m-newer", "generation": 99, "size": 5, "blake3": "ab".repeat(32) }]);
     let page = json!({ "held": held, "last": true, "incoming": [] });
     let inventory = format!("/internal/v1/nodes/{}/inventory", node.id);
@@ -86,7 +86,7 @@ async fn nodes_report_once_more_when_all_coordinators_are_upgraded() {
     cluster.servers[0].stop().await;
     cluster.servers[0].tuning = speaking(RECOVERY);
     cluster.servers[0].start_again().await.unwrap();
-    let unknown = eventually("the node is asked what it holds once all are upgraded", || async {
+    let unknown = eventually("an inventory request after the upgrade", || async {
         if !node.beat(&cluster.servers[0]).await.inventory_wanted {
             return None;
         }
@@ -100,7 +100,7 @@ async fn nodes_report_once_more_when_all_coordinators_are_upgraded() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn servers_that_are_too_far_apart_do_not_work_together() {
+async fn incompatible_protocol_versions_are_rejected() {
     let mut cluster = Cluster::start(1, Tuning::default(), |_| ()).await;
     let server = &cluster.servers[0];
     let register = |protocol: u32| {
@@ -118,7 +118,7 @@ async fn servers_that_are_too_far_apart_do_not_work_together() {
     };
     assert_eq!(code(append(PROTOCOL + 2).await).await, "version_gap");
     assert_eq!(code(append(PROTOCOL + 1).await).await, "bad_request", "it was read");
-    // One that is older than what the cluster works by does not join.
+    // A coordinator older than the cluster's protocol cannot join.
     eventually("its protocol", || async {
         let info: Info = server.get("/v1/cluster").await;
         (info.protocol == PROTOCOL).then_some(())

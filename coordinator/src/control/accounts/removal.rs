@@ -1,6 +1,6 @@
-//! Users who are removed with their files: the files are deleted step by step, and the user with the last one.
+//! Deletes users together with their files: first the files in batches, then the user.
 //!
-//! Files in a case belong to its team, and are kept.
+//! Files in a case belong to its team and are kept.
 
 use crate::{
     core::{
@@ -15,9 +15,8 @@ use std::time::Duration;
 use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
-/// How often the leader looks for such users.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// Files that are deleted at a time.
+/// Number of files deleted per batch.
 const DELETED_MAX: usize = 100;
 
 pub(super) async fn remove(group: &Group, stop: &CancellationToken) {
@@ -44,17 +43,17 @@ async fn delete(group: &Group, user: UserId, materials: Vec<MaterialId>) {
         match group.propose(Command::Account(AccountCommand::DeleteUser { user: user.clone() })).await {
             Ok(Outcome::Refused { detail, .. }) => tracing::warn!(%user, detail, "a user cannot be removed yet"),
             Ok(_) => tracing::info!(%user, "a user was removed with all files"),
-            Err(error) => tracing::debug!(%error, "a user is removed later"),
+            Err(error) => tracing::debug!(%error, "cannot remove a user; will retry"),
         }
         return;
     }
     let commands = materials.into_iter().map(|material| Command::DeleteMaterial { material }).collect();
     if let Err(error) = group.propose_all(commands).await {
-        tracing::debug!(%error, "a removed user's files are deleted later");
+        tracing::debug!(%error, "cannot delete a removed user's files; will retry");
     }
 }
 
-/// A user who is being removed, and the next of the files.
+/// Returns a user who is being removed and the next batch of their files.
 fn next(view: &dyn View) -> Result<Option<(UserId, Vec<MaterialId>)>, ViewError> {
     let Some(meta) = view.get_record::<Meta>(&())? else { return Ok(None) };
     if meta.users_removing == 0 || meta.scopes_built != ScopesBuilt::Everything {

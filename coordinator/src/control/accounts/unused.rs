@@ -1,4 +1,4 @@
-//! Accounts that nobody uses: administrators are told once for each, and where the operator says so, they are removed.
+//! Reports each unused account to the administrators once, and removes it if so configured.
 
 use super::{
     super::{Control, messages},
@@ -19,11 +19,11 @@ use std::{fmt::Write as _, time::Duration};
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
-/// How often a coordinator looks whether it leads.
+/// Interval between leadership checks.
 const TICK: Duration = Duration::from_secs(2);
-/// How often the leader looks for unused accounts.
+/// Interval between scans for unused accounts.
 const LOOK_EVERY: Duration = Duration::from_secs(600);
-/// Most accounts in one report, and removed at a time.
+/// Maximum number of accounts reported or removed per scan.
 const TOLD_MAX: usize = 1_000;
 
 pub(super) async fn report(control: &Control, group: &Group, upkeep: &Upkeep, stop: &CancellationToken) {
@@ -50,7 +50,7 @@ pub(super) async fn report(control: &Control, group: &Group, upkeep: &Upkeep, st
             }
         }
         let Some(after) = upkeep.accounts.unused_after else { continue };
-        // With a wrong clock everybody would look unused.
+        // A wrong clock could make every account look unused.
         if looked_at.is_some_and(|at| at.elapsed() < LOOK_EVERY) || control.expiry_paused().is_some() {
             continue;
         }
@@ -88,25 +88,25 @@ async fn act(group: &Group, upkeep: &Upkeep, unused: UnusedAccounts) {
         match group.propose(Command::Account(command)).await {
             Ok(Outcome::Refused { detail, .. }) => tracing::warn!(%user, detail, "an unused account cannot be removed"),
             Ok(_) => tracing::info!(target: "audit", %user, "an unused account was removed"),
-            Err(error) => return tracing::debug!(%error, "unused accounts are removed later"),
+            Err(error) => return tracing::debug!(%error, "cannot remove unused accounts; will retry"),
         }
     }
 }
 
 /// Sends the report to all administrators who have an address.
 fn tell(group: &Group, upkeep: &Upkeep, unused: &[(UserId, String, Timestamp)]) {
-    let mut text = "Nobody has used these accounts for a long time:\n\n".to_owned();
+    let mut text = "These accounts have not been used for a long time:\n\n".to_owned();
     for (id, name, since) in unused {
         let _ = writeln!(text, "{name} ({id}), since {since}");
         tracing::info!(target: "audit", user = %id, name, %since, "an account is unused");
     }
     text.push_str(match upkeep.accounts.unused {
         Unused::Report => {
-            "\n'microtome users rm NAME' removes one; with --with-materials its files are deleted, too.\n"
+            "\nRemove an account with 'microtome users rm NAME'. Add --with-materials to delete its files as well.\n"
         }
-        Unused::Remove => "\nThey are removed in a week, unless they are used until then. Their files stay.\n",
+        Unused::Remove => "\nThey will be removed in a week unless they are used before then. Their files will be kept.\n",
         Unused::RemoveWithMaterials => {
-            "\nThey are removed in a week with all their files, unless they are used until then.\n"
+            "\nThey will be removed in a week with all their files, unless they are used before then.\n"
         }
     });
     let administrators = group.read(|view| {
@@ -123,6 +123,6 @@ fn tell(group: &Group, upkeep: &Upkeep, unused: &[(UserId, String, Timestamp)]) 
 
 async fn propose(group: &Group, command: PeopleCommand) {
     if let Err(error) = group.propose(Command::Account(AccountCommand::People(command))).await {
-        tracing::debug!(%error, "what is known of unused accounts is written down later");
+        tracing::debug!(%error, "cannot record unused accounts; will retry");
     }
 }

@@ -1,44 +1,44 @@
-//! To whom messages may go: where the operator has allowed it. Servers call nobody whom a user names otherwise.
+//! Validates notification recipients. Servers only contact addresses that the operator has allowed.
 
 use crate::config::Messages as Settings;
 use microtome_proto::limits::{NOTIFY_LEN_MAX, NOTIFY_MAX};
 use reqwest::Url;
 
-/// What an e-mail's address begins with.
+/// Prefix of e-mail recipients.
 pub(super) const MAILTO: &str = "mailto:";
 
-/// Refuses addresses that nothing may be sent to.
+/// Checks that all recipients are allowed.
 ///
 /// # Errors
-/// A sentence for the user.
+/// Returns a message for the user.
 pub(crate) fn check(notify: &[String], settings: &Settings) -> Result<(), String> {
     if notify.len() > NOTIFY_MAX {
-        return Err(format!("{} are to be told: at most {NOTIFY_MAX}", notify.len()));
+        return Err(format!("'notify' has {} recipients: at most {NOTIFY_MAX} are allowed", notify.len()));
     }
     notify.iter().try_for_each(|to| check_one(to, settings))
 }
 
 fn check_one(to: &str, settings: &Settings) -> Result<(), String> {
     if to.len() > NOTIFY_LEN_MAX || to.chars().any(|char| char.is_control() || char.is_whitespace()) {
-        return Err(format!("an address in 'notify' has at most {NOTIFY_LEN_MAX} bytes, and no blanks"));
+        return Err(format!("an address in 'notify' must be at most {NOTIFY_LEN_MAX} bytes long and contain no whitespace"));
     }
     let Some(mail) = to.strip_prefix(MAILTO) else {
         return webhook(to, settings).map(drop);
     };
     if settings.smtp.is_none() {
-        return Err("no e-mail can be sent: the operator has named no mail server ('smtp' under [messages])".to_owned());
+        return Err("cannot send e-mail: no mail server is configured ('smtp' under [messages])".to_owned());
     }
     if mail.parse::<lettre::Address>().is_err() {
-        return Err(format!("'{mail}' is no e-mail address"));
+        return Err(format!("'{mail}' is not a valid e-mail address"));
     }
     let is_allowed = |domain: &String| mail.to_lowercase().ends_with(&format!("@{}", domain.to_lowercase()));
     match settings.mail_domains.is_empty() || settings.mail_domains.iter().any(is_allowed) {
         true => Ok(()),
-        false => Err(format!("e-mail goes to {} only, not to '{mail}'", settings.mail_domains.join(", "))),
+        false => Err(format!("e-mail can only be sent to {}, not to '{mail}'", settings.mail_domains.join(", "))),
     }
 }
 
-/// A webhook's address as it is called: 'lab/../admin' is another place than 'lab/'.
+/// Parses an allowed webhook URL. It is normalised first, so that 'lab/../admin' does not match the prefix 'lab/'.
 pub(super) fn webhook(to: &str, settings: &Settings) -> Result<Url, String> {
     let url = Url::parse(to).ok().filter(|url| {
         let allowed = settings.webhooks.iter().filter_map(|allowed| Url::parse(allowed).ok());
@@ -46,14 +46,14 @@ pub(super) fn webhook(to: &str, settings: &Settings) -> Result<Url, String> {
     });
     url.ok_or_else(|| {
         format!(
-            "'{}' may not be called: 'mailto:…' names an e-mail address, and which webhooks are called the operator says \
+            "'{}' is not an allowed recipient: use 'mailto:…' for e-mail, or a webhook that the operator has allowed \
              ('webhooks' under [messages])",
             shown(to)
         )
     })
 }
 
-/// An address for people and logs: of a webhook without what may be a secret.
+/// Formats a recipient for display, omitting the parts of a webhook URL that may be secret.
 pub(super) fn shown(to: &str) -> String {
     match to.split_once("://") {
         Some((scheme, rest)) => {
@@ -71,7 +71,7 @@ mod tests {
     use microtome_proto::token::Secret;
 
     #[test]
-    fn nothing_is_sent_where_the_operator_has_not_allowed_it() {
+    fn only_allowed_recipients_are_accepted() {
         let settings = Settings {
             smtp: Some(Smtp {
                 url: Secret::new("smtp://127.0.0.1:25"),

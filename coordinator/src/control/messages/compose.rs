@@ -1,4 +1,4 @@
-//! The words of an e-mail: the operator's, with what happened put in, or our own.
+//! Renders notification e-mails from the operator's templates or the defaults.
 
 use super::News;
 use crate::{config::Messages as Settings, core::tables::Subject};
@@ -12,15 +12,14 @@ use std::fmt::Write as _;
 /// Longest subject, in characters.
 const SUBJECT_MAX: usize = 200;
 
-/// What is sent.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Letter {
     pub(super) subject: String,
     pub(super) text: String,
 }
 
-/// A letter about a run or a batch. Templates have `{name}`, `{pipeline}`, `{id}`, `{outcome}` (a few words) and `{details}`
-/// (some lines) in them.
+/// Renders a notification. Templates for runs and batches may use `{name}`, `{pipeline}`, `{id}`, `{outcome}` (a few
+/// words) and `{details}` (several lines).
 pub(super) fn compose(about: &News, settings: &Settings) -> Letter {
     let about = match about {
         News::Event(event) => event,
@@ -49,7 +48,7 @@ pub(super) fn compose(about: &News, settings: &Settings) -> Letter {
     Letter { subject, text }
 }
 
-/// A letter about files.
+/// Renders a notification about uploaded files.
 fn of_files(subject: &Subject) -> Letter {
     match subject {
         Subject::Arrival { space, prefix, files, bytes, address } => Letter {
@@ -61,19 +60,19 @@ fn of_files(subject: &Subject) -> Letter {
             text: format!("'{name}' has arrived: {size} bytes.\n"),
         },
         Subject::File { name, refused: Some(reason), .. } => Letter {
-            subject: subject_line(&format!("{name}: refused")),
-            text: format!("'{name}' was refused, and not kept: {reason}\n"),
+            subject: subject_line(&format!("{name}: rejected")),
+            text: format!("'{name}' was rejected and not stored: {reason}\n"),
         },
         Subject::Run(_) | Subject::Batch(_) => Letter { subject: String::new(), text: String::new() },
     }
 }
 
-/// A text as the subject of an e-mail.
+/// Replaces control characters and truncates the text for use as a subject.
 fn subject_line(text: &str) -> String {
     text.chars().map(|char| if char.is_control() { ' ' } else { char }).take(SUBJECT_MAX).collect()
 }
 
-/// Each place is filled once: what is put in is not looked at for places again.
+/// Substitutes placeholders in a single pass. Inserted values are not expanded again.
 fn fill(template: &str, values: &[(&str, &str)]) -> String {
     let mut text = String::new();
     let mut rest = template;
@@ -132,7 +131,7 @@ fn outcome_of_batch(batch: &Batch) -> String {
 fn details_of_batch(batch: &Batch) -> String {
     let mut text = String::new();
     if batch.runs.earlier > 0 {
-        let _ = writeln!(text, "{} had been done before.", batch.runs.earlier);
+        let _ = writeln!(text, "{} were already done.", batch.runs.earlier);
     }
     for failure in &batch.failures {
         let name = if failure.name.is_empty() { failure.input.as_str() } else { &failure.name };
@@ -179,16 +178,16 @@ mod tests {
     }
 
     #[test]
-    fn one_letter_tells_of_a_whole_batch() {
+    fn one_e_mail_summarises_a_batch() {
         let letter = compose(&batch(), &Settings::default());
         assert_eq!(letter.subject, "nightly {id}: 95 of 100 done, 5 failed");
-        for part in ["2 had been done before", "x.svs (r-3): no slide", "and 4 more that failed"] {
+        for part in ["2 were already done", "x.svs (r-3): no slide", "and 4 more that failed"] {
             assert!(letter.text.contains(part), "{}", letter.text);
         }
     }
 
     #[test]
-    fn the_operators_words_are_filled_once() {
+    fn placeholders_are_substituted_only_once() {
         let settings = Settings {
             subject: Some("[lab]\n{pipeline} {nothing} {".to_owned()),
             text: Some("{name}".to_owned()),

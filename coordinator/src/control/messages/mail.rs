@@ -1,4 +1,4 @@
-//! E-mails: one mail server, asked as RFC 5321 wants it.
+//! SMTP client (RFC 5321) for the configured mail server.
 
 use super::compose::Letter;
 use crate::config::{Messages as Settings, Smtp};
@@ -9,19 +9,16 @@ use lettre::{
 };
 use std::time::Duration;
 
-/// Time for the connection.
 const CONNECTED_WITHIN: Duration = Duration::from_secs(60);
 
-/// Why an e-mail was not taken.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Failure {
-    /// It may be taken later: the server says so (greylisting), does not answer, or does not let this cluster in.
+    /// A retry may succeed: greylisting, no response, or an authentication failure.
     Later(String),
-    /// The server refuses this e-mail for good.
+    /// The server rejected this e-mail permanently.
     Refused(String),
 }
 
-/// The way to the mail server.
 pub(super) struct Mail {
     transport: AsyncSmtpTransport<Tokio1Executor>,
     from: Mailbox,
@@ -29,10 +26,10 @@ pub(super) struct Mail {
 }
 
 impl Mail {
-    /// None where no server is configured.
+    /// Returns `None` if no mail server is configured.
     ///
     /// # Errors
-    /// What is wrong with the configuration.
+    /// Fails if the configuration is invalid.
     pub(super) fn new(settings: &Settings) -> Result<Option<Self>, String> {
         let Some(smtp) = &settings.smtp else { return Ok(None) };
         let from: Mailbox = smtp.from.parse().map_err(|error| format!("smtp_from: {error}"))?;
@@ -43,7 +40,7 @@ impl Mail {
         Ok(Some(Self { transport, from, host }))
     }
 
-    /// Sends a letter. `id` is the same each time that one is sent, so that a mail program shows it once.
+    /// Sends an e-mail. `id` must be the same on every retry, so that mail clients can hide duplicates.
     pub(super) async fn send(&self, id: &str, to: &str, letter: &Letter) -> Result<(), Failure> {
         let refused = |error: String| Failure::Refused(error);
         let to: Mailbox = to.parse().map_err(|error| refused(format!("{to}: {error}")))?;
@@ -59,8 +56,8 @@ impl Mail {
     }
 }
 
-/// What an answer of 4yz or 5yz means. 53z is about this cluster's login or encryption, and true of no single e-mail: what waits
-/// is sent when the operator has set it right.
+/// Classifies a 4yz or 5yz reply. 53z concerns authentication or TLS rather than one e-mail, so it counts as transient:
+/// pending e-mails go out once the operator fixes the configuration.
 fn failure(error: &smtp::Error) -> Failure {
     let text = error.to_string();
     match error.is_permanent() && !text.contains("(53") {
@@ -69,8 +66,8 @@ fn failure(error: &smtp::Error) -> Failure {
     }
 }
 
-/// The name by which this server introduces itself: the configuration's, or the machine's. Mail servers want one with a domain; a
-/// machine's that has none gets the sender's.
+/// Returns the configured `EHLO` name, or else the host name. Mail servers require a domain, so an unqualified host
+/// name gets the sender's.
 fn own_name(smtp: &Smtp, from: &Mailbox) -> String {
     let name = smtp.hello.clone().unwrap_or_else(|| rustix::system::uname().nodename().to_string_lossy().into_owned());
     match name.contains('.') || smtp.hello.is_some() {
@@ -92,7 +89,7 @@ mod tests {
         net::TcpListener,
     };
 
-    /// A slow mail server that answers a recipient with the next of `answers`, and keeps what it is told.
+    /// Starts a slow mail server that replies to each `RCPT` with the next of `replies` and records all input.
     async fn server(answers: &[&str]) -> (String, Arc<Mutex<Vec<String>>>) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let (address, said) = (listener.local_addr().unwrap(), Arc::<Mutex<Vec<String>>>::default());
@@ -152,7 +149,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_server_that_greylists_is_asked_again_and_one_that_refuses_is_not() {
+    async fn greylisting_is_transient_and_rejection_is_permanent() {
         let answers =
             ["451 4.7.1 Greylisted, try again later", "250 fine", "550 5.1.1 No such user", "535 5.7.8 log in"];
         let (address, _) = server(&answers).await;
@@ -162,6 +159,6 @@ mod tests {
         assert!(matches!(send().await, Err(Failure::Later(why)) if why.contains("Greylisted")));
         send().await.unwrap();
         assert!(matches!(send().await, Err(Failure::Refused(why)) if why.contains("No such user")));
-        assert!(matches!(send().await, Err(Failure::Later(_))), "the operator's to set right");
+        assert!(matches!(send().await, Err(Failure::Later(_))), "the operator can fix this");
     }
 }

@@ -1,5 +1,7 @@
-//! Messages about what has ended: by e-mail and to webhooks, one for each who wanted one. They stand in the books until they
-//! are sent; this only carries them out, and so may send one twice where a leader ends between sending and saying so.
+//! Delivers e-mail and webhook notifications, one per recipient.
+//!
+//! Notifications are queued in the cluster state. Delivery is at least once: one is sent twice if the leader fails
+//! before recording it as sent.
 
 mod address;
 mod compose;
@@ -29,29 +31,27 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-/// How often a leader looks for messages that are due.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// E-mails sent at once, and calls of webhooks: a slow mail server keeps no webhook waiting.
+/// Maximum concurrent deliveries. E-mails and webhooks are counted separately, so a slow mail server does not delay
+/// webhooks.
 const AT_ONCE: usize = 8;
-/// Time for a webhook.
 const CALLED_WITHIN: Duration = Duration::from_secs(20);
-/// Time for an e-mail: a mail server may think for minutes before each of its answers, and for ten after the last byte (RFC 5321,
-/// 4.5.3.2).
+/// A mail server may take minutes for each reply, and ten minutes after the last byte (RFC 5321, 4.5.3.2).
 const MAILED_WITHIN: Duration = Duration::from_secs(15 * 60);
-/// After how many tries, the last ones an hour apart, one is given up.
+/// Number of attempts before a notification is dropped.
 const TRIES_MAX: u32 = 30;
-/// The first pause after a failure; it doubles, up to the second.
+/// Initial and maximum delay of the exponential backoff.
 const PAUSE_MS: (u64, u64) = (15_000, 3_600_000);
 
-/// Sends what is due, for as long as this coordinator leads.
+/// Sends due notifications whenever this coordinator is the leader.
 pub(crate) async fn send(control: Arc<Control>, group: Arc<Group>, settings: Settings, stop: CancellationToken) {
     let post = match Post::new(settings) {
         Ok(post) => Arc::new(post),
-        Err(error) => return tracing::error!(error, "no messages can be sent"),
+        Err(error) => return tracing::error!(error, "cannot send notifications"),
     };
     let mut tick = interval(LOOK_EVERY);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    // What is being sent just now; it ends with this.
+    // Deliveries in progress. They are aborted when this function returns.
     let (mut sending, mut numbers) = (JoinSet::new(), BTreeSet::new());
     loop {
         tokio::select! {
@@ -59,14 +59,14 @@ pub(crate) async fn send(control: Arc<Control>, group: Arc<Group>, settings: Set
             Some(sent) = sending.join_next() => {
                 match sent {
                     Ok(number) => drop(numbers.remove(&number)),
-                    // It failed in a way that it must not: all are looked at anew.
+                    // A task panicked and its number is unknown, so reconsider all notifications.
                     Err(_) => numbers.clear(),
                 }
                 continue;
             }
             _ = tick.tick() => {}
         }
-        // One that has lost the others without knowing it could not write down what it sends.
+        // A leader that has lost its quorum could not record the delivery.
         if group.leads_in_term().is_none() || group.linearize().await.is_err() {
             continue;
         }
@@ -86,7 +86,7 @@ pub(crate) async fn send(control: Arc<Control>, group: Arc<Group>, settings: Set
     }
 }
 
-/// What is due and may be begun beside what is being sent.
+/// Returns the due notifications that fit within the concurrency limit.
 fn due(group: &Group, sending: &BTreeSet<u64>) -> Result<Vec<(u64, MessageRecord)>, ViewError> {
     let now = Timestamp::now();
     group.read(|view| {
@@ -100,7 +100,7 @@ fn due(group: &Group, sending: &BTreeSet<u64>) -> Result<Vec<(u64, MessageRecord
                 false => {}
             }
         }
-        // Those that nobody takes hold up no others.
+        // Fewest attempts first, so that failing recipients do not block others.
         due.sort_by_key(|(number, message)| (message.tries, *number));
         due.retain(|(_, message)| {
             let places = &mut places[usize::from(is_mail(message))];
@@ -120,16 +120,16 @@ fn time_for(message: &MessageRecord) -> Duration {
     if is_mail(message) { MAILED_WITHIN } else { CALLED_WITHIN }
 }
 
-/// The event that a message reports.
+/// The event that a notification reports.
 #[derive(Debug)]
 enum News {
-    /// How a run or a batch has ended.
+    /// A finished run or batch.
     Event(Event),
-    /// All that is to be told.
+    /// A subject that needs no further lookup.
     Other(Subject),
 }
 
-/// What messages go out by.
+/// The e-mail and webhook clients.
 struct Post {
     settings: Settings,
     mail: Option<Mail>,
@@ -149,7 +149,7 @@ impl Post {
         let id = format!("{cluster}.{number}");
         let sent = match timeout(within, self.send(control, &id, &message)).await {
             Ok(sent) => sent,
-            Err(_) => Err(Failure::Later(format!("no answer within {} s", within.as_secs()))),
+            Err(_) => Err(Failure::Later(format!("no response within {} s", within.as_secs()))),
         };
         let to = address::shown(&message.to);
         let command = match sent {
@@ -158,22 +158,22 @@ impl Post {
                 tracing::error!(
                     error,
                     to,
-                    "the mail server refuses an e-mail: it is not sent again. Look at the address and at 'smtp_from'"
+                    "the mail server rejected an e-mail permanently: check the address and 'smtp_from'"
                 );
                 Work::Told { message: number }
             }
             Err(Failure::Later(error)) if message.tries + 1 >= TRIES_MAX => {
-                tracing::error!(error, to, "a message is given up");
+                tracing::error!(error, to, "giving up on a notification");
                 Work::Told { message: number }
             }
             Err(Failure::Later(error)) => {
-                tracing::warn!(error, to, "a message is sent again later");
+                tracing::warn!(error, to, "cannot send a notification; will retry");
                 let pause_ms = PAUSE_MS.0.saturating_mul(1 << message.tries.min(20)).min(PAUSE_MS.1);
                 Work::NotTold { message: number, due_at: Timestamp::now().plus_millis(pause_ms) }
             }
         };
         if let Err(error) = group.propose(Command::Work(command)).await {
-            tracing::debug!(%error, "that a message was sent is not written down yet");
+            tracing::debug!(%error, "cannot record the delivery of a notification");
         }
     }
 
@@ -185,7 +185,7 @@ impl Post {
             }
             other => Ok(Some(News::Other(other.clone()))),
         });
-        // What is there no more nobody needs to hear of.
+        // Skip the notification if its subject has been deleted.
         let Some(about) = about.map_err(|error| Failure::Later(error.to_string()))? else { return Ok(()) };
         let later = |error: String| Failure::Later(error);
         let letter = compose(&about, &self.settings);
@@ -208,9 +208,9 @@ impl Post {
             News::Other(subject) => serde_json::json!(subject),
         };
         body["text"] = format!("*{}*\n{}", letter.subject, letter.text).into();
-        // The address may carry what only its owner is to know.
+        // The URL may contain a secret.
         let sent = self.http.post(url).json(&body).send().await.map_err(|error| error.without_url().to_string())?;
-        if sent.status().is_success() { Ok(()) } else { Err(format!("it answers {}", sent.status())) }
+        if sent.status().is_success() { Ok(()) } else { Err(format!("the webhook returned {}", sent.status())) }
     }
 }
 
@@ -218,9 +218,9 @@ impl Post {
 mod tests {
     use super::*;
 
-    /// RFC 5321, 4.5.3.2: up to 5 min for an answer, and 10 after the last byte.
+    /// RFC 5321, 4.5.3.2: up to 5 min for a reply, and 10 after the last byte.
     #[test]
-    fn a_mail_server_may_think_for_minutes_and_a_webhook_may_not() {
+    fn e_mails_have_a_longer_timeout_than_webhooks() {
         let time = |to: &str| {
             let subject = Subject::Run("r-1".parse().unwrap());
             time_for(&MessageRecord { to: to.to_owned(), subject, tries: 0, due_at: Timestamp::default() })

@@ -1,4 +1,4 @@
-//! Lists of files: a prefix means keys in both forms of Unicode.
+//! File listings. A prefix matches keys in both NFC and NFD.
 
 use crate::http::{
     App,
@@ -12,7 +12,8 @@ use microtome_proto::{
 use std::fmt::Write as _;
 
 impl App {
-    /// A page of a space's files. Keys that an older version stored in NFD come first; both forms of a folder's name are one.
+    /// Returns a page of a space's files. Keys that an older version stored in NFD come first. Both forms of a folder
+    /// name are merged.
     pub(super) fn files(&self, space: &str, query: &FilesQuery) -> Result<SpaceFiles, Problem> {
         let prefix = query.prefix.as_deref().unwrap_or_default();
         let (composed, decomposed) = (nfc(prefix), nfd(prefix));
@@ -32,7 +33,7 @@ impl App {
                 if files.next_cursor.is_none() {
                     let had = u32::try_from(files.items.len() + files.prefixes.len()).unwrap_or(u32::MAX);
                     match query.limit.unwrap_or(PAGE_ITEMS_DEFAULT).saturating_sub(had) {
-                        // All that is left begins behind this.
+                        // The next page starts with the NFC keys.
                         0 => files.next_cursor = Some(begin),
                         left => {
                             let more = page(composed, Some(left), None)?;

@@ -1,4 +1,4 @@
-//! `/v1/spaces/{space}/files`: what a space serves under its keys. The bytes come from nodes and go to nodes.
+//! `/v1/spaces/{space}/files`: access to files by key. The data itself is on the nodes.
 
 mod list;
 mod put;
@@ -29,7 +29,7 @@ use microtome_server::{
     extract::{Path, Query},
 };
 
-/// How often a file is looked for anew that was overwritten before it could be deleted.
+/// Maximum attempts to delete a file that is being overwritten concurrently.
 const TRIES_MAX: usize = 4;
 
 /// `GET /v1/spaces/{space}/files`.
@@ -45,7 +45,7 @@ pub(super) async fn list(
     app.files(&space, &query).map(axum::Json)
 }
 
-/// `GET /v1/spaces/{space}/files/{key}`: to a node that holds what stands there now.
+/// `GET /v1/spaces/{space}/files/{key}`: redirects to a node with the current version.
 pub(super) async fn read(
     State(app): Shared,
     Extension(asker): Extension<Asker>,
@@ -58,7 +58,7 @@ pub(super) async fn read(
     let (id, _) = app.under_key(&space, &key)?;
     let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
     let at_node = Uri::try_from(format!("/v1/materials/{id}/file{query}"))
-        .map_err(|_| Problem::new(Code::BadRequest, "the query cannot be sent on"))?;
+        .map_err(|_| Problem::new(Code::BadRequest, "the query cannot be forwarded"))?;
     let mut response = app.to_holder(&id, &at_node).await?;
     if app.auth.is_on() {
         app.auth.hand_on(&asker, &id, &mut response)?;
@@ -93,7 +93,7 @@ pub(super) async fn delete(
         }
         let remove = SpaceCommand::RemoveFile { space: space.clone(), key: key.clone(), material };
         match app.group.propose_by(by.clone(), Command::Space(remove)).await? {
-            // It was overwritten just now: what is there now is looked at.
+            // The file was just overwritten. Retry with the new version.
             Outcome::Refused { code: Code::PreconditionFailed, .. } => {}
             outcome => {
                 outcome.accepted()?;
@@ -102,11 +102,10 @@ pub(super) async fn delete(
             }
         }
     }
-    Err(Problem::new(Code::Conflict, format!("'{key}' is overwritten again and again")))
+    Err(Problem::new(Code::Conflict, format!("'{key}' keeps being overwritten concurrently")))
 }
 
 impl App {
-    /// Refuses who may not read in a space.
     pub(super) fn must_read_in(&self, asker: &Asker, space: &str) -> Result<(), Problem> {
         let (principal, rights) = self.rights_in(asker, space)?;
         match rights.read {

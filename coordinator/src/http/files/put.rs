@@ -1,5 +1,7 @@
-//! `PUT /v1/spaces/{space}/files/{key}`: an upload in one request. It is made as any other, without its bytes, and they are
-//! passed on to its node as they come; where they end early the upload ends, too, as nobody could go on with it.
+//! `PUT /v1/spaces/{space}/files/{key}`: single-request upload.
+//!
+//! Creates a regular upload and streams the body to its node. If the body ends early, the upload is aborted, since the
+//! client cannot resume it.
 
 use crate::http::{
     App, Shared,
@@ -26,17 +28,16 @@ use microtome_server::{
 use serde::Deserialize;
 use std::sync::Arc;
 
-/// Says that something stood under the key when the upload was made.
+/// Set if the key already existed when the upload was created.
 const REPLACES: HeaderName = HeaderName::from_static("microtome-replaces");
-/// The material that was made.
+/// Id of the created material.
 const MATERIAL: HeaderName = HeaderName::from_static("microtome-material");
-/// A repetition is the same by itself: the key says what is written.
+/// Ignored, because PUT is already idempotent.
 const IDEMPOTENCY_KEY: &str = "idempotency-key";
 
 /// The media type that `curl --data-binary` sends for every file. It says nothing about the file.
 const FORM: &str = "application/x-www-form-urlencoded";
 
-/// What may be said of the file beside its key.
 #[derive(Debug, Deserialize)]
 pub(in crate::http) struct PutQuery {
     population: Option<u32>,
@@ -47,7 +48,7 @@ pub(in crate::http) struct PutQuery {
     label: Option<String>,
 }
 
-/// The upload alone, at the leader.
+/// Creates the upload without its data. Runs on the leader.
 pub(in crate::http) async fn create(
     State(app): Shared,
     Path((space, key)): Path<(String, String)>,
@@ -90,7 +91,7 @@ pub(in crate::http) async fn create(
     Ok(response)
 }
 
-/// The last name in a key, as far as a name may be long.
+/// Returns the last segment of a key, truncated to the maximum name length.
 fn name_of(key: &str) -> String {
     let last = key.rsplit('/').next().unwrap_or_default();
     last.chars()
@@ -101,9 +102,9 @@ fn name_of(key: &str) -> String {
         .collect()
 }
 
-/// Middleware: makes the upload, and sends its bytes after it.
+/// Middleware that creates the upload and then sends the body to the node.
 pub(in crate::http) async fn with_bytes(State(app): Shared, request: Request, next: Next) -> Response {
-    // What another coordinator passes on is the upload alone: the bytes are its to send.
+    // A forwarded request only creates the upload. The forwarding coordinator sends the data.
     if request.method() != Method::PUT || was_forwarded(request.headers()) {
         return next.run(request).await;
     }
@@ -113,7 +114,7 @@ pub(in crate::http) async fn with_bytes(State(app): Shared, request: Request, ne
 async fn receive(app: &Arc<App>, request: Request, next: Next) -> Result<Response, Problem> {
     let (mut parts, body) = request.into_parts();
     if parts.headers.contains_key(header::CONTENT_RANGE) {
-        return Err(bad("Content-Range is there: a file is written as a whole"));
+        return Err(bad("Content-Range is not supported: send the entire file"));
     }
     let length = match parts.headers.remove(header::CONTENT_LENGTH) {
         Some(length) => {
@@ -139,12 +140,12 @@ async fn receive(app: &Arc<App>, request: Request, next: Next) -> Result<Respons
         .rsplit('/')
         .next()
         .and_then(|id| id.parse().ok())
-        .ok_or_else(|| Problem::new(Code::Internal, "an upload has an address that is none"))?;
+        .ok_or_else(|| Problem::new(Code::Internal, "the upload URL is invalid"))?;
     let is_new = !created.headers().contains_key(REPLACES);
     let transfer = Transfer { app: Arc::clone(app), url: format!("{upload}{query}"), token, id: id.clone(), length };
-    // Who sends may go away: what becomes of the upload then is for this to see to.
+    // Spawned so that the upload is completed or aborted even if the client disconnects.
     let sent = tokio::spawn(transfer.run(body.into_data_stream()));
-    let etag = sent.await.map_err(|_| Problem::new(Code::Internal, "passing the bytes on failed"))??;
+    let etag = sent.await.map_err(|_| Problem::new(Code::Internal, "forwarding the upload failed"))??;
     let mut response = if is_new { StatusCode::CREATED } else { StatusCode::NO_CONTENT }.into_response();
     let headers = response.headers_mut();
     headers.extend(etag.map(|etag| (header::ETAG, etag)));
@@ -160,7 +161,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_is_called_as_its_key_ends() {
+    fn a_file_is_named_after_the_last_segment_of_its_key() {
         assert_eq!(name_of("P/6/9107.pdf"), "9107.pdf");
         assert_eq!(name_of("plain"), "plain");
         let long = name_of(&format!("a/{}", "é".repeat(400)));

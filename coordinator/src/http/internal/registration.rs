@@ -1,8 +1,8 @@
-//! Checks that a node that registers answers at its address, and that no other process runs with its identity.
+//! Verifies that a registering node is reachable at its address and that no other process has its identity.
 //!
-//! A copied data folder (a cloned virtual machine, say) has the identity of its original. Each process draws a random text at
-//! its start, so the two can be told apart: the coordinator asks the address that the cluster state has for the node, and the
-//! one that the node gives now. A node that was restarted has left its old address, or answers there itself.
+//! A copied data folder, e.g. in a cloned virtual machine, has the same identity as the original. Each process
+//! generates a random id at startup to distinguish them. The coordinator probes both the stored and the new address of
+//! the node. After a normal restart, the old address is either vacant or served by the new process.
 
 use super::super::App;
 use crate::core::{
@@ -17,35 +17,34 @@ use microtome_proto::{
 };
 use std::{error::Error, io, time::Duration};
 
-/// How long a node may take to answer; it gives up its registration after 5 s.
+/// Probe timeout. The node abandons its registration after 5 s.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
-/// Longest answer that is read, in bytes.
 const ANSWER_LEN_MAX: usize = 4 << 10;
 
-/// What answers at an address.
+/// Result of probing an address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Answer {
     /// A node of this version.
     Node(NodeIdentity),
-    /// Nothing listens there: the host says so.
+    /// The connection was refused.
     Refused,
-    /// It cannot be told who is there, with the reason in a few words.
+    /// The probe was inconclusive, for the given reason.
     Unclear(&'static str),
 }
 
-/// Whether a node may take its place in the cluster.
+/// Whether a process may take over a node's identity.
 #[derive(Debug, PartialEq, Eq)]
 enum Claim {
     Accepted,
-    /// Another process answers with the same identity.
+    /// Another process is running with the same identity.
     Taken,
-    /// The process that had the place before may be cut off for a moment.
+    /// The previous process may only be temporarily unreachable.
     Undecided,
 }
 
 impl App {
-    /// Refuses a node that does not answer at the address that it gives, or whose identity another process has. Nodes before
-    /// [`microtome_proto::protocol::RECOVERY`] cannot be asked.
+    /// Rejects a node that is unreachable at its address or whose identity is in use. Nodes older than
+    /// [`microtome_proto::protocol::RECOVERY`] cannot be probed.
     pub(super) async fn check_identity(&self, node: &Register) -> Result<(), Problem> {
         let Some(start) = &node.start else { return Ok(()) };
         let before = self.address_before(node)?;
@@ -71,8 +70,8 @@ impl App {
             Claim::Taken => Err(identity_taken(&url)),
             Claim::Undecided => {
                 let detail = format!(
-                    "{id} was at {url} until now and may answer there again; this node takes its place when it stays silent \
-                     for {} s",
+                    "{id} was at {url} until now and may come back there; this node replaces it once it has been \
+                     unreachable for {} s",
                     timing.down_after_ms.div_ceil(1000)
                 );
                 Err(Problem::new(Code::NotReady, detail))
@@ -80,7 +79,7 @@ impl App {
         }
     }
 
-    /// The id and the address that the cluster state has for this node, where the address is another than it gives now.
+    /// Returns the node's id and stored address if that differs from the new one.
     fn address_before(&self, node: &Register) -> Result<Option<(NodeId, String)>, Problem> {
         self.books(|view| {
             let Some(id) = view.get_record::<Instances>(&node.instance)? else { return Ok(None) };
@@ -90,8 +89,8 @@ impl App {
         })
     }
 
-    /// What to tell a new node where one of the same name or address holds files and does not answer: a node whose disk is not
-    /// mounted comes as a new one. A dead disk that was replaced looks the same, so this refuses nothing.
+    /// Returns a warning for a new node if an unreachable node with the same name or address holds files. Its disk may
+    /// not be mounted. This is not an error, because a replaced disk looks the same.
     pub(super) fn silent_namesake(&self, node: &Register) -> Result<Option<String>, Problem> {
         let (now_ms, timing) = (self.control.now_ms(), *self.control.timing());
         let is_up =
@@ -115,14 +114,15 @@ impl App {
         })?;
         Ok(found.into_iter().find(|(id, _)| !is_up(id)).map(|(id, other)| {
             format!(
-                "this data folder is new, and the node {id} ({} at {}) holds files and does not answer: if its disk is only not \
-                 mounted here, stop this node, mount the disk and start again; if it is lost, 'microtome remove {id}'",
+                "this data folder is new, and the node {id} ({} at {}) holds files and is unreachable: if its disk \
+                 is just not mounted, stop this node, mount the disk and restart; if it is lost, run 'microtome \
+                 remove {id}'",
                 other.name, other.url
             )
         }))
     }
 
-    /// Asks who answers at an address, without a token: it may be a stranger's.
+    /// Requests the identity at an address. Sends no token, since the server is not trusted yet.
     async fn who_answers(&self, url: &str) -> Answer {
         let request = self.group.peers().pass_on(reqwest::Method::GET, &format!("{url}/internal/v1/identity"));
         let asked = async {
@@ -137,13 +137,13 @@ impl App {
             Ok::<_, reqwest::Error>((answer.status(), body))
         };
         match tokio::time::timeout(ANSWER_WITHIN, asked).await {
-            Err(_) => Answer::Unclear("nothing answered within 2 s"),
+            Err(_) => Answer::Unclear("there was no response within 2 s"),
             Ok(Err(error)) => why_not(&error),
             Ok(Ok((status, _))) if status.is_redirection() => {
-                Answer::Unclear("a server answered with a redirect, which is not followed")
+                Answer::Unclear("a server responded with a redirect, which is not followed")
             }
             Ok(Ok((_, body))) => serde_json::from_slice(&body)
-                .map_or(Answer::Unclear("a server answered that is no storage node of this version"), Answer::Node),
+                .map_or(Answer::Unclear("the server there is not a storage node of this version"), Answer::Node),
         }
     }
 }
@@ -160,22 +160,22 @@ pub(super) fn identity_taken(url: &str) -> Problem {
 
 fn wrong_address(url: &str, answer: &Answer) -> Problem {
     let what = match answer {
-        Answer::Node(NodeIdentity { node: Some(id), .. }) => format!("the node {id} answered"),
-        Answer::Node(_) => "another node answered".to_owned(),
+        Answer::Node(NodeIdentity { node: Some(id), .. }) => format!("the node {id} responded"),
+        Answer::Node(_) => "another node responded".to_owned(),
         Answer::Refused => "nothing listens there".to_owned(),
         Answer::Unclear(what) => (*what).to_owned(),
     };
     Problem::new(Code::WrongAddress, format!("the coordinator called {url}, and {what}"))
 }
 
-/// What `answer`, from the node's old address, means for a process that claims its place. `is_known`: the leader has heard
-/// of the node since it leads; `is_down`: the node has been silent for as long as one may be.
+/// Decides a claim from the probe of the node's old address. `is_known` means that the node has contacted the current
+/// leader, and `is_down` that its heartbeats have timed out.
 fn claim(instance: &str, start: &str, answer: &Answer, is_known: bool, is_down: bool) -> Claim {
     match answer {
         Answer::Node(other) if other.instance == instance && other.start != start => Claim::Taken,
         // The same process under another name.
         Answer::Node(other) if other.start == start => Claim::Accepted,
-        // After a power failure all start at once: the one at the old address gets the time to do so.
+        // After a power failure all servers start at once, so give the one at the old address time to start.
         Answer::Node(_) | Answer::Refused if is_known || is_down => Claim::Accepted,
         Answer::Unclear(_) if is_down => Claim::Accepted,
         _ => Claim::Undecided,
@@ -188,15 +188,15 @@ fn why_not(error: &reqwest::Error) -> Answer {
         match error.downcast_ref::<io::Error>().map(io::Error::kind) {
             Some(io::ErrorKind::ConnectionRefused) => return Answer::Refused,
             Some(io::ErrorKind::InvalidData) => {
-                return Answer::Unclear("a server answered that has no certificate of this cluster");
+                return Answer::Unclear("the server there has no certificate of this cluster");
             }
             _ => cause = error.source(),
         }
     }
     match error {
-        error if error.is_timeout() => Answer::Unclear("nothing answered in time"),
-        error if error.is_connect() => Answer::Unclear("there was no way to it: the host name or the route is wrong"),
-        _ => Answer::Unclear("a server answered that does not speak HTTP"),
+        error if error.is_timeout() => Answer::Unclear("the request timed out"),
+        error if error.is_connect() => Answer::Unclear("the connection failed: the host name or the route is wrong"),
+        _ => Answer::Unclear("the server there does not speak HTTP"),
     }
 }
 
@@ -205,7 +205,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_place_is_given_away_only_where_its_process_is_gone() {
+    fn an_identity_is_taken_over_only_if_its_process_is_gone() {
         let node = |instance: &str, start: &str| {
             Answer::Node(NodeIdentity { instance: instance.to_owned(), start: start.to_owned(), node: None })
         };

@@ -1,4 +1,4 @@
-//! What many operations have: ids, pages, answers from elsewhere.
+//! Parameters and responses shared by many operations.
 
 use super::words::{Form, Link, Operation, Parameter};
 use microtome_proto::{
@@ -19,7 +19,7 @@ pub(super) fn run() -> Parameter {
     Parameter::path("id", "The run.", Form::of::<RunId>(), "r-1")
 }
 
-/// An operation about the thing that an answer shows.
+/// Links to an operation on the resource in the response.
 pub(super) fn link(name: &'static str, operation: &'static str) -> Link {
     Link { name, operation, parameters: &[("path.id", "$response.body#/id")] }
 }
@@ -29,64 +29,60 @@ pub(super) fn user() -> Parameter {
 }
 
 pub(super) fn coordinator() -> Parameter {
-    Parameter::path("id", "The coordinator's number.", Form::of::<CoordinatorId>(), 4)
+    Parameter::path("id", "The coordinator id.", Form::of::<CoordinatorId>(), 4)
 }
 
-/// Which page of a list.
+/// Pagination parameters.
 pub(super) fn page() -> [Parameter; 2] {
     let limit = json!({
         "type": "integer", "minimum": 1, "maximum": PAGE_ITEMS_MAX, "default": PAGE_ITEMS_DEFAULT,
     });
     let cursor = json!({ "type": "string", "pattern": "^([0-9a-f]{2})*$" });
     [
-        Parameter::query("limit", "Most entries wanted.", Form::Given(limit)),
-        Parameter::query("cursor", "The `next_cursor` of the page before.", Form::Given(cursor)),
+        Parameter::query("limit", "Maximum number of entries.", Form::Given(limit)),
+        Parameter::query("cursor", "The `next_cursor` of the previous page.", Form::Given(cursor)),
     ]
 }
 
-/// Where a list goes on.
+/// Links to the next page.
 pub(super) fn next(list: &'static str) -> Link {
     Link { name: "next", operation: list, parameters: &[("query.cursor", "$response.body#/next_cursor")] }
 }
 
-/// Makes a repetition safe.
 pub(super) fn idempotency_key() -> Parameter {
-    let text = "A repetition under the same key makes nothing new; the same key for something else is refused.";
+    let text = "A retry with the same key creates nothing new. Reusing the key for a different request is an error.";
     Parameter::header("Idempotency-Key", text, Form::Given(json!({ "type": "string", "pattern": "^[!-~]{1,128}$" })))
 }
 
-/// Nothing is done, and what would be is told.
 pub(super) fn dry_run() -> Parameter {
     let form = json!({ "type": "boolean", "default": false });
-    Parameter::query("dry_run", "Changes nothing and tells what it would do.", Form::Given(form))
+    Parameter::query("dry_run", "Reports the effect without changing anything.", Form::Given(form))
 }
 
-/// What must stand under a key that is written.
+/// Preconditions for writing to a key.
 pub(super) fn conditions() -> [Parameter; 2] {
     let tags = json!({ "type": "string", "pattern": r#"^(\*|(W/)?"[!#-+.-~-]*"( *, *(W/)?"[!#-+.-~-]*"){0,15})$"# });
     let none = json!({ "type": "string", "const": "*" });
     [
-        Parameter::header("If-Match", "`*`, or the `ETag`s of which one must stand there.", Form::Given(tags)),
-        Parameter::header("If-None-Match", "`*`: nothing may stand there.", Form::Given(none)),
+        Parameter::header("If-Match", "`*`, or a list of `ETag`s, one of which must match the current file.", Form::Given(tags)),
+        Parameter::header("If-None-Match", "`*`: the key must not exist.", Form::Given(none)),
     ]
 }
 
-/// How many copies are wanted.
 pub(super) fn population() -> Parameter {
     let form = json!({ "type": "integer", "minimum": 1, "maximum": POPULATION_MAX });
-    Parameter::query("population", "Copies wanted; the cluster's default if left out.", Form::Given(form))
+    Parameter::query("population", "Number of replicas. Defaults to the cluster's setting.", Form::Given(form))
 }
 
-/// How long what is stored is to live.
 pub(super) fn time_to_live() -> [Parameter; 2] {
     let form = || Form::Given(json!({ "type": "integer", "minimum": 1, "maximum": LIFE_S_MAX }));
     [
-        Parameter::query("expires_in_s", "After how many seconds it is deleted, used or not.", form()),
-        Parameter::query("idle_expires_in_s", "After how many seconds without a reader it is deleted.", form()),
+        Parameter::query("expires_in_s", "Seconds until the file is deleted, regardless of use.", form()),
+        Parameter::query("idle_expires_in_s", "Seconds without a read after which the file is deleted.", form()),
     ]
 }
 
-/// A whole number from 0 on.
+/// A non-negative integer.
 pub(super) fn count() -> Value {
     json!({ "type": "integer", "minimum": 0 })
 }
@@ -95,26 +91,26 @@ pub(super) fn text() -> Value {
     json!({ "type": "string" })
 }
 
-/// Where an answer's thing is.
+/// The `Location` response header.
 pub(super) fn location(text: &'static str) -> (&'static str, &'static str, Value) {
     ("Location", text, json!({ "type": "string", "format": "uri-reference" }))
 }
 
 impl Operation {
-    /// A server that does not have the bytes leads to one that does.
+    /// Adds the redirect to a server that has the data.
     pub(super) fn on_nodes(self) -> Self {
-        self.gives_nothing(307, "A server that has it. The query goes along.")
-            .always([location("The same path and query there.")])
+        self.gives_nothing(307, "Redirect to a server that has the data. The query is preserved.")
+            .always([location("The same path and query on that server.")])
             .led()
             .fails(&[Code::NotFound])
     }
 
-    /// An answer that names its bytes: who has them already is told so.
+    /// Adds `ETag` and conditional requests.
     pub(super) fn tagged(self) -> Self {
-        let tag = || ("ETag", "Names these very bytes.", json!({ "type": "string", "pattern": "^\"[^\"]+\"$" }));
-        let known = Parameter::header("If-None-Match", "The `ETag` of what the asker has.", Form::Given(text()));
-        let expected = Parameter::header("If-Match", "The `ETag` that it must have, or `*`.", Form::Given(text()));
+        let tag = || ("ETag", "Identifies this exact content.", json!({ "type": "string", "pattern": "^\"[^\"]+\"$" }));
+        let known = Parameter::header("If-None-Match", "The `ETag` of the client's cached copy.", Form::Given(text()));
+        let expected = Parameter::header("If-Match", "The required `ETag`, or `*`.", Form::Given(text()));
         let operation = self.always([tag()]).with([known, expected]);
-        operation.gives_nothing(304, "The asker has it already.").always([tag()]).fails(&[Code::PreconditionFailed])
+        operation.gives_nothing(304, "Not modified.").always([tag()]).fails(&[Code::PreconditionFailed])
     }
 }

@@ -1,4 +1,4 @@
-//! The description as OpenAPI 3.1 has it.
+//! Builds the OpenAPI 3.1 document.
 
 use super::words::{Answer, Body, Form, Operation, Parameter, Theme};
 use microtome_proto::{Code, Problem, token::may_be_for_all};
@@ -11,13 +11,12 @@ use std::{collections::BTreeMap, iter};
 
 /// The version of OpenAPI.
 const OPENAPI: &str = "3.1.0";
-const ABOUT: &str = "\
-Microtome keeps whole-slide images on storage nodes and works on them in place. Every coordinator and every node may be \
-asked all of this: it answers, or leads (307) to a server that does. Answers that are not of JSON or pixels are problems \
-(RFC 9457) with a stable `code`; /docs/problems lists them with cause and way out. Parameters of the query that are not \
-described are passed over.";
+const ABOUT: &str = "Microtome stores whole-slide images on storage nodes and processes them in place. Any coordinator or node \
+     accepts any request, and either handles it or redirects (307) to a server that can. Errors are problem details \
+     (RFC 9457) with a stable `code`; /docs/problems lists their causes and solutions. Unknown query parameters are \
+     ignored.";
 
-/// Makes schemas of types: those of requests are read, those of answers written, and differ in what may be left out.
+/// Schema generators. Requests and responses need separate ones, because different fields are optional.
 struct Schemas {
     read: SchemaGenerator,
     written: SchemaGenerator,
@@ -58,7 +57,7 @@ fn of(generator: &mut SchemaGenerator, form: &Form) -> Value {
     }
 }
 
-/// The whole document. Where tokens are not checked it asks for none.
+/// Builds the document. It has no security requirements if authentication is off.
 pub(super) fn document(themes: &[Theme], checks_tokens: bool) -> Value {
     let mut schemas = Schemas::new();
     let mut responses = Map::new();
@@ -79,7 +78,7 @@ pub(super) fn document(themes: &[Theme], checks_tokens: bool) -> Value {
             "description": ABOUT,
             "license": { "name": "MIT OR Apache-2.0", "identifier": "MIT OR Apache-2.0" },
         },
-        "servers": [{ "url": "/", "description": "The server that this comes from." }],
+        "servers": [{ "url": "/", "description": "The server that serves this document." }],
         "tags": tags,
         "security": security,
         "paths": paths,
@@ -91,19 +90,19 @@ pub(super) fn document(themes: &[Theme], checks_tokens: bool) -> Value {
                     "type": "http",
                     "scheme": "bearer",
                     "bearerFormat": "JWT",
-                    "description": "A token of 'microtome login', 'microtome token', or your identity provider.",
+                    "description": "A token from 'microtome login', 'microtome token', or your identity provider.",
                 },
                 "query": {
                     "type": "apiKey",
                     "in": "query",
                     "name": "token",
-                    "description": "The same in the address, for pictures and links, whose asker can set no header.",
+                    "description": "The token as a query parameter, for images and links that cannot set a header.",
                 },
                 "cookie": {
                     "type": "apiKey",
                     "in": "cookie",
                     "name": "microtome_token",
-                    "description": "The same as a cookie, for GET and HEAD alone.",
+                    "description": "The token as a cookie, for GET and HEAD only.",
                 },
             },
         },
@@ -112,12 +111,12 @@ pub(super) fn document(themes: &[Theme], checks_tokens: bool) -> Value {
     document
 }
 
-/// How a request may say who asks: one of these.
+/// The alternative authentication schemes.
 fn ways() -> Vec<Value> {
     vec![json!({ "bearer": [] }), json!({ "query": [] }), json!({ "cookie": [] })]
 }
 
-/// Says where the numbers of a format end: to JSON Schema a format is a word.
+/// Adds `maximum` to unsigned integers, since `format` is only an annotation in JSON Schema.
 fn bound(value: &mut Value) {
     let fields = match value {
         Value::Object(fields) => fields,
@@ -154,7 +153,7 @@ fn described(
     if operation.is_open {
         add("security", json!([]));
     } else if checks_tokens && is_for_all(operation) {
-        // No way is one of them.
+        // An empty requirement makes authentication optional.
         add("security", iter::once(json!({})).chain(ways()).collect());
     }
     let parameters: Vec<_> = operation.parameters.iter().map(|given| parameter(given, schemas)).collect();
@@ -170,7 +169,7 @@ fn described(
     }
     for (status, codes) in by_status(&operation.codes, checks_tokens) {
         let name = codes.iter().map(|code| format!("{code:?}")).collect::<String>();
-        // HEAD tells the status and the headers alone.
+        // HEAD responses have no body.
         let name = if operation.method == "head" { format!("Head{name}") } else { name };
         if !shared.contains_key(&name) {
             shared.insert(name.clone(), problem(status, &codes, operation.method == "head", schemas));
@@ -181,12 +180,12 @@ fn described(
     described.into()
 }
 
-/// Whether some need no token for it: for what lies in a space that shows it to everybody.
+/// Whether the operation allows anonymous access to public spaces.
 fn is_for_all(operation: &Operation) -> bool {
     operation.method.to_uppercase().parse().is_ok_and(|method| may_be_for_all(&method, operation.path))
 }
 
-/// An operation's codes by their statuses. Where tokens are not checked nobody lacks one.
+/// Groups error codes by status. Omits 401 if authentication is off.
 pub(super) fn by_status(codes: &[Code], checks_tokens: bool) -> BTreeMap<u16, Vec<Code>> {
     let mut all: BTreeMap<u16, Vec<Code>> = BTreeMap::new();
     for code in Code::ALL.iter().filter(|code| codes.contains(code)) {
@@ -244,12 +243,12 @@ fn answer(given: &Answer, schemas: &mut Schemas) -> Value {
     told
 }
 
-/// What a media type has: of plain bytes there is no schema.
+/// Builds a media type object. Raw bytes have no schema.
 fn content(schema: Value) -> Value {
     if schema == json!({}) { schema } else { json!({ "schema": schema }) }
 }
 
-/// What all problems of a status have in common, and which codes they have.
+/// Builds the error response for one status and its codes.
 fn problem(status: u16, codes: &[Code], has_no_body: bool, schemas: &mut Schemas) -> Value {
     let each: Vec<_> = codes.iter().map(|code| format!("`{code}`: {}.", code.title())).collect();
     let mut told = json!({ "description": each.join(" ") });
@@ -262,16 +261,16 @@ fn problem(status: u16, codes: &[Code], has_no_body: bool, schemas: &mut Schemas
     }
     let header = |text: &str, form: Value| json!({ "description": text, "required": true, "schema": form });
     if status == 401 {
-        told["headers"] = json!({ "WWW-Authenticate": header("How to say who asks.", json!({ "type": "string" })) });
+        told["headers"] = json!({ "WWW-Authenticate": header("The authentication scheme.", json!({ "type": "string" })) });
     }
     if Problem::new(codes.first().copied().unwrap_or(Code::Internal), "").retry_after_s.is_some() {
         let seconds = json!({ "type": "integer", "minimum": 1 });
-        told["headers"] = json!({ "Retry-After": header("Seconds after which a retry has a chance.", seconds) });
+        told["headers"] = json!({ "Retry-After": header("Seconds to wait before retrying.", seconds) });
     }
     told
 }
 
-/// The schemas' names, for the test that one name has one meaning.
+/// Returns the schemas used in both requests and responses, so that a test can compare them.
 #[cfg(test)]
 pub(super) fn names_in_both(themes: &[Theme]) -> Vec<(String, Value, Value)> {
     let mut schemas = Schemas::new();

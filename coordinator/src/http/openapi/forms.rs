@@ -1,10 +1,10 @@
-//! The forms of requests and answers, told to people: what JSON Schema says, in a few words.
+//! Renders JSON Schemas as short HTML descriptions.
 
 use super::page::{escaped, marked};
 use serde_json::{Map, Value};
 use std::fmt::{self, Write as _};
 
-/// Every form that has a name, with its fields.
+/// Renders every named schema with its fields.
 pub(super) fn tell(out: &mut String, schemas: &Map<String, Value>) -> fmt::Result {
     for (name, schema) in schemas {
         write!(out, "<section class=\"told\" id=\"form-{name}\"><code>{name}</code>")?;
@@ -22,10 +22,10 @@ pub(super) fn tell(out: &mut String, schemas: &Map<String, Value>) -> fmt::Resul
 
 fn table(out: &mut String, schema: &Value, fields: &Map<String, Value>) -> fmt::Result {
     let required = schema.get("required").and_then(Value::as_array);
-    out.write_str("<table><tr><th>Field</th><th>form</th><th></th></tr>")?;
+    out.write_str("<table><tr><th>Field</th><th>Type</th><th></th></tr>")?;
     for (name, field) in fields {
         let is_required = required.is_some_and(|names| names.iter().any(|required| required == name));
-        let needed = if is_required { "" } else { " <span class=\"muted\">(may be left out)</span>" };
+        let needed = if is_required { "" } else { " <span class=\"muted\">(optional)</span>" };
         let text = field.get("description").and_then(Value::as_str).unwrap_or_default();
         let name = escaped(name);
         write!(out, "<tr><td><code>{name}</code></td><td>{}</td><td>{}{needed}</td></tr>", kind(field), marked(text))?;
@@ -33,7 +33,7 @@ fn table(out: &mut String, schema: &Value, fields: &Map<String, Value>) -> fmt::
     out.write_str("</table>")
 }
 
-/// A form in a few words of HTML: a link where it has a name.
+/// Summarises a schema in HTML. Named schemas become links.
 pub(super) fn kind(schema: &Value) -> String {
     let text = |name: &str| schema.get(name).map(|value| escaped(&plain(value)).into_owned());
     if let Some(name) = schema.get("$ref").and_then(Value::as_str).and_then(|path| path.rsplit('/').next()) {
@@ -67,7 +67,7 @@ pub(super) fn kind(schema: &Value) -> String {
     }
 }
 
-/// A text as it is, anything else as JSON.
+/// Formats strings without quotes and other values as JSON.
 pub(super) fn plain(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
@@ -78,7 +78,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn forms_are_told_in_a_few_words() {
+    fn schemas_are_summarised() {
         for (schema, told) in [
             (json!({ "$ref": "#/components/schemas/Run" }), "<a href=\"#form-Run\">Run</a>"),
             (json!({ "type": ["integer", "null"], "minimum": 1, "maximum": 16 }), "integer, 1 to 16"),

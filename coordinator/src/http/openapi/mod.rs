@@ -1,8 +1,8 @@
-//! The description of the API: `/openapi.json`, and the pages `/docs` and `/docs/problems`.
+//! The API description: `/openapi.json`, `/docs` and `/docs/problems`.
 //!
-//! It is written down by [`themes`], a file each, in plain [`words`]; forms of requests and answers come from the types
-//! themselves. It owns no route but its own: a test of the cluster asks a server for each address that is described, and
-//! looks in the sources for those that are not.
+//! Operations are declared in [`tags`], one file per tag, with the types in [`builder`]. Schemas are derived from the
+//! Rust types. The description is separate from the router, so a cluster test requests every described route and
+//! searches the sources for undescribed ones.
 
 mod common;
 mod document;
@@ -23,14 +23,14 @@ use axum::{
 };
 use std::sync::{Arc, OnceLock};
 
-/// The pages need nothing but their own style.
+/// The pages only need inline styles.
 const CONTENT_SECURITY: HeaderValue =
     HeaderValue::from_static("default-src 'none'; style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'");
 
-/// Makes what is sent, for a cluster that checks tokens, or none.
+/// Renders a document. The argument is whether authentication is on.
 type Make = fn(bool) -> String;
 
-/// What is sent at one address, made when it is first asked for.
+/// A document that is rendered on first request.
 struct Sent {
     media_type: &'static str,
     make: Make,
@@ -38,7 +38,7 @@ struct Sent {
     made: OnceLock<(Bytes, HeaderValue)>,
 }
 
-/// The routes, which want no token.
+/// These routes require no token.
 pub(super) fn routes(checks_tokens: bool) -> Router {
     let json = |checks_tokens| document::document(&themes::all(), checks_tokens).to_string();
     let docs = |_| page::operations(&themes::all());

@@ -1,4 +1,4 @@
-//! The description as pages for people: plain HTML, which needs nothing from elsewhere.
+//! Renders the API description as self-contained HTML pages.
 
 use super::{
     document::{by_status, document},
@@ -12,7 +12,7 @@ use std::{
     fmt::{self, Write as _},
 };
 
-/// The console's colours, and little else.
+/// A minimal style sheet in the console's colours.
 const STYLE: &str = include_str!("page.css");
 
 /// `/docs`.
@@ -24,16 +24,16 @@ pub(super) fn operations(themes: &[Theme]) -> String {
         let count: usize = count;
         write!(
             out,
-            "<h1>The API of Microtome {version}</h1><p>{count} operations, as <a href=\"/openapi.json\">openapi.json</a> \
-             describes them to programs. Any coordinator or node may be asked: it answers, or leads (307) to a server that \
-             does. Errors are <a href=\"/docs/problems\">problems with a code</a>, a cause and a way out. Where the cluster \
-             checks tokens, send one as <code>Authorization: Bearer …</code>, as <code>?token=…</code>, or, to read, in the \
-             cookie <code>microtome_token</code>.</p><nav>"
+            "<h1>The API of Microtome {version}</h1><p>{count} operations, also available as <a \
+             href=\"/openapi.json\">openapi.json</a>. Any coordinator or node either handles a request or redirects \
+             (307) to a server that can. Errors are <a href=\"/docs/problems\">problems with a code</a>, a cause and \
+             a solution. If authentication is on, send a token as <code>Authorization: Bearer …</code>, as \
+             <code>?token=…</code>, or, for reads, in the cookie <code>microtome_token</code>.</p><nav>"
         )?;
         for theme in themes {
             write!(out, "<a href=\"#{}\">{}</a>", anchor(theme.name), escaped(theme.name))?;
         }
-        out.write_str("<a href=\"#forms\">Forms</a></nav>")?;
+        out.write_str("<a href=\"#forms\">Schemas</a></nav>")?;
         for theme in themes {
             let (anchor, name, text) = (anchor(theme.name), escaped(theme.name), escaped(theme.text));
             write!(out, "<h2 id=\"{anchor}\">{name}</h2><p class=\"muted\">{text}</p>")?;
@@ -41,7 +41,7 @@ pub(super) fn operations(themes: &[Theme]) -> String {
                 tell(out, operation, &document["paths"][operation.path][operation.method])?;
             }
         }
-        out.write_str("<h2 id=\"forms\">Forms</h2><p class=\"muted\">What requests and answers are made of.</p>")?;
+        out.write_str("<h2 id=\"forms\">Schemas</h2><p class=\"muted\">Types used in requests and responses.</p>")?;
         schemas.map_or(Ok(()), |schemas| forms::tell(out, schemas))
     })
 }
@@ -51,8 +51,8 @@ pub(super) fn problems() -> String {
     page("Microtome: problems", |out| {
         out.write_str(
             "<h1>Problems</h1><p>Each error is <code>application/problem+json</code> (RFC 9457). Its <code>code</code> \
-             never changes its meaning; <code>detail</code> tells what happened, to what, and why. \
-             <a href=\"/docs\">The operations</a> tell which they may be answered with.</p><nav>",
+             never changes its meaning; <code>detail</code> says what happened, to what, and why. \
+             <a href=\"/docs\">The operations</a> list the codes that they can return.</p><nav>",
         )?;
         for code in Code::ALL {
             write!(out, "<a href=\"#{code}\"><code>{code}</code></a>")?;
@@ -63,7 +63,7 @@ pub(super) fn problems() -> String {
             write!(
                 out,
                 "<section class=\"told\" id=\"{code}\"><code>{code}</code> <span class=\"muted\">{status}</span> \
-                 <strong>{title}</strong><dl><dt>Cause</dt><dd>{}</dd><dt>Way out</dt><dd>{}</dd></dl></section>",
+                 <strong>{title}</strong><dl><dt>Cause</dt><dd>{}</dd><dt>Solution</dt><dd>{}</dd></dl></section>",
                 marked(code.cause()),
                 marked(code.way_out()),
             )?;
@@ -77,13 +77,13 @@ fn page(title: &str, fill: impl FnOnce(&mut String) -> fmt::Result) -> String {
         "<!doctype html><html lang=\"en\"><head><meta charset=\"utf-8\"><meta name=\"viewport\" \
          content=\"width=device-width\"><title>{title}</title><style>{STYLE}</style></head><body>"
     );
-    // A string takes all that is written to it.
+    // Writing to a `String` cannot fail.
     let _ = fill(&mut out);
     out.push_str("</body></html>\n");
     out
 }
 
-/// An operation, of which the document says what `described` is.
+/// Renders an operation. `spec` is its entry in the OpenAPI document.
 fn tell(out: &mut String, operation: &Operation, described: &Value) -> fmt::Result {
     let Operation { method, path, id, summary, text, .. } = operation;
     let (path, summary) = (escaped(path), escaped(summary));
@@ -97,9 +97,9 @@ fn tell(out: &mut String, operation: &Operation, described: &Value) -> fmt::Resu
         write!(out, "<p>{}</p>", marked(text))?;
     }
     if !operation.parameters.is_empty() {
-        out.write_str("<table><tr><th>Parameter</th><th>in</th><th>form</th><th></th></tr>")?;
+        out.write_str("<table><tr><th>Parameter</th><th>In</th><th>Type</th><th></th></tr>")?;
         for (at, parameter) in operation.parameters.iter().enumerate() {
-            let needed = if parameter.is_required { "" } else { " <span class=\"muted\">(may be left out)</span>" };
+            let needed = if parameter.is_required { "" } else { " <span class=\"muted\">(optional)</span>" };
             write!(
                 out,
                 "<tr><td><code>{}</code></td><td>{}</td><td>{}</td><td>{}{needed}</td></tr>",
@@ -114,10 +114,10 @@ fn tell(out: &mut String, operation: &Operation, described: &Value) -> fmt::Resu
     if let Some(body) = &operation.body {
         let form = &described["requestBody"]["content"][body.media_type]["schema"];
         let form = if body.example.is_some() { kind(form) } else { "bytes".to_owned() };
-        let needed = if body.is_required { "" } else { " <span class=\"muted\">(may be left out)</span>" };
+        let needed = if body.is_required { "" } else { " <span class=\"muted\">(optional)</span>" };
         write!(out, "<p>Body: {form} <span class=\"muted\">{}</span>{needed}</p>", body.media_type)?;
     }
-    out.write_str("<table><tr><th>Status</th><th>Answer</th></tr>")?;
+    out.write_str("<table><tr><th>Status</th><th>Response</th></tr>")?;
     for answer in &operation.answers {
         let media_types = answer.media_types.join(", ");
         let (status, text) = (answer.status, marked(answer.text));
@@ -132,7 +132,7 @@ fn tell(out: &mut String, operation: &Operation, described: &Value) -> fmt::Resu
     write!(out, "</table><pre>{}</pre></details>", escaped(&curl(operation)))
 }
 
-/// How it is asked for on a command line.
+/// Builds an example `curl` command.
 fn curl(operation: &Operation) -> String {
     let (mut path, mut query, mut rest) = (operation.path.to_owned(), String::new(), String::new());
     for parameter in &operation.parameters {
@@ -164,7 +164,7 @@ fn anchor(name: &str) -> String {
     name.to_lowercase().replace(' ', "-")
 }
 
-/// What stands between backticks as code.
+/// Escapes the text and renders backtick spans as `<code>`.
 pub(super) fn marked(text: &str) -> String {
     let parts = escaped(text);
     let mut is_code = false;
@@ -194,7 +194,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_told_cannot_break_out_of_the_page() {
+    fn text_is_html_escaped() {
         assert_eq!(marked("`a<b` & \"c\""), "<code>a&lt;b</code> &amp; &quot;c&quot;");
         assert_eq!(marked("an `open end"), "an <code>open end</code>");
     }

@@ -1,4 +1,4 @@
-//! What the description must be whatever is in it.
+//! Consistency checks of the API description.
 
 use super::{
     document::{document, names_in_both},
@@ -8,11 +8,11 @@ use microtome_proto::Code;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What only servers are told, when they call each other.
+/// Error codes that only occur in calls between servers.
 const BETWEEN_SERVERS: &[Code] = &[Code::WrongCluster, Code::WrongAddress, Code::EncryptionNeeded];
 
 #[test]
-fn each_operation_has_an_id_and_is_told_of_once() {
+fn operations_are_unique_and_consistent() {
     let themes = themes::all();
     let operations: Vec<_> = themes.iter().flat_map(|theme| &theme.operations).collect();
     let ids: BTreeSet<_> = operations.iter().map(|operation| operation.id).collect();
@@ -26,23 +26,23 @@ fn each_operation_has_an_id_and_is_told_of_once() {
             assert!(ids.contains(link.operation), "{} leads to {}", operation.id, link.operation);
         }
         let statuses: BTreeSet<_> = operation.answers.iter().map(|answer| answer.status).collect();
-        assert_eq!(statuses.len(), operation.answers.len(), "{}: an answer is told of twice", operation.id);
+        assert_eq!(statuses.len(), operation.answers.len(), "{}: duplicate response status", operation.id);
     }
 }
 
 #[test]
-fn each_code_is_told_of_where_it_may_be_met() {
+fn each_error_code_is_listed_by_an_operation() {
     let themes = themes::all();
     let told: Vec<_> =
         themes.iter().flat_map(|theme| &theme.operations).flat_map(|operation| &operation.codes).collect();
     let missing: Vec<_> =
         Code::ALL.iter().filter(|code| !told.contains(code) && !BETWEEN_SERVERS.contains(code)).collect();
-    assert!(missing.is_empty(), "no operation tells of {missing:?}");
+    assert!(missing.is_empty(), "no operation lists {missing:?}");
 }
 
-/// A type that is sent and received has one form in both directions, or the document would tell a wrong one.
+/// The document has one schema per name, so a type must have the same schema in requests and responses.
 #[test]
-fn a_name_has_one_form() {
+fn request_and_response_schemas_agree() {
     for (name, read, written) in names_in_both(&themes::all()) {
         assert_eq!(read, written, "{name}");
     }
@@ -60,21 +60,20 @@ fn texts_are_for_users_of_the_api() {
     for reference in pages.split("href=\"#").skip(1).filter_map(|rest| rest.split('"').next()) {
         assert!(pages.contains(&format!("id=\"{reference}\"")), "#{reference} leads nowhere");
     }
-    assert!(!pages.contains("src=") && !pages.contains("@import"), "the pages need nothing from elsewhere");
+    assert!(!pages.contains("src=") && !pages.contains("@import"), "the pages must be self-contained");
 }
 
 #[test]
-fn numbers_end_where_ours_do() {
+fn integers_have_a_maximum() {
     let document = document(&themes::all(), true);
     let id = document.pointer("/paths/~1v1~1coordinators~1{id}/delete/parameters/0/schema/maximum");
     assert_eq!(id.and_then(Value::as_u64), Some(u64::MAX));
     let own = document.pointer("/components/schemas/CreateMaterial/properties/size/maximum");
-    assert_eq!(own.and_then(Value::as_u64), Some(1 << 40), "a limit of its own stays");
+    assert_eq!(own.and_then(Value::as_u64), Some(1 << 40), "an explicit limit is kept");
 }
 
-/// All that a schema refers to is there.
 #[test]
-fn references_lead_somewhere() {
+fn all_references_resolve() {
     fn references(value: &Value, found: &mut BTreeMap<String, usize>) {
         match value {
             Value::Object(fields) => fields.iter().for_each(|(name, value)| match (name.as_str(), value.as_str()) {

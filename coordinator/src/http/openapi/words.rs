@@ -1,21 +1,20 @@
-//! The words in which an operation is described: plain data, which the document and the pages are made of.
+//! Builder types for describing operations. The OpenAPI document and the HTML pages are generated from them.
 
 use microtome_proto::Code;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde_json::Value;
 
-/// Operations that belong together.
+/// A group of related operations.
 pub(super) struct Theme {
     pub(super) name: &'static str,
     pub(super) text: &'static str,
     pub(super) operations: Vec<Operation>,
 }
 
-/// Which form something has.
 pub(super) enum Form {
-    /// That of a type.
+    /// Derived from a Rust type.
     Of(fn(&mut SchemaGenerator) -> Schema),
-    /// Written down here.
+    /// A literal JSON Schema.
     Given(Value),
 }
 
@@ -25,7 +24,6 @@ impl Form {
     }
 }
 
-/// Where a parameter stands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Place {
     Path,
@@ -54,7 +52,7 @@ pub(super) struct Parameter {
 }
 
 impl Parameter {
-    /// A part of the path, with one that it could be.
+    /// A path parameter with an example value.
     pub(super) fn path(name: &'static str, text: &'static str, form: Form, example: impl Into<Value>) -> Self {
         Self { name, place: Place::Path, text, form, is_required: true, example: Some(example.into()) }
     }
@@ -76,7 +74,6 @@ impl Parameter {
     }
 }
 
-/// What a request's body is.
 pub(super) struct Body {
     pub(super) media_type: &'static str,
     pub(super) form: Form,
@@ -84,7 +81,6 @@ pub(super) struct Body {
     pub(super) example: Option<Value>,
 }
 
-/// A header of an answer.
 pub(super) struct Header {
     pub(super) name: &'static str,
     pub(super) text: &'static str,
@@ -92,25 +88,24 @@ pub(super) struct Header {
     pub(super) is_required: bool,
 }
 
-/// Where an answer leads: another operation, and where its parameters stand in the answer.
+/// An OpenAPI link: another operation, and where its parameters are found in the response.
 pub(super) struct Link {
     pub(super) name: &'static str,
     pub(super) operation: &'static str,
     pub(super) parameters: &'static [(&'static str, &'static str)],
 }
 
-/// One answer.
 pub(super) struct Answer {
     pub(super) status: u16,
     pub(super) text: &'static str,
-    /// The media types that it may have, all of one form. None where there is no body.
+    /// Possible media types, all with the same schema. Empty if there is no body.
     pub(super) media_types: &'static [&'static str],
     pub(super) form: Form,
     pub(super) headers: Vec<Header>,
     pub(super) links: Vec<Link>,
 }
 
-/// What may be asked of a server.
+/// An API operation.
 pub(super) struct Operation {
     pub(super) method: &'static str,
     pub(super) path: &'static str,
@@ -120,13 +115,13 @@ pub(super) struct Operation {
     pub(super) parameters: Vec<Parameter>,
     pub(super) body: Option<Body>,
     pub(super) answers: Vec<Answer>,
-    /// The codes of the problems that it may be answered with.
+    /// Possible error codes.
     pub(super) codes: Vec<Code>,
-    /// Whether it wants no token, also where tokens are checked.
+    /// True if no token is required even with authentication on.
     pub(super) is_open: bool,
 }
 
-/// What each request may meet that a token is checked for.
+/// Error codes that any authenticated operation can return.
 const OF_ALL: &[Code] = &[
     Code::BadRequest,
     Code::Unauthorized,
@@ -189,7 +184,7 @@ impl Operation {
         Self { text, ..self }
     }
 
-    /// It wants no token.
+    /// Marks the operation as requiring no token.
     pub(super) fn open(self) -> Self {
         Self { is_open: true, codes: vec![Code::BadRequest, Code::HeadTooLarge, Code::Internal], ..self }
     }
@@ -204,7 +199,7 @@ impl Operation {
         self.takes_json(Form::of::<T>(), true, example)
     }
 
-    /// A JSON body that may be left out.
+    /// An optional JSON body.
     pub(super) fn may_take<T: JsonSchema>(self, example: Value) -> Self {
         self.takes_json(Form::of::<T>(), false, example)
     }
@@ -221,17 +216,17 @@ impl Operation {
         Self { body: Some(body), ..self }.fails(&[Code::TooLarge, Code::TooSlow])
     }
 
-    /// An answer in JSON.
+    /// Adds a JSON response.
     pub(super) fn gives<T: JsonSchema>(self, status: u16, text: &'static str) -> Self {
         self.answer(status, text, &["application/json"], Form::of::<T>())
     }
 
-    /// An answer in one of these media types, whose form OpenAPI does not speak of.
+    /// Adds a response without a schema, in one of these media types.
     pub(super) fn gives_bytes(self, status: u16, text: &'static str, media_types: &'static [&'static str]) -> Self {
         self.answer(status, text, media_types, Form::Given(serde_json::json!({})))
     }
 
-    /// An answer without a body.
+    /// Adds a response without a body.
     pub(super) fn gives_nothing(self, status: u16, text: &'static str) -> Self {
         self.gives_bytes(status, text, &[])
     }
@@ -248,12 +243,12 @@ impl Operation {
         self
     }
 
-    /// Headers that the answer before this has always.
+    /// Adds required headers to the last response.
     pub(super) fn always(self, headers: impl IntoIterator<Item = (&'static str, &'static str, Value)>) -> Self {
         self.headers(true, headers)
     }
 
-    /// Headers that it may have.
+    /// Adds optional headers to the last response.
     pub(super) fn perhaps(self, headers: impl IntoIterator<Item = (&'static str, &'static str, Value)>) -> Self {
         self.headers(false, headers)
     }
@@ -270,7 +265,7 @@ impl Operation {
         self
     }
 
-    /// Where the answer before this leads.
+    /// Adds links to the last response.
     pub(super) fn leads(mut self, links: impl IntoIterator<Item = Link>) -> Self {
         if let Some(answer) = self.answers.last_mut() {
             answer.links.extend(links);
@@ -283,7 +278,7 @@ impl Operation {
         self
     }
 
-    /// It needs the coordinator that leads.
+    /// Adds the errors of operations that need the leader.
     pub(super) fn led(self) -> Self {
         self.fails(&[Code::NoLeader, Code::NotReady, Code::Unavailable])
     }

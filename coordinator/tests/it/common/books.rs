@@ -1,4 +1,4 @@
-//! What a coordinator finds in its folder when it starts.
+//! Builds the initial state for a coordinator.
 
 use super::{Server, alone};
 use microtome_coordinator::{
@@ -11,7 +11,7 @@ use microtome_coordinator::{
 };
 use microtome_proto::{ClusterId, Generation, MaterialId, NodeId, Timestamp, material::Terms};
 
-/// Books in which no node has been heard of for a while, as a coordinator finds them at its start.
+/// A prepared cluster state. Its nodes have not sent heartbeats.
 pub struct Books {
     view: Memory,
     at: Timestamp,
@@ -35,7 +35,7 @@ impl Books {
         outcome
     }
 
-    /// A node, and an upload to it.
+    /// Registers a node and creates an upload on it.
     pub fn write_upload(&mut self, instance: &str) -> (NodeId, MaterialId, Generation) {
         let registered = self.write(Command::RegisterNode {
             instance: instance.to_owned(),
@@ -66,7 +66,7 @@ impl Books {
         (node, material, generation)
     }
 
-    /// A coordinator that starts with them.
+    /// Starts a coordinator with this state.
     pub async fn serve(&self) -> Server {
         let root = tempfile::tempdir().unwrap();
         let config = alone(root.path().join("one"));

@@ -1,4 +1,4 @@
-//! Coordinators in this process, nodes that are a few lines of axum, and waiting with a deadline.
+//! Test helpers: in-process coordinators, fake nodes and polling with a deadline.
 
 #![allow(dead_code, clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs, unreachable_pub)]
 
@@ -27,10 +27,10 @@ use std::{
 use tokio::{sync::oneshot, task::JoinHandle};
 use tokio_util::sync::CancellationToken;
 
-/// Everything that is awaited has come by then, also on a busy machine.
+/// Generous enough for a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(240);
 
-/// Asks again and again until there is an answer.
+/// Polls until the closure returns a value.
 pub async fn eventually<T, F: Future<Output = Option<T>>>(what: &str, mut ask: impl FnMut() -> F) -> T {
     let begin = Instant::now();
     loop {
@@ -52,7 +52,7 @@ pub fn http() -> reqwest::Client {
         .unwrap()
 }
 
-/// A port that nobody uses, outside the range from which the system takes ports for connections.
+/// Returns an unused port outside the ephemeral range.
 pub fn free_port() -> u16 {
     loop {
         let port = rand::random_range(20_000..32_000);
@@ -72,13 +72,13 @@ pub struct Server {
     pub config: Config,
     pub url: String,
     pub tuning: Tuning,
-    /// Where its folder lies, if that is its own.
+    /// The temporary folder, if this server owns one.
     root: Option<tempfile::TempDir>,
     running: Option<(CancellationToken, JoinHandle<Result<(), CoordinatorError>>)>,
 }
 
 impl Server {
-    /// One by itself, in a folder of its own, which leads.
+    /// Starts a single coordinator in a temporary folder and waits until it is ready.
     pub async fn alone() -> Self {
         let root = tempfile::tempdir().unwrap();
         Self::of_its_own(alone(root.path().join("one")), root).await
@@ -119,10 +119,10 @@ impl Server {
         }
     }
 
-    /// The end of a coordinator that stops by itself.
+    /// Waits for the coordinator to fail and returns the error.
     pub async fn ended(&mut self) -> CoordinatorError {
         let (_, task) = self.running.take().unwrap();
-        tokio::time::timeout(PATIENCE, task).await.expect("it goes on").unwrap().unwrap_err()
+        tokio::time::timeout(PATIENCE, task).await.expect("the coordinator is still running").unwrap().unwrap_err()
     }
 
     pub fn is_running(&self) -> bool {
@@ -148,7 +148,7 @@ impl Server {
         read(send(self.as_server(http().get(format!("{}{path}", self.url)))).await, StatusCode::OK).await
     }
 
-    /// The same request from another server of the cluster, where tokens are checked.
+    /// Adds a server token if authentication is on.
     pub fn as_server(&self, request: RequestBuilder) -> RequestBuilder {
         match self.config.auth.signer().unwrap() {
             Some(signer) => request.bearer_auth(signer.sign(&Claims::new("node", Role::Server, now_s(), 600)).unwrap()),
@@ -157,8 +157,7 @@ impl Server {
     }
 }
 
-/// Sends a request as a patient client does: where the answer is that it may come again (503), it does. A leader that
-/// was not heard for a moment is elected anew, or asks the others first whether it still leads.
+/// Sends a request and retries on 503, which can occur during an election or a leadership check.
 pub async fn send(request: RequestBuilder) -> Response {
     eventually("an answer", || async {
         let answer = request.try_clone().unwrap().send().await.unwrap();
@@ -205,9 +204,9 @@ impl Cluster {
         cluster
     }
 
-    /// The position of the one that leads.
+    /// Returns the leader's index in `servers`.
     pub async fn leader(&self) -> usize {
-        eventually("one that leads", || async {
+        eventually("a leader", || async {
             for (index, server) in self.servers.iter().enumerate().filter(|(_, server)| server.is_running()) {
                 if server.metric("raft_is_leader").await == Some(1) {
                     return Some(index);
@@ -224,7 +223,7 @@ impl Cluster {
         others.map(|(_, server)| server).next().unwrap()
     }
 
-    /// Waits until all that run have applied the same entries, more than `least`.
+    /// Waits until all running coordinators have applied the same index, greater than `least`.
     pub async fn level(&self, least: u64) {
         eventually("all at the same entry", || async {
             let mut applied = Vec::new();
@@ -264,8 +263,8 @@ pub fn configs(root: &Path, count: u64, change: impl Fn(&mut Config)) -> Vec<Con
         .collect()
 }
 
-/// One coordinator by itself, on a port of the system's choice. Nodes of tests beat when the test wants it: silence means
-/// nothing here.
+/// Configures a single coordinator on an ephemeral port. Timeouts are long because fake nodes only send heartbeats on
+/// demand.
 pub fn alone(data_dir: PathBuf) -> Config {
     Config {
         listen: "127.0.0.1:0".to_owned(),
@@ -282,14 +281,14 @@ pub async fn tell<T: DeserializeOwned>(coordinator: &Server, path: &str, body: &
     read(send(request.json(body)).await, StatusCode::OK).await
 }
 
-/// Asks for a new material.
+/// Sends a request to create a material.
 pub async fn create(coordinator: &Server, name: &str, key: &str) -> Response {
     let wanted = json!({ "name": name, "size": 1000 });
     let request = http().post(format!("{}/v1/materials", coordinator.url)).json(&wanted);
     request.header("idempotency-key", key).send().await.unwrap()
 }
 
-/// A new material. As a client does, it asks again under the same key where the answer is that it may.
+/// Creates a material, retrying on 503 with the same idempotency key.
 pub async fn created(coordinator: &Server, name: &str, key: &str) -> Material {
     eventually("a new material", || async {
         let answer = create(coordinator, name, key).await;
@@ -302,7 +301,7 @@ pub async fn created(coordinator: &Server, name: &str, key: &str) -> Material {
     .await
 }
 
-/// A new material, whose upload goes to `node`: it beats until it is heard, also by a leader that has just begun.
+/// Creates a material on `node`, sending heartbeats until the current leader knows the node.
 pub async fn created_on(node: &FakeNode, coordinator: &Server, name: &str, key: &str) -> Material {
     eventually("a new material", || async {
         node.beat(coordinator).await;
@@ -313,7 +312,7 @@ pub async fn created_on(node: &FakeNode, coordinator: &Server, name: &str, key: 
     created(coordinator, name, key).await
 }
 
-/// A material with one copy, on `node`.
+/// Creates a material with one verified replica on `node`.
 pub async fn ready(coordinator: &Server, node: &FakeNode, name: &str) -> Material {
     let material: Material = created_on(node, coordinator, name, name).await;
     let generation = material.replicas[0].generation;

@@ -1,4 +1,4 @@
-//! A node that is a few lines of axum.
+//! A minimal fake storage node.
 
 use super::{PATIENCE, Server, eventually, http, send, tell};
 use axum::{
@@ -27,16 +27,16 @@ use std::{
 };
 use tokio::{sync::watch, task::JoinHandle, time::timeout};
 
-/// A node that reserves as it is told and heartbeats when it is told.
+/// A node with scripted reservation responses that sends heartbeats on demand.
 pub struct FakeNode {
     pub id: NodeId,
     pub url: String,
     pub instance: String,
     pub reserved: Arc<Mutex<Vec<Reserve>>>,
     held: Mutex<BTreeMap<MaterialId, Held>>,
-    /// Copies that the cluster does not know, in the order of their materials.
+    /// Unknown replicas, sorted by material id.
     pub unknown: Arc<Mutex<Vec<UnknownCopy>>>,
-    /// How often it was asked for a page of them.
+    /// Number of requests for a page of unknown replicas.
     pub pages_asked: Arc<AtomicUsize>,
     prompts: watch::Sender<usize>,
     answer: Arc<Mutex<Result<StatusCode, Problem>>>,
@@ -50,7 +50,7 @@ impl Drop for FakeNode {
 }
 
 impl FakeNode {
-    /// Starts it, and makes it known to `coordinator`, whose protocol it speaks.
+    /// Starts a node and registers it with the coordinator's protocol version.
     pub async fn join(coordinator: &Server, name: &str) -> Self {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
@@ -97,35 +97,34 @@ impl FakeNode {
         node
     }
 
-    /// What it says to reservations from now on.
+    /// Sets the response to reservations.
     pub fn answer(&self, status: StatusCode) {
         *self.answer.lock().unwrap() = Ok(status);
     }
 
-    /// It refuses reservations from now on.
+    /// Rejects reservations from now on.
     pub fn refuse(&self, code: Code) {
         *self.answer.lock().unwrap() = Err(Problem::new(code, "as the test wants it"));
     }
 
-    /// It does not answer any more.
+    /// Stops the node's server.
     pub async fn go_away(&mut self) {
         self.server.abort();
         (&mut self.server).await.unwrap_err();
     }
 
-    /// Waits until it was told once more than so many times that there is something for it to do; how often it was.
+    /// Waits for more than `before` order notifications and returns their count.
     pub async fn prompted(&self, before: usize) -> usize {
         let mut prompts = self.prompts.subscribe();
         let told = timeout(PATIENCE, prompts.wait_for(|prompts| *prompts > before)).await;
         *told.expect("no call that orders are due").unwrap()
     }
 
-    /// Begins to count what it holds.
     pub async fn begin_inventory(&self, coordinator: &Server) -> Counting {
         tell(coordinator, &format!("/internal/v1/nodes/{}/inventory/begin", self.id), &()).await
     }
 
-    /// Tells all that it holds.
+    /// Reports the full inventory.
     async fn inventory(&self, coordinator: &Server) {
         let held = self.held.lock().unwrap().clone();
         let reserved = self.reserved.lock().unwrap().clone().into_iter();
@@ -155,7 +154,7 @@ impl FakeNode {
         answer
     }
 
-    /// Beats until it gets such an order, and so do others.
+    /// Sends heartbeats, also for `others`, until a matching order arrives.
     async fn ordered(
         &self,
         coordinator: &Server,
@@ -172,7 +171,7 @@ impl FakeNode {
         .await
     }
 
-    /// Beats until it is told to make a copy.
+    /// Sends heartbeats until a clone order arrives.
     pub async fn ordered_copy(&self, coordinator: &Server) -> (MaterialId, Generation) {
         let is_copy = |order: &Order| matches!(order, Order::Copy { .. });
         match self.ordered(coordinator, "an order to copy", &[], is_copy).await {
@@ -181,7 +180,7 @@ impl FakeNode {
         }
     }
 
-    /// Beats, as others do, until it is told to free a copy, and says that it did; of which material.
+    /// Waits for a delete order, reports it as done and returns the material id.
     pub async fn frees(&self, coordinator: &Server, others: &[&FakeNode]) -> MaterialId {
         let is_drop = |order: &Order| matches!(order, Order::Drop { .. });
         match self.ordered(coordinator, "an order to free", others, is_drop).await {
@@ -193,13 +192,13 @@ impl FakeNode {
         }
     }
 
-    /// Tells that it has nothing of a copy any more.
+    /// Reports a replica as deleted.
     async fn dropped(&self, coordinator: &Server, material: &MaterialId, generation: Generation) {
         self.held.lock().unwrap().remove(material);
         self.replica(coordinator, material, &json!({ "report": "dropped", "generation": generation })).await;
     }
 
-    /// Tells that a copy is whole.
+    /// Reports a replica as verified.
     pub async fn verified(&self, coordinator: &Server, material: &MaterialId, generation: Generation, size: u64) {
         let blake3 = "ab".repeat(32);
         let report = json!({ "report": "verified", "generation": generation, "size": size, "blake3": blake3 });
@@ -222,7 +221,7 @@ fn page_of(copies: &[UnknownCopy], page: &PageAfter) -> UnknownCopies {
     UnknownCopies { copies, last: rest.next().is_none() }
 }
 
-/// What a node tells of itself that has much room.
+/// A node report with plenty of free space.
 pub fn report() -> NodeReport {
     NodeReport {
         disk_total: 1 << 40,

@@ -17,12 +17,12 @@ use serde_json::json;
 pub(super) fn theme() -> Theme {
     Theme {
         name: "Logging in",
-        text: "Who asks: a user of the cluster's own logs in with a password, and everybody may ask what they may. A cluster \
-               that checks no tokens has nobody to log in: `conflict`.",
+        text: "Authentication. Local users log in with a password, and any caller can look up their own permissions. \
+             If authentication is off, logging in returns `conflict`.",
         operations: vec![
             login(),
             refresh(),
-            Operation::get("/v1/register", "showRegistration", "Tells how people get an account")
+            Operation::get("/v1/register", "showRegistration", "Shows the registration settings")
                 .open()
                 .gives::<Registration>(200, "Who may register.")
                 .led(),
@@ -30,20 +30,20 @@ pub(super) fn theme() -> Theme {
             register_by_mail(),
             forgotten(),
             reset(),
-            Operation::post("/v1/logout", "logout", "Ends the login that the token comes from")
-                .gives_nothing(204, "Its tokens count no more.")
+            Operation::post("/v1/logout", "logout", "Ends the current session")
+                .gives_nothing(204, "The session's tokens are revoked.")
                 .led()
                 .fails(&[Code::NotFound, Code::Conflict]),
-            Operation::get("/v1/me", "showMe", "Tells who asks, and what they may").gives::<Me>(200, "Who asks.").led(),
-            Operation::patch("/v1/me", "updateMe", "Changes the asker's display name or e-mail address")
-                .text("A change of the address needs the present password.")
+            Operation::get("/v1/me", "showMe", "Shows the caller and their permissions").gives::<Me>(200, "The caller.").led(),
+            Operation::patch("/v1/me", "updateMe", "Changes the caller's display name or e-mail address")
+                .text("Changing the address requires the current password.")
                 .takes::<PatchMe>(json!({ "display_name": "Ada Lovelace" }))
-                .gives::<User>(200, "The user as they are now.")
+                .gives::<User>(200, "The updated user.")
                 .led()
                 .fails(&[Code::WrongLogin, Code::NotFound, Code::Conflict]),
             change_password(),
             revoke(),
-            Operation::get("/v1/audit", "listAudit", "Lists who did what, the newest first")
+            Operation::get("/v1/audit", "listAudit", "Lists the audit log, newest first")
                 .text("For administrators of the cluster. The last 100,000 entries are kept.")
                 .with(page())
                 .gives::<Page<AuditEntry>>(200, "A page.")
@@ -54,9 +54,9 @@ pub(super) fn theme() -> Theme {
 }
 
 fn login() -> Operation {
-    let text = "Who is not there, or shut out, is answered as who has mistyped. After ten wrong passwords for a name within a \
-                quarter of an hour, or a hundred from an address, the next ones are not looked at: `too_many_requests`.";
-    Operation::post("/v1/login", "login", "Takes a name and a password for tokens")
+    let text = "Unknown and disabled users get the same response as a wrong password. After 10 failures for a name within \
+         15 minutes, or 100 from an address, further attempts return `too_many_requests`.";
+    Operation::post("/v1/login", "login", "Exchanges a name and password for tokens")
         .text(text)
         .open()
         .takes::<Login>(json!({ "name": "ada", "password": "a long passphrase" }))
@@ -66,29 +66,30 @@ fn login() -> Operation {
 }
 
 fn refresh() -> Operation {
-    let text = "Each refresh token is good for one refresh, and once more within 30 seconds for who never got the answer. One \
-                that comes later once more ends the login: somebody may have a copy of it.";
-    Operation::post("/v1/login/refresh", "refreshLogin", "Takes a refresh token for the next tokens")
+    let text = "A refresh token can be used once, and once more within 30 seconds in case the response was lost. Any later \
+         reuse ends the session, because the token may have been stolen.";
+    Operation::post("/v1/login/refresh", "refreshLogin", "Exchanges a refresh token for new tokens")
         .text(text)
         .open()
         .takes::<Refresh>(json!({ "refresh_token": "s-0123456789.0123456789" }))
-        .gives::<LoggedIn>(200, "The next tokens.")
+        .gives::<LoggedIn>(200, "The new tokens.")
         .led()
         .fails(&[Code::Unauthorized, Code::WrongLogin, Code::TokenRevoked, Code::Conflict, Code::TooManyRequests])
 }
 
 fn register() -> Operation {
-    let text = "Needs the token of an invitation, or of the link that `POST /v1/register/mail` sends, unless everybody may \
-                register. Without a token the answer is the same whether the name is free: log in to find out.";
-    Operation::post("/v1/register", "register", "Makes the caller's own account")
+    let text = "Unless registration is open, this requires the token from an invitation or from the link sent by `POST \
+         /v1/register/mail`. Without a token, the response does not reveal whether the name was free: log in to find \
+         out.";
+    Operation::post("/v1/register", "register", "Creates the caller's own account")
         .text(text)
         .open()
         .takes::<Register>(
             json!({ "name": "ada", "password": "a long passphrase", "token": "i-0123456789.0123456789" }),
         )
-        .gives::<User>(201, "The user, where a token came along.")
+        .gives::<User>(201, "The new user, if the request had a token.")
         .always([location("The user.")])
-        .gives_nothing(202, "The account is there, if the name was free.")
+        .gives_nothing(202, "The account was created if the name was free.")
         .led()
         .fails(&[
             Code::Unauthorized,
@@ -101,8 +102,8 @@ fn register() -> Operation {
 }
 
 fn register_by_mail() -> Operation {
-    let text = "For addresses in the domains that the operator allows. The answer is the same whether there is an account with \
-                this address. The link is valid for a day, and for one account.";
+    let text = "For addresses in the domains that the operator allows. The response does not reveal whether the address has \
+         an account. The link is valid for one day and one account.";
     Operation::post("/v1/register/mail", "registerByMail", "Sends a link to register with an e-mail address")
         .text(text)
         .open()
@@ -113,8 +114,8 @@ fn register_by_mail() -> Operation {
 }
 
 fn forgotten() -> Operation {
-    let text = "It goes to the e-mail address of the account, where there is one. The answer is the same whether there is such \
-                an account. The link is valid for an hour, and once.";
+    let text = "The link is sent to the account's e-mail address, if it has one. The response does not reveal whether the \
+         account exists. The link is valid for one hour and one use.";
     Operation::post("/v1/login/forgotten", "forgottenPassword", "Sends a link to set a new password")
         .text(text)
         .open()
@@ -125,33 +126,33 @@ fn forgotten() -> Operation {
 }
 
 fn reset() -> Operation {
-    Operation::post("/v1/login/reset", "resetPassword", "Sets a new password by the token of a link")
+    Operation::post("/v1/login/reset", "resetPassword", "Sets a new password using a reset token")
         .text("All sessions of the user end.")
         .open()
         .takes::<ResetPassword>(
             json!({ "token": "eyJhbGciOiJIUzI1NiJ9.e30.c2lnbmF0dXJl", "password": "a new passphrase" }),
         )
-        .gives_nothing(204, "The new password counts.")
+        .gives_nothing(204, "The password was changed.")
         .led()
         .fails(&[Code::Unauthorized, Code::TokenExpired, Code::TokenRevoked, Code::Conflict, Code::TooManyRequests])
 }
 
 fn change_password() -> Operation {
-    Operation::put("/v1/me/password", "changePassword", "Changes the asker's password")
-        .text("All other sessions of the user end with it.")
+    Operation::put("/v1/me/password", "changePassword", "Changes the caller's password")
+        .text("Ends all other sessions of the user.")
         .takes::<ChangePassword>(json!({ "old": "a long passphrase", "new": "another long passphrase" }))
-        .gives_nothing(204, "It is changed.")
+        .gives_nothing(204, "The password was changed.")
         .led()
         .fails(&[Code::WrongLogin, Code::NotFound, Code::Conflict])
 }
 
 fn revoke() -> Operation {
-    let text = "It counts no more, at coordinators at once and at nodes from their next heartbeat on. Everybody takes back \
-                their own tokens, administrators of the cluster those of others too.";
-    Operation::post("/v1/tokens/revoke", "revokeToken", "Takes a token back")
+    let text = "Takes effect on coordinators immediately, and on nodes with their next heartbeat. Users can revoke their \
+         own tokens, and cluster administrators those of others too.";
+    Operation::post("/v1/tokens/revoke", "revokeToken", "Revokes a token")
         .text(text)
         .takes::<Revoke>(json!({ "token": "eyJhbGciOiJIUzI1NiJ9.e30.c2lnbmF0dXJl" }))
-        .gives_nothing(204, "It counts no more, or had ended before.")
+        .gives_nothing(204, "The token is revoked or had already expired.")
         .led()
         .fails(&[Code::Conflict, Code::TooManyRequests])
 }

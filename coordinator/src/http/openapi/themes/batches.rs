@@ -23,10 +23,10 @@ fn schedule() -> Parameter {
 pub(super) fn theme() -> Theme {
     Theme {
         name: "Batches",
-        text: "One pipeline over many materials: a run for each. What was done before is not done again.",
+        text: "Runs one pipeline over many materials, with one run each. Work that is already done is skipped.",
         operations: vec![
-            Operation::get("/v1/batches", "listBatches", "Lists the asker's batches, a page at a time")
-                .text("All batches, to administrators of the cluster.")
+            Operation::get("/v1/batches", "listBatches", "Lists the caller's batches, a page at a time")
+                .text("Cluster administrators see all batches.")
                 .with(page())
                 .gives::<Page<Batch>>(200, "A page.")
                 .leads([next("listBatches")])
@@ -34,7 +34,7 @@ pub(super) fn theme() -> Theme {
             Operation::post("/v1/batches", "createBatch", "Submits a batch")
                 .with([idempotency_key()])
                 .takes::<CreateBatch>(json!({ "pipeline": "tissue", "inputs": ["m-0123456789"] }))
-                .gives::<Batch>(201, "Its runs wait for nodes.")
+                .gives::<Batch>(201, "The batch, with its runs queued.")
                 .always([location("The batch.")])
                 .leads([link("show", "showBatch"), link("runs", "listBatchRuns"), link("cancel", "cancelBatch")])
                 .led()
@@ -46,21 +46,21 @@ pub(super) fn theme() -> Theme {
                     Code::TooManyRequests,
                     Code::Upgrading,
                 ]),
-            Operation::get("/v1/batches/{id}", "showBatch", "Shows a batch, and what failed of it")
+            Operation::get("/v1/batches/{id}", "showBatch", "Shows a batch and its failures")
                 .with([batch()])
                 .gives::<Batch>(200, "The batch.")
                 .led()
                 .fails(&[Code::NotFound]),
             Operation::get("/v1/batches/{id}/runs", "listBatchRuns", "Lists a batch's runs, a page at a time")
-                .text("Also those of earlier batches that left it nothing to do.")
+                .text("Includes runs of earlier batches whose results were reused.")
                 .with([batch()])
                 .with(page())
                 .gives::<Page<Run>>(200, "A page.")
                 .led()
                 .fails(&[Code::NotFound]),
-            Operation::post("/v1/batches/{id}/cancel", "cancelBatch", "Ends a batch and its runs")
+            Operation::post("/v1/batches/{id}/cancel", "cancelBatch", "Cancels a batch and its runs")
                 .with([batch()])
-                .gives::<Batch>(200, "The batch as it is now.")
+                .gives::<Batch>(200, "The updated batch.")
                 .led()
                 .fails(&[Code::NotFound, Code::Conflict, Code::Upgrading]),
         ],
@@ -70,13 +70,13 @@ pub(super) fn theme() -> Theme {
 pub(super) fn schedules() -> Theme {
     Theme {
         name: "Schedules",
-        text: "Batches that begin by the calendar, in UTC: each time once, whichever coordinator leads.",
+        text: "Batches that start on a schedule, in UTC. Each occurrence fires once, even if the leader changes.",
         operations: vec![
-            Operation::get("/v1/schedules", "listSchedules", "Lists the asker's schedules")
-                .text("All schedules, to administrators of the cluster.")
-                .gives::<Page<Schedule>>(200, "All of them.")
+            Operation::get("/v1/schedules", "listSchedules", "Lists the caller's schedules")
+                .text("Cluster administrators see all schedules.")
+                .gives::<Page<Schedule>>(200, "The schedules.")
                 .led(),
-            Operation::post("/v1/schedules", "createSchedule", "Makes a schedule")
+            Operation::post("/v1/schedules", "createSchedule", "Creates a schedule")
                 .with([idempotency_key()])
                 .takes::<CreateSchedule>(json!({
                     "name": "nightly", "cron": "30 2 * * *",
@@ -92,21 +92,21 @@ pub(super) fn schedules() -> Theme {
                 .gives::<Schedule>(200, "The schedule.")
                 .led()
                 .fails(&[Code::NotFound]),
-            Operation::patch("/v1/schedules/{id}", "updateSchedule", "Has a schedule begin things by itself, or not")
+            Operation::patch("/v1/schedules/{id}", "updateSchedule", "Enables or disables a schedule")
                 .with([schedule()])
                 .takes::<PatchSchedule>(json!({ "enabled": false }))
-                .gives::<Schedule>(200, "The schedule as it is now.")
+                .gives::<Schedule>(200, "The updated schedule.")
                 .led()
                 .fails(&[Code::NotFound, Code::Upgrading]),
             Operation::delete("/v1/schedules/{id}", "deleteSchedule", "Deletes a schedule")
-                .text("What it has begun goes on.")
+                .text("Batches that it has started keep running.")
                 .with([schedule()])
-                .gives_nothing(204, "It is gone.")
+                .gives_nothing(204, "The schedule was deleted.")
                 .led()
                 .fails(&[Code::NotFound, Code::Upgrading]),
-            Operation::post("/v1/schedules/{id}/run", "runSchedule", "Begins a schedule's batch now")
+            Operation::post("/v1/schedules/{id}/run", "runSchedule", "Starts a schedule's batch now")
                 .with([schedule()])
-                .gives::<Schedule>(200, "The schedule, with what it has begun.")
+                .gives::<Schedule>(200, "The schedule, with the batch that it started.")
                 .led()
                 .fails(&[Code::NotFound, Code::Conflict, Code::Gone, Code::BadRun, Code::Upgrading]),
         ],

@@ -16,37 +16,38 @@ pub(super) fn theme() -> Theme {
         name: "Cluster",
         text: "The cluster as a whole, its coordinators, and the balance between its nodes.",
         operations: vec![
-            Operation::get("/v1/cluster", "showCluster", "Shows the cluster, and what is being made whole")
+            Operation::get("/v1/cluster", "showCluster", "Shows the cluster and its repair status")
                 .gives::<Cluster>(200, "The cluster.")
                 .led(),
-            Operation::get("/v1/cluster/backup", "backUpCluster", "Gives a backup of the cluster state")
+            Operation::get("/v1/cluster/backup", "backUpCluster", "Returns a backup of the cluster state")
                 .text(
-                    "One file with users, teams, spaces and all else that the coordinators keep, and with password hashes. Its \
-                     end is a hash over all of it: `microtome restore` takes it only whole. The nodes' files are not in it.",
+                    "One file with users, teams, spaces and the rest of the cluster state, including password \
+                     hashes. It ends with a hash, so `microtome restore` rejects incomplete files. It does not \
+                     contain the files on the nodes.",
                 )
                 .gives_bytes(200, "The backup.", &["application/octet-stream"])
                 .led(),
-            Operation::post("/v1/cluster/rebalance", "rebalance", "Moves copies until nodes are equally full")
-                .text("It ends by itself.")
+            Operation::post("/v1/cluster/rebalance", "rebalance", "Moves replicas until nodes are equally full")
+                .text("Rebalancing stops automatically when it is done.")
                 .with([dry_run()])
-                .gives::<Rebalanced>(200, "What is moved, or would be.")
+                .gives::<Rebalanced>(200, "The planned moves.")
                 .led(),
-            Operation::delete("/v1/cluster/rebalance", "leaveAsItIs", "Moves no more copies for the balance's sake")
-                .gives_nothing(204, "What was moved already stays where it is.")
+            Operation::delete("/v1/cluster/rebalance", "leaveAsItIs", "Cancels rebalancing")
+                .gives_nothing(204, "Cancelled. Completed moves are not undone.")
                 .led(),
             Operation::post(
                 "/v1/coordinators",
                 "addCoordinator",
-                "Takes in a coordinator that runs with an empty folder",
+                "Adds a running coordinator that has an empty data folder",
             )
             .with([dry_run()])
             .takes::<AddCoordinator>(json!({ "id": 4, "url": "http://10.0.0.4:7400" }))
-            .gives::<Vec<Coordinator>>(200, "All coordinators afterwards.")
+            .gives::<Vec<Coordinator>>(200, "The new list of coordinators.")
             .led()
             .fails(&[Code::Conflict, Code::VersionGap]),
-            Operation::delete("/v1/coordinators/{id}", "removeCoordinator", "Takes a coordinator out of the cluster")
+            Operation::delete("/v1/coordinators/{id}", "removeCoordinator", "Removes a coordinator from the cluster")
                 .with([coordinator(), dry_run()])
-                .gives::<Vec<Coordinator>>(200, "The others.")
+                .gives::<Vec<Coordinator>>(200, "The remaining coordinators.")
                 .led()
                 .fails(&[Code::NotFound, Code::Conflict]),
         ],

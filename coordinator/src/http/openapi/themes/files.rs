@@ -1,4 +1,4 @@
-//! A material's original, and what a slide says of itself.
+//! Original files and slide metadata.
 
 use crate::http::openapi::{
     common::{count, material, text},
@@ -7,7 +7,7 @@ use crate::http::openapi::{
 use microtome_proto::{Code, slide::SlideInfo};
 use serde_json::json;
 
-/// Why a file is not read as a slide.
+/// Errors of operations that read a file as a slide.
 pub(super) const NO_SLIDE: &[Code] = &[
     Code::OutsideSlide,
     Code::TooLarge,
@@ -21,61 +21,61 @@ pub(super) const NO_SLIDE: &[Code] = &[
 pub(super) fn theme() -> Theme {
     Theme {
         name: "Files and slides",
-        text: "The original as it was sent, and what the slide in it says of itself.",
+        text: "The original file as uploaded, and the metadata of the slide in it.",
         operations: vec![
             file(),
             head(),
             slide("/v1/materials/{id}/slide", "getSlide", "Describes the slide in a material"),
-            slide("/tiles/{id}/tiles.json", "getTilesDescription", "The same description, beside the tiles"),
+            slide("/tiles/{id}/tiles.json", "getTilesDescription", "Returns the same description under the tile path"),
             icc_profile(),
             associated(),
         ],
     }
 }
 
-/// How the bytes of a file are told.
+/// Adds range and conditional requests.
 fn with_ranges(operation: Operation) -> Operation {
     operation
         .tagged()
         .with([
-            Parameter::header("Range", "The part that is wanted, `bytes=FIRST-LAST`.", Form::Given(text()))
+            Parameter::header("Range", "The requested range, `bytes=FIRST-LAST`.", Form::Given(text()))
                 .example("bytes=0-1023"),
-            Parameter::header("If-Range", "The `ETag` of what the part is to be of.", Form::Given(text())),
+            Parameter::header("If-Range", "The range applies only if this `ETag` matches.", Form::Given(text())),
         ])
         .on_nodes()
         .fails(&[Code::RangeNotSatisfiable])
 }
 
 fn file() -> Operation {
-    let operation = Operation::get("/v1/materials/{id}/file", "getFile", "Gives the original, whole or in part")
+    let operation = Operation::get("/v1/materials/{id}/file", "getFile", "Downloads the original file or a range of it")
         .text(
-            "PDF files, pictures and plain text are shown in a browser, in a sandbox; all others, and those asked for with \
-             `download=true`, are saved.",
+            "Browsers display PDF files, images and plain text in a sandbox. They save all other files, and any file \
+             requested with `download=true`.",
         )
         .with([
             material(),
             Parameter::query(
                 "download",
-                "Whether a browser saves it rather than show it.",
+                "Whether browsers should save the file instead of displaying it.",
                 Form::Given(json!({ "type": "boolean", "default": false })),
             ),
         ])
-        .gives_bytes(206, "The part that is asked for.", &["*/*"])
-        .always([("Content-Range", "Which bytes of how many.", text())])
-        .gives_bytes(200, "All of it.", &["*/*"])
+        .gives_bytes(206, "The requested range.", &["*/*"])
+        .always([("Content-Range", "The range and the total size.", text())])
+        .gives_bytes(200, "The entire file.", &["*/*"])
         .always([
-            ("Content-Disposition", "Its name.", text()),
-            ("Accept-Ranges", "Parts are given.", json!({ "const": "bytes" })),
+            ("Content-Disposition", "The file name.", text()),
+            ("Accept-Ranges", "Range requests are supported.", json!({ "const": "bytes" })),
             ("Last-Modified", "When the material was created.", text()),
         ]);
     with_ranges(operation)
 }
 
 fn head() -> Operation {
-    let operation = Operation::head("/v1/materials/{id}/file", "headFile", "Tells the original's length and ETag")
+    let operation = Operation::head("/v1/materials/{id}/file", "headFile", "Returns the original's length and ETag")
         .with([material()])
-        .gives_nothing(200, "What GET would tell.")
-        .always([("Content-Length", "Its length in bytes.", count())]);
+        .gives_nothing(200, "The same headers as for GET.")
+        .always([("Content-Length", "File size in bytes.", count())]);
     with_ranges(operation)
 }
 
@@ -88,9 +88,9 @@ fn slide(path: &'static str, id: &'static str, summary: &'static str) -> Operati
 }
 
 fn icc_profile() -> Operation {
-    Operation::get("/v1/materials/{id}/icc", "getIccProfile", "Gives the slide's ICC profile")
+    Operation::get("/v1/materials/{id}/icc", "getIccProfile", "Returns the slide's ICC profile")
         .with([material()])
-        .gives_bytes(200, "The profile as the file has it.", &["application/vnd.iccprofile"])
+        .gives_bytes(200, "The profile as stored in the file.", &["application/vnd.iccprofile"])
         .tagged()
         .on_nodes()
         .fails(NO_SLIDE)
@@ -100,7 +100,7 @@ fn icc_profile() -> Operation {
 fn associated() -> Operation {
     let name = json!({ "type": "string", "minLength": 1 });
     let text = "A suffix (`label.png`) or `Accept` chooses between JPEG and PNG.";
-    Operation::get("/v1/materials/{id}/associated/{name}", "getAssociated", "Gives an associated image")
+    Operation::get("/v1/materials/{id}/associated/{name}", "getAssociated", "Returns an associated image")
         .text(text)
         .with([
             material(),

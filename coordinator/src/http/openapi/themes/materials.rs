@@ -15,19 +15,19 @@ use serde_json::json;
 pub(super) fn theme() -> Theme {
     Theme {
         name: "Materials",
-        text: "The stored files: what there is, where its copies are, and how many are wanted.",
+        text: "Stored files, their replicas and their desired replica counts.",
         operations: vec![list(), create(), show(), update(), delete(), token()],
     }
 }
 
 fn list() -> Operation {
     Operation::get("/v1/materials", "listMaterials", "Lists materials, a page at a time")
-        .text("Those that the asker may read.")
+        .text("Only includes materials that the caller may read.")
         .with([
-            super::spaces::in_space("Those of this space alone."),
+            super::spaces::in_space("Filters by space."),
             Parameter::query(
                 "where",
-                "Those whose metadata has this value: `batch=2412`. Several conditions must all hold.",
+                "Filters by metadata, e.g. `batch=2412`. If repeated, all conditions must match.",
                 Form::Given(json!({ "type": "array", "items": { "type": "string", "pattern": "^[^=]+=" } })),
             ),
         ])
@@ -38,17 +38,17 @@ fn list() -> Operation {
 }
 
 fn create() -> Operation {
-    let text = "Reserves room on a node and tells in `upload_url` where to send the bytes, by tus. Where the bytes are \
-                known to be there already, nothing is to be sent.";
-    Operation::post("/v1/materials", "createMaterial", "Makes a material, whose bytes follow")
+    let text = "Reserves space on a node and returns a tus URL in `upload_url`. No upload is needed if the content is \
+         already stored.";
+    Operation::post("/v1/materials", "createMaterial", "Creates a material for upload")
         .text(text)
         .with([idempotency_key()])
         .with(conditions())
         .takes::<CreateMaterial>(json!({ "name": "slide.svs", "size": 0, "media_type": "image/tiff" }))
-        .gives::<Material>(201, "It is made.")
+        .gives::<Material>(201, "The new material.")
         .always([location("The material.")])
         .leads(links())
-        .gives::<Material>(200, "It was there already: the same was made under this key, or it has the same bytes.")
+        .gives::<Material>(200, "An existing material with the same idempotency key or the same content.")
         .always([location("The material.")])
         .led()
         .fails(&[
@@ -76,7 +76,7 @@ fn links() -> [Link; 6] {
 }
 
 fn show() -> Operation {
-    Operation::get("/v1/materials/{id}", "showMaterial", "Shows a material and its copies")
+    Operation::get("/v1/materials/{id}", "showMaterial", "Shows a material and its replicas")
         .with([material()])
         .gives::<Material>(200, "The material.")
         .led()
@@ -84,28 +84,28 @@ fn show() -> Operation {
 }
 
 fn update() -> Operation {
-    Operation::patch("/v1/materials/{id}", "updateMaterial", "Changes a material's name, copies or life")
-        .text("What is left out stays. Copies are made or freed after the answer.")
+    Operation::patch("/v1/materials/{id}", "updateMaterial", "Changes a material's name, replica count or expiry")
+        .text("Omitted fields are unchanged. Replicas are created or deleted in the background.")
         .with([material()])
         .takes::<PatchMaterial>(json!({ "population": 2 }))
-        .gives::<Material>(200, "The material as it is now.")
+        .gives::<Material>(200, "The updated material.")
         .led()
         .fails(&[Code::NotFound, Code::Conflict, Code::Gone])
 }
 
 fn delete() -> Operation {
     Operation::delete("/v1/materials/{id}", "deleteMaterial", "Deletes a material")
-        .text("Its bytes are freed on every node after the answer, also on those that are away just now.")
+        .text("Replicas are deleted in the background, including those on nodes that are currently offline.")
         .with([material()])
-        .gives_nothing(202, "It is deleted.")
+        .gives_nothing(202, "The material was deleted.")
         .led()
         .fails(&[Code::NotFound, Code::Conflict, Code::Gone])
 }
 
 fn token() -> Operation {
-    let text = "A token that reads this material and nothing else, for addresses that others may see. A cluster that \
-                checks no tokens makes none: `conflict`.";
-    Operation::post("/v1/materials/{id}/tokens", "createMaterialToken", "Makes a short-lived token for one material")
+    let text = "The token can only read this material, so it is suitable for URLs that others may see. Returns `conflict` \
+         if authentication is off.";
+    Operation::post("/v1/materials/{id}/tokens", "createMaterialToken", "Creates a short-lived token for one material")
         .text(text)
         .with([material()])
         .may_take::<CreateToken>(json!({ "expires_in_s": 300 }))

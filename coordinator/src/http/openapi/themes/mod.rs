@@ -1,4 +1,4 @@
-//! What is described, by themes: one file each.
+//! The API operations, grouped by OpenAPI tag.
 
 mod accounts;
 mod batches;
@@ -18,7 +18,7 @@ mod users;
 
 use super::words::Theme;
 
-/// All of them, in the order in which they are read.
+/// Returns all tags in display order.
 pub(super) fn all() -> Vec<Theme> {
     vec![
         materials::theme(),

@@ -18,16 +18,16 @@ pub(super) fn theme() -> Theme {
     let force = Form::Given(json!({ "type": "boolean", "default": false }));
     Theme {
         name: "Nodes",
-        text: "The storage nodes, and what operators do to them. Each act may be repeated and then changes nothing.",
+        text: "Storage nodes and their administration. All operations are idempotent.",
         operations: vec![
             Operation::get("/v1/nodes", "listNodes", "Lists nodes with their reports, a page at a time")
                 .with(page())
                 .gives::<Page<Node>>(200, "A page.")
                 .leads([next("listNodes")])
                 .led(),
-            Operation::get("/v1/nodes/candidates", "listCandidates", "Tells where an upload would go, best first")
+            Operation::get("/v1/nodes/candidates", "listCandidates", "Lists candidate nodes for an upload, best first")
                 .with([Parameter::query("size", "The upload's length in bytes.", Form::Given(size))])
-                .gives::<Page<Candidate>>(200, "The nodes that could take it.")
+                .gives::<Page<Candidate>>(200, "The candidate nodes.")
                 .led()
                 .fails(&[Code::TooLarge]),
             Operation::get("/v1/nodes/{id}", "showNode", "Shows a node")
@@ -35,27 +35,28 @@ pub(super) fn theme() -> Theme {
                 .gives::<Node>(200, "The node.")
                 .led()
                 .fails(&[Code::NotFound]),
-            act("/v1/nodes/{id}/cordon", "cordonNode", "Places nothing new on a node"),
-            act("/v1/nodes/{id}/uncordon", "uncordonNode", "Gives a node work again; a drain ends"),
-            act("/v1/nodes/{id}/drain", "drainNode", "Moves away what is on a node"),
-            Operation::post("/v1/nodes/{id}/maintenance", "beginMaintenance", "Begins a node's maintenance")
+            act("/v1/nodes/{id}/cordon", "cordonNode", "Stops placing new work on a node"),
+            act("/v1/nodes/{id}/uncordon", "uncordonNode", "Resumes placing work on a node and cancels any drain"),
+            act("/v1/nodes/{id}/drain", "drainNode", "Moves all data off a node"),
+            Operation::post("/v1/nodes/{id}/maintenance", "beginMaintenance", "Starts a node's maintenance")
                 .text(
-                    "While it lasts nothing new is placed on the node, and nothing is copied because it is silent, except \
-                     what no other node that answers has a verified copy of. It ends by itself.",
+                    "During maintenance, nothing new is placed on the node. Its absence triggers no repair, except \
+                     for materials without a verified replica on another reachable node. Maintenance ends \
+                     automatically.",
                 )
                 .with([node(), dry_run()])
                 .takes::<BeginMaintenance>(json!({ "for_s": 7200 }))
-                .gives::<Maintained>(200, "What it did, or would do.")
+                .gives::<Maintained>(200, "The result, or a preview for a dry run.")
                 .led()
                 .fails(&[Code::NotFound, Code::Gone]),
             Operation::delete("/v1/nodes/{id}/maintenance", "endMaintenance", "Ends a node's maintenance")
                 .with([node(), dry_run()])
-                .gives::<Maintained>(200, "What it did, or would do.")
+                .gives::<Maintained>(200, "The result, or a preview for a dry run.")
                 .led()
                 .fails(&[Code::NotFound, Code::Gone]),
-            act("/v1/nodes/{id}/remove", "removeNode", "Takes a node out of the cluster for good")
-                .text("Refused where bytes would be lost with it, unless `force` says so.")
-                .with([Parameter::query("force", "Removes it although bytes are lost.", force)]),
+            act("/v1/nodes/{id}/remove", "removeNode", "Permanently removes a node from the cluster")
+                .text("Rejected if data would be lost, unless `force` is set.")
+                .with([Parameter::query("force", "Removes the node even if data is lost.", force)]),
         ],
     }
 }
@@ -63,7 +64,7 @@ pub(super) fn theme() -> Theme {
 fn act(path: &'static str, id: &'static str, summary: &'static str) -> Operation {
     Operation::post(path, id, summary)
         .with([node(), dry_run()])
-        .gives::<Operated>(200, "What it did, or would do.")
+        .gives::<Operated>(200, "The result, or a preview for a dry run.")
         .led()
         .fails(&[Code::NotFound, Code::Conflict, Code::Gone])
 }

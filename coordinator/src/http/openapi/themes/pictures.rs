@@ -11,15 +11,15 @@ use serde_json::{Value, json};
 pub(super) fn theme() -> Theme {
     Theme {
         name: "Pixels",
-        text: "Tiles, Deep Zoom, IIIF and regions, cut from the original when they are asked for.",
+        text: "Tiles, Deep Zoom, IIIF and regions, read from the original on demand.",
         operations: vec![tile(), descriptor(), deep_zoom(), service(), info(), picture(), region()],
     }
 }
 
-/// Which colours are wanted.
+/// The colour conversion parameter.
 pub(super) fn colours() -> Parameter {
     let form = Form::Given(json!({ "type": "string", "enum": ["srgb"] }));
-    Parameter::query("icc", "`srgb` converts the pixels by the slide's ICC profile.", form)
+    Parameter::query("icc", "`srgb` converts the pixels using the slide's ICC profile.", form)
 }
 
 fn place(name: &'static str, text: &'static str) -> Parameter {
@@ -32,13 +32,13 @@ fn choice(name: &'static str, text: &'static str, of: &[&str]) -> Parameter {
 }
 
 fn made() -> (&'static str, &'static str, Value) {
-    let text = "Whether they are the file's own bytes, or were drawn.";
+    let text = "Whether the tile was copied from the file or rendered.";
     ("Microtome-Tile", text, json!({ "enum": ["native", "rendered"] }))
 }
 
 fn tile() -> Operation {
-    Operation::get("/tiles/{id}/{level}/{column}_{row}.jpg", "getTile", "Gives a tile of the file's own grid")
-        .text("Where the file's tile is a baseline JPEG the answer is that tile's own data, never decoded.")
+    Operation::get("/tiles/{id}/{level}/{column}_{row}.jpg", "getTile", "Returns a tile of the file's native grid")
+        .text("Baseline JPEG tiles are passed through without decoding.")
         .with([
             material(),
             place("level", "The level; 0 is the largest."),
@@ -57,10 +57,10 @@ fn grid() -> [Parameter; 3] {
     let size = json!({ "type": "integer", "minimum": 32, "maximum": 2048 });
     let overlap = json!({ "type": "integer", "minimum": 0, "maximum": 64, "default": 0 });
     [
-        Parameter::query("tile_size", "Side of a tile in pixels; the file's own if left out.", Form::Given(size)),
+        Parameter::query("tile_size", "Tile size in pixels. Defaults to the file's tile size.", Form::Given(size)),
         Parameter::query(
             "overlap",
-            "Pixels that tiles have in common with each neighbour, at most half a tile.",
+            "Overlap with each neighbouring tile in pixels, at most half a tile.",
             Form::Given(overlap),
         ),
         colours(),
@@ -68,7 +68,7 @@ fn grid() -> [Parameter; 3] {
 }
 
 fn descriptor() -> Operation {
-    Operation::get("/dzi/{id}.dzi", "getDeepZoom", "Gives the Deep Zoom descriptor")
+    Operation::get("/dzi/{id}.dzi", "getDeepZoom", "Returns the Deep Zoom descriptor")
         .with([material()])
         .with(grid())
         .gives_bytes(200, "The descriptor.", &["application/xml"])
@@ -79,13 +79,13 @@ fn descriptor() -> Operation {
 
 fn deep_zoom() -> Operation {
     let path = "/dzi/{id}_files/{level}/{column}_{row}.{format}";
-    Operation::get(path, "getDeepZoomTile", "Gives a Deep Zoom tile")
+    Operation::get(path, "getDeepZoomTile", "Returns a Deep Zoom tile")
         .with([
             material(),
             place("level", "The level; the last is the largest, level 0 one pixel."),
             place("column", "The tile's column."),
             place("row", "The tile's row."),
-            choice("format", "The picture's format.", &["jpg", "jpeg", "png"]),
+            choice("format", "The image format.", &["jpg", "jpeg", "png"]),
         ])
         .with(grid())
         .gives_bytes(200, "The tile.", &["image/jpeg", "image/png"])
@@ -100,9 +100,9 @@ fn version() -> Parameter {
 }
 
 fn service() -> Operation {
-    Operation::get("/iiif/{version}/{id}", "getIiifService", "Leads to the image service's info.json")
+    Operation::get("/iiif/{version}/{id}", "getIiifService", "Redirects to the image service's info.json")
         .with([version(), material()])
-        .gives_nothing(303, "Its info.json.")
+        .gives_nothing(303, "Redirect to info.json.")
         .always([location("The info.json.")])
         .on_nodes()
 }
@@ -127,9 +127,9 @@ fn info() -> Operation {
 fn picture() -> Operation {
     let path = "/iiif/{version}/{id}/{region}/{size}/{rotation}/{quality}.{format}";
     let form = |pattern: &str| Form::Given(json!({ "type": "string", "pattern": pattern }));
-    let about = "IIIF Image API 3.0 and 2.1 at level 2, with mirroring. A request that is exactly a tile of the file passes \
-                it through. 400 for what is malformed or outside, 501 for what would enlarge, as the API wants it.";
-    Operation::get(path, "getIiifPicture", "Gives a part of the slide, scaled and turned")
+    let about = "IIIF Image API 3.0 and 2.1 at level 2, with mirroring. A request that matches a native tile passes it \
+         through. As the API requires, malformed or out-of-bounds requests return 400, and upscaling returns 501.";
+    Operation::get(path, "getIiifPicture", "Returns a region of the slide, scaled and rotated")
         .text(about)
         .with([
             version(),
@@ -146,12 +146,12 @@ fn picture() -> Operation {
                 form(r"^(max|!?[0-9]{1,5},[0-9]{1,5}|[0-9]{1,5},|,[0-9]{1,5}|pct:[0-9]{1,2})$"),
                 "64,",
             ),
-            Parameter::path("rotation", "0, 90, 180 or 270; `!` mirrors before.", form("^!?(0|90|180|270)$"), "0"),
+            Parameter::path("rotation", "0, 90, 180 or 270; a leading `!` mirrors the image first.", form("^!?(0|90|180|270)$"), "0"),
             choice("quality", "The colours.", &["default", "color", "gray", "bitonal"]),
-            choice("format", "The picture's format.", &["jpg", "png"]),
+            choice("format", "The image format.", &["jpg", "png"]),
             colours(),
         ])
-        .gives_bytes(200, "The picture.", &["image/jpeg", "image/png"])
+        .gives_bytes(200, "The image.", &["image/jpeg", "image/png"])
         .always([made(), ("Link", "The canonical address and the profile.", text())])
         .tagged()
         .on_nodes()
@@ -166,8 +166,9 @@ fn region() -> Operation {
     };
     let side = i64::from(u32::MAX);
     let format = json!({ "type": "string", "enum": ["jpg", "jpeg", "png", "raw"], "default": "jpg" });
-    Operation::get("/regions/{id}", "getRegion", "Gives a region of a level")
-        .text("As OpenSlide's read_region. At most 64 Mi pixels; as JPEG 65,535 a side. What lies outside is white.")
+    Operation::get("/regions/{id}", "getRegion", "Returns a region of a level")
+        .text("Like OpenSlide's read_region. Limited to 64 Mi pixels, and to 65,535 per side for JPEG. Areas outside \
+             the slide are white.")
         .with([
             material(),
             number("w", "Width in pixels of the level.", 1, side).required(64),
@@ -175,7 +176,7 @@ fn region() -> Operation {
             number("level", "The level; 0 is the largest.", 0, side),
             number("x", "Left edge in pixels of level 0.", i64::MIN, i64::MAX),
             number("y", "Upper edge in pixels of level 0.", i64::MIN, i64::MAX),
-            Parameter::query("format", "`raw` is 8-bit RGB without a head.", Form::Given(format)),
+            Parameter::query("format", "`raw` is 8-bit RGB without a header.", Form::Given(format)),
             colours(),
         ])
         .gives_bytes(200, "The pixels.", &["image/jpeg", "image/png", "application/octet-stream"])

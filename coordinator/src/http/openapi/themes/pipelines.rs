@@ -13,7 +13,7 @@ use serde_json::json;
 
 fn pipeline() -> Parameter {
     let form = Form::Given(json!({ "type": "string", "minLength": 1 }));
-    Parameter::path("id", "Its id, `NAME@VERSION`, or the name of its newest version.", form, "tissue")
+    Parameter::path("id", "The pipeline id, `NAME@VERSION`, or just the name for the newest version.", form, "tissue")
 }
 
 fn document() -> Parameter {
@@ -24,21 +24,20 @@ fn document() -> Parameter {
 pub(super) fn theme() -> Theme {
     Theme {
         name: "Pipelines",
-        text: "What runs carry out: analyses that are part of the program, and others that come as packages.",
+        text: "The analyses that runs execute, either built in or installed from packages.",
         operations: vec![
-            Operation::get("/v1/pipelines", "listPipelines", "Lists the pipelines, also those on their way")
-                .gives::<Page<Pipeline>>(200, "All of them.")
+            Operation::get("/v1/pipelines", "listPipelines", "Lists pipelines, including those being installed")
+                .gives::<Page<Pipeline>>(200, "The pipelines.")
                 .led(),
             Operation::post("/v1/pipelines", "installPipeline", "Installs a package")
                 .text(
-                    "The package is a material that is there, or comes with the request: as the file of a \
-                     multipart/form-data form, or as application/zip, application/gzip, application/x-xz or \
-                     application/zstd. A node examines it; until \
-                     `state` is `ready` nothing can be run by it. For administrators of the cluster.",
+                    "The package is either an existing material or the request body: a file in multipart/form-data, \
+                     or application/zip, application/gzip, application/x-xz or application/zstd. A node validates \
+                     it, and it cannot be run until `state` is `ready`. For cluster administrators.",
                 )
                 .with([idempotency_key()])
                 .takes::<InstallPipeline>(json!({ "package": "m-0123456789" }))
-                .gives::<Pipeline>(201, "It is being installed.")
+                .gives::<Pipeline>(201, "Installation has started.")
                 .always([location("The pipeline.")])
                 .leads([link("show", "showPipeline"), link("remove", "removePipeline")])
                 .led()
@@ -50,17 +49,18 @@ pub(super) fn theme() -> Theme {
                 .fails(&[Code::NotFound]),
             Operation::get("/v1/pipelines/{id}/documents/{path}", "readPipelineDocument", "Reads an icon or a document of a package")
                 .text(
-                    "The files that the manifest names as `icon` and `documents`, with the media types that their names tell. \
-                     Browsers carry out nothing in them.",
+                    "Serves the files listed as `icon` and `documents` in the manifest, with media types based on \
+                     their names. Browsers do not execute any of their content.",
                 )
                 .with([pipeline(), document()])
                 .gives_bytes(200, "The file.", &["image/svg+xml", "image/png", "text/markdown", "application/octet-stream"])
                 .led()
                 .fails(&[Code::NotFound, Code::Unavailable]),
             Operation::delete("/v1/pipelines/{id}", "removePipeline", "Removes an installed pipeline")
-                .text("Its package goes with it. Refused while runs of it have not ended. For administrators of the cluster.")
+                .text("Also deletes its package. Rejected while the pipeline has unfinished runs. For cluster \
+                     administrators.")
                 .with([pipeline()])
-                .gives_nothing(204, "It is gone.")
+                .gives_nothing(204, "The pipeline was removed.")
                 .led()
                 .fails(&[Code::NotFound, Code::Conflict, Code::Upgrading]),
         ],

@@ -21,17 +21,17 @@ pub(super) fn theme() -> Theme {
                 "listUnknown",
                 "Lists files that the cluster does not know, a page at a time",
             )
-            .with([Parameter::query("after", "The answer's `next` of the page before.", Form::Given(text()))])
-            .gives::<RecoveryPage>(200, "A page, with what would become of each file.")
+            .with([Parameter::query("after", "The `next` value of the previous page.", Form::Given(text()))])
+            .gives::<RecoveryPage>(200, "A page, with the expected result for each file.")
             .led(),
             Operation::post(
                 "/v1/recovery",
                 "recover",
-                "Makes a page of unknown files materials again, or deletes some",
+                "Recovers a page of unknown files, or deletes selected ones",
             )
-            .text("To be repeated with the answer's `next` as `after` until there is none. It may be repeated at will.")
+            .text("Repeat with the response's `next` as `after` until there is none. Safe to retry.")
             .takes::<Recover>(json!({}))
-            .gives::<RecoveryPage>(200, "What was recovered or deleted, and what could not be restored exactly.")
+            .gives::<RecoveryPage>(200, "The recovered or deleted files, with notes on anything that could not be restored exactly.")
             .led()
             .fails(&[Code::NotFound, Code::Conflict, Code::Upgrading]),
         ],

@@ -14,7 +14,7 @@ use serde_json::json;
 pub(super) fn theme() -> Theme {
     Theme {
         name: "Runs",
-        text: "Analyses, carried out on the node that holds the data.",
+        text: "Analyses, executed on the node that holds the data.",
         operations: vec![
             Operation::get("/v1/runs", "listRuns", "Lists runs, a page at a time")
                 .with(page())
@@ -27,22 +27,22 @@ pub(super) fn theme() -> Theme {
                 .gives::<Run>(200, "The run.")
                 .led()
                 .fails(&[Code::NotFound]),
-            Operation::get("/v1/runs/{id}/outputs", "listOutputs", "Lists what a run has made")
+            Operation::get("/v1/runs/{id}/outputs", "listOutputs", "Lists a run's outputs")
                 .with([run()])
-                .gives::<Page<Output>>(200, "The materials that it has made.")
+                .gives::<Page<Output>>(200, "The materials that the run created.")
                 .led()
                 .fails(&[Code::NotFound]),
             logs(),
-            change("/v1/runs/{id}/pause", "pauseRun", "Halts a run where it stands"),
-            change("/v1/runs/{id}/resume", "resumeRun", "Lets a halted run go on"),
-            change("/v1/runs/{id}/cancel", "cancelRun", "Ends a run"),
-            Operation::get("/v1/events", "listen", "Tells what changes, as it does")
+            change("/v1/runs/{id}/pause", "pauseRun", "Pauses a run"),
+            change("/v1/runs/{id}/resume", "resumeRun", "Resumes a paused run"),
+            change("/v1/runs/{id}/cancel", "cancelRun", "Cancels a run"),
+            Operation::get("/v1/events", "listen", "Streams changes")
                 .text(
-                    "Server-sent events: `run`, `batch`, `material`, `node`, each with the thing as it is now; \
-                     `material_deleted` and `node_removed` with an id. After `missed`, and after the connection was lost, \
-                     the lists tell what is so. Each listener hears of what they may read.",
+                    "Server-sent events. `run`, `batch`, `material` and `node` contain the object's current state; \
+                     `material_deleted` and `node_removed` contain an id. Reload the lists after `missed` or a lost \
+                     connection. Events are filtered by the caller's read access.",
                 )
-                .gives_bytes(200, "It goes on.", &["text/event-stream"])
+                .gives_bytes(200, "The event stream.", &["text/event-stream"])
                 .led(),
         ],
     }
@@ -52,7 +52,7 @@ fn create() -> Operation {
     Operation::post("/v1/runs", "createRun", "Submits a run")
         .with([idempotency_key()])
         .takes::<CreateRun>(json!({ "pipeline": "tissue", "inputs": ["m-0123456789"] }))
-        .gives::<Run>(201, "It waits for a node.")
+        .gives::<Run>(201, "The queued run.")
         .always([location("The run.")])
         .leads([link("show", "showRun"), link("outputs", "listOutputs"), link("cancel", "cancelRun")])
         .led()
@@ -60,7 +60,7 @@ fn create() -> Operation {
 }
 
 fn change(path: &'static str, id: &'static str, summary: &'static str) -> Operation {
-    Operation::post(path, id, summary).with([run()]).gives::<Run>(200, "The run as it is now.").led().fails(&[
+    Operation::post(path, id, summary).with([run()]).gives::<Run>(200, "The updated run.").led().fails(&[
         Code::NotFound,
         Code::Conflict,
         Code::Upgrading,
@@ -69,17 +69,17 @@ fn change(path: &'static str, id: &'static str, summary: &'static str) -> Operat
 
 fn logs() -> Operation {
     let follow = json!({ "type": "boolean", "default": false });
-    Operation::get("/v1/runs/{id}/logs/{stream}", "getLog", "Gives what a run's program has written")
+    Operation::get("/v1/runs/{id}/logs/{stream}", "getLog", "Returns a run's log")
         .with([
             run(),
-            Parameter::path("stream", "Which of the two.", Form::of::<LogStream>(), "stdout"),
-            Parameter::query("offset", "From this byte on.", Form::Given(count())),
-            Parameter::query("follow", "Whether the answer goes on until the run has ended.", Form::Given(follow)),
+            Parameter::path("stream", "The output stream.", Form::of::<LogStream>(), "stdout"),
+            Parameter::query("offset", "Byte offset to start at.", Form::Given(count())),
+            Parameter::query("follow", "Whether to keep streaming until the run ends.", Form::Given(follow)),
         ])
-        .gives_bytes(200, "The log. Of a very long one the beginning and the end.", &["text/plain"])
+        .gives_bytes(200, "The log. Only the start and end of a very long log are kept.", &["text/plain"])
         .perhaps([(
             "Microtome-Log",
-            "The node is away: these are the last lines only.",
+            "The node is unavailable, so only the last lines are returned.",
             json!({ "const": "last-lines" }),
         )])
         .led()

@@ -1,4 +1,4 @@
-//! What every server tells of itself.
+//! Health checks, metrics and API documentation.
 
 use crate::http::openapi::words::{Form, Operation, Theme};
 use microtome_proto::Code;
@@ -8,30 +8,30 @@ pub(super) fn theme() -> Theme {
     let text = || Form::Given(json!({ "type": "string" }));
     Theme {
         name: "Server",
-        text: "What a server tells of itself, and this description.",
+        text: "Health checks, metrics and this API description.",
         operations: vec![
-            Operation::get("/healthz", "isAlive", "Says that the server runs").open().answer(
+            Operation::get("/healthz", "isAlive", "Checks that the server is running").open().answer(
                 200,
-                "It runs.",
+                "The server is running.",
                 &["text/plain"],
                 text(),
             ),
-            Operation::get("/readyz", "isReady", "Says whether the server can do its work")
+            Operation::get("/readyz", "isReady", "Checks that the server is ready")
                 .open()
-                .answer(200, "It can.", &["text/plain"], text())
+                .answer(200, "The server is ready.", &["text/plain"], text())
                 .fails(&[Code::NotReady]),
-            Operation::get("/metrics", "getMetrics", "Gives the server's metrics").answer(
+            Operation::get("/metrics", "getMetrics", "Returns the server's metrics").answer(
                 200,
                 "In the OpenMetrics text format.",
                 &["application/openmetrics-text"],
                 text(),
             ),
-            Operation::get("/openapi.json", "getDescription", "Gives this description")
+            Operation::get("/openapi.json", "getDescription", "Returns this description")
                 .open()
                 .answer(200, "An OpenAPI document.", &["application/json"], Form::Given(json!({ "type": "object" })))
                 .tagged(),
-            page("/docs", "getDocs", "Gives this description as a page"),
-            page("/docs/problems", "getProblems", "Lists every problem with its cause and way out"),
+            page("/docs", "getDocs", "Returns this description as a page"),
+            page("/docs/problems", "getProblems", "Lists every problem with its cause and solution"),
         ],
     }
 }

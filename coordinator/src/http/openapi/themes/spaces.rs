@@ -16,7 +16,7 @@ fn named() -> Form {
     Form::Given(json!({ "type": "string", "minLength": 1, "maxLength": NAME_LEN_MAX, "pattern": NAME_PATTERN }))
 }
 
-/// The space that something is about, in the query.
+/// The `space` query parameter.
 pub(super) fn in_space(text: &'static str) -> Parameter {
     Parameter::query("space", text, named())
 }
@@ -28,17 +28,16 @@ fn space() -> Parameter {
 fn key() -> Parameter {
     let form = json!({ "type": "string", "minLength": 1, "maxLength": FILE_KEY_LEN_MAX, "pattern": FILE_KEY_PATTERN });
     let text =
-        "The file's key: names with a slash between two, of which none is `.` or `..`. Slashes stand as they are.";
+        "The file's key: names separated by slashes, none of them `.` or `..`. Slashes are not escaped.";
     Parameter::path("key", text, Form::Given(form), "reports/9107.pdf")
 }
 
 pub(super) fn theme() -> Theme {
     Theme {
         name: "Spaces",
-        text: "Where files of those who have to do with one another lie: who may read and write there, how much may lie there \
-               and for how long, and what is served under which key.",
+        text: "Shared storage areas that serve files by key, with their own members, quotas and expiry.",
         operations: vec![
-            Operation::get("/v1/spaces", "listSpaces", "Lists the spaces that the asker has to do with, by name")
+            Operation::get("/v1/spaces", "listSpaces", "Lists the spaces that the caller has access to, by name")
                 .with(page())
                 .gives::<Page<Space>>(200, "A page.")
                 .leads([next("listSpaces")])
@@ -50,25 +49,25 @@ pub(super) fn theme() -> Theme {
                 .fails(&[Code::NotFound]),
             put(),
             Operation::patch("/v1/spaces/{space}", "updateSpace", "Changes a space")
-                .text("What is left out stays, and null takes away. Its managers change its members, administrators of the \
-                       cluster all of it.")
+                .text("Omitted fields are unchanged, and null removes a value. Managers can change the members, and \
+                     cluster administrators all settings.")
                 .with([space()])
                 .takes::<PatchSpace>(json!({ "members": { "user:u-2": null } }))
-                .gives::<Space>(200, "The space as it is now.")
+                .gives::<Space>(200, "The updated space.")
                 .led()
                 .fails(&[Code::NotFound]),
-            Operation::delete("/v1/spaces/{space}", "deleteSpace", "Forgets a space in which nothing lies")
+            Operation::delete("/v1/spaces/{space}", "deleteSpace", "Deletes an empty space")
                 .with([space()])
-                .gives_nothing(204, "It is forgotten.")
+                .gives_nothing(204, "The space was deleted.")
                 .led()
                 .fails(&[Code::NotFound, Code::Conflict]),
-            Operation::post("/v1/spaces/{space}/arrivals", "tellArrival", "Tells people that files have arrived")
-                .text("One message for all files whose keys begin so, with the address of the page that shows them.")
+            Operation::post("/v1/spaces/{space}/arrivals", "tellArrival", "Notifies people that files have arrived")
+                .text("Sends one notification for all files under the prefix, with a link to the page that lists them.")
                 .with([space()])
                 .takes::<ArrivalNotice>(json!({
                     "prefix": "260101_M0123/", "files": 4211, "bytes": 25_000_000_000_u64, "notify": ["mailto:ada@lab.example"]
                 }))
-                .gives_nothing(202, "They will be told.")
+                .gives_nothing(202, "The notifications are queued.")
                 .led()
                 .fails(&[Code::NotFound]),
             list_files(),
@@ -82,13 +81,13 @@ pub(super) fn theme() -> Theme {
 fn put() -> Operation {
     let link = |name, operation| Link { name, operation, parameters: &[("path.space", "$response.body#/name")] };
     let links = || [link("show", "showSpace"), link("update", "updateSpace"), link("files", "listFilesOfSpace")];
-    Operation::put("/v1/spaces/{space}", "describeSpace", "Describes a space anew")
-        .text("What is left out is as it is in a new space. For administrators of the cluster.")
+    Operation::put("/v1/spaces/{space}", "describeSpace", "Creates a space or replaces its settings")
+        .text("Omitted fields are reset to their defaults. For cluster administrators.")
         .with([space()])
         .takes::<PatchSpace>(json!({ "members": { "user:u-2": "manager" }, "quota_bytes": 1_000_000_000 }))
-        .gives::<Space>(201, "It is described for the first time.")
+        .gives::<Space>(201, "The new space.")
         .leads(links())
-        .gives::<Space>(200, "The space as it is now.")
+        .gives::<Space>(200, "The updated space.")
         .leads(links())
         .led()
 }
@@ -96,11 +95,11 @@ fn put() -> Operation {
 fn list_files() -> Operation {
     let prefix = json!({ "type": "string", "maxLength": FILE_KEY_LEN_MAX });
     let delimiter = json!({ "type": "string", "enum": ["/", ""] });
-    let delimits = "`/`: keys that have one behind the prefix are told as their beginning up to there, in `prefixes`.";
+    let delimits = "With `/`, keys that contain a slash after the prefix are grouped in `prefixes`.";
     Operation::get("/v1/spaces/{space}/files", "listFilesOfSpace", "Lists the files of a space by their keys")
         .with([
             space(),
-            Parameter::query("prefix", "How their keys begin.", Form::Given(prefix)),
+            Parameter::query("prefix", "Filters by key prefix.", Form::Given(prefix)),
             Parameter::query("delimiter", delimits, Form::Given(delimiter)),
         ])
         .with(page())
@@ -110,38 +109,38 @@ fn list_files() -> Operation {
 }
 
 fn read_file() -> Operation {
-    let leads = ("Location", "The material's file, where it is given.", json!({ "type": "string", "format": "uri" }));
-    Operation::get("/v1/spaces/{space}/files/{key}", "getFileOfSpace", "Leads to what stands under a key")
-        .text("A node that holds it gives it as the material's file: whole or in part, with its `ETag`.")
+    let leads = ("Location", "URL of the material's file on a node.", json!({ "type": "string", "format": "uri" }));
+    Operation::get("/v1/spaces/{space}/files/{key}", "getFileOfSpace", "Redirects to the file with this key")
+        .text("A node serves it as the material's file, with range support and an `ETag`.")
         .with([space(), key()])
-        .gives_nothing(307, "Where it is. The query goes along.")
+        .gives_nothing(307, "Redirect to a node. The query is preserved.")
         .always([leads])
         .led()
         .fails(&[Code::NotFound, Code::Gone])
 }
 
 fn material() -> (&'static str, &'static str, Value) {
-    ("Microtome-Material", "The material that it is.", json!({ "type": "string" }))
+    ("Microtome-Material", "Id of the material.", json!({ "type": "string" }))
 }
 
 fn tag() -> (&'static str, &'static str, Value) {
-    ("ETag", "Names these very bytes.", text())
+    ("ETag", "Identifies this exact content.", text())
 }
 
 fn write_file() -> Operation {
-    let text = "With the answer it stands there, and is what readers of the key get. `Content-Type` is kept. A request that \
-                breaks off leaves what stood there before.";
-    let location = ("Location", "Where it stands.", json!({ "type": "string", "format": "uri-reference" }));
+    let text = "Once the request succeeds, readers of the key get the new file. `Content-Type` is stored. An interrupted \
+         request leaves the previous file in place.";
+    let location = ("Location", "URL of the file.", json!({ "type": "string", "format": "uri-reference" }));
     Operation::put("/v1/spaces/{space}/files/{key}", "putFileOfSpace", "Stores a file under a key")
         .text(text)
         .with([space(), key(), population()])
         .with(time_to_live())
         .with(conditions())
         .takes_bytes("application/octet-stream", false)
-        .gives_nothing(201, "It stands under the key, where nothing stood.")
+        .gives_nothing(201, "The file was created.")
         .always([material(), location])
         .perhaps([tag()])
-        .gives_nothing(204, "It stands under the key in place of another file.")
+        .gives_nothing(204, "The file replaced an existing one.")
         .always([material()])
         .perhaps([tag()])
         .led()
@@ -160,10 +159,10 @@ fn write_file() -> Operation {
 }
 
 fn delete_file() -> Operation {
-    Operation::delete("/v1/spaces/{space}/files/{key}", "deleteFileOfSpace", "Deletes what stands under a key")
+    Operation::delete("/v1/spaces/{space}/files/{key}", "deleteFileOfSpace", "Deletes the file with this key")
         .with([space(), key()])
         .with(conditions())
-        .gives_nothing(204, "Nothing stands there any more.")
+        .gives_nothing(204, "The file was deleted.")
         .led()
         .fails(&[Code::NotFound, Code::Conflict, Code::Gone, Code::PreconditionFailed])
 }

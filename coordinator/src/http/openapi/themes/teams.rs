@@ -31,11 +31,10 @@ fn member() -> Parameter {
 pub(super) fn teams() -> Theme {
     Theme {
         name: "Teams",
-        text: "Users who work on cases together. To who does not belong to a team, and does not administer the cluster, it is \
-               not there.",
+        text: "Users who work on cases together. A team is only visible to its members and to cluster administrators.",
         operations: vec![
-            Operation::get("/v1/teams", "listTeams", "Lists the asker's teams, a page at a time")
-                .text("All teams, to administrators of the cluster.")
+            Operation::get("/v1/teams", "listTeams", "Lists the caller's teams, a page at a time")
+                .text("Cluster administrators see all teams.")
                 .with(page())
                 .gives::<Page<Team>>(200, "A page.")
                 .leads([next("listTeams")])
@@ -49,52 +48,52 @@ pub(super) fn teams() -> Theme {
             Operation::patch("/v1/teams/{id}", "updateTeam", "Changes a team's name")
                 .with([team()])
                 .takes::<PatchTeam>(json!({ "name": "Neuropathology" }))
-                .gives::<Team>(200, "The team as it is now.")
+                .gives::<Team>(200, "The updated team.")
                 .led()
                 .fails(&[Code::NotFound, Code::Conflict]),
             Operation::delete("/v1/teams/{id}", "deleteTeam", "Deletes a team that has no cases")
                 .with([team()])
-                .gives_nothing(204, "It is gone.")
+                .gives_nothing(204, "The team was deleted.")
                 .led()
                 .fails(&[Code::NotFound, Code::Conflict]),
             Operation::put(
                 "/v1/teams/{id}/members/{user}",
                 "setMember",
-                "Takes somebody in, or gives them another role",
+                "Adds a member or changes their role",
             )
             .with([team(), member()])
             .takes::<PutMember>(json!({ "role": "member" }))
-            .gives::<Team>(200, "The team as it is now.")
+            .gives::<Team>(200, "The updated team.")
             .led()
             .fails(&[Code::NotFound, Code::Conflict]),
-            Operation::delete("/v1/teams/{id}/members/{user}", "removeMember", "Takes somebody out of a team")
-                .text("Whoever takes out themselves leaves. A team keeps an administrator.")
+            Operation::delete("/v1/teams/{id}/members/{user}", "removeMember", "Removes a member from a team")
+                .text("Members may remove themselves. The last administrator cannot be removed.")
                 .with([team(), member()])
-                .gives_nothing(204, "They belong to it no more.")
+                .gives_nothing(204, "The member was removed.")
                 .led()
                 .fails(&[Code::NotFound, Code::Conflict]),
             find_people(),
             Operation::get(
                 "/v1/invitations",
                 "listInvitations",
-                "Lists the invitations to teams that the asker administers",
+                "Lists the invitations to teams that the caller administers",
             )
-            .text("Administrators of the cluster see all. Those that were accepted or have ended are left out.")
-            .with([Parameter::query("team", "Those to this team alone.", Form::of::<TeamId>())])
+            .text("Cluster administrators see all invitations. Accepted and expired ones are omitted.")
+            .with([Parameter::query("team", "Filters by team.", Form::of::<TeamId>())])
             .with(page())
             .gives::<Page<Invitation>>(200, "A page.")
             .leads([next("listInvitations")])
             .led(),
             invite(),
-            Operation::delete("/v1/invitations/{id}", "deleteInvitation", "Takes an invitation back")
+            Operation::delete("/v1/invitations/{id}", "deleteInvitation", "Revokes an invitation")
                 .with([Parameter::path("id", "The invitation.", Form::of::<InvitationId>(), "i-0123456789")])
-                .gives_nothing(204, "Nobody can accept it any more.")
+                .gives_nothing(204, "The invitation was revoked.")
                 .led()
                 .fails(&[Code::NotFound]),
             Operation::post(
                 "/v1/invitations/accept",
                 "acceptInvitation",
-                "Joins the team that the asker is invited to",
+                "Joins the team that the caller is invited to",
             )
             .text("People without an account register with the invitation instead: `POST /v1/register`.")
             .takes::<AcceptInvitation>(json!({ "token": "i-0123456789.0123456789" }))
@@ -108,16 +107,16 @@ pub(super) fn teams() -> Theme {
 fn find_people() -> Operation {
     let form = json!({ "type": "string", "minLength": SEARCH_CHARS_MIN, "maxLength": SEARCH_CHARS_MAX });
     Operation::get("/v1/people", "findPeople", "Finds people by a part of their name")
-        .text("For administrators of a team, who invite others. At most 20 people are found.")
+        .text("Lets team administrators find people to invite. Returns at most 20.")
         .with([Parameter::query("q", "A part of the name.", Form::Given(form)).required("ada")])
-        .gives::<Page<FoundUser>>(200, "Those whose name begins with it come first.")
+        .gives::<Page<FoundUser>>(200, "Matching people, prefix matches first.")
         .led()
 }
 
 fn invite() -> Operation {
-    let text = "With an e-mail address the invitation is sent there. Without one the answer has a link to hand over, which is \
-                shown this once. It is good for one person, and ends after 7 days unless the request says otherwise.";
-    Operation::post("/v1/invitations", "createInvitation", "Invites somebody to a team")
+    let text = "If an e-mail address is given, the invitation is sent there. Otherwise the response contains a link, which \
+         is only shown once. An invitation is valid for one person and, by default, for 7 days.";
+    Operation::post("/v1/invitations", "createInvitation", "Invites a person to a team")
         .text(text)
         .takes::<CreateInvitation>(json!({ "team": "t-1", "email": "ada@lab.example" }))
         .gives::<CreatedInvitation>(201, "The invitation.")
@@ -132,9 +131,9 @@ fn invite() -> Operation {
 }
 
 fn create_team() -> Operation {
-    let text = "Whoever makes a team administers it. Administrators of the cluster may name another, and must where they are \
-                no user of the cluster's own.";
-    Operation::post("/v1/teams", "createTeam", "Makes a team")
+    let text = "The creator becomes the team's administrator. Cluster administrators may name another user, and must do so \
+         if they have no user account.";
+    Operation::post("/v1/teams", "createTeam", "Creates a team")
         .text(text)
         .with([idempotency_key()])
         .takes::<CreateTeam>(json!({ "name": "Neuropathology", "administrator": "u-1" }))
@@ -146,13 +145,13 @@ fn create_team() -> Operation {
 }
 
 pub(super) fn cases() -> Theme {
-    let of_team = Parameter::query("team", "Those of this team alone.", Form::of::<TeamId>());
+    let of_team = Parameter::query("team", "Filters by team.", Form::of::<TeamId>());
     Theme {
         name: "Cases",
-        text: "Materials of a team that belong together. Whoever belongs to the team reads its cases and makes new ones; its \
-               administrators change and delete them, and the member who made one corrects it.",
+        text: "Groups of related materials that belong to a team. Members can read and create cases and edit their \
+             own. Team administrators can edit and delete all of them.",
         operations: vec![
-            Operation::get("/v1/cases", "listCases", "Lists the cases of the asker's teams, a page at a time")
+            Operation::get("/v1/cases", "listCases", "Lists the cases of the caller's teams, a page at a time")
                 .with([of_team])
                 .with(page())
                 .gives::<Page<Case>>(200, "A page.")
@@ -166,16 +165,16 @@ pub(super) fn cases() -> Theme {
                 .led()
                 .fails(&[Code::NotFound]),
             Operation::patch("/v1/cases/{id}", "updateCase", "Changes a case")
-                .text("What is left out stays. What is in the case already keeps the end that it has.")
+                .text("Omitted fields are unchanged. Existing materials keep their expiry.")
                 .with([case()])
                 .takes::<PatchCase>(json!({ "description": "Second opinion" }))
-                .gives::<Case>(200, "The case as it is now.")
+                .gives::<Case>(200, "The updated case.")
                 .led()
                 .fails(&[Code::NotFound, Code::Conflict, Code::Gone]),
             Operation::delete("/v1/cases/{id}", "deleteCase", "Deletes a case with all its materials")
-                .text("It takes nothing more from the answer on; its materials are deleted step by step after it.")
+                .text("The case immediately stops accepting materials. Its materials are deleted in the background.")
                 .with([case()])
-                .gives_nothing(202, "It is deleted.")
+                .gives_nothing(202, "The case was deleted.")
                 .led()
                 .fails(&[Code::NotFound, Code::Conflict, Code::Gone]),
             Operation::get("/v1/cases/{id}/materials", "listMaterialsOfCase", "Lists the materials of a case")
@@ -189,7 +188,7 @@ pub(super) fn cases() -> Theme {
 }
 
 fn create_case() -> Operation {
-    Operation::post("/v1/cases", "createCase", "Makes a case")
+    Operation::post("/v1/cases", "createCase", "Creates a case")
         .with([idempotency_key()])
         .takes::<CreateCase>(json!({ "team": "t-1", "name": "2026-117" }))
         .gives::<Case>(201, "The case.")

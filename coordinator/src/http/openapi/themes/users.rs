@@ -15,8 +15,8 @@ use serde_json::json;
 pub(super) fn theme() -> Theme {
     Theme {
         name: "Users",
-        text: "Users of the cluster's own, people and service accounts, their logins and tokens. Administrators of the cluster \
-               see to them; everybody may ask about themselves.",
+        text: "Local users and service accounts, with their sessions and tokens. Cluster administrators manage them, \
+             and users can view their own account.",
         operations: vec![
             Operation::get("/v1/users", "listUsers", "Lists users, a page at a time")
                 .with([unused()])
@@ -30,25 +30,26 @@ pub(super) fn theme() -> Theme {
                 .gives::<User>(200, "The user.")
                 .led()
                 .fails(&[Code::NotFound]),
-            Operation::patch("/v1/users/{id}", "updateUser", "Changes a user, or shuts them out")
-                .text("What is left out stays. Somebody who can log in and administers the cluster there always is.")
+            Operation::patch("/v1/users/{id}", "updateUser", "Changes or disables a user")
+                .text("Omitted fields are unchanged. At least one cluster administrator who can log in must remain.")
                 .with([user()])
                 .takes::<PatchUser>(json!({ "disabled": true }))
-                .gives::<User>(200, "The user as they are now.")
+                .gives::<User>(200, "The updated user.")
                 .led()
                 .fails(&[Code::NotFound, Code::Conflict]),
             Operation::delete("/v1/users/{id}", "deleteUser", "Deletes a user")
-                .text("Their sessions end. Their files stay, unless `materials` is true: what is in a case stays then, too.")
+                .text("Ends the user's sessions. Their files are kept unless `materials` is true. Files in a case are \
+                     always kept.")
                 .with([user(), materials()])
-                .gives_nothing(204, "They are gone.")
-                .gives_nothing(202, "They are shut out. Their files are deleted step by step, and the user with the last one.")
+                .gives_nothing(204, "The user was deleted.")
+                .gives_nothing(202, "The user is disabled, and will be deleted once their files have been deleted in the background.")
                 .led()
                 .fails(&[Code::NotFound, Code::Conflict]),
             create_token(),
             Operation::get("/v1/users/{id}/sessions", "listSessions", "Lists the logins and tokens of a user")
                 .with([user()])
                 .with(page())
-                .gives::<Page<Session>>(200, "A page of those that have not ended.")
+                .gives::<Page<Session>>(200, "A page of active sessions.")
                 .led()
                 .fails(&[Code::NotFound]),
             end_session(),
@@ -58,7 +59,7 @@ pub(super) fn theme() -> Theme {
 
 fn unused() -> Parameter {
     let form = json!({ "type": "integer", "minimum": 1, "maximum": LIFE_S_MAX });
-    let text = "Only those who were not active for so many seconds. Activity is recorded to the hour.";
+    let text = "Only users who have been inactive for this many seconds. Activity is recorded to the hour.";
     Parameter::query("unused_for_s", text, Form::Given(form))
 }
 
@@ -69,7 +70,7 @@ fn materials() -> Parameter {
 
 fn create() -> Operation {
     let link = |name, operation| Link { name, operation, parameters: &[("path.id", "$response.body#/id")] };
-    Operation::post("/v1/users", "createUser", "Makes a user, or a service account")
+    Operation::post("/v1/users", "createUser", "Creates a user, or a service account")
         .with([idempotency_key()])
         .takes::<CreateUser>(json!({ "name": "ada", "password": "a long passphrase" }))
         .gives::<User>(201, "The user.")
@@ -86,8 +87,8 @@ fn create() -> Operation {
 }
 
 fn create_token() -> Operation {
-    Operation::post("/v1/users/{id}/tokens", "createUserToken", "Makes a token for a service account")
-        .text("It is shown this once. It counts while its session is there.")
+    Operation::post("/v1/users/{id}/tokens", "createUserToken", "Creates a token for a service account")
+        .text("The token is only shown once. It is valid as long as its session exists.")
         .with([user()])
         .takes::<CreateAccessToken>(json!({ "label": "the scanner's", "expires_in_s": 86_400 }))
         .gives::<CreatedAccessToken>(201, "The token.")
@@ -99,7 +100,7 @@ fn end_session() -> Operation {
     let session = Parameter::path("session", "The session.", Form::of::<SessionId>(), "s-0123456789");
     Operation::delete("/v1/users/{id}/sessions/{session}", "endSession", "Ends a login, or a service account's token")
         .with([user(), session])
-        .gives_nothing(204, "Its tokens count no more.")
+        .gives_nothing(204, "The session's tokens are revoked.")
         .led()
         .fails(&[Code::NotFound])
 }
