@@ -1,9 +1,11 @@
-//! Who may do what to what: decided from the books, and from nothing else.
+//! Authorisation, decided from the cluster state alone.
 //!
-//! Administrators of the cluster may do everything. A material of a case is its team's: members read it, the team's
-//! administrators delete it, and so does the member who sent it. A material of a space is read by those who read there. What
-//! somebody has sent is theirs to read and to delete, but for who only drops off, and but for what is in a case of a team that
-//! they do not belong to any more.
+//! - Cluster administrators may do everything.
+//! - A material in a case belongs to the case's team. Members may read it. Team administrators and the member who
+//!   uploaded it may delete it.
+//! - A material in a space may be read by anyone with read access to the space.
+//! - Owners may read and delete their uploads, unless their token is upload-only or the material is in a case of a team
+//!   that they have left.
 
 use super::{
     tables::{
@@ -19,33 +21,32 @@ use microtome_proto::{
     space::{Member, PUBLIC, SpaceRole, Visibility},
 };
 
-/// Somebody who asks, as far as the books are concerned.
+/// The identity that permissions are checked for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Principal {
-    /// May do everything: by the token, or because no tokens are checked.
+    /// May do everything, because the token says so or because authentication is off.
     Administrator,
-    /// A user. Whether they are an administrator stands in their record.
+    /// A user. The user record says whether they are an administrator.
     User(UserId),
-    /// A user of an identity provider whose token names a space, too. What they make is known by the token's owner.
+    /// An identity provider's user whose token also names a space. Their uploads and runs belong to the token's owner.
     Person(UserId, Owner),
-    /// Somebody without an account whose token names a space.
+    /// A caller without an account whose token names a space.
     Member(Owner),
-    /// The same, who only sends.
+    /// Like `Member`, but upload-only.
     Uploader(Owner),
-    /// Somebody with a token for one material.
+    /// A caller with a token for a single material.
     Viewer(MaterialId),
-    /// Somebody without a token.
+    /// A caller without a token.
     Nobody,
 }
 
-/// What somebody may do to a material.
+/// Permissions on a material.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Rights {
-    /// See it, its bytes and its pixels.
+    /// Read its metadata, bytes and pixels.
     pub read: bool,
-    /// Rename it, and say how many copies of it there are and how long it lives.
+    /// Change its name, population and expiry.
     pub change: bool,
-    /// Delete it.
     pub delete: bool,
 }
 
@@ -57,14 +58,14 @@ impl Rights {
     }
 }
 
-/// What somebody may do in a space.
+/// Permissions in a space.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct SpaceRights {
-    /// See and read what lies there.
+    /// List and read files.
     pub read: bool,
-    /// Send files there, and overwrite them.
+    /// Upload and overwrite files.
     pub write: bool,
-    /// Delete them, and say who may do what there.
+    /// Delete files and manage permissions.
     pub manage: bool,
 }
 
@@ -86,26 +87,26 @@ impl SpaceRights {
     }
 }
 
-/// A space as it was described, or as one is that nobody has described.
+/// Returns a space's settings, or the defaults if it was never configured.
 ///
 /// # Errors
-/// Where the state cannot be read.
+/// Fails if the state cannot be read.
 pub fn space(view: &dyn View, name: &str) -> Result<SpaceRecord, ViewError> {
     let described = view.get_record::<Spaces>(&name.to_owned())?;
     Ok(described.unwrap_or_else(|| undescribed(name)))
 }
 
-/// A space that nobody has described.
+/// Returns the settings of a space that was never configured.
 pub fn undescribed(name: &str) -> SpaceRecord {
     let visibility = if name == PUBLIC { Visibility::Public } else { Visibility::Private };
     SpaceRecord { visibility, ..SpaceRecord::default() }
 }
 
 impl Principal {
-    /// Somebody as their works name them, for what is done for them while they are away; none is an administrator's.
+    /// Returns the principal for background work on behalf of `owner`. No owner means an administrator.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn of_owner(view: &dyn View, owner: Option<&Owner>) -> Result<Self, ViewError> {
         let Some(owner) = owner else { return Ok(Self::Administrator) };
         Ok(match user_of(view, owner)? {
@@ -115,7 +116,7 @@ impl Principal {
         })
     }
 
-    /// Their account, where they have one.
+    /// Returns the user id, if the principal has an account.
     pub const fn user(&self) -> Option<&UserId> {
         match self {
             Self::User(id) | Self::Person(id, _) => Some(id),
@@ -123,7 +124,7 @@ impl Principal {
         }
     }
 
-    /// The space that their token names, where they may read in it.
+    /// Returns the space named in the token, if the token grants read access to it.
     pub fn token_space(&self) -> Option<&str> {
         match self {
             Self::Member(owner) | Self::Person(_, owner) => Some(&owner.space),
@@ -131,7 +132,7 @@ impl Principal {
         }
     }
 
-    /// Whose what they make is; nobody's in particular where an administrator makes it.
+    /// Returns the owner to record on objects that this principal creates. `None` for an administrator.
     pub fn owner(&self) -> Option<Owner> {
         match self {
             Self::User(id) => Some(owner_of(id)),
@@ -140,7 +141,6 @@ impl Principal {
         }
     }
 
-    /// Whether something is theirs.
     pub fn owns(&self, owner: Option<&Owner>) -> bool {
         let is_by_account = || match self {
             Self::Person(id, _) => owner == Some(&owner_of(id)),
@@ -149,10 +149,10 @@ impl Principal {
         owner.is_some() && (self.owner().as_ref() == owner || is_by_account())
     }
 
-    /// Whether they may do everything.
+    /// Returns whether the principal is a cluster administrator.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn is_administrator(&self, view: &dyn View) -> Result<bool, ViewError> {
         match self {
             Self::Administrator => Ok(true),
@@ -161,10 +161,10 @@ impl Principal {
         }
     }
 
-    /// What they may do in a space.
+    /// Returns the principal's permissions in a space.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn rights_in(&self, view: &dyn View, name: &str) -> Result<SpaceRights, ViewError> {
         if self.is_administrator(view)? {
             return Ok(SpaceRights::ALL);
@@ -179,7 +179,7 @@ impl Principal {
         if let Self::Uploader(owner) = self
             && (owner.space == name || name == PUBLIC)
         {
-            // Drops them off, whoever else may read there.
+            // Upload-only, regardless of the space's visibility.
             return Ok(SpaceRights::of(SpaceRole::Dropper));
         }
         let mut given = match self.token_space() {
@@ -202,10 +202,10 @@ impl Principal {
         Ok(visible.and(given))
     }
 
-    /// What they are in a team; an administrator of the cluster is one of each team.
+    /// Returns the principal's role in a team. A cluster administrator is an administrator of every team.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn role_in(&self, view: &dyn View, team: &TeamId) -> Result<Option<TeamRole>, ViewError> {
         if self.is_administrator(view)? {
             return Ok(Some(TeamRole::Administrator));
@@ -216,10 +216,10 @@ impl Principal {
         }
     }
 
-    /// What they are in the team of a case, and the case; none where it is not there for them.
+    /// Returns the principal's role in a case's team, and the case. `None` if the case is missing or not visible.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn role_in_case(&self, view: &dyn View, id: &CaseId) -> Result<Option<(TeamRole, CaseRecord)>, ViewError> {
         let Some(case) = view.get_record::<Cases>(id)?.filter(|case| case.deleted_at.is_none()) else {
             return Ok(None);
@@ -227,10 +227,11 @@ impl Principal {
         Ok(self.role_in(view, &case.team)?.map(|role| (role, case)))
     }
 
-    /// What they may do to a run: whoever submitted it may cancel it, and who may change all that it works on.
+    /// Returns the principal's permissions on a run. The submitter may cancel it, as may anyone who may change all its
+    /// inputs.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn rights_on_run(&self, view: &dyn View, run: &RunRecord) -> Result<Rights, ViewError> {
         if (self.owns(run.owner.as_ref()) && self.is_known(view)?) || self.is_administrator(view)? {
             return Ok(Rights::ALL);
@@ -253,10 +254,10 @@ impl Principal {
         Ok(all)
     }
 
-    /// What they may do to a material.
+    /// Returns the principal's permissions on a material.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn rights_on(&self, view: &dyn View, id: &MaterialId, record: &MaterialRecord) -> Result<Rights, ViewError> {
         if self.is_administrator(view)? {
             return Ok(Rights::ALL);
@@ -267,7 +268,7 @@ impl Principal {
         if let Some(case) = &record.terms.case {
             return Ok(match self.role_in_case(view, case)? {
                 Some((TeamRole::Administrator, _)) => Rights::ALL,
-                // Members take back and rename what they sent themselves.
+                // Members may delete and rename their own uploads.
                 Some((TeamRole::Member, _)) if self.owns(record.owner.as_ref()) => Rights::ALL,
                 Some((TeamRole::Member, _)) => Rights { read: true, ..Rights::default() },
                 None => Rights::default(),
@@ -283,7 +284,7 @@ impl Principal {
         Ok(by_space.and(by_owner))
     }
 
-    /// Whether what is theirs is theirs to read and to change: not of who only sends, nor of who is shut out.
+    /// Returns whether ownership grants access. It does not for upload-only tokens and disabled users.
     fn is_known(&self, view: &dyn View) -> Result<bool, ViewError> {
         match self {
             Self::User(id) | Self::Person(id, _) => Ok(user(view, id)?.is_some()),
@@ -293,15 +294,15 @@ impl Principal {
     }
 }
 
-/// The owner of what a user makes.
+/// Returns the owner recorded on objects that a user creates.
 fn owner_of(id: &UserId) -> Owner {
     Owner { space: String::new(), name: id.to_string() }
 }
 
-/// The user whose works name this owner; none where they have no account.
+/// Returns the user behind `owner`, or `None` if the owner has no account.
 ///
 /// # Errors
-/// Where the state cannot be read.
+/// Fails if the state cannot be read.
 pub fn user_of(view: &dyn View, owner: &Owner) -> Result<Option<UserId>, ViewError> {
     match owner.name.parse() {
         Ok(id) if owner.space.is_empty() => Ok(Some(id)),
@@ -309,16 +310,16 @@ pub fn user_of(view: &dyn View, owner: &Owner) -> Result<Option<UserId>, ViewErr
     }
 }
 
-/// Whether who is no administrator may take back one more token of their own. Half of the list is the administrators': nobody
-/// who makes tokens and takes them back keeps them from taking back one that was stolen.
+/// Returns whether a non-administrator may revoke another of their tokens. Half of the revocation list is reserved, so
+/// that users cannot fill it and prevent administrators from revoking a stolen token.
 ///
 /// # Errors
-/// Where the state cannot be read.
+/// Fails if the state cannot be read.
 pub fn may_revoke_own(view: &dyn View) -> Result<bool, ViewError> {
     Ok(view.scan_keys::<Revoked>(&[], None).nth(REVOKED_MAX / 2 - 1).transpose()?.is_none())
 }
 
-/// A user who is not shut out.
+/// Returns the user's record unless the user is disabled.
 fn user(view: &dyn View, id: &UserId) -> Result<Option<UserRecord>, ViewError> {
     Ok(view.get_record::<Users>(id)?.filter(|user| !user.disabled))
 }

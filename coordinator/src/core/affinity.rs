@@ -1,15 +1,15 @@
-//! Which node a sender's parts go to: the parts of one file come apart from each other, often at the same moment, and
-//! nothing in them tells that they belong together. Whoever sends them does.
+//! Chooses the node for an uploader's partial uploads. The parts of a file arrive as separate, often concurrent
+//! requests, and the uploader is the only thing that links them.
 //!
-//! Rendezvous hashing, weighted: each node draws a number from the sender and its own id, and the sender's is the one
-//! with the highest. So a sender has the same node whoever leads, as long as that has room, then the same next one; and
-//! senders are spread over the nodes as their disks are large.
+//! Uses weighted rendezvous hashing: each node gets a score from the uploader and the node id, and the highest score
+//! wins. Every leader therefore picks the same node while it has free space, and the same fallback after that.
+//! Uploaders are spread in proportion to disk size.
 
 use microtome_proto::NodeId;
 
-/// The number that a node with a disk of `weight` bytes draws for a sender.
+/// Returns the score for `sender` of a node whose disk has `weight` bytes.
 pub(super) fn drawn(sender: &str, node: &NodeId, weight: u64) -> f64 {
-    // −w / ln(u) for a uniform u: the chance to be the highest is as large as the weight.
+    // −w / ln(u) for uniform u: the probability of the highest score is proportional to the weight.
     let bits = mix(fnv(sender.as_bytes().iter().chain([&0]).chain(node.as_str().as_bytes())));
     let uniform = ((bits >> 11) as f64 + 0.5) / (1_u64 << 53) as f64;
     -(weight.max(1) as f64) / uniform.ln()
@@ -20,7 +20,7 @@ fn fnv<'a>(bytes: impl Iterator<Item = &'a u8>) -> u64 {
     bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3))
 }
 
-/// The finish of SplitMix64: all bits hang on all others, which FNV's high ones do not.
+/// SplitMix64 finaliser. FNV has poor avalanche in the high bits.
 const fn mix(mut bits: u64) -> u64 {
     bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
@@ -37,7 +37,7 @@ mod tests {
     }
 
     #[test]
-    fn senders_are_spread_as_the_disks_are_large() {
+    fn senders_are_spread_in_proportion_to_disk_size() {
         let nodes = [(1, 1 << 40), (2, 1 << 40), (3, 2 << 40)];
         let mut counts = [0; 3];
         for nth in 0..4000 {

@@ -1,17 +1,17 @@
-//! What a command was, in the words of the trail of who did what.
+//! Describes commands for the audit log.
 
 use super::command::{AccountCommand, Command, Life, Outcome, RecoveryCommand, SpaceCommand, Work};
 use microtome_proto::{MaterialId, node::Scheduling};
 use std::borrow::Cow;
 
-/// A command that was carried out.
+/// The audit log's description of an applied command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Deed {
-    /// What: `delete_material`.
+    /// The action, such as `delete_material`.
     pub act: Cow<'static, str>,
-    /// To what: an id or a name.
+    /// Id or name of the affected object.
     pub object: String,
-    /// What else is to be told of it.
+    /// Additional information.
     pub detail: String,
 }
 
@@ -26,7 +26,7 @@ impl Deed {
     }
 }
 
-/// What was done; none of what was refused, of what changed nothing that matters to anybody, and of what nobody asks for.
+/// Describes a command. Returns `None` for rejected, insignificant and internal commands.
 pub fn describe(command: &Command, outcome: &Outcome) -> Option<Deed> {
     if matches!(outcome, Outcome::Refused { .. }) {
         return None;
@@ -81,7 +81,7 @@ pub fn describe(command: &Command, outcome: &Outcome) -> Option<Deed> {
     })
 }
 
-/// How many there are, and the first of them.
+/// Formats the number of materials and the first few ids.
 fn list<'a>(materials: impl ExactSizeIterator<Item = &'a MaterialId>) -> String {
     let count = materials.len();
     let first: Vec<_> = materials.take(10).map(ToString::to_string).collect();
@@ -154,7 +154,7 @@ fn of_accounts(command: &AccountCommand, outcome: &Outcome) -> Option<Deed> {
     })
 }
 
-/// What came of it; none where the same was asked for before.
+/// Describes the creation of an object. Returns `None` if the material existed already.
 fn made(act: &'static str, outcome: &Outcome) -> Option<Deed> {
     Some(match outcome {
         Outcome::Material { existed: true, .. } => return None,

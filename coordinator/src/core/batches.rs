@@ -1,4 +1,4 @@
-//! What a batch works on, and what of it was done before.
+//! Selects the inputs of a batch and skips those that have a previous result.
 
 use super::{
     access::Principal,
@@ -18,10 +18,10 @@ use microtome_proto::{
 };
 use unicode_normalization::UnicodeNormalization as _;
 
-/// Files of a space that are looked at in one step.
+/// Number of files scanned per step.
 const STEP: usize = 1_000;
 
-/// What a pipeline does to materials, told apart from all else that is ever done.
+/// Returns a hash that identifies a computation: pipeline, parameters, databases, inputs and destination.
 pub fn deed(pipeline: &str, parameters: &serde_json::Value, manner: &Manner, inputs: &[MaterialId]) -> String {
     let inputs = match inputs {
         [input] => serde_json::json!(input),
@@ -39,11 +39,11 @@ pub fn deed(pipeline: &str, parameters: &serde_json::Value, manner: &Manner, inp
     blake3::hash(serde_json::Value::from(told).to_string().as_bytes()).to_hex().to_string()
 }
 
-/// The run that does this or has done it, and where it stands: one that failed by its input's fault would again. What was
-/// made and is there no more is to be made again.
+/// Returns the latest run with this deduplication key, and its state. A run that failed because of its input counts,
+/// since it would fail again. A run whose outputs were deleted does not.
 ///
 /// # Errors
-/// Where the state cannot be read.
+/// Fails if the state cannot be read.
 pub fn doer<V: View + ?Sized>(view: &V, deed: &str) -> Result<Option<(RunId, RunState)>, ViewError> {
     let Some(id) = view.get_record::<Deeds>(&deed.to_owned())? else { return Ok(None) };
     let Some(run) = view.get_record::<Runs>(&id)? else { return Ok(None) };
@@ -55,17 +55,17 @@ pub fn doer<V: View + ?Sized>(view: &V, deed: &str) -> Result<Option<(RunId, Run
     Ok(Some((id, run.state)))
 }
 
-/// Some files of a space, in an order that has a place to go on from.
+/// A resumable scan over files of a space.
 #[derive(Debug)]
 enum Files {
-    /// Those whose keys begin so.
+    /// Files whose keys start with `prefix`.
     UnderKeys { prefix: String, after: Option<(String, String)> },
     /// Uploads without a key.
     WithoutKey { after: Option<(String, u64)> },
 }
 
 impl Files {
-    /// The next [`STEP`] of them; fewer at their end.
+    /// Returns the next [`STEP`] files, or fewer at the end.
     fn next(&mut self, view: &dyn View, space: &str) -> Result<Vec<MaterialId>, ViewError> {
         match self {
             Self::UnderKeys { prefix, after } => {
@@ -85,7 +85,7 @@ impl Files {
         }
     }
 
-    /// Whether a material that was found is one of them: of those without a key, what has arrived and no run has made.
+    /// Returns whether a scanned material qualifies. Without a key, only complete uploads do, not run outputs.
     fn have(&self, record: &MaterialRecord) -> bool {
         let is_upload = record.blake3.is_some() && record.origin.is_none() && record.package_of.is_none();
         match self {
@@ -95,31 +95,31 @@ impl Files {
     }
 }
 
-/// The materials of a batch. Those of a space are looked for step by step: there may be millions, and whoever looks keeps
-/// others from the books.
+/// Collects the inputs of a batch. A space is scanned in steps because it may have millions of files and a scan blocks
+/// other users of the state.
 #[derive(Debug)]
 pub struct Selection {
     asker: Principal,
     wanted: CreateBatch,
     manner: Manner,
-    /// How many inputs a run of the pipeline has.
+    /// Number of inputs that the pipeline accepts.
     inputs: Inputs,
-    /// Told apart from all other requests.
+    /// Hash of the request.
     asked: String,
-    /// Files with which the same was done, or is being done.
+    /// Number of files skipped because an identical run is finished or in progress.
     passed: usize,
-    /// What is still to be looked through.
+    /// Remaining scans.
     places: Vec<Files>,
     /// Set if the pipeline takes a folder.
     folder: Option<FolderScan>,
 }
 
 impl Selection {
-    /// Of a batch whose pipeline has its full title, takes so many inputs, and is carried out so.
+    /// Starts a selection. The pipeline name in the request must include the version.
     pub fn new(asker: Principal, wanted: CreateBatch, manner: Manner, inputs: Inputs) -> Self {
         let told = serde_json::json!(wanted).to_string();
         let asked = blake3::hash(told.as_bytes()).to_hex().to_string();
-        // A beginning of keys means the same in both forms of Unicode.
+        // Match the prefix in both Unicode normalisation forms.
         let mut prefixes: Vec<String> = vec![wanted.prefix.nfd().collect(), wanted.prefix.nfc().collect()];
         prefixes.dedup();
         let mut places = Vec::new();
@@ -132,10 +132,10 @@ impl Selection {
         Self { asker, wanted, manner, inputs, asked, passed: 0, places, folder }
     }
 
-    /// Looks at some more files of the space; whether there may be others.
+    /// Scans the next files. Returns whether there may be more.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn step(&mut self, view: &dyn View) -> Result<bool, ViewError> {
         if let (Some(space), Some(mut files)) = (self.wanted.space.clone(), self.places.pop()) {
             // The node fetches every file of a folder, so rights on some of them are not enough.
@@ -154,7 +154,7 @@ impl Selection {
                         None => self.wanted.inputs.push(id),
                     }
                 }
-                // One more than there may be tells that there are too many.
+                // One input over the limit is enough to detect that there are too many.
                 if self.wanted.inputs.len() > BATCH_INPUTS_MAX {
                     return Ok(false);
                 }
@@ -173,7 +173,7 @@ impl Selection {
         }
         let CreateBatch { pipeline, parameters, inputs, together, force, .. } = &mut self.wanted;
         if *together && !*force && !inputs.is_empty() {
-            // One run over the same files as the last time.
+            // Skip the run if a previous one covered the same files.
             inputs.sort_unstable();
             if doer(view, &deed(pipeline, parameters, &self.manner, inputs))?.is_some() {
                 self.passed = self.folder.as_ref().map_or(inputs.len(), FolderScan::files);
@@ -183,8 +183,8 @@ impl Selection {
         Ok(false)
     }
 
-    /// Whether there is something to do with a file that was found: not where the same was done before, nor with results of the
-    /// pipeline itself, which would have results in their turn.
+    /// Returns whether to process a file. Skips files with a previous result, and the pipeline's own outputs, which
+    /// would be processed endlessly.
     fn takes(&mut self, view: &dyn View, id: &MaterialId, record: &MaterialRecord) -> Result<bool, ViewError> {
         let CreateBatch { pipeline, parameters, force, together, .. } = &self.wanted;
         if !self.asker.rights_on(view, id, record)?.read {
@@ -208,10 +208,10 @@ impl Selection {
         self.folder.as_ref().map_or(0, FolderScan::files)
     }
 
-    /// The batch, or a sentence that tells why there is none. Of new files those that are too many are for the next one.
+    /// Builds the batch. New files beyond the limit are left for the next batch.
     ///
     /// # Errors
-    /// That sentence.
+    /// Returns a message for the user if no batch can be created.
     pub fn batch(mut self, owner: Option<Owner>) -> Result<NewBatch, String> {
         if self.folder.is_some() && self.wanted.space.is_none() {
             return Err(folder_required(&self.wanted.pipeline));
@@ -222,11 +222,11 @@ impl Selection {
         let CreateBatch { inputs, force, together, space, .. } = &mut self.wanted;
         let count = inputs.len();
         if count == 0 && self.passed > 0 {
-            return Err(format!("nothing is left to do: {} files were worked on before, or are just now", self.passed));
+            return Err(format!("nothing to do: {} files are already processed or in progress", self.passed));
         }
         let needs_none = *together && space.is_none();
         if count == 0 && !needs_none {
-            return Err("there is no material to work on".to_owned());
+            return Err("no materials to process".to_owned());
         }
         if count > BATCH_INPUTS_MAX && (*force || *together) {
             return Err(format!(
@@ -238,17 +238,17 @@ impl Selection {
         let runs = if *together { 1 } else { inputs.len() };
         let Inputs { min, max } = self.inputs;
         if *together && !(min as usize..=max as usize).contains(&count) {
-            return Err(format!("{count} files: a run of '{}' has {min} to {max}", self.wanted.pipeline));
+            return Err(format!("{count} files selected, but a run of '{}' takes {min} to {max}", self.wanted.pipeline));
         }
         let batch = self.named(owner);
         let each = serde_json::json!([batch.parameters, batch.manner]).to_string().len();
         match each * runs <= BATCH_LEN_MAX {
             true => Ok(batch),
-            false => Err(format!("parameters and databases have {each} bytes: too many for {runs} runs at once")),
+            false => Err(format!("parameters and databases take {each} bytes per run, which is too much for a batch of {runs} runs")),
         }
     }
 
-    /// The batch as it was asked for, whatever it works on: one that has begun before is found by that.
+    /// Builds the batch without validating its inputs. Used to find the batch of a repeated request.
     pub fn named(self, owner: Option<Owner>) -> NewBatch {
         let CreateBatch { pipeline, name, inputs, parameters, force, notify, notify_failures_only, together, .. } =
             self.wanted;

@@ -1,4 +1,4 @@
-//! When a schedule's time comes: cron's five fields, in UTC.
+//! Five-field cron expressions, evaluated in UTC.
 
 use chrono::{DateTime, Utc};
 use croner::{
@@ -7,21 +7,21 @@ use croner::{
 };
 use microtome_proto::Timestamp;
 
-/// Longest text of a calendar, in bytes.
+/// Maximum length of an expression in bytes.
 const LEN_MAX: usize = 200;
 
 fn parse(cron: &str) -> Result<Cron, String> {
     if cron.len() > LEN_MAX {
-        return Err(format!("a calendar has at most {LEN_MAX} bytes"));
+        return Err(format!("a cron expression must not exceed {LEN_MAX} bytes"));
     }
     let parser = CronParser::builder().seconds(Seconds::Disallowed).year(Year::Disallowed).build();
-    parser.parse(cron).map_err(|error| format!("'{cron}' is not understood as cron has it: {error}"))
+    parser.parse(cron).map_err(|error| format!("invalid cron expression '{cron}': {error}"))
 }
 
-/// The first time behind `after`; none where there is none, as on a 30th of February.
+/// Returns the first occurrence after `after`, or `None` if there is none (30 February, for example).
 ///
 /// # Errors
-/// Where it is not cron's form: a sentence for the user.
+/// Returns a message for the user if the expression is invalid.
 pub fn next(cron: &str, after: Timestamp) -> Result<Option<Timestamp>, String> {
     let cron = parse(cron)?;
     let Some(after) = DateTime::<Utc>::from_timestamp_millis(after.as_millis()) else { return Ok(None) };
@@ -37,7 +37,7 @@ mod tests {
     }
 
     #[test]
-    fn times_come_as_cron_has_them() {
+    fn next_returns_the_next_occurrence() {
         for (cron, after, wanted) in [
             ("30 2 * * *", "2026-12-18T02:30:00.000Z", Some("2026-12-19T02:30:00.000Z")),
             ("30 2 * * 1-5", "2026-12-18T10:00:00.000Z", Some("2026-12-21T02:30:00.000Z")),
@@ -50,9 +50,9 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_calendar_is_refused_with_a_reason() {
+    fn invalid_expressions_are_rejected() {
         for cron in ["", "every day", "60 * * * *", "* * * *", "0 0 0 * * *", "0 0 * * * 2027"] {
-            assert!(next(cron, Timestamp::default()).unwrap_err().contains("not understood"), "{cron}");
+            assert!(next(cron, Timestamp::default()).unwrap_err().contains("invalid cron expression"), "{cron}");
         }
     }
 }

@@ -1,5 +1,4 @@
-//! What becomes of what a node holds when it no longer counts: asked before it is drained or removed. Looks at all that
-//! is there.
+//! Previews what draining or removing a node would move or lose. Scans all replicas on the node.
 
 use super::{
     keys,
@@ -21,19 +20,19 @@ use microtome_proto::{
 };
 use std::collections::BTreeMap;
 
-/// How a node goes.
+/// How a node leaves the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Way {
-    /// What it holds is moved away while it is there to be read.
+    /// Its replicas are moved while it is still readable.
     Drained,
-    /// It is there no more.
+    /// It is gone immediately.
     Removed,
 }
 
-/// What becomes of what `node` holds, if it went now.
+/// Returns the impact of `node` leaving now.
 ///
 /// # Errors
-/// Where the state cannot be read.
+/// Fails if the state cannot be read.
 pub fn departure(scene: &Scene<'_>, node: &NodeId, way: Way) -> Result<Departure, ViewError> {
     let mut roster = Roster::all(scene.view, scene.observed, scene.now_ms, scene.timing)?;
     roster.suppose(node, |record| match way {
@@ -62,9 +61,9 @@ pub fn departure(scene: &Scene<'_>, node: &NodeId, way: Way) -> Result<Departure
 struct Look<'a> {
     node: &'a NodeId,
     way: Way,
-    /// As it will be.
+    /// Node statuses after the operation.
     roster: &'a Roster<'a>,
-    /// The others, each with what would be placed there by now.
+    /// The other nodes, including the replicas placed by this preview so far.
     sites: Sites,
     found: Departure,
     unplaced: BTreeMap<NoPlace, Amount>,
@@ -109,7 +108,7 @@ impl Look<'_> {
         }
     }
 
-    /// Finds a place for the copy that is needed instead, unless it is on its way already.
+    /// Finds a node for the replacement replica, unless one is already in progress.
     fn place(
         &mut self,
         material: &MaterialId,
@@ -123,7 +122,7 @@ impl Look<'_> {
             return Err(NoPlace::NoSource);
         }
         let wish = Wish::of(material, record, self.roster);
-        // Where it failed lately it may well go in a while.
+        // Ignore recent failures: those nodes will be eligible again soon.
         if self.sites.place_copy(&wish, &Observed::default(), usize::MAX).is_some() {
             return Ok(());
         }

@@ -1,4 +1,4 @@
-//! A view with changes under way on top: `apply` reads its own writes, and the base is never touched.
+//! An overlay of uncommitted changes. `apply` reads its own writes and never modifies the base state.
 
 use super::view::{Change, Entry, Table, View, ViewError, stored_key, stored_record};
 use std::{
@@ -8,7 +8,7 @@ use std::{
     ops::Bound,
 };
 
-/// Changes on top of a base.
+/// Uncommitted changes on top of a base state.
 pub(super) struct Draft<'a> {
     base: &'a dyn View,
     changes: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
@@ -30,7 +30,7 @@ impl<'a> Draft<'a> {
         self.changes.insert(stored_key::<T>(key), None);
     }
 
-    /// The record in its stored form, or its removal.
+    /// Writes an encoded record, or removes the key if `record` is `None`.
     pub(super) fn set_stored(&mut self, key: Vec<u8>, record: Option<Vec<u8>>) {
         self.changes.insert(key, record);
     }
@@ -62,7 +62,7 @@ impl View for Draft<'_> {
     }
 }
 
-/// Two sorted walks as one; where both have a key the change hides the base's record.
+/// Merges two sorted iterators. For equal keys, the change hides the base record.
 struct Merged<'a> {
     prefix: Vec<u8>,
     base: Peekable<Box<dyn Iterator<Item = Entry> + 'a>>,
@@ -104,7 +104,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_draft_reads_like_its_base_with_the_changes_applied(
+        fn a_transaction_reads_like_its_base_with_the_changes_applied(
             base in proptest::collection::btree_map("[ab]{1,3}", "[xy]", 0..12),
             changes in proptest::collection::vec(("[ab]{1,3}", proptest::option::of("[xy]")), 0..12),
             prefix in "[ab]{0,2}",

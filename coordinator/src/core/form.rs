@@ -1,17 +1,17 @@
-//! Parameters of a run against the form of its pipeline, which is JSON Schema.
+//! Validates run parameters against a pipeline's JSON Schema.
 
 use serde_json::Value;
 
-/// Faults that are named.
+/// Maximum number of errors reported.
 const TOLD_MAX: usize = 5;
 
-/// Refuses parameters that do not fit, naming each with what is wrong with it.
+/// Validates parameters against the schema.
 ///
 /// # Errors
-/// A sentence for each fault, at most five.
+/// Returns a message that lists up to five invalid parameters with the reason for each.
 pub fn check(form: &Value, parameters: &Value) -> Result<(), String> {
     let schema =
-        jsonschema::validator_for(form).map_err(|error| format!("the pipeline's form is no JSON Schema: {error}"))?;
+        jsonschema::validator_for(form).map_err(|error| format!("the pipeline's parameter schema is not valid JSON Schema: {error}"))?;
     let told: Vec<_> = schema.iter_errors(parameters).take(TOLD_MAX).map(|error| told(&error)).collect();
     match told.is_empty() {
         true => Ok(()),
@@ -25,9 +25,9 @@ fn told(error: &jsonschema::ValidationError<'_>) -> String {
     format!("{place}: {error}").chars().filter(|char| !char.is_control()).take(300).collect()
 }
 
-/// Why a package's form cannot be used, where it cannot.
+/// Returns an error message if a package's parameter schema is invalid.
 pub fn fault(form: &Value) -> Option<String> {
-    jsonschema::validator_for(form).err().map(|error| format!("form.json is no JSON Schema: {error}"))
+    jsonschema::validator_for(form).err().map(|error| format!("form.json is not valid JSON Schema: {error}"))
 }
 
 #[cfg(test)]
@@ -36,7 +36,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn what_does_not_fit_is_named() {
+    fn invalid_parameters_are_named() {
         let form = json!({
             "type": "object",
             "properties": { "threshold": { "type": "number", "minimum": 0 }, "genome": { "enum": ["hg38"] } },
@@ -54,7 +54,7 @@ mod tests {
             assert!(words.iter().all(|word| detail.contains(word)), "{detail}");
         }
         assert!(fault(&form).is_none() && fault(&json!({ "type": 7 })).is_some());
-        // Nothing is fetched for it.
+        // Remote references are not fetched.
         assert!(fault(&json!({ "$ref": "http://127.0.0.1:1/x.json" })).is_some());
     }
 }

@@ -1,7 +1,7 @@
-//! How the cluster state began: with a new cluster, or from a backup, a survivor's log, or nothing but a cluster's id.
+//! Origin of the cluster state: a new cluster, a backup, a surviving coordinator's log, or just a cluster id.
 //!
-//! What was written after a backup is not in it, so numbers that were issued meanwhile would be issued again. A state that is
-//! founded from elsewhere therefore continues behind a [margin](Margins) that is larger than what can have been issued.
+//! A backup lacks later writes, so ids issued since then would be issued again. A restored state therefore advances its
+//! counters by a [margin](CounterMargins) larger than the number of ids that can have been issued.
 
 use super::{
     tables::{Meta, MetaRecord},
@@ -13,27 +13,25 @@ use serde::{Deserialize, Serialize};
 /// How many numbers are skipped, so that none is issued twice.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Margins {
-    /// Of what people make: users, cases.
+    /// For objects created by hand, such as users and cases.
     pub(super) of_people: u64,
-    /// Of what programs make in quantity, and people see: runs.
+    /// For user-visible objects created in bulk, such as runs.
     pub(super) of_programs: u64,
-    /// Of what only servers see.
+    /// For internal counters.
     pub(super) internal: u64,
 }
 
-/// More than can have been issued after a backup. Numbers that people see are skipped sparingly.
+/// More than can have been issued since a backup. Smaller for user-visible ids, to keep them short.
 const FOUNDED: Margins = Margins { of_people: 100_000, of_programs: 100_000, internal: 1 << 36 };
 
-/// How the cluster state began.
+/// Origin of the cluster state.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct FoundingRecord {
-    /// When.
     pub at: Option<Timestamp>,
-    /// From what.
     pub from: Source,
-    /// Drawn each time that a state is founded from elsewhere, and sent with each message between coordinators: one whose
-    /// folder has the state before it is refused, instead of outvoting the others.
+    /// Random value generated at each restore and sent with every message between coordinators. A coordinator that
+    /// still has the previous state is rejected and cannot outvote the others.
     pub lineage: Option<String>,
     /// Users up to this number are not in the state and may have existed.
     pub users_skipped: u64,
@@ -45,25 +43,25 @@ impl FoundingRecord {
     }
 }
 
-/// What a cluster state began with.
+/// The source from which a cluster state was created.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Source {
-    /// Nothing: the cluster is new.
+    /// A new cluster.
     #[default]
     New,
     /// A backup.
     Backup,
-    /// A cluster's id: its nodes have the materials.
+    /// Only the cluster id. Materials are recovered from the nodes.
     Nodes,
-    /// The log of the only coordinator that was left.
+    /// The log of the only surviving coordinator.
     Survivor,
-    /// A source that a later version knows.
+    /// A source introduced by a later version.
     #[serde(other)]
     Other,
 }
 
-/// The one record of [`FoundingRecord`]; none in clusters that were founded before version 0.7.
+/// Table with the single [`FoundingRecord`]. Empty in clusters founded before version 0.7.
 #[derive(Debug)]
 pub enum Founding {}
 
@@ -81,27 +79,27 @@ impl Table for Founding {
     }
 }
 
-/// How the state began; the default where it is not known.
+/// Returns the founding record, or the default if there is none.
 ///
 /// # Errors
-/// Where the state cannot be read.
+/// Fails if the state cannot be read.
 pub fn founding(view: &dyn View) -> Result<FoundingRecord, ViewError> {
     Ok(view.get_record::<Founding>(&())?.unwrap_or_default())
 }
 
-/// Whether the cluster ever had a user.
+/// Returns whether the cluster ever had a user.
 ///
 /// # Errors
-/// Where the state cannot be read.
+/// Fails if the state cannot be read.
 pub fn had_users(view: &dyn View) -> Result<bool, ViewError> {
     let meta = view.get_record::<Meta>(&())?.unwrap_or_default();
     Ok(founding(view)?.had_users(&meta))
 }
 
-/// The records that differ when a state is founded from the one `before`, which may be empty.
+/// Returns the changes that found a new state on top of `before`, which may be empty.
 ///
 /// # Errors
-/// Where one cannot be read or written.
+/// Fails if a record cannot be read or encoded.
 pub fn found_from(
     before: &dyn View,
     (cluster, name): (&ClusterId, &str),
@@ -110,7 +108,7 @@ pub fn found_from(
     let mut meta = before.get_record::<Meta>(&())?.unwrap_or_default();
     meta.cluster = Some(cluster.clone());
     name.clone_into(&mut meta.name);
-    // Only programs that know this record can work on such a state, so nothing has to wait for older ones.
+    // Only versions that know this record can use such a state, so there is no need to wait for older ones.
     meta.raised_to = meta.raised_to.max(protocol::RECOVERY);
     meta.restored_at = founding.at;
     let users_skipped = self::founding(before)?.users_skipped;
@@ -121,7 +119,7 @@ pub fn found_from(
     Ok(vec![(meta_key, Some(meta)), (founding_key, Some(founding))])
 }
 
-/// Raises all counters, and tells what is known of the founding then.
+/// Advances all counters and returns the updated founding record.
 pub(super) fn skip_numbers(meta: &mut MetaRecord, founding: FoundingRecord, margins: Margins) -> FoundingRecord {
     let had_users = founding.had_users(meta);
     let of_people = [
@@ -172,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn a_state_from_nothing_has_no_user_and_issues_no_small_number() {
+    fn a_state_without_a_backup_has_no_users_and_skips_small_ids() {
         let state = found(&Memory::new());
         assert!(!had_users(&state).unwrap());
         assert!(!had_users(&found(&state)).unwrap(), "also when it is founded once more");

@@ -1,6 +1,6 @@
-//! Materials that are to be put together: where their parts are, and where that can be done.
+//! Chooses the node that concatenates upload parts.
 //!
-//! A node puts together what it has all parts of. Parts that are elsewhere are copied there first, as any copy is.
+//! The node needs all parts locally. Parts on other nodes are first cloned to it like any replica.
 
 use super::{
     observed::{Observed, Timing},
@@ -15,7 +15,7 @@ use microtome_proto::{MaterialId, NodeId, node::Candidate};
 pub(super) struct Parts(Vec<(MaterialId, MaterialRecord)>);
 
 impl Parts {
-    /// None where one of them is not in the books.
+    /// Loads the parts. Returns `None` if one is missing.
     pub(super) fn read(view: &dyn View, ids: &[MaterialId]) -> Result<Option<Self>, ViewError> {
         let mut parts = Vec::with_capacity(ids.len());
         for id in ids {
@@ -27,23 +27,23 @@ impl Parts {
         Ok(Some(Self(parts)))
     }
 
-    /// Bytes of all of them.
+    /// Total size in bytes.
     pub(super) fn size(&self) -> u64 {
         self.0.iter().fold(0, |sum, (_, part)| sum.saturating_add(part.size))
     }
 
-    /// Those that a node has nothing whole of.
+    /// Returns the parts of which `node` has no complete replica.
     pub(super) fn missing_at(&self, node: &NodeId) -> impl Iterator<Item = &(MaterialId, MaterialRecord)> {
         self.0.iter().filter(move |(_, part)| !part.readable().any(|replica| replica.node == *node))
     }
 
-    /// Whether each of them can be read at `node`, or copied to it from another one that answers.
+    /// Returns whether every part is on `node` or can be cloned from a node that is up.
     pub(super) fn can_be_had_at(&self, node: &NodeId, roster: &Roster<'_>) -> bool {
         self.missing_at(node).all(|(_, part)| part.verified().any(|it| roster.is(&it.node, |peer| peer.is_up())))
     }
 
-    /// Nodes that could put them together, the best first: those that have the most of them, so that little is copied.
-    /// Each has room for the whole, and for the parts that it lacks.
+    /// Returns the nodes that could concatenate the parts, those missing the fewest bytes first. Each has space for the
+    /// result and for its missing parts.
     pub(super) fn sites(&self, sites: &Sites, roster: &Roster<'_>) -> Vec<Candidate> {
         let size = self.size();
         let mut able: Vec<_> = sites
@@ -60,11 +60,11 @@ impl Parts {
     }
 }
 
-/// Where these parts would be put together, best first and at least one; or why nowhere. None where one of them is not
-/// there.
+/// Returns a non-empty list of nodes for the concatenation, best first, or the reason why there is none. `None` if a
+/// part is missing.
 ///
 /// # Errors
-/// Where the state cannot be read.
+/// Fails if the state cannot be read.
 pub fn candidates(
     view: &dyn View,
     observed: &Observed,

@@ -1,28 +1,28 @@
-//! How ids become the bytes of a key: prefix-free, total for every id that parses, and in the order wanted.
+//! Encodes ids as database keys. The encodings are prefix-free, defined for every valid id, and order-preserving.
 //!
-//! Node and run ids end in a counter: their length stands first, so that `n-2` comes before `n-10`. Material ids do
-//! not tell their age: they are kept as text with a closing zero, in the order in which nodes list what they hold.
+//! Node and run ids end in a counter and are prefixed with their length, so that `n-2` sorts before `n-10`. Material
+//! ids carry no order. They are stored as zero-terminated text, which matches the order of node inventories.
 
 use microtome_proto::{MaterialId, NodeId, RunId, Timestamp};
 use std::str::FromStr;
 
-/// A node's id, in the order of the counter.
+/// Encodes a node id in counter order.
 pub fn node(id: &NodeId) -> Vec<u8> {
     numbered(id.as_str())
 }
 
-/// A run's id, in the order of the counter: the oldest first.
+/// Encodes a run id, oldest first.
 pub fn run(id: &RunId) -> Vec<u8> {
     numbered(id.as_str())
 }
 
-/// A run's id, the newest first.
+/// Encodes a run id, newest first.
 pub fn run_newest_first(id: &RunId) -> Vec<u8> {
     newest_numbered(id.as_str())
 }
 
-/// How urgent a run is, the most urgent first, in front of its id. Nothing where nobody has said it: so entries are as they
-/// were before there was urgency, since no id is 0 or 255 bytes long.
+/// Encodes a priority, highest first, as a prefix for a run id. Priority 0 is empty, so keys from before priorities
+/// existed stay valid. This is unambiguous because no id is 0 or 255 bytes long.
 pub fn urgency(priority: i8) -> Vec<u8> {
     match priority {
         0 => Vec::new(),
@@ -31,7 +31,7 @@ pub fn urgency(priority: i8) -> Vec<u8> {
     }
 }
 
-/// The reverse of [`urgency`], and the rest.
+/// Decodes an [`urgency`] prefix and returns it with the remaining bytes.
 pub fn take_urgency(bytes: &[u8]) -> Option<(i8, &[u8])> {
     match bytes {
         [0, urgent, rest @ ..] => Some(((!urgent).cast_signed(), rest)),
@@ -40,14 +40,14 @@ pub fn take_urgency(bytes: &[u8]) -> Option<(i8, &[u8])> {
     }
 }
 
-/// A material's id, in the order of its text.
+/// Encodes a material id in lexicographic order.
 pub fn material(id: &MaterialId) -> Vec<u8> {
     let mut key = id.as_str().as_bytes().to_vec();
     key.push(0);
     key
 }
 
-/// A counter, the greatest first.
+/// Encodes a counter in descending order.
 pub fn newest_first(counter: u64) -> Vec<u8> {
     (!counter).to_be_bytes().to_vec()
 }
@@ -62,55 +62,55 @@ pub fn decode_run_newest_first(bytes: &[u8]) -> Option<RunId> {
     take_newest_numbered(bytes)
 }
 
-/// A node's id at the start of `bytes`, and the rest.
+/// Decodes a leading node id and returns it with the remaining bytes.
 pub fn take_node(bytes: &[u8]) -> Option<(NodeId, &[u8])> {
     let (text, rest) = take_numbered(bytes)?;
     Some((text.parse().ok()?, rest))
 }
 
-/// A run's id at the start of `bytes`, and the rest.
+/// Decodes a leading run id and returns it with the remaining bytes.
 pub fn take_run(bytes: &[u8]) -> Option<(RunId, &[u8])> {
     let (text, rest) = take_numbered(bytes)?;
     Some((text.parse().ok()?, rest))
 }
 
-/// A material's id at the start of `bytes`, and the rest.
+/// Decodes a leading material id and returns it with the remaining bytes.
 pub fn take_material(bytes: &[u8]) -> Option<(MaterialId, &[u8])> {
     let end = bytes.iter().position(|&byte| byte == 0)?;
     let text = std::str::from_utf8(&bytes[..end]).ok()?;
     Some((text.parse().ok()?, &bytes[end + 1..]))
 }
 
-/// What was taken, if nothing is left.
+/// Returns the decoded value if no bytes remain.
 pub fn whole<T>(taken: Option<(T, &[u8])>) -> Option<T> {
     taken.and_then(|(value, rest)| rest.is_empty().then_some(value))
 }
 
-/// A point in time, the earliest first.
+/// Encodes a timestamp, earliest first.
 pub fn time(at: Timestamp) -> Vec<u8> {
     (at.as_millis() ^ i64::MIN).to_be_bytes().to_vec()
 }
 
-/// A time at the start of `bytes`, and the rest.
+/// Decodes a leading timestamp and returns it with the remaining bytes.
 pub fn take_time(bytes: &[u8]) -> Option<(Timestamp, &[u8])> {
     let (millis, rest) = bytes.split_first_chunk()?;
     Some((Timestamp::from_millis(i64::from_be_bytes(*millis) ^ i64::MIN), rest))
 }
 
-/// A text without zeros in it, in its own order.
+/// Encodes a string without zero bytes in lexicographic order.
 pub fn text(text: &str) -> Vec<u8> {
     let mut key = text.as_bytes().to_vec();
     key.push(0);
     key
 }
 
-/// A text at the start of `bytes`, and the rest.
+/// Decodes a leading string and returns it with the remaining bytes.
 pub fn take_text(bytes: &[u8]) -> Option<(String, &[u8])> {
     let end = bytes.iter().position(|&byte| byte == 0)?;
     Some((std::str::from_utf8(&bytes[..end]).ok()?.to_owned(), &bytes[end + 1..]))
 }
 
-/// Two texts, in the order of the first and then of the second.
+/// Encodes two strings, ordered by the first and then the second.
 pub fn texts(first: &str, second: &str) -> Vec<u8> {
     [text(first), text(second)].concat()
 }
@@ -121,19 +121,19 @@ pub fn take_texts(bytes: &[u8]) -> Option<(String, String)> {
     Some((first, whole(take_text(rest))?))
 }
 
-/// An id of any kind at the start of `bytes`, and the rest.
+/// Decodes a leading id of any type and returns it with the remaining bytes.
 pub fn take_id<T: FromStr>(bytes: &[u8]) -> Option<(T, &[u8])> {
     let (text, rest) = take_numbered(bytes)?;
     Some((text.parse().ok()?, rest))
 }
 
-/// Two ids.
+/// Decodes a pair of ids.
 pub fn take_ids<A: FromStr, B: FromStr>(bytes: &[u8]) -> Option<(A, B)> {
     let (first, rest) = take_id(bytes)?;
     Some((first, whole(take_id(rest))?))
 }
 
-/// An id that ends in a counter, in the order of the counter; of what was drawn, in any.
+/// Encodes an id in counter order. Random ids sort arbitrarily.
 pub fn numbered(text: &str) -> Vec<u8> {
     // An id has at most 40 bytes; see `ids::ID_LEN_MAX`.
     let mut key = Vec::with_capacity(text.len() + 1);
@@ -142,7 +142,7 @@ pub fn numbered(text: &str) -> Vec<u8> {
     key
 }
 
-/// The same, the greatest counter first.
+/// Like [`numbered`], in descending order.
 pub fn newest_numbered(text: &str) -> Vec<u8> {
     numbered(text).into_iter().map(|byte| !byte).collect()
 }
@@ -194,11 +194,11 @@ mod tests {
             let (found, rest) = take_urgency(key).unwrap();
             assert_eq!((found, whole(take_run(rest))), (*priority, Some(RunId::from_counter(*number))));
         }
-        assert_eq!(key(0, 7), run(&RunId::from_counter(7)), "as it was stored before");
+        assert_eq!(key(0, 7), run(&RunId::from_counter(7)), "the default priority keeps the old encoding");
     }
 
     #[test]
-    fn damaged_keys_are_no_ids() {
+    fn damaged_keys_do_not_decode() {
         assert_eq!(take_node(b""), None);
         assert_eq!(take_node(b"\x09n-1"), None);
         assert_eq!(take_node(b"\x03x-1"), None);

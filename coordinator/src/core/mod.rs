@@ -1,13 +1,16 @@
-//! Every decision of the coordinator, pure: no clock, no randomness, no I/O, no async, no HTTP.
+//! The coordinator's decision logic. Pure: no clock, randomness, I/O, async or HTTP.
 //!
-//! Two worlds meet here. The *books* ([`view`], [`tables`]) are replicated: they change only by [`apply::apply`], a
-//! function of the books and one [`command::Proposal`] from the log. The leader's *eyes* ([`observed`]) are its own
-//! memory of heartbeats and are never stored. From both follow the commands that the leader proposes by itself
-//! ([`plan`]), what each node is told ([`orders`]), what an inventory means ([`settle`]), where bytes go
-//! ([`placement`]), what is put together where ([`joins`]), what operators do to nodes ([`operate`], [`departure`]), how
-//! unequally full the nodes are ([`balance`]), who may do what ([`access`]), which pipeline is meant ([`pipelines`]), what a batch works on ([`batches`]) and when schedules
-//! begin one ([`calendar`]), what is in use and does not end ([`uses`]), what
-//! was done for whom ([`audit`]) and what users see ([`present`]).
+//! It has two inputs. The *cluster state* ([`state_reader`], [`tables`]) is replicated and changes only through
+//! [`apply::apply`], a function of the state and one [`command::Proposal`] from the log. The [`observations`] are the
+//! leader's in-memory heartbeat data and are never stored. Everything else is derived from these two:
+//!
+//! - the commands that the leader proposes automatically ([`plan`]) and the orders for each node ([`orders`]);
+//! - inventory reconciliation ([`inventory`]) and expiry of unused materials ([`idle_expiry`]);
+//! - placement of data ([`placement`], [`concatenation`], [`balance`]);
+//! - operations on nodes ([`node_operations`], [`removal_preview`]);
+//! - authorisation ([`access`]) and audit log entries ([`audit_event`]);
+//! - pipeline lookup ([`pipelines`]), batch inputs ([`batches`]) and schedule times ([`cron`]);
+//! - API responses ([`present`]).
 
 pub mod access;
 mod affinity;

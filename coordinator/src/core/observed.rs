@@ -1,7 +1,7 @@
-//! What the leader knows from heartbeats: who answers, how full and how busy each node is, how far copies and runs are,
-//! and what failed lately. Never stored; a new leader starts with nothing and waits before it judges.
+//! The leader's heartbeat data: availability, usage and load of nodes, progress of clones and runs, and recent
+//! failures. It is never stored. A new leader starts empty and waits before it declares a node down.
 //!
-//! Times are milliseconds of the caller's monotonic clock, whatever its zero is.
+//! Times are milliseconds on the caller's monotonic clock, with an arbitrary origin.
 
 use super::uses::Told;
 use microtome_proto::{
@@ -11,23 +11,24 @@ use microtome_proto::{
 };
 use std::collections::BTreeMap;
 
-/// How long silence may last.
+/// Heartbeat timeouts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Timing {
-    /// A node that was silent for this long is unreachable: nothing new is placed there.
+    /// Silence after which a node is unreachable and gets no new data.
     pub unreachable_after_ms: u64,
-    /// A node that was silent for this long is down: its copies no longer count. One that has come back lately is waited
-    /// for longer, see [`Seen::returns`].
+    /// Silence after which a node is down and its replicas no longer count. Extended for a flapping node, see
+    /// [`NodeObservation::flaps`].
     pub down_after_ms: u64,
-    /// After this much silence all that a node holds is copied elsewhere. Before that only what has a single copy left.
+    /// Silence after which all of a node's replicas are recreated. Until then, only materials with a single replica
+    /// left are cloned.
     pub repair_after_ms: u64,
 }
 
-/// A node that has answered for so long is steady: what was before is forgotten.
+/// Uptime after which a node's flap count is reset.
 const STEADY_AFTER_MS: u64 = 3_600_000;
-/// How long a node may take to tell of an upload that it was chosen for.
+/// Time within which a node must report an upload assigned to it.
 pub(super) const UPLOAD_UNTOLD_MS: u64 = 60_000;
-/// How often the patience with a node doubles.
+/// Maximum number of times that the down timeout doubles.
 const RETURNS_MAX: u32 = 3;
 
 impl Default for Timing {
@@ -36,11 +37,11 @@ impl Default for Timing {
     }
 }
 
-/// The time that the leader spent listening: the clock by which silence is counted.
+/// Measures how long the leader has been able to receive heartbeats. Node silence is counted on this clock.
 ///
-/// A gap between two signs of the leader's own life counts for no more than half of `unreachable_after_ms`: in a longer
-/// one the leader itself was halted (a paused process or machine), and it was the leader who was deaf. A halt so makes no
-/// node look dead that lives, and gives no time again to one that is dead.
+/// A gap between two updates counts for at most half of `unreachable_after_ms`, because a longer gap means that the
+/// leader's process or machine was paused. A pause thus neither makes a live node look dead nor resets the timeout of a
+/// dead one.
 #[derive(Debug, Clone, Default, PartialEq)]
 struct Listening {
     ms: u64,
@@ -48,12 +49,12 @@ struct Listening {
 }
 
 impl Listening {
-    /// How long the leader has listened by now.
+    /// Returns the listening time at `now_ms`.
     fn at(&self, now_ms: u64, timing: &Timing) -> u64 {
         self.ms + now_ms.saturating_sub(self.until_ms).min(timing.unreachable_after_ms / 2)
     }
 
-    /// The leader is alive now. How long it has listened.
+    /// Records that the leader is running and returns the listening time.
     fn advance(&mut self, now_ms: u64, timing: &Timing) -> u64 {
         self.ms = self.at(now_ms, timing);
         self.until_ms = self.until_ms.max(now_ms);
@@ -61,44 +62,42 @@ impl Listening {
     }
 }
 
-/// How far a copy or an upload was at the last heartbeat.
+/// Progress of a clone or upload at the last heartbeat.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Arrival {
-    /// Its assignment.
     pub generation: Generation,
     /// Bytes that are durable.
     pub offset: u64,
-    /// Its pace, smoothed over a few heartbeats.
+    /// Transfer rate, smoothed over a few heartbeats.
     pub bytes_per_s: f64,
-    /// What it waits for though all of it has come.
+    /// The check that a fully received upload is waiting for.
     pub check: Option<String>,
 }
 
-/// A node as it was last heard.
+/// A node's latest heartbeat data.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Seen {
-    /// When, by the leader's monotonic clock.
+    /// Time of the heartbeat on the leader's monotonic clock.
     pub beat_ms: u64,
-    /// How long the leader had listened then, in milliseconds.
+    /// Time of the heartbeat on the [`ListeningClock`].
     heard_ms: u64,
-    /// When, by the calendar.
+    /// Wall-clock time of the heartbeat.
     pub beat_at: Timestamp,
-    /// Since when it has answered without a longer silence.
+    /// Start of the current period without missed heartbeats.
     pub up_since_ms: u64,
-    /// How often it came back after it was called down, since it was last steady. Each time it is waited for twice as
-    /// long, up to eight times: a node that comes and goes would otherwise have copies made and dropped each time.
+    /// Number of times the node came back from being down since it was last stable. Each doubles its down timeout, up
+    /// to a factor of eight, so that a flapping node does not cause constant cloning and deleting.
     pub returns: u32,
-    /// What it said of itself.
     pub report: NodeReport,
-    /// Copies and uploads under way there.
+    /// Clones and uploads in progress.
     pub incoming: BTreeMap<MaterialId, Arrival>,
-    /// Copies there of which something is damaged, each with its assignment; none before the node's first heartbeat.
+    /// Damaged replicas. `None` before the first heartbeat.
     pub damaged: Option<BTreeMap<MaterialId, Generation>>,
-    /// Runs under way there.
+    /// Runs in progress.
     pub runs: BTreeMap<RunId, RunBeat>,
-    /// Who reads what there; none before the node's first heartbeat.
+    /// Read activity. `None` before the first heartbeat.
     pub uses: Option<Told>,
-    /// Whether what it holds agrees with the books: not between a registration and the last page of its inventory.
+    /// False between registration and the last page of the inventory.
     pub settled: bool,
 }
 
@@ -108,48 +107,49 @@ impl Seen {
         if is_steady { 0 } else { self.returns }
     }
 
-    /// How long a silence has to be before it is called down.
+    /// Returns the silence after which this node is down.
     fn down_after_ms(&self, timing: &Timing) -> u64 {
         timing.down_after_ms.saturating_mul(1 << self.recent_returns().min(RETURNS_MAX))
     }
 
-    /// Its returns, when it is heard again at a time by the clock of listening.
+    /// Returns the flap count for a heartbeat at the given listening time.
     fn returns_at(&self, heard_ms: u64, timing: &Timing) -> u32 {
         let was_down = heard_ms.saturating_sub(self.heard_ms) >= self.down_after_ms(timing);
         self.recent_returns().saturating_add(u32::from(was_down))
     }
 }
 
-/// The leader's memory of its nodes.
+/// The leader's heartbeat data for all nodes.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Observed {
     nodes: BTreeMap<NodeId, Seen>,
-    /// The start of each node's process that was let in last: a copy of its folder has the same identity and another start.
+    /// Start id of each node's most recently admitted process. A process on a copied data folder has the same identity
+    /// but a different start id.
     starts: BTreeMap<NodeId, String>,
     replica_failures: BTreeMap<(MaterialId, NodeId), u64>,
     run_refusals: BTreeMap<(RunId, NodeId), u64>,
-    /// Uploads that were given to another node lately.
+    /// Recently reassigned uploads.
     uploads_moved: BTreeMap<MaterialId, u64>,
-    /// Nodes that count what they hold, and nothing was heard since that changes it.
+    /// Inventories in progress, each with the number that its pages must carry.
     counting: BTreeMap<NodeId, u64>,
     listening: Listening,
-    /// The monotonic clock and the calendar when a node was heard last.
+    /// Monotonic and wall-clock time of the latest heartbeat.
     calendar: Option<(u64, Timestamp)>,
-    /// How far nodes' clocks are ahead of most servers', in milliseconds.
+    /// Offset of each node's clock from the majority of servers, in milliseconds. Positive means ahead.
     clock_offsets: BTreeMap<NodeId, i64>,
-    /// When this leader began.
+    /// When this coordinator became leader.
     since_ms: u64,
-    /// Rounds of planning, so that those who take turns know whose it is.
+    /// Number of planning rounds, for round-robin decisions.
     rounds: u64,
 }
 
 impl Observed {
-    /// The memory of one that begins to lead.
+    /// Creates the empty observations of a new leader.
     pub fn new(now_ms: u64) -> Self {
         Self { listening: Listening { ms: 0, until_ms: now_ms }, since_ms: now_ms, ..Self::default() }
     }
 
-    /// A node registered: it has just started and owes its inventory.
+    /// Records a registration. The node has just started and must report its inventory.
     pub fn registered(&mut self, node: &NodeId, now_ms: u64, at: Timestamp, report: &NodeReport, timing: &Timing) {
         let heard_ms = self.listening.advance(now_ms, timing);
         self.calendar = Some((now_ms, at));
@@ -173,7 +173,7 @@ impl Observed {
         );
     }
 
-    /// This process has a node's place from now on; `None` where the node is of a version that tells no start.
+    /// Records the node's current process. `start` is `None` for versions that send no start id.
     pub fn started(&mut self, node: &NodeId, start: Option<String>) {
         match start {
             Some(start) => self.starts.insert(node.clone(), start),
@@ -181,7 +181,7 @@ impl Observed {
         };
     }
 
-    /// Whether a heartbeat comes from the process that has the node's place: the first one that a leader hears of.
+    /// Returns whether a heartbeat comes from the node's current process. A new leader accepts the first one it sees.
     pub fn admit_process(&mut self, node: &NodeId, start: Option<&str>) -> bool {
         match (self.starts.get(node), start) {
             (Some(known), start) => start == Some(known),
@@ -193,8 +193,8 @@ impl Observed {
         }
     }
 
-    /// A heartbeat. A node that this leader has not heard before settled with an earlier one. One that comes late is to tell all
-    /// that it holds: meanwhile the state may have been set back to an earlier one, and have grown since.
+    /// Records a heartbeat. An unknown node is assumed to have reported its inventory to a previous leader. If it
+    /// appears late it must report again, because the state may have been restored and changed meanwhile.
     pub fn beat(&mut self, node: &NodeId, now_ms: u64, at: Timestamp, beat: &Heartbeat, timing: &Timing) {
         let heard_ms = self.listening.advance(now_ms, timing);
         self.calendar = Some((now_ms, at));
@@ -240,15 +240,15 @@ impl Observed {
         self.nodes.insert(node.clone(), seen);
     }
 
-    /// Of what the node read, as its heartbeat told a moment ago, this is not in the books yet.
+    /// Stores the reads from the latest heartbeat that the state does not cover yet.
     pub fn read(&mut self, node: &NodeId, due: BTreeMap<MaterialId, Timestamp>) {
         if let Some(told) = self.nodes.get_mut(node).and_then(|seen| seen.uses.as_mut()) {
             told.due = due;
         }
     }
 
-    /// A node begins to count what it holds, under a number of the caller's choice where it is to be told with each page:
-    /// until the last one is settled nothing new is placed there, so that what is assigned meanwhile is not taken for lost.
+    /// Records the start of an inventory. If `count` is set, each page must carry it. The node gets no new data until
+    /// the last page, so that a new assignment is not mistaken for a lost replica.
     pub fn inventory_began(&mut self, node: &NodeId, count: Option<u64>) {
         match count {
             Some(count) => self.counting.insert(node.clone(), count),
@@ -259,19 +259,19 @@ impl Observed {
         }
     }
 
-    /// A report of one copy makes the count under way out of date: the node counts again.
+    /// Invalidates the inventory in progress after a replica report. The node has to start again.
     pub fn replica_reported(&mut self, node: &NodeId) {
         if let Some(count) = self.counting.get_mut(node) {
             *count = count.wrapping_add(1);
         }
     }
 
-    /// Whether a page of this count is up to date.
+    /// Returns whether the inventory with this number is still valid.
     pub fn is_counting(&self, node: &NodeId, count: u64) -> bool {
         self.counting.get(node) == Some(&count)
     }
 
-    /// The last page of a node's inventory is settled in the books.
+    /// Records that the last page of an inventory was reconciled.
     pub fn inventory_settled(&mut self, node: &NodeId) {
         self.counting.remove(node);
         if let Some(seen) = self.nodes.get_mut(node) {
@@ -279,23 +279,23 @@ impl Observed {
         }
     }
 
-    /// A node could not make or keep a copy: another node is to have it, for a while at least.
+    /// Records that a node could not create or keep a replica, so that other nodes are chosen for a while.
     pub fn replica_failed(&mut self, material: &MaterialId, node: &NodeId, now_ms: u64) {
         self.replica_failures.insert((material.clone(), node.clone()), now_ms);
     }
 
-    /// A node could not carry out a run: another node is to have it, for a while at least.
+    /// Records that a node could not execute a run, so that other nodes are chosen for a while.
     pub fn run_refused(&mut self, run: &RunId, node: &NodeId, now_ms: u64) {
         self.run_refusals.insert((run.clone(), node.clone()), now_ms);
     }
 
-    /// An upload goes to another node.
+    /// Records that an upload was reassigned.
     pub fn upload_moved(&mut self, material: &MaterialId, now_ms: u64) {
         self.uploads_moved.insert(material.clone(), now_ms);
     }
 
-    /// The leader is alive: to be called before each round of planning, at least as often as half of
-    /// `unreachable_after_ms`. Forgets failures older than `failure_pause_ms`.
+    /// Advances the listening clock and forgets failures older than `failure_pause_ms`. Call it before each planning
+    /// round, at least twice per `unreachable_after_ms`.
     pub fn tick(&mut self, now_ms: u64, timing: &Timing, failure_pause_ms: u64) {
         self.listening.advance(now_ms, timing);
         self.rounds += 1;
@@ -305,65 +305,65 @@ impl Observed {
         self.uploads_moved.retain(|_, moved_ms| now_ms.saturating_sub(*moved_ms) < UPLOAD_UNTOLD_MS);
     }
 
-    /// The calendar's time, once any node was heard.
+    /// Returns the wall-clock time, or `None` before the first heartbeat.
     pub fn calendar_at(&self, now_ms: u64) -> Option<Timestamp> {
         self.calendar.map(|(heard_ms, at)| at.plus_millis(now_ms.saturating_sub(heard_ms)))
     }
 
-    /// Nodes' clocks were compared: how far each is ahead of most servers', in milliseconds.
+    /// Stores each node's clock offset in milliseconds.
     pub fn clocks_compared(&mut self, offsets: BTreeMap<NodeId, i64>) {
         self.clock_offsets = offsets;
     }
 
-    /// How far a node's clock is ahead of most servers', in milliseconds, where that is known.
+    /// Returns how far a node's clock is ahead of the majority of servers, if known.
     pub fn clock_offset_ms(&self, node: &NodeId) -> Option<i64> {
         self.clock_offsets.get(node).copied()
     }
 
-    /// By how much the worst of these clocks is wrong.
+    /// Returns the largest absolute clock offset.
     pub fn clock_offset_max_ms(&self) -> u64 {
         self.clock_offsets.values().map(|offset| offset.unsigned_abs()).max().unwrap_or(0)
     }
 
-    /// For how long this leader listens.
+    /// Returns the time since this coordinator became leader.
     pub fn listens_for_ms(&self, now_ms: u64) -> u64 {
         now_ms.saturating_sub(self.since_ms)
     }
 
-    /// How many rounds of planning there have been.
+    /// Returns the number of planning rounds so far.
     pub fn rounds(&self) -> u64 {
         self.rounds
     }
 
-    /// What was last heard of a node.
+    /// Returns a node's latest heartbeat data.
     pub fn seen(&self, node: &NodeId) -> Option<&Seen> {
         self.nodes.get(node)
     }
 
-    /// How far a copy is on its way to a node, where it was heard of under this assignment.
+    /// Returns the progress of a transfer, if the node reported it with this generation.
     pub fn arrival(&self, material: &MaterialId, node: &NodeId, generation: Generation) -> Option<&Arrival> {
         let arrival = self.nodes.get(node)?.incoming.get(material)?;
         (arrival.generation == generation).then_some(arrival)
     }
 
-    /// Whether a copy failed on a node lately.
+    /// Returns whether this replica recently failed on the node.
     pub fn failed_lately(&self, material: &MaterialId, node: &NodeId) -> bool {
-        // Asked for each node that could take a copy: no key is made where nothing failed.
+        // Called for every candidate node, so avoid allocating a key in the common case.
         !self.replica_failures.is_empty() && self.replica_failures.contains_key(&(material.clone(), node.clone()))
     }
 
-    /// Whether an upload was given to another node so lately that this one need not have told of it.
+    /// Returns whether an upload was reassigned so recently that the new node may not have reported it.
     pub fn moved_lately(&self, material: &MaterialId) -> bool {
         self.uploads_moved.contains_key(material)
     }
 
-    /// Whether a node refused a run lately.
+    /// Returns whether the node recently rejected the run.
     pub fn refused_lately(&self, run: &RunId, node: &NodeId) -> bool {
         self.run_refusals.contains_key(&(run.clone(), node.clone()))
     }
 
-    /// Whether a node answers. One that was never heard may only be told down when it had a full `down_after_ms` to
-    /// make itself heard by this leader.
+    /// Returns a node's availability. A node that this leader has never seen gets a full `down_after_ms` before it is
+    /// down.
     pub fn availability(&self, node: &NodeId, now_ms: u64, timing: &Timing) -> Availability {
         let seen = self.nodes.get(node);
         let silence_ms = self.silence_ms(node, now_ms, timing);
@@ -376,21 +376,21 @@ impl Observed {
         }
     }
 
-    /// After how many milliseconds all that a node holds is copied elsewhere. None where it is not down, or that time is over.
+    /// Returns the remaining repair delay. `None` if the node is not down or the delay has passed.
     pub fn repair_in_ms(&self, node: &NodeId, now_ms: u64, timing: &Timing) -> Option<u64> {
         let is_down = self.availability(node, now_ms, timing) == Availability::Down;
         let left_ms = timing.repair_after_ms.saturating_sub(self.silence_ms(node, now_ms, timing));
         (is_down && left_ms > 0).then_some(left_ms)
     }
 
-    /// How long a node has been silent while this leader listened.
+    /// Returns the node's silence on the listening clock.
     fn silence_ms(&self, node: &NodeId, now_ms: u64, timing: &Timing) -> u64 {
         let heard_ms = self.nodes.get(node).map_or(0, |seen| seen.heard_ms);
         self.listening.at(now_ms, timing).saturating_sub(heard_ms)
     }
 }
 
-/// Half of what the last interval showed, half of what was before.
+/// Averages the rate of the last interval with the previous estimate.
 fn pace(arrival: &Arrival, offset: u64, now_ms: u64, beat_ms: u64) -> f64 {
     let elapsed_ms = now_ms.saturating_sub(beat_ms);
     if elapsed_ms == 0 {

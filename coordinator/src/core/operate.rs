@@ -1,4 +1,4 @@
-//! Acts of operators on nodes: what each means in the books, what it would do, and what it is refused for.
+//! Cordon, uncordon, drain and remove: the command for each, its preview, and reasons to reject it.
 
 use super::{
     command::Command,
@@ -13,7 +13,7 @@ use microtome_proto::{
     operation::{Departure, How, Operated, Operation},
 };
 
-/// The command that an act is.
+/// Returns the command for an operation.
 pub fn command(node: &NodeId, operation: Operation, how: How) -> Command {
     let schedule = |scheduling| Command::ScheduleNode { node: node.clone(), scheduling };
     match operation {
@@ -24,10 +24,10 @@ pub fn command(node: &NodeId, operation: Operation, how: How) -> Command {
     }
 }
 
-/// What an act would do now, and why it is refused, if it is. None where there is no such node.
+/// Returns what an operation would do now and, if it would be rejected, why. `None` if the node does not exist.
 ///
 /// # Errors
-/// Where the state cannot be read.
+/// Fails if the state cannot be read.
 pub fn foresee(
     scene: &Scene<'_>,
     node: &NodeId,
@@ -70,7 +70,7 @@ pub fn foresee(
 
 fn gone(node: &NodeId) -> Problem {
     let way_out = "Start it once with 'microtome node --new-identity': it keeps its files and joins as a new node.";
-    let problem = Problem::new(Code::Gone, format!("node {node} was removed from the cluster, for good"));
+    let problem = Problem::new(Code::Gone, format!("node {node} was permanently removed from the cluster"));
     Problem { way_out: way_out.to_owned(), ..problem }
 }
 
@@ -78,14 +78,15 @@ fn loses(node: &NodeId, name: &str, departure: &Departure) -> Problem {
     let (copies, bytes) = (departure.only_here.copies, departure.only_here.bytes);
     let mut lost = Vec::new();
     if copies > 0 {
-        lost.push(format!("copies that exist on no other node ({copies}, {bytes} bytes in all)"));
+        lost.push(format!("replicas that exist on no other node ({copies}, {bytes} bytes in total)"));
     }
     if departure.uploads > 0 {
-        lost.push(format!("uploads that still arrive there ({})", departure.uploads));
+        lost.push(format!("uploads in progress ({})", departure.uploads));
     }
-    let detail = format!("with node {node} ({name}) would be lost: {}", lost.join(", and "));
+    let detail = format!("removing node {node} ({name}) would lose {}", lost.join(", and "));
     let way_out = format!(
-        "Drain it first ('microtome drain {node} --wait'); to remove it at once and lose them, add --force (?force=true)."
+        "Drain it first ('microtome drain {node} --wait'). To remove it now and lose this data, add --force \
+         (?force=true)."
     );
     Problem { way_out, ..Problem::new(Code::Conflict, detail) }
 }

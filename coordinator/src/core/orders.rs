@@ -1,6 +1,6 @@
-//! What a node is told in the answer to its heartbeat: what the books say of it and its heartbeat does not show yet.
+//! Computes the orders for a heartbeat response from the difference between the cluster state and the heartbeat.
 //!
-//! Level-triggered: an order repeats until it is met or the books change, so none needs to arrive.
+//! Orders are level-triggered: each repeats until it is fulfilled or the state changes, so a lost response is harmless.
 
 use super::{
     joins::Parts,
@@ -21,20 +21,20 @@ use microtome_proto::{
 };
 use std::collections::BTreeSet;
 
-/// What a node is told.
+/// The orders for one node.
 #[derive(Debug, Default)]
 pub struct Told {
-    /// What it is to do, the most urgent first: stop, run, copy or put together, drop.
+    /// Most urgent first: stop, run, clone or concatenate, delete.
     pub orders: Vec<Order>,
-    /// Whether it has a copy that was to be freed and is the last one now. It is to tell all that it holds: the copy counts
-    /// again if it is whole.
+    /// Whether a replica marked for deletion has become the last one. The node must then report its inventory, which
+    /// restores the replica if it is complete.
     pub keeps_last: bool,
 }
 
-/// What the node is told now.
+/// Returns the current orders for a node.
 ///
 /// # Errors
-/// Where the state cannot be read.
+/// Fails if the state cannot be read.
 pub fn orders(scene: &Scene<'_>, node: &NodeId) -> Result<Told, ViewError> {
     let (view, seen) = (scene.view, scene.observed.seen(node));
     let mut orders = Vec::new();
@@ -66,11 +66,11 @@ pub fn orders(scene: &Scene<'_>, node: &NodeId) -> Result<Told, ViewError> {
     Ok(Told { orders, keeps_last })
 }
 
-/// Whether the books have an upload at a node for a while already that the node does not tell of: it never heard of it, or has
-/// all of it and was not heard. It is to tell all that it holds.
+/// Returns whether the node has failed to report an assigned upload in time. Either the assignment or the completion
+/// report was lost, so the node must report its inventory.
 ///
 /// # Errors
-/// Where the state cannot be read.
+/// Fails if the state cannot be read.
 pub fn misses_upload(view: &dyn View, node: &NodeId, observed: &Observed, at: Timestamp) -> Result<bool, ViewError> {
     let Some(seen) = observed.seen(node) else { return Ok(false) };
     for entry in view.scan_records::<Arriving>(&keys::node(node), None) {
@@ -80,7 +80,7 @@ pub fn misses_upload(view: &dyn View, node: &NodeId, observed: &Observed, at: Ti
             continue;
         }
         let record = view.get_record::<Materials>(&material)?;
-        // Nothing of what is put together need be there before all its parts are.
+        // A concatenation does not start until all its parts are on the node.
         let record = record.filter(|record| record.joining().is_none());
         if record.is_some_and(|record| at.millis_since(record.created_at) >= UPLOAD_UNTOLD_MS) {
             return Ok(true);
@@ -100,7 +100,7 @@ fn run_orders(view: &dyn View, node: &NodeId, seen: Option<&Seen>, orders: &mut 
         let told = seen.and_then(|seen| seen.runs.get(&run)).filter(|told| told.attempt == attempt);
         match told {
             None => wanted.push(run_order(view, run, record)?),
-            // Only nodes that can tell it are halted: the others are given nothing that is.
+            // Older nodes can neither pause a run nor report it as paused.
             Some(told) if told.held != hold && seen.is_some_and(|seen| seen.report.protocol >= protocol::PIPELINES) => {
                 wanted.push(Order::Hold { run, attempt, hold });
             }
@@ -133,7 +133,7 @@ fn run_order(view: &dyn View, run: RunId, record: RunRecord) -> Result<Order, Vi
     Ok(Order::Run { run, attempt, pipeline, inputs, parameters, particulars })
 }
 
-/// None while no node that answers has a copy. One that is damaged is a source, too: what is proven of it is as good.
+/// Returns `None` while no reachable node has a replica. Damaged replicas are valid sources for the ranges that verify.
 fn copy_order(scene: &Scene<'_>, material: MaterialId, generation: Generation) -> Result<Option<Order>, ViewError> {
     let Scene { view, observed, now_ms, timing } = *scene;
     let Some(record) = view.get_record::<Materials>(&material)? else { return Ok(None) };
@@ -150,7 +150,7 @@ fn copy_order(scene: &Scene<'_>, material: MaterialId, generation: Generation) -
     Ok(matches!(&order, Order::Copy { sources, .. } if !sources.is_empty()).then_some(order))
 }
 
-/// None for an upload that a client sends, and while the node lacks a part.
+/// Returns `None` for a client upload, and while the node lacks a part.
 fn join_order(
     view: &dyn View,
     node: &NodeId,
@@ -182,7 +182,7 @@ fn join_order(
     Ok(Some(Order::Join { wanted, parts }))
 }
 
-/// Half copies that the books do not know any more.
+/// Orders the deletion of incomplete replicas that are no longer assigned.
 fn half_orders(view: &dyn View, node: &NodeId, seen: Option<&Seen>, orders: &mut Vec<Order>) -> Result<(), ViewError> {
     for (material, arrival) in seen.iter().flat_map(|seen| &seen.incoming) {
         let record = view.get_record::<Materials>(material)?;
@@ -190,7 +190,7 @@ fn half_orders(view: &dyn View, node: &NodeId, seen: Option<&Seen>, orders: &mut
         if replica.is_none_or(|replica| replica.generation > arrival.generation) {
             let keeps_upload = record.is_none() && view.get_record::<DeletedMaterials>(material)?.is_none();
             if keeps_upload && seen.is_some_and(|seen| seen.report.protocol < protocol::RECOVERY) {
-                // It knows no such order, and would drop the upload.
+                // An older node ignores `keeps_upload` and would delete the upload.
                 continue;
             }
             let (material, generation) = (material.clone(), arrival.generation);

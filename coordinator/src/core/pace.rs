@@ -1,4 +1,4 @@
-//! How fast copies are made just now, as nodes told with their last heartbeats.
+//! Current clone throughput, from the latest heartbeats.
 
 use super::{
     observed::{Arrival, Observed},
@@ -7,32 +7,31 @@ use super::{
 };
 use microtome_proto::MaterialId;
 
-/// Some copies under way.
+/// Combined progress of a set of clones.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub(super) struct Pace {
-    /// How many.
+    /// Number of clones.
     pub(super) copies: u64,
-    /// Bytes of them that have arrived.
+    /// Bytes received so far.
     pub(super) arrived: u64,
-    /// Bytes a second.
     pub(super) bytes_per_s: f64,
 }
 
 impl Pace {
-    /// One more copy, as far as it was heard of.
+    /// Adds a clone with its reported progress, if any.
     pub(super) fn add(&mut self, arrival: Option<&Arrival>) {
         self.copies += 1;
         self.arrived += arrival.map_or(0, |arrival| arrival.offset);
         self.bytes_per_s += arrival.map_or(0.0, |arrival| arrival.bytes_per_s);
     }
 
-    /// How long so many bytes take; none while nothing moves.
+    /// Estimates the time to transfer `bytes`. `None` while the rate is zero.
     pub(super) fn seconds(&self, bytes: u64) -> Option<f64> {
         (self.bytes_per_s > 0.0).then(|| bytes as f64 / self.bytes_per_s)
     }
 }
 
-/// The copies under way of those materials for which `is_meant` holds.
+/// Sums the clones in progress for the materials that match `filter`.
 pub(super) fn of_copies(
     view: &dyn View,
     observed: &Observed,

@@ -1,4 +1,4 @@
-//! Which pipeline is meant by a name, and what a run of it needs.
+//! Resolves pipeline names and the options of their runs.
 
 use super::{
     form, keys,
@@ -16,26 +16,25 @@ use std::collections::BTreeSet;
 
 /// The space whose folders are databases.
 pub const DATABASES: &str = "databases";
-/// Files of one database.
+/// Maximum number of files in a database.
 const DATABASE_FILES_MAX: usize = 100;
-/// Databases that a form lists.
+/// Maximum number of databases listed in a parameter schema.
 const DATABASES_TOLD_MAX: usize = 1_000;
-/// Where a form says that a parameter's values are databases that are there, or the run's inputs.
+/// Schema keyword that restricts a parameter to the existing databases or to the run's inputs.
 const ENUM_FROM: &str = "enumFrom";
 
-/// A pipeline that runs can be submitted of.
+/// A pipeline that is ready to run.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Chosen {
-    /// One that is part of the program.
     BuiltIn(&'static str),
-    /// One that came as a package.
+    /// Installed from a package.
     Installed(PipelineId, Box<Installed>),
 }
 
-/// The pipeline that is meant: by `NAME@VERSION`, by the name alone its newest version, by the id.
+/// Looks up a pipeline by id, by `NAME@VERSION`, or by name alone, which selects the newest version.
 ///
 /// # Errors
-/// Where the state cannot be read.
+/// Fails if the state cannot be read.
 pub fn choose(view: &dyn View, named: &str) -> Result<Option<Chosen>, ViewError> {
     if let Some((name, _)) = BUILT_IN.iter().find(|(name, _)| *name == named) {
         return Ok(Some(Chosen::BuiltIn(name)));
@@ -57,7 +56,7 @@ pub fn choose(view: &dyn View, named: &str) -> Result<Option<Chosen>, ViewError>
 }
 
 impl Chosen {
-    /// What its runs are called by: of an installed one with its version.
+    /// Returns the name recorded on runs, including the version for an installed pipeline.
     pub fn title(&self) -> String {
         match self {
             Self::BuiltIn(name) => (*name).to_owned(),
@@ -81,7 +80,7 @@ impl Chosen {
         }
     }
 
-    /// Whether its runs can be parted among nodes. Looking for tissue takes less than parting that.
+    /// Returns whether runs can be split across nodes. Tissue detection is faster than splitting it would be.
     fn is_partable(&self) -> bool {
         match self {
             Self::BuiltIn(name) => *name != "tissue",
@@ -89,10 +88,10 @@ impl Chosen {
         }
     }
 
-    /// Whether a run of it can have these inputs and parameters.
+    /// Validates parameters against the schema for these inputs.
     ///
     /// # Errors
-    /// Where the state cannot be read; within, sentences for the user.
+    /// Fails if the state cannot be read. The inner error is a message for the user.
     pub fn fits(
         &self,
         view: &dyn View,
@@ -103,10 +102,11 @@ impl Chosen {
         Ok(form::check(&filled(view, self.form(), &ids)?, parameters))
     }
 
-    /// How a run of it with these parameters is carried out.
+    /// Returns the options for a run with these parameters.
     ///
     /// # Errors
-    /// Where the state cannot be read; within, a sentence for the user: a database that is not there.
+    /// Fails if the state cannot be read. The inner error is a message for the user about a missing or oversized
+    /// database.
     pub fn manner(
         &self,
         view: &dyn View,
@@ -136,7 +136,7 @@ impl Chosen {
             }
             if manner.databases.len() == before {
                 return Ok(Err(format!(
-                    "there is no database '{name}': no file lies under '{name}/' in the space '{DATABASES}'"
+                    "there is no database '{name}': the space '{DATABASES}' has no files under '{name}/'"
                 )));
             }
         }
@@ -144,16 +144,15 @@ impl Chosen {
     }
 }
 
-/// JSON Schema of what takes no parameters.
+/// Returns the schema of a pipeline without parameters.
 pub fn no_parameters() -> Value {
     json!({ "type": "object", "properties": {}, "additionalProperties": false })
 }
 
-/// A form as it is for the time being: where a parameter's values are databases, those that are there; where they are the
-/// run's inputs, these.
+/// Expands each `enumFrom` in a schema to the current databases or the run's inputs.
 ///
 /// # Errors
-/// Where the state cannot be read.
+/// Fails if the state cannot be read.
 pub fn filled(view: &dyn View, mut form: Value, inputs: &[String]) -> Result<Value, ViewError> {
     let from: Vec<_> = properties(&form)
         .filter_map(|(name, property)| Some((name.to_owned(), property[ENUM_FROM].as_str()?.to_owned())))
@@ -164,13 +163,13 @@ pub fn filled(view: &dyn View, mut form: Value, inputs: &[String]) -> Result<Val
             "inputs" if !inputs.is_empty() => inputs.to_vec(),
             _ => continue,
         };
-        // A schema must not have an empty list there: then nothing fits.
+        // An empty `enum` is invalid, so use one that no real value matches.
         form["properties"][&name]["enum"] = if values.is_empty() { json!([null]) } else { json!(values) };
     }
     Ok(form)
 }
 
-/// The names of the databases that are there.
+/// Returns the names of all databases.
 fn databases(view: &dyn View) -> Result<Vec<String>, ViewError> {
     let mut names = Vec::<String>::new();
     let mut after = None;
@@ -179,7 +178,7 @@ fn databases(view: &dyn View) -> Result<Vec<String>, ViewError> {
         let next = view.scan_keys::<Keys>(&space, after.as_ref()).next().transpose()?;
         let Some((_, key)) = next else { return Ok(names) };
         let name = key.split_once('/').map(|(name, _)| name.to_owned());
-        // The next folder: '0' is what follows '/'.
+        // Skip to the next folder: '0' follows '/' in ASCII.
         after = Some((DATABASES.to_owned(), name.as_ref().map_or(key, |name| format!("{name}0"))));
         names.extend(name);
         if names.len() >= DATABASES_TOLD_MAX {
@@ -217,12 +216,12 @@ mod tests {
     }
 
     #[test]
-    fn what_is_part_of_the_program_needs_no_more_than_its_name() {
+    fn built_in_pipelines_resolve_by_name() {
         let tissue = choose(&view(), "tissue").unwrap().unwrap();
         assert_eq!(tissue.manner(&view(), &json!({}), None).unwrap(), Ok(Manner::default()));
         let nuclei = choose(&view(), "nuclei").unwrap().unwrap();
         assert_eq!(nuclei.manner(&view(), &json!({}), None).unwrap().unwrap().parts_max, RUN_PARTS_MAX);
         assert_eq!(nuclei.manner(&view(), &json!({}), Some(1)).unwrap(), Ok(Manner::default()));
-        assert_eq!(choose(&view(), "install").unwrap(), None, "nobody submits that");
+        assert_eq!(choose(&view(), "install").unwrap(), None, "users cannot submit it");
     }
 }

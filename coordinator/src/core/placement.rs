@@ -1,6 +1,6 @@
-//! Where bytes go: which nodes have room, and which of them is best.
+//! Chooses nodes for uploads and replicas.
 //!
-//! Room is what a node last told, less what has been assigned to it since and it has not told yet.
+//! A node's free space is its last reported value minus the assignments that it has not reported yet.
 
 use super::{
     affinity,
@@ -12,26 +12,26 @@ use super::{
 use microtome_proto::{MaterialId, NodeId, material::ReplicaState, node::Candidate, protocol::CONCATENATION};
 use std::collections::BTreeMap;
 
-/// A node that takes new bytes, with what is planned for it.
+/// Free space and load of a node that accepts new data, including planned transfers.
 #[derive(Debug, Clone)]
 pub(super) struct Site {
     url: String,
-    /// See [`NodeRecord::place`](super::tables::NodeRecord::place).
+    /// See [`NodeRecord::failure_domain`](super::tables::NodeRecord::failure_domain).
     pub(super) place: Option<String>,
     pub(super) room: u64,
     pub(super) disk_total: u64,
     cpu: f64,
     protocol: u32,
-    /// Copies and uploads on their way.
+    /// Number of incoming clones and uploads.
     arriving: usize,
-    /// Their bytes, told or not.
+    /// Their total size, whether reported or not.
     pub(super) arriving_bytes: u64,
-    /// Copies on their way.
+    /// Number of incoming clones.
     pub(super) copying: usize,
 }
 
 impl Site {
-    /// Without what is on its way there.
+    /// Reads the capacity from the node's report, without incoming transfers.
     fn of(peer: &Peer<'_>) -> Option<Self> {
         let report = &peer.seen?.report;
         Some(Self {
@@ -47,7 +47,7 @@ impl Site {
         })
     }
 
-    /// A copy or an upload is on its way there; what the node has told of it is in its report.
+    /// Accounts for an incoming transfer. A reported one is already deducted from the free space.
     fn expect(&mut self, record: &ArrivingRecord, is_told: bool) {
         self.arriving += 1;
         self.arriving_bytes += record.size;
@@ -57,12 +57,12 @@ impl Site {
         }
     }
 
-    /// Whether its program knows of parts, and of files that are put together.
+    /// Returns whether the node's version supports partial uploads and concatenation.
     pub(super) fn is_able_to_join(&self) -> bool {
         self.protocol >= CONCATENATION
     }
 
-    /// As it is shown where an upload of `size` bytes may go.
+    /// Describes the node as a candidate for an upload of `size` bytes.
     pub(super) fn candidate(&self, node: &NodeId, size: u64, roster: &Roster<'_>) -> Candidate {
         let record = roster.get(node).map(|peer| &peer.record);
         Candidate {
@@ -78,15 +78,15 @@ impl Site {
         }
     }
 
-    /// A larger score comes first: the fraction of the disk that would be left free, less a little for what is on its
-    /// way already and for a busy CPU, so that equal nodes take turns.
+    /// Scores the node; higher is better. The score is the fraction of the disk that would stay free, with small
+    /// penalties for incoming transfers and CPU load, so that equal nodes alternate.
     fn score(&self, size: u64) -> f64 {
         let left = self.room.saturating_sub(size) as f64 / self.disk_total.max(1) as f64;
         left - 0.02 * self.arriving.min(25) as f64 - 0.1 * self.cpu.clamp(0.0, 1.0)
     }
 }
 
-/// All nodes that take new bytes.
+/// All nodes that accept new data.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Sites(BTreeMap<NodeId, Site>);
 
@@ -94,7 +94,7 @@ impl Sites {
     pub(super) fn survey(view: &dyn View, roster: &Roster<'_>) -> Result<Self, ViewError> {
         let takes_work = roster.iter().filter(|(_, peer)| peer.takes_work());
         let mut sites = Self(takes_work.filter_map(|(id, peer)| Some((id.clone(), Site::of(peer)?))).collect());
-        // One walk over all that is on its way: to most nodes nothing is.
+        // One scan for all nodes, since most have no incoming transfers.
         for entry in view.scan_records::<Arriving>(&[], None) {
             let ((node, material), record) = entry?;
             if let Some(site) = sites.0.get_mut(&node) {
@@ -105,12 +105,12 @@ impl Sites {
         Ok(sites)
     }
 
-    /// All of them, in the order of their ids' text.
+    /// Iterates in lexicographic order of node ids.
     pub(super) fn iter(&self) -> impl Iterator<Item = (&NodeId, &Site)> {
         self.0.iter()
     }
 
-    /// Nodes with room for `size` bytes, the best first.
+    /// Returns the nodes with `size` bytes free, best first.
     fn with_room(&self, size: u64) -> Vec<(&NodeId, &Site, f64)> {
         let mut sites: Vec<_> = self
             .0
@@ -122,7 +122,7 @@ impl Sites {
         sites
     }
 
-    /// Why none of them takes an upload; one of a part, or of what is put together, needs one that is able to.
+    /// Explains why no node accepts an upload.
     pub(super) fn why_none(&self, roster: &Roster<'_>, is_of_parts: bool) -> NoCandidate {
         if is_of_parts && !self.0.is_empty() && !self.0.values().any(Site::is_able_to_join) {
             NoCandidate::Older
@@ -135,17 +135,17 @@ impl Sites {
         }
     }
 
-    /// Bytes that can still be promised on all of them.
+    /// Returns the total unreserved space in bytes.
     pub(super) fn room(&self) -> u64 {
         self.0.values().map(|site| site.room).sum()
     }
 
-    /// The largest copy that any node could still take: what is larger need not be looked at.
+    /// Returns the size of the largest replica that any node could accept. Larger materials can be skipped.
     pub(super) fn room_max(&self, copies_per_node_max: usize) -> Option<u64> {
         self.0.values().filter(|site| site.copying < copies_per_node_max).map(|site| site.room).max()
     }
 
-    /// So many bytes more are to come to a node.
+    /// Reserves space on a node.
     pub(super) fn book(&mut self, node: &NodeId, bytes: u64) {
         if let Some(site) = self.0.get_mut(node) {
             site.room = site.room.saturating_sub(bytes);
@@ -153,8 +153,8 @@ impl Sites {
         }
     }
 
-    /// Chooses a node for one more copy and books its room there: in a place with as few of its copies as can be, and of
-    /// those the one with the best score.
+    /// Chooses a node for a new replica and reserves the space. Prefers the failure domain with the fewest replicas of
+    /// the material, then the best score.
     pub(super) fn place_copy(
         &mut self,
         wish: &Wish,
@@ -184,26 +184,26 @@ impl Sites {
     }
 }
 
-/// How many of the copies in `places` stand in this one. A node of which no place is known stands alone.
+/// Counts the replicas in a failure domain. A node without a domain shares it with no other.
 pub(super) fn crowd(place: Option<&str>, places: &[String]) -> usize {
     place.map_or(0, |place| places.iter().filter(|taken| *taken == place).count())
 }
 
-/// One more copy that is wanted.
+/// A replica that needs a node.
 #[derive(Debug, Clone)]
 pub(super) struct Wish {
     pub(super) material: MaterialId,
     pub(super) size: u64,
-    /// Whether it is a part, which must not come to a program that would show it.
+    /// Partial uploads must not go to older nodes, which would expose them as files.
     pub(super) is_partial: bool,
-    /// Nodes where the books have a copy in whatever state, or are about to.
+    /// Nodes that have, or are about to get, a replica in any state.
     pub(super) taken: Vec<NodeId>,
-    /// The places of the copies that count, one entry for each.
+    /// The failure domain of each counted replica.
     pub(super) places: Vec<String>,
 }
 
 impl Wish {
-    /// One more copy of a material, away from the places of those that stay.
+    /// Requests a replica outside the failure domains of the remaining ones.
     pub(super) fn of(material: &MaterialId, record: &MaterialRecord, roster: &Roster<'_>) -> Self {
         let places = record
             .replicas
@@ -219,25 +219,25 @@ impl Wish {
     }
 }
 
-/// Why an upload has no place to go.
+/// Why an upload cannot be placed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NoCandidate {
-    /// No node answers.
+    /// No node is up.
     Silent,
-    /// A node that answers takes it in a moment, when it has told what it holds.
+    /// A node will accept it once it has reported its inventory.
     Settling,
-    /// No node that takes work has room.
+    /// No active node has enough free space.
     Full,
-    /// No node that takes work knows of parts: they are of the version before.
+    /// All active nodes are too old to support partial uploads.
     Older,
-    /// No node that answers has one of the parts.
+    /// A part has no replica on a reachable node.
     Unreadable,
 }
 
-/// Where an upload of `size` bytes would go, best first and at least one; or why it has no place to go.
+/// Returns a non-empty list of nodes for an upload of `size` bytes, best first, or the reason why there is none.
 ///
 /// # Errors
-/// Where the state cannot be read.
+/// Fails if the state cannot be read.
 pub fn candidates(
     view: &dyn View,
     observed: &Observed,
@@ -252,10 +252,10 @@ pub fn candidates(
     Ok(if candidates.is_empty() { Err(sites.why_none(&roster, false)) } else { Ok(candidates) })
 }
 
-/// The same for a part of a file: its sender's node first, see [`affinity`](super::affinity).
+/// Like [`candidates`], for a partial upload. Ordered by [`upload_affinity`](super::upload_affinity).
 ///
 /// # Errors
-/// Where the state cannot be read.
+/// Fails if the state cannot be read.
 pub fn candidates_of_part(
     view: &dyn View,
     observed: &Observed,

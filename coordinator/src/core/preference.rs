@@ -1,16 +1,15 @@
-//! The nodes that an upload's sender asks for.
+//! Node preferences and constraints in an upload request.
 
 use microtome_proto::{limits::NAME_LEN_MAX, material::CreateMaterial, node::Candidate};
 use std::fmt;
 
-/// What a node must have to be preferred.
+/// A condition on a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Trait {
-    /// This id or name.
+    /// Node id or name.
     Node(String),
-    /// This zone.
     Zone(String),
-    /// This label with this value.
+    /// Label name and value.
     Label(String, String),
 }
 
@@ -28,13 +27,13 @@ impl fmt::Display for Trait {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Node(name) => write!(f, "is '{name}'"),
-            Self::Zone(zone) => write!(f, "stands in the zone '{zone}'"),
+            Self::Zone(zone) => write!(f, "is in the zone '{zone}'"),
             Self::Label(name, value) => write!(f, "has the label '{name}={value}'"),
         }
     }
 }
 
-/// Which nodes an upload goes to before others, and which alone.
+/// Preferred and required properties of an upload's node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Preference {
     wished: Vec<Trait>,
@@ -42,24 +41,24 @@ pub struct Preference {
 }
 
 impl Preference {
-    /// What a request says in `node`, `zone` and `label`: a `!` makes a condition of a wish.
+    /// Parses the request's `node`, `zone` and `label`. A `!` turns a preference into a requirement.
     ///
     /// # Errors
-    /// A sentence for its sender.
+    /// Returns a message for the user if a value is invalid.
     pub fn of(wanted: &CreateMaterial) -> Result<Self, String> {
         let mut preference = Self::default();
         let mut add = |field: &str, said: &Option<String>, read: fn(&str) -> Option<Trait>| {
             let Some(said) = said else { return Ok(()) };
-            // '!' may stand on either side: as a wish for a node that is called '!a' it would be ignored.
+            // Accept '!' on either side. Otherwise '!a' would be silently ignored as an unknown node name.
             let name = said.strip_suffix('!').or_else(|| said.strip_prefix('!'));
             let is_required = name.is_some();
             let name = name.unwrap_or(said).trim();
             let found = read(name).filter(|_| !name.is_empty() && name.len() <= 2 * NAME_LEN_MAX + 1);
             let Some(found) = found else {
                 let shown: String = said.chars().filter(|char| !char.is_control()).take(60).collect();
-                let form = if field == "label" { "a label and its value, as 'disk=ssd'" } else { "a name" };
+                let form = if field == "label" { "a label with a value, such as 'disk=ssd'" } else { "a name" };
                 return Err(format!(
-                    "{field} is '{shown}': it must be {form}, with '!' behind it where no other node will do"
+                    "{field} is '{shown}': it must be {form}, followed by '!' to make it mandatory"
                 ));
             };
             if is_required { &mut preference.required } else { &mut preference.wished }.push(found);
@@ -73,17 +72,17 @@ impl Preference {
         Ok(preference)
     }
 
-    /// The candidates that meet the conditions. Those that meet more of the wishes come first, then as they stood.
+    /// Keeps the candidates that meet the requirements and sorts them stably by the number of preferences met.
     ///
     /// # Errors
-    /// Where no candidate meets the conditions: a sentence that names them.
+    /// Returns a message that names the requirements if no candidate meets them.
     pub fn sort(&self, mut candidates: Vec<Candidate>) -> Result<Vec<Candidate>, String> {
         candidates.retain(|candidate| self.required.iter().all(|condition| condition.is_of(candidate)));
         if candidates.is_empty() {
             let required: Vec<_> = self.required.iter().map(ToString::to_string).collect();
             let required = required.join(" and ");
             return Err(format!(
-                "no node that {required} takes uploads and has room for this one: see 'microtome nodes'"
+                "no node that {required} accepts uploads and has enough free space: see 'microtome nodes'"
             ));
         }
         candidates.sort_by_key(|candidate| self.wished.iter().filter(|wish| !wish.is_of(candidate)).count());
@@ -122,19 +121,19 @@ mod tests {
     }
 
     #[test]
-    fn wishes_sort_and_conditions_exclude() {
+    fn preferences_sort_and_requirements_filter() {
         assert_eq!(chosen("", "", "").unwrap(), ["big", "fast", "old"]);
         assert_eq!(chosen("old", "", "").unwrap(), ["old", "big", "fast"]);
         assert_eq!(chosen("n-3!", "", "").unwrap(), ["old"]);
-        assert_eq!(chosen("!fast", "", "").unwrap(), ["fast"], "the sign may stand on either side");
+        assert_eq!(chosen("!fast", "", "").unwrap(), ["fast"], "'!' may be on either side");
         assert_eq!(chosen("", "cellar!", "disk=hdd").unwrap(), ["old", "fast"]);
-        assert_eq!(chosen("nobody", "", "").unwrap(), ["big", "fast", "old"], "a wish is no condition");
+        assert_eq!(chosen("nobody", "", "").unwrap(), ["big", "fast", "old"], "a preference is optional");
         let refusal = chosen("big!", "cellar!", "").unwrap_err();
-        assert!(refusal.contains("that is 'big' and stands in the zone 'cellar' takes"), "{refusal}");
+        assert!(refusal.contains("that is 'big' and is in the zone 'cellar' accepts"), "{refusal}");
     }
 
     #[test]
-    fn what_is_no_name_is_refused_with_its_field() {
+    fn an_invalid_value_is_rejected_with_its_field_name() {
         assert!(chosen("!", "", "").unwrap_err().starts_with("node is '!'"));
         assert!(chosen("", "", "ssd").unwrap_err().contains("disk=ssd"));
     }

@@ -1,4 +1,4 @@
-//! Nodes as the books and the leader's eyes together show them.
+//! Node status: the node's record combined with its heartbeat data.
 
 use super::{
     observed::{Observed, Seen, Timing},
@@ -11,16 +11,14 @@ use microtome_proto::{
 };
 use std::collections::BTreeMap;
 
-/// A node, and whether it answers.
+/// A node's record and availability.
 #[derive(Debug, Clone)]
 pub struct Peer<'a> {
-    /// What the books say.
     pub record: NodeRecord,
-    /// Whether it answers.
     pub availability: Availability,
-    /// See [`Observed::repair_in_ms`].
+    /// See [`Observations::repair_in_ms`].
     pub repair_in_ms: Option<u64>,
-    /// What was last heard of it.
+    /// Latest heartbeat data.
     pub seen: Option<&'a Seen>,
 }
 
@@ -30,42 +28,42 @@ impl Peer<'_> {
         self.record.lifecycle == Lifecycle::Member
     }
 
-    /// Whether it answers, so that bytes can be read there.
+    /// Whether the node is a reachable member and can serve reads.
     pub fn is_up(&self) -> bool {
         self.is_member() && self.availability == Availability::Up
     }
 
-    /// Whether the books know what it holds: not between its start and the end of its inventory.
+    /// False between the node's start and the end of its inventory.
     pub fn is_settled(&self) -> bool {
         self.seen.is_some_and(|seen| seen.settled)
     }
 
-    /// Whether what it holds counts: also through a short silence.
+    /// Whether its replicas count. They still do while it is briefly unreachable.
     pub fn counts(&self) -> bool {
         self.is_member() && self.availability != Availability::Down
     }
 
-    /// Whether what it holds is to be moved away.
     pub fn is_draining(&self) -> bool {
         self.record.scheduling == Scheduling::Draining
     }
 
-    /// Whether its operator works on it: what it holds is not copied because it is silent.
+    /// Whether it is in maintenance, during which missing heartbeats do not trigger repair.
     pub fn is_in_maintenance(&self) -> bool {
         self.is_member() && self.record.maintenance_until.is_some() && !self.is_draining()
     }
 
-    /// Whether it is down and expected back: only materials with a single copy left are copied meanwhile.
+    /// Whether it is down but expected back. Meanwhile only materials with a single replica left are cloned.
     pub fn is_in_repair_delay(&self) -> bool {
         self.is_member() && self.repair_in_ms.is_some() && !self.is_draining()
     }
 
-    /// Whether copies there make up a material's population.
+    /// Whether its replicas count towards a material's population.
     pub fn keeps_copies(&self) -> bool {
         self.counts() && !self.is_draining() && !self.is_in_maintenance()
     }
 
-    /// When all that it holds begins to be copied elsewhere, seen from `at`. None where it answers, or copying has begun.
+    /// Returns when repair of all its replicas starts, given the current time `at`. `None` if the node is not down or
+    /// repair has started.
     pub fn repair_starts_at(&self, at: Timestamp) -> Option<Timestamp> {
         let is_expected =
             self.availability == Availability::Down && (self.is_in_repair_delay() || self.is_in_maintenance());
@@ -73,28 +71,27 @@ impl Peer<'_> {
         Some(awaited_until.max(self.record.maintenance_until.unwrap_or(awaited_until)))
     }
 
-    /// Whether its operator gives it new work.
+    /// Whether the operator allows new work on it.
     fn is_given_work(&self) -> bool {
         self.record.scheduling == Scheduling::Active && !self.is_in_maintenance()
     }
 
-    /// Whether new work may go there: not while it still tells what it holds.
+    /// Whether it can be given new work now. Requires a complete inventory.
     pub fn takes_work(&self) -> bool {
         self.is_up() && self.is_given_work() && self.is_settled()
     }
 
-    /// Whether it takes work in a moment, when it has told what it holds.
+    /// Whether it will accept work once its inventory is complete.
     pub fn is_settling(&self) -> bool {
         self.is_up() && self.is_given_work() && !self.takes_work()
     }
 
-    /// Whether it takes work soon: it was silent for a moment, or this leader has not heard it yet, or it still tells what
-    /// it holds.
+    /// Whether it should accept work soon: it is briefly unreachable, new to this leader, or reporting its inventory.
     pub fn is_expected(&self) -> bool {
         self.counts() && self.is_given_work() && !self.takes_work()
     }
 
-    /// How busy it is, for choosing the least busy one: requests first, then CPU in thousandths.
+    /// Sort key for choosing the least busy node: active requests, then CPU load in thousandths.
     pub fn load(&self) -> (u32, u64) {
         self.seen.map_or((u32::MAX, u64::MAX), |seen| {
             (seen.report.requests_active, (seen.report.cpu.clamp(0.0, 1.0) * 1000.0) as u64)
@@ -102,17 +99,17 @@ impl Peer<'_> {
     }
 }
 
-/// Some or all nodes.
+/// The status of some or all nodes.
 #[derive(Debug, Clone, Default)]
 pub struct Roster<'a> {
     peers: BTreeMap<NodeId, Peer<'a>>,
 }
 
 impl<'a> Roster<'a> {
-    /// All nodes.
+    /// Loads all nodes.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn all(view: &dyn View, observed: &'a Observed, now_ms: u64, timing: &Timing) -> Result<Self, ViewError> {
         let mut roster = Self::default();
         for entry in view.scan_records::<Nodes>(&[], None) {
@@ -122,10 +119,10 @@ impl<'a> Roster<'a> {
         Ok(roster)
     }
 
-    /// The nodes named, those of them that are known.
+    /// Loads the given nodes, skipping unknown ones.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn of<'n>(
         view: &dyn View,
         observed: &'a Observed,
@@ -151,19 +148,18 @@ impl<'a> Roster<'a> {
         self.peers.insert(id, Peer { record, availability, repair_in_ms, seen });
     }
 
-    /// Looks at a node as if its record were another.
+    /// Modifies a node's record locally, for a preview.
     pub fn suppose(&mut self, node: &NodeId, change: impl FnOnce(&mut NodeRecord)) {
         if let Some(peer) = self.peers.get_mut(node) {
             change(&mut peer.record);
         }
     }
 
-    /// A node.
     pub fn get(&self, node: &NodeId) -> Option<&Peer<'a>> {
         self.peers.get(node)
     }
 
-    /// All of them, in the order of their ids' text.
+    /// Iterates in lexicographic order of node ids.
     pub fn iter(&self) -> impl Iterator<Item = (&NodeId, &Peer<'a>)> {
         self.peers.iter()
     }

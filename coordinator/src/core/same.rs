@@ -1,4 +1,4 @@
-//! Whether a file is there already that somebody is about to send.
+//! Upload deduplication: finds an existing material with the same content.
 
 use super::{
     access::Principal,
@@ -8,29 +8,28 @@ use super::{
 };
 use microtome_proto::{MaterialId, Timestamp, material::Terms};
 
-/// Equal files in one place that are looked at.
+/// Maximum number of materials with the same space and hash that are examined.
 const LOOKS_MAX: usize = 64;
 
-/// What is about to be sent.
+/// A file that is about to be uploaded.
 #[derive(Debug)]
 pub struct Sought<'a> {
-    /// Where it is to belong, and how long it is to live.
+    /// Requested location and expiry.
     pub terms: &'a Terms,
-    /// Bytes.
+    /// Size in bytes.
     pub size: u64,
-    /// Their hash.
     pub blake3: &'a str,
-    /// Copies wanted.
+    /// Target number of replicas.
     pub population: u32,
 }
 
-/// A material in the same place that has these bytes, lives as long and in as many copies, and is the asker's to read; or, of
-/// who only drops files off, their own.
+/// Finds a material with the same content and location, and at least the requested lifetime and population. The caller
+/// must own it or be allowed to read it.
 ///
 /// # Errors
-/// Where the state cannot be read.
+/// Fails if the state cannot be read.
 pub fn same(view: &dyn View, asker: &Principal, sought: &Sought<'_>) -> Result<Option<MaterialId>, ViewError> {
-    // What must stand under the key is for the log to say.
+    // A precondition on the key can only be evaluated through the log.
     if sought.terms.condition.is_some() {
         return Ok(None);
     }
@@ -61,7 +60,7 @@ fn fits(view: &dyn View, id: &MaterialId, record: &MaterialRecord, sought: &Soug
         return Ok(false);
     }
     match (&has.space, &has.key) {
-        // One that was overwritten is not what stands there.
+        // Exclude a material that has been overwritten.
         (Some(space), Some(key)) => Ok(view.get_record::<Keys>(&(space.clone(), key.clone()))?.as_ref() == Some(id)),
         _ => Ok(true),
     }

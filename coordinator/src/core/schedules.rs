@@ -1,4 +1,4 @@
-//! Schedules whose time has come, and what they begin then.
+//! Finds due schedules and prepares their batches.
 
 use super::{
     access::Principal,
@@ -16,15 +16,15 @@ use microtome_proto::{
 };
 use std::collections::BTreeSet;
 
-/// Schedules that begin something at once.
+/// Maximum number of schedules fired at a time.
 const AT_ONCE_MAX: usize = 20;
-/// A time that is so long past was missed: nobody led.
+/// An occurrence overdue by this much was missed because there was no leader.
 const MISSED_AFTER_MS: u64 = 120_000;
 
-/// Those whose time has come, with that time, the first ones first.
+/// Returns the due schedules with their due times, earliest first.
 ///
 /// # Errors
-/// Where the state cannot be read.
+/// Fails if the state cannot be read.
 pub fn due(view: &dyn View, at: Timestamp) -> Result<Vec<(Timestamp, ScheduleId, ScheduleRecord)>, ViewError> {
     let mut all = Vec::new();
     for entry in view.scan_keys::<DueSchedules>(&[], None).take(AT_ONCE_MAX) {
@@ -37,12 +37,12 @@ pub fn due(view: &dyn View, at: Timestamp) -> Result<Vec<(Timestamp, ScheduleId,
     Ok(all)
 }
 
-/// Whether a time is left out because nobody led then.
+/// Returns whether an occurrence was missed and should be skipped.
 pub fn is_missed(record: &ScheduleRecord, due: Timestamp, at: Timestamp) -> bool {
     at.millis_since(due) > MISSED_AFTER_MS && record.wanted.missed == Missed::Skip && record.trigger().is_none()
 }
 
-/// When it begins something next; none where that is not at a certain time.
+/// Returns the next occurrence. `None` if there is none or the schedule is triggered by events.
 pub fn next(record: &ScheduleRecord, at: Timestamp) -> Option<Timestamp> {
     if record.trigger().is_some() {
         return None;
@@ -50,10 +50,10 @@ pub fn next(record: &ScheduleRecord, at: Timestamp) -> Option<Timestamp> {
     calendar::next(&record.wanted.cron, at).ok().flatten()
 }
 
-/// Whether a schedule would begin for ever by itself, because what it makes leads back to it: then by which other one.
+/// Checks whether a new schedule would trigger itself endlessly. Returns the schedule that closes the cycle.
 ///
 /// # Errors
-/// Where the state cannot be read.
+/// Fails if the state cannot be read.
 pub fn leads_back(view: &dyn View, wanted: &CreateSchedule) -> Result<Option<ScheduleId>, ViewError> {
     let all = view.scan_records::<Schedules>(&[], None).collect::<Result<Vec<_>, _>>()?;
     let (mut seen, mut next) = (BTreeSet::new(), vec![(None, wanted)]);
@@ -70,7 +70,7 @@ pub fn leads_back(view: &dyn View, wanted: &CreateSchedule) -> Result<Option<Sch
     Ok(None)
 }
 
-/// Whether a schedule begins by another one: after it, or where its results arrive.
+/// Returns whether a schedule is triggered by another one's completion or outputs.
 fn begins_by(wanted: &CreateSchedule, other: Option<&ScheduleId>, schedule: &CreateSchedule) -> bool {
     let arrives = |to: &Destination| {
         let beginning = to.key.split('{').next().unwrap_or_default();
@@ -82,17 +82,17 @@ fn begins_by(wanted: &CreateSchedule, other: Option<&ScheduleId>, schedule: &Cre
         || (wanted.on_arrival && schedule.batch.to.as_ref().is_some_and(arrives))
 }
 
-/// What a schedule begins now, to be selected; or why it begins nothing. What is there no more, what its owner may not read
-/// any more, and what was done before is left out.
+/// Prepares the input selection for a schedule, or returns why it cannot start. Skips inputs that are deleted, no
+/// longer readable by the owner, or already processed.
 ///
 /// # Errors
-/// Where the state cannot be read.
+/// Fails if the state cannot be read.
 pub fn prepare(view: &dyn View, record: &ScheduleRecord) -> Result<Result<Selection, String>, ViewError> {
     let mut wanted = record.wanted.batch.clone();
     let Some(pipeline) = choose(view, &wanted.pipeline)? else {
-        return Ok(Err(format!("there is no pipeline '{}' any more", wanted.pipeline)));
+        return Ok(Err(format!("the pipeline '{}' no longer exists", wanted.pipeline)));
     };
-    // It may be a newer version than the one that it was made for.
+    // The pipeline may have been upgraded since the schedule was created.
     if let Err(reason) = pipeline.fits(view, &wanted.inputs, &wanted.parameters)? {
         return Ok(Err(reason));
     }
@@ -106,7 +106,7 @@ pub fn prepare(view: &dyn View, record: &ScheduleRecord) -> Result<Result<Select
     if let Some(to) = &wanted.to {
         let rights = owner.rights_in(view, &to.space)?;
         if !rights.read || !rights.write {
-            return Ok(Err(format!("its owner may not overwrite files in the space '{}' any more", to.space)));
+            return Ok(Err(format!("the schedule's owner may no longer overwrite files in the space '{}'", to.space)));
         }
     }
     let mut inputs = Vec::new();
@@ -125,7 +125,7 @@ pub fn prepare(view: &dyn View, record: &ScheduleRecord) -> Result<Result<Select
     Ok(Ok(Selection::new(owner, wanted, manner, pipeline.inputs())))
 }
 
-/// What comes of a selection at a schedule's time.
+/// Converts a finished selection into the schedule's action.
 pub fn begins(selection: Selection, record: &ScheduleRecord) -> Begins {
     match selection.batch(record.owner.clone()) {
         Ok(batch) => Begins::Batch { batch: Box::new(batch) },

@@ -1,9 +1,11 @@
-//! What a node's inventory means: one page of it is compared with the books.
+//! Reconciles one page of a node's inventory with the cluster state.
 //!
-//! The disk is the truth about bytes. Copies that the books have and the disk has not are lost; copies that are there
-//! and proven count again. A node deletes a copy only where the state says that this very material was deleted, or that the
-//! copy is surplus. What the state does not know is kept: the state may have been restored from an older copy. The
-//! inventory must not be older than the last assignment to its node: see [`super::observed::Observed::inventory_began`].
+//! The disk is authoritative for data: replicas missing on it are lost, and verified replicas on it count again. A node
+//! deletes a replica only if the state says that this exact material was deleted or that the replica is surplus.
+//! Unknown replicas are kept, because the state may have been restored from a backup.
+//!
+//! The inventory must not predate the node's latest assignment, see
+//! [`super::observations::Observations::inventory_started`].
 
 use super::{
     apply::with_held,
@@ -27,14 +29,14 @@ use std::{
     mem,
 };
 
-/// Copies that one command takes out of the books: a page of a disk that was emptied speaks for all of them, and an
-/// entry of the log has to fit into a message.
+/// Maximum number of lost replicas per command. One page from a wiped disk covers all its replicas, and a log entry
+/// must fit in a message.
 const LOST_MAX: usize = INVENTORY_PAGE_MAX;
 
-/// What to propose, nothing if nothing changes, and the answer to the node once it is applied. It is `at` this time.
+/// Returns the commands to propose, if any, and the response to send once they are applied. `at` is the current time.
 ///
 /// # Errors
-/// Where the state cannot be read.
+/// Fails if the state cannot be read.
 pub fn settle(
     scene: &Scene<'_>,
     at: Timestamp,
@@ -66,7 +68,7 @@ pub fn settle(
     let mut held = page.found;
     let mut commands = Vec::from_iter(raised);
     if !page.kept.is_empty() {
-        // Their assignments end, and what they left counts: in this order.
+        // The command first ends the old assignments, then adds the replicas again.
         let lost = page.kept.iter().map(|held| (held.material.clone(), held.generation)).collect();
         commands.push(Command::SettleNode { node: node.clone(), lost, held: page.kept });
     }
@@ -78,7 +80,7 @@ pub fn settle(
     Ok((commands, Settled { drop: page.drop.into_iter().collect(), ..page.settled }))
 }
 
-/// Whether the books have all of a copy on the disk.
+/// Returns whether the state records the replica as fully written.
 fn is_whole(replica: &ReplicaRecord) -> bool {
     matches!(replica.state, ReplicaState::Verified | ReplicaState::Damaged)
 }
@@ -92,15 +94,15 @@ struct Page<'a> {
     protocol: u32,
     lost: BTreeMap<MaterialId, Generation>,
     found: Vec<Held>,
-    /// What was to be freed and is the last copy now.
+    /// Replicas that were marked for deletion but are now the last ones.
     kept: Vec<Held>,
     drop: BTreeSet<MaterialId>,
-    /// What else the node is answered.
+    /// The rest of the response.
     settled: Settled,
 }
 
 impl Page<'_> {
-    /// Where the node has copies of newer generations than were ever assigned, this state was set back to an earlier one.
+    /// Detects a restored state: the node has generations newer than any that the state has assigned.
     fn raise_counters(&mut self, inventory: &Inventory) -> Option<Command> {
         let held = inventory.held.iter().map(|held| held.generation);
         let generation = held.chain(inventory.incoming.iter().map(|(_, generation)| *generation)).max()?;
@@ -111,7 +113,7 @@ impl Page<'_> {
         Some(Command::Recovery(RecoveryCommand::RaiseCounters { generation }))
     }
 
-    /// Copies that should be whole, in the part of the books that the page speaks for.
+    /// Finds complete replicas in the page's id range that are in the state but not on disk.
     fn settle_books(&mut self, inventory: &Inventory) -> Result<(), ViewError> {
         let end = self.held.last_key_value().map(|(material, _)| (*material).clone());
         let after = inventory.after.as_ref().map(|after| (self.node.clone(), after.clone()));
@@ -132,11 +134,11 @@ impl Page<'_> {
         Ok(())
     }
 
-    /// Whole copies on the disk.
+    /// Reconciles the complete replicas on disk.
     fn settle_disk(&mut self) -> Result<(), ViewError> {
         for (material, held) in mem::take(&mut self.held) {
             if held.generation > self.generation_last {
-                // Its counters cannot be raised while a coordinator of the version before is there: nothing is decided.
+                // Counters cannot be raised while an older coordinator is a member, so leave the replica alone.
                 continue;
             }
             let record = self.view.get_record::<Materials>(material)?;
@@ -167,7 +169,7 @@ impl Page<'_> {
         Ok(())
     }
 
-    /// A whole copy that does not count, though the state has a material with its id.
+    /// Handles a complete replica that does not count although its material id exists.
     fn settle_uncounted(&mut self, material: &MaterialId, record: &MaterialRecord, held: &Held) {
         let replica = record.replica(self.node);
         let blake3 = record.blake3.as_ref().or(record.announced.as_ref());
@@ -179,15 +181,15 @@ impl Page<'_> {
         } else if record.is_deleted() {
             self.settle_deleted(material, &DeletedRecord::new(record.created_at, record), held);
         } else if replica.is_some_and(|replica| replica.state == ReplicaState::Dropping)
-            // It is put together elsewhere from parts that are all there.
+            // The material is being concatenated elsewhere and all its parts exist.
             || record.joining().is_some()
         {
             self.drop.insert(material.clone());
         }
-        // Of an upload whose first copy is still to come elsewhere nothing is known yet: what is here stays.
+        // Otherwise the upload is still in progress elsewhere and its hash is unknown, so keep the replica.
     }
 
-    /// A whole copy with the id of a deleted material.
+    /// Handles a complete replica with the id of a deleted material.
     fn settle_deleted(&mut self, material: &MaterialId, deleted: &DeletedRecord, held: &Held) {
         if deleted.covers(material, &held.blake3, held.generation) {
             self.drop.insert(material.clone());
@@ -198,7 +200,7 @@ impl Page<'_> {
         }
     }
 
-    /// Whether a copy that was to be freed counts again: no other one does.
+    /// Returns whether a replica marked for deletion must be kept because it is the last one.
     fn is_kept(&self, record: &MaterialRecord, held: &Held) -> Result<bool, ViewError> {
         let is_leaving = record
             .replica(self.node)
@@ -206,12 +208,12 @@ impl Page<'_> {
         Ok(is_leaving && record.blake3.as_ref() == Some(&held.blake3) && is_last(self.scene, record)?)
     }
 
-    /// Whether the page tells of a whole copy that is to count from now on.
+    /// Returns whether this page adds a complete replica of the material.
     fn is_found(&self, material: &MaterialId) -> bool {
         self.found.iter().any(|held| held.material == *material)
     }
 
-    /// Uploads and clones under way.
+    /// Reconciles uploads and clones in progress.
     fn settle_arriving(&mut self, incoming: &BTreeSet<(MaterialId, Generation)>) -> Result<(), ViewError> {
         for entry in self.view.scan_records::<Arriving>(&keys::node(self.node), None) {
             let ((_, material), arriving) = entry?;
@@ -219,7 +221,7 @@ impl Page<'_> {
                 continue;
             }
             let record = self.view.get_record::<Materials>(&material)?;
-            // What is put together is begun, or begun anew, when it is ordered.
+            // A concatenation is not lost: the next order starts or restarts it.
             if record.is_none_or(|record| record.joining().is_none()) {
                 self.lost.insert(material, arriving.generation);
             }
@@ -227,15 +229,15 @@ impl Page<'_> {
         for (material, generation) in incoming {
             let record = self.view.get_record::<Materials>(material)?;
             if record.is_none() && self.view.get_record::<DeletedMaterials>(material)?.is_none() {
-                // An upload that this state does not know goes on, and can be recovered when it is whole.
+                // Let an unknown upload continue. It can be recovered once complete.
                 continue;
             }
             let replica = record.as_ref().and_then(|record: &MaterialRecord| record.replica(self.node));
             let stands = match replica.map(|replica| (replica.state, replica.generation)) {
-                // It became whole while the node was counting, and will count.
+                // It completed during the inventory.
                 _ if self.is_found(material) => true,
                 None | Some((ReplicaState::Dropping, _)) => false,
-                // A half one beside a whole one: the order that drops it names its generation.
+                // An incomplete replica next to a complete one is deleted by an order that names its generation.
                 Some((ReplicaState::Verified | ReplicaState::Damaged, _)) => true,
                 Some((_, assigned)) => assigned == *generation,
             };

@@ -1,4 +1,4 @@
-//! Where a material stands: the books' copies, seen through the leader's eyes.
+//! Classifies a material's replicas by their state and the status of their nodes.
 
 use super::{
     keys,
@@ -10,30 +10,30 @@ use super::{
 use microtome_proto::{MaterialId, NodeId, material::ReplicaState};
 use std::collections::BTreeSet;
 
-/// So many copies are made at once, whichever nodes are waited for.
+/// Number of replicas restored immediately, even during a repair delay.
 const COPIES_AT_ONCE: usize = 2;
 
-/// A material's copies by what they are worth just now.
+/// A material's replicas, grouped by how usable they are now.
 pub(super) struct Standing<'m> {
-    /// Verified, on nodes that answer.
+    /// Verified, on nodes that are up.
     pub(super) up: Vec<&'m ReplicaRecord>,
-    /// Verified, on nodes that count and are not being emptied: these make up the population.
+    /// Verified, on nodes that count and are not draining. These make up the population.
     pub(super) counted: usize,
-    /// Those of them whose nodes are not in maintenance.
+    /// Like `counted`, excluding nodes in maintenance.
     kept: usize,
     /// Verified, on nodes that are down and expected back.
     awaited: usize,
-    /// Verified, on nodes in maintenance, whether they answer or not.
+    /// Verified, on nodes in maintenance, whether up or not.
     in_maintenance: usize,
-    /// Verified, on nodes that answer, have told what they hold, and are neither being emptied nor in maintenance.
+    /// Verified, on nodes that are up, have reported their inventory, and are neither draining nor in maintenance.
     pub(super) counted_up: usize,
-    /// On their way to nodes that count and are not being emptied.
+    /// Being cloned to nodes that count and are not draining.
     pub(super) copying: Vec<&'m ReplicaRecord>,
-    /// Those of them that take the place of one in `counted_up`: in the end they make no copy more.
+    /// Clones that replace a replica in `counted_up` and so do not increase the count.
     pub(super) moving: usize,
-    /// Damaged, on nodes that answer and are not being emptied: mended where another copy is up.
+    /// Damaged, on nodes that are up and not draining. They are repaired if another replica is up.
     pub(super) mending: Vec<&'m ReplicaRecord>,
-    /// On their way to nodes that are down or to be emptied: not waited for.
+    /// Being cloned to nodes that are down or draining. These are abandoned.
     pub(super) hopeless: Vec<&'m ReplicaRecord>,
 }
 
@@ -78,8 +78,8 @@ impl<'m> Standing<'m> {
         standing
     }
 
-    /// Copies that are to be made now: neither there nor on their way nor being mended, and not waited for. A material whose
-    /// bytes have not arrived lacks none.
+    /// Returns the number of replicas to create now, excluding those being cloned, repaired or waited for. Zero for an
+    /// incomplete upload.
     pub(super) fn shortage(&self, record: &MaterialRecord) -> usize {
         if record.is_deleted() || record.blake3.is_none() {
             return 0;
@@ -87,14 +87,14 @@ impl<'m> Standing<'m> {
         self.wanted_now(record).saturating_sub(self.kept + self.copying.len() + self.mending.len())
     }
 
-    /// Copies that are wanted on other nodes than those that are waited for. A node that is down leaves at least
-    /// [`COPIES_AT_ONCE`], one in maintenance at least one.
+    /// Returns the number of replicas needed outside the nodes being waited for. Down nodes reduce it to no less than
+    /// [`IMMEDIATE_REPLICAS`], maintenance to no less than one.
     fn wanted_now(&self, record: &MaterialRecord) -> usize {
         let wanted = (record.population as usize).saturating_sub(self.in_maintenance);
         wanted.saturating_sub(self.awaited).max(wanted.min(COPIES_AT_ONCE)).max(1)
     }
 
-    /// Whether copies lack that are not made yet, because their nodes are expected back.
+    /// Returns whether repair is delayed because nodes are expected back.
     pub(super) fn waits(&self, record: &MaterialRecord) -> bool {
         self.awaited + self.in_maintenance > 0
             && self.counted < record.population as usize
@@ -102,15 +102,15 @@ impl<'m> Standing<'m> {
     }
 }
 
-/// Whether a copy that is to be freed may be the last one: no node that counts has a verified copy.
+/// Returns whether a replica marked for deletion may be the last one: no counted node has a verified replica.
 pub(super) fn is_last(scene: &Scene<'_>, record: &MaterialRecord) -> Result<bool, ViewError> {
     let Scene { view, observed, now_ms, timing } = *scene;
     let roster = Roster::of(view, observed, now_ms, timing, record.verified().map(|replica| &replica.node))?;
     Ok(!record.is_deleted() && !roster.iter().any(|(_, peer)| peer.counts()))
 }
 
-/// Materials that may want something done: those that the books call unsettled, and those with a copy on a node that
-/// does not keep it (down, in maintenance, draining or removed). All others are as they should be.
+/// Returns the materials that may need action: those not fully replicated, and those with a replica on a node that is
+/// down, in maintenance, draining or removed.
 pub(super) fn troubled(view: &dyn View, roster: &Roster<'_>) -> Result<BTreeSet<MaterialId>, ViewError> {
     let mut materials = view.scan_keys::<Unsettled>(&[], None).collect::<Result<BTreeSet<_>, _>>()?;
     for (id, _) in roster.iter().filter(|(_, peer)| !peer.is_member() || !peer.keeps_copies()) {

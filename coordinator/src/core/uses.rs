@@ -1,26 +1,21 @@
-//! Who uses what: what is read is not idle, and what is in use does not end.
+//! Tracks reads, so that a material in use does not expire.
 //!
-//! A material ends by idleness only when nobody has read it for its idle time, whatever happens to leaders and nodes
-//! meanwhile. Why that holds: let `R` be the last read, and `D` the end that the books tell
-//! ([`MaterialRecord::idle_ends_at`]).
+//! A material expires as idle only if it was not read for its idle timeout, regardless of leader and node failures. Let
+//! `R` be the last read and `D` the deadline in the state ([`MaterialRecord::idle_expiry`]).
 //!
-//! 1. A node keeps each read in memory and tells it with every heartbeat until a leader has answered that it need not
-//!    ([`due`]): that is when what is *committed* covers it. So no change of leader loses one, and once it is covered,
-//!    `D` lies at least the idle time behind `R`.
-//! 2. A leader ends nothing before it has heard each holder after `D` ([`Ending`]): a read up to `D` that was not
-//!    covered yet is in that heartbeat. One behind `D` came too late.
-//! 3. A node that is killed takes along what it had not told. That was read before it was started again: so nothing of
-//!    what it holds ends before it has known of all reads for the idle time. One that is stopped properly writes down what
-//!    it knows.
-//! 4. Holders that are silent are waited for until they are called down. What one of them had not told was read shortly
-//!    after it was heard last, or before this leader began to listen: it is let go when the idle time has passed since
-//!    then. Only one that is cut off from the coordinators, and all the while gives readers bytes, serves some of whom
-//!    nobody hears.
-//! 5. A copy that leaves takes along what its node had not told of it: before it does, a read is written
-//!    ([`before_leaving`]).
+//! 1. A node keeps each read in memory and reports it in every heartbeat until a leader responds that the *committed*
+//!    state covers it ([`pending_reads`]). A leader change therefore loses no read. Once `R` is covered, `D` is at
+//!    least the idle timeout after it.
+//! 2. A leader expires a material only after a heartbeat later than `D` from every holder ([`ExpiryCheck`]). That
+//!    heartbeat contains every uncovered read up to `D`. A read after `D` is too late.
+//! 3. A killed node loses its unreported reads, all of which precede its restart. Its materials therefore do not expire
+//!    until it has tracked reads for the idle timeout. A node that shuts down cleanly saves its reads.
+//! 4. The leader waits for a silent holder until it is down. Its unreported reads happened shortly after its last
+//!    heartbeat or before this leader's term, so the material may expire one idle timeout after that. The only gap is a
+//!    node that keeps serving reads while cut off from the coordinators.
+//! 5. Removing a replica loses its unreported reads, so a read is recorded first ([`touch_before_removal`]).
 //!
-//! Times of reads are the leader's: the node tells how long ago they were, and its clock does not matter. Those of the
-//! coordinators do, as they do for what ends by age.
+//! Nodes report the age of a read, so their clocks do not matter. The coordinators' clocks do, as for expiry by date.
 
 use super::{
     command::{Command, Life},
@@ -31,22 +26,22 @@ use super::{
 use microtome_proto::{MaterialId, RunId, Timestamp, internal::Uses, node::Availability, protocol};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a node told of its readers.
+/// Read activity reported by a node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Told {
-    /// Reads that the books did not cover when they were told.
+    /// Reads that the state did not cover when they were reported.
     pub(super) due: BTreeMap<MaterialId, Timestamp>,
-    /// What was being read.
+    /// Materials that were being read.
     open: BTreeSet<MaterialId>,
-    /// Whether there was more of either than it could tell.
+    /// Whether the lists in the heartbeat were truncated.
     read_is_cut_short: bool,
     open_is_cut_short: bool,
-    /// For how long it has known of all reads, in milliseconds.
+    /// How long the node has tracked all reads.
     known_for_ms: u64,
 }
 
 impl Told {
-    /// As it came in a heartbeat at this time, `due` of it.
+    /// Combines a heartbeat's read activity with the reads still to be recorded.
     pub fn new(uses: &Uses, due: BTreeMap<MaterialId, Timestamp>) -> Self {
         let open = uses.open.iter().cloned().collect();
         Self {
@@ -59,11 +54,11 @@ impl Told {
     }
 }
 
-/// The reads in a heartbeat that came at this time which the books do not cover yet. Materials that do not end when they
-/// lie idle are never among them.
+/// Returns the reads in a heartbeat received at `at` that the state does not cover yet. Ignores materials without an
+/// idle timeout.
 ///
 /// # Errors
-/// Where the state cannot be read.
+/// Fails if the state cannot be read.
 pub fn due(view: &dyn View, at: Timestamp, uses: &Uses) -> Result<BTreeMap<MaterialId, Timestamp>, ViewError> {
     let mut due = BTreeMap::new();
     for read in &uses.read {
@@ -75,7 +70,7 @@ pub fn due(view: &dyn View, at: Timestamp, uses: &Uses) -> Result<BTreeMap<Mater
     Ok(due)
 }
 
-/// Whether a read at this time keeps a material for longer than the books know.
+/// Returns whether a read at `read_at` extends the material's recorded lifetime.
 pub(super) fn is_news<V: View + ?Sized>(
     view: &V,
     material: &MaterialId,
@@ -85,11 +80,10 @@ pub(super) fn is_news<V: View + ?Sized>(
     Ok(record.is_some_and(|record| !record.is_deleted() && !record.covers(read_at)))
 }
 
-/// What is to be written before copies leave a node at this time, if anything is: it may have served readers until now of
-/// whom it has not told.
+/// Returns a command, if needed, that records a read before replicas are removed. Their node may have unreported reads.
 ///
 /// # Errors
-/// Where the state cannot be read.
+/// Fails if the state cannot be read.
 pub fn before_leaving<'m>(
     view: &dyn View,
     at: Timestamp,
@@ -104,16 +98,16 @@ pub fn before_leaving<'m>(
     Ok((!reads.is_empty()).then_some(Command::Life(Life::Use { reads })))
 }
 
-/// What runs that have not ended work on, or have made.
+/// Returns the materials that unfinished runs read or have created.
 ///
 /// # Errors
-/// Where the state cannot be read.
+/// Fails if the state cannot be read.
 pub fn in_runs<V: View + ?Sized>(view: &V) -> Result<BTreeSet<MaterialId>, ViewError> {
     let mut used = BTreeSet::new();
     for run in open_runs(view) {
         let Some(record) = view.get_record::<Runs>(&run?)? else { continue };
         for part in record.parts() {
-            // What a part has made is there until the whole has joined it.
+            // A shard's outputs are needed until they are merged.
             let made = view.get_record::<Runs>(part)?.map(|part| part.outputs).unwrap_or_default();
             used.extend(made.into_iter().map(|output| output.material));
         }
@@ -123,31 +117,31 @@ pub fn in_runs<V: View + ?Sized>(view: &V) -> Result<BTreeSet<MaterialId>, ViewE
     Ok(used)
 }
 
-/// All runs that have not ended.
+/// Returns all unfinished runs.
 pub(super) fn open_runs<V: View + ?Sized>(view: &V) -> impl Iterator<Item = Result<RunId, ViewError>> + '_ {
     let waiting = view.scan_keys::<WaitingRuns>(&[], None).map(|key| key.map(|(_, run)| run));
     let assigned = view.scan_keys::<RunsOnNode>(&[], None).map(|key| key.map(|(_, run)| run));
     waiting.chain(assigned).chain(view.scan_keys::<HeldRuns>(&[], None))
 }
 
-/// A material whose end by the books has come, as its holders are asked about it.
+/// Checks a material whose deadline has passed against the reports of its holders.
 pub(super) struct Ending<'a> {
     pub(super) material: &'a MaterialId,
     pub(super) record: &'a MaterialRecord,
     pub(super) ends_at: Timestamp,
-    /// Now.
+    /// The current time.
     pub(super) at: Timestamp,
-    /// For how long this leader listens, in milliseconds.
+    /// Time since this coordinator became leader.
     pub(super) listens_for_ms: u64,
-    /// For so long a node that this leader never heard is waited for: it may be the one to tell that this state was set back
-    /// to an earlier one, which does not know what was extended since.
+    /// How long to wait for a node that this leader has never seen. It could reveal that the state was restored and
+    /// lacks later extensions.
     pub(super) unheard_for_ms: u64,
-    /// After so long a node that answers has told all that it knows, in milliseconds.
+    /// Time within which a reachable node reports a read.
     pub(super) told_within_ms: u64,
 }
 
 impl Ending<'_> {
-    /// Whether nothing that is known of a node that has a copy keeps the material.
+    /// Returns whether the data from this holder allows the material to expire.
     pub(super) fn is_let_go(&self, peer: &Peer<'_>) -> bool {
         if !peer.is_member() {
             return true;
@@ -161,10 +155,10 @@ impl Ending<'_> {
         }
         let Some(seen) = peer.seen.filter(|_| peer.is_up()) else { return false };
         if seen.report.protocol < protocol::BELONGING {
-            // It tells nothing of its readers.
+            // Older nodes do not report reads.
             return self.is_by_age();
         }
-        // One that has just registered tells all else with its first heartbeat.
+        // A newly registered node reports reads in its first heartbeat.
         let Some(told) = &seen.uses else { return false };
         if told.open_is_cut_short || told.open.contains(self.material) || seen.beat_at < self.ends_at {
             return false;

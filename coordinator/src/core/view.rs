@@ -1,8 +1,8 @@
-//! The replicated state as a sorted map of typed keys.
+//! Read access to the cluster state, a sorted map with typed keys.
 //!
-//! A [`View`] is anything that can get a record and walk a range in key order: a `BTreeMap` in tests, sled in service.
-//! Typed access goes through [`Table`]s and [`Typed`]; keys are encoded so that byte order is the order wanted, and a
-//! record is one byte of its table's version followed by JSON.
+//! A [`StateReader`] supports lookups and ordered scans: a `BTreeMap` in tests, sled in production. [`Table`] and
+//! [`TableReader`] add typed access. Key encodings preserve order. A record is its table's version byte followed by
+//! JSON.
 
 use serde::{Serialize, de::DeserializeOwned};
 use std::collections::BTreeMap;
@@ -13,12 +13,12 @@ pub enum ViewError {
     /// The store failed.
     #[error("the state store failed: {0}")]
     Store(String),
-    /// A record is not of the wanted form.
+    /// A record is malformed.
     #[error("the record at {key} cannot be read: {reason}")]
     Record {
         /// The record's key, escaped.
         key: String,
-        /// What the decoder said.
+        /// The decoder's error.
         reason: String,
     },
 }
@@ -29,22 +29,22 @@ impl ViewError {
     }
 }
 
-/// What a range walk yields: encoded key and record.
+/// An item of a scan: encoded key and record.
 pub type Entry = Result<(Vec<u8>, Vec<u8>), ViewError>;
 
 /// A sorted map of encoded keys to encoded records.
 pub trait View {
-    /// The record at `key`.
+    /// Returns the record at `key`.
     ///
     /// # Errors
-    /// Where the store fails.
+    /// Fails if the store does.
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ViewError>;
 
-    /// The records whose keys start with `prefix`, in key order, from the first key that is greater than `after` on.
+    /// Iterates in key order over the records whose keys start with `prefix` and are greater than `after`.
     fn scan<'a>(&'a self, prefix: &[u8], after: Option<&[u8]>) -> Box<dyn Iterator<Item = Entry> + 'a>;
 }
 
-/// The state in memory: tests, and the overlay of changes under way.
+/// An in-memory state, for tests and overlays.
 pub type Memory = BTreeMap<Vec<u8>, Vec<u8>>;
 
 impl View for Memory {
@@ -71,14 +71,14 @@ impl View for Memory {
 pub trait Table {
     /// The first byte of its keys: no two tables share it.
     const TAG: u8;
-    /// The version of its records: raised when a change is more than a new field with a default.
+    /// Record format version. Raise it for any change other than a new field with a default.
     const VERSION: u8 = 1;
     /// Its key. The `Serialize` form is not used: see [`Table::encode`].
     type Key;
     /// Its record, stored as JSON so that fields may be added.
     type Record: Serialize + DeserializeOwned;
 
-    /// The key's bytes behind the tag.
+    /// Encodes the key, without the tag.
     fn encode(key: &Self::Key) -> Vec<u8>;
 
     /// The reverse of [`Table::encode`].
@@ -88,27 +88,27 @@ pub trait Table {
 /// One change of the state: a record, or its removal.
 pub type Change = (Vec<u8>, Option<Vec<u8>>);
 
-/// A key as it is stored.
+/// Encodes a key, including the table's tag.
 pub fn stored_key<T: Table>(key: &T::Key) -> Vec<u8> {
     let mut bytes = vec![T::TAG];
     bytes.extend(T::encode(key));
     bytes
 }
 
-/// A record as it is stored.
+/// Encodes a record.
 ///
 /// # Errors
-/// Where the record cannot be told in JSON.
+/// Fails if the record cannot be serialised as JSON.
 pub fn stored_record<T: Table>(key: &[u8], record: &T::Record) -> Result<Vec<u8>, ViewError> {
     let mut bytes = vec![T::VERSION];
     serde_json::to_writer(&mut bytes, record).map_err(|error| ViewError::record(key, &error))?;
     Ok(bytes)
 }
 
-/// A record from its stored form.
+/// Decodes a stored record.
 ///
 /// # Errors
-/// Where it is none.
+/// Fails if it is malformed or has another version.
 pub fn decode_record<T: Table>(key: &[u8], bytes: &[u8]) -> Result<T::Record, ViewError> {
     match bytes.split_first() {
         Some((&version, json)) if version == T::VERSION => {
@@ -122,23 +122,23 @@ pub fn decode_record<T: Table>(key: &[u8], bytes: &[u8]) -> Result<T::Record, Vi
     }
 }
 
-/// Typed reading of any [`View`].
+/// Typed access to any [`StateReader`].
 pub trait Typed {
-    /// The record of `T` at `key`.
+    /// Returns the record of `T` at `key`.
     ///
     /// # Errors
-    /// Where the store fails or the record cannot be read.
+    /// Fails if the store does or the record cannot be decoded.
     fn get_record<T: Table>(&self, key: &T::Key) -> Result<Option<T::Record>, ViewError>;
 
-    /// The records of `T` whose encoded keys start with `prefix` (see [`super::keys`]), in key order, from the first
-    /// key after `after` on.
+    /// Iterates in key order over the records of `T` after `after` whose encoded keys start with `prefix` (see
+    /// [`super::key_encoding`]).
     fn scan_records<T: Table>(
         &self,
         prefix: &[u8],
         after: Option<&T::Key>,
     ) -> impl Iterator<Item = Result<(T::Key, T::Record), ViewError>>;
 
-    /// As [`Typed::scan_records`], the keys alone: their records are not decoded.
+    /// Like [`TableReader::scan_records`], but yields only keys and does not decode records.
     fn scan_keys<T: Table>(
         &self,
         prefix: &[u8],
@@ -183,5 +183,5 @@ fn entries<'a, T: Table, V: View + ?Sized>(
 }
 
 fn decode_key<T: Table>(key: &[u8]) -> Result<T::Key, ViewError> {
-    key.get(1..).and_then(T::decode).ok_or_else(|| ViewError::record(key, &"its key is not of its table's form"))
+    key.get(1..).and_then(T::decode).ok_or_else(|| ViewError::record(key, &"its key is malformed"))
 }

@@ -1,4 +1,4 @@
-//! Batches: a run for each of many materials, but for what was done before.
+//! Batches: one run per input, except for inputs with a previous result.
 
 use super::{Applied, Stop, books::listing, earlier, key_reused, materials, messages, next, refuse, runs, schedules};
 use crate::core::{
@@ -26,7 +26,7 @@ pub(super) fn create(draft: &mut Draft<'_>, at: Timestamp, request: Option<&str>
     Ok(Outcome::Batch { batch })
 }
 
-/// Makes the batch and its runs. Where it is refused nothing was written.
+/// Creates the batch and its runs. Writes nothing if it is rejected.
 pub(super) fn begin(
     draft: &mut Draft<'_>,
     at: Timestamp,
@@ -51,7 +51,7 @@ pub(super) fn begin(
     let mut tally = Tally { total: u32::try_from(runs.len()).unwrap_or(u32::MAX), ..Tally::default() };
     for (inputs, name) in runs {
         let deed = deed(&new.pipeline, &new.parameters, &new.manner, inputs);
-        // What a run finds that works on nothing may be another thing each time.
+        // A run without inputs may give a different result each time.
         let is_repeated = new.force || inputs.is_empty();
         let before = if is_repeated { None } else { doer(draft, &deed)?.filter(|(_, state)| state.is_final()) };
         let run = match before {
@@ -102,7 +102,7 @@ pub(super) fn cancel(draft: &mut Draft<'_>, at: Timestamp, batch: &BatchId) -> A
     let record = known(draft, batch)?;
     match record.state {
         BatchState::Canceled => return Ok(Outcome::Done),
-        BatchState::Done => return refuse(Code::Conflict, format!("batch {batch} has ended already")),
+        BatchState::Done => return refuse(Code::Conflict, format!("batch {batch} has already finished")),
         BatchState::Running => {}
     }
     draft.put::<Batches>(batch, &BatchRecord { state: BatchState::Canceled, ..record })?;
@@ -117,8 +117,8 @@ pub(super) fn cancel(draft: &mut Draft<'_>, at: Timestamp, batch: &BatchId) -> A
     Ok(Outcome::Done)
 }
 
-/// A run has ended: its batch counts it, and what it did is done. Where it was ended, or no node could carry it out, the next
-/// batch tries again.
+/// Counts a finished run in its batch and records it as a previous result. If it was cancelled or ran out of attempts,
+/// the next batch tries again.
 pub(super) fn run_ended(draft: &mut Draft<'_>, at: Timestamp, run: &RunId, record: &RunRecord) -> Result<(), Stop> {
     let Some(batch) = &record.manner.batch else { return Ok(()) };
     if let Some(deed) = &record.manner.deed {
@@ -142,7 +142,7 @@ fn count_end(tally: &mut Tally, state: RunState) {
     }
 }
 
-/// Writes a batch. One whose last run has ended has ended, too: that is told, and its schedule may go on.
+/// Writes a batch. After its last run, finishes it, queues notifications and lets its schedule continue.
 fn store(draft: &mut Draft<'_>, at: Timestamp, batch: &BatchId, mut record: BatchRecord) -> Result<(), Stop> {
     let ends = record.runs.open() == 0 && record.ended_at.is_none();
     if ends {

@@ -1,4 +1,4 @@
-//! How a material's or a run's record is written: its indexes and sums follow from its form before and after.
+//! Writes material and run records, and derives indexes and totals from their old and new values.
 
 pub(super) mod listing;
 
@@ -15,10 +15,13 @@ use crate::core::{
 use microtome_proto::{MaterialId, NodeId, RunId, Timestamp, material::ReplicaState, protocol, run::RunState};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Writes a material. An upload that lost its only place is deleted with it; of a deleted material every copy is to be
-/// freed; a deleted material without copies is no more; a copy takes the place of another only while that one is there.
-/// One that never arrived gives its request's key back, so that who asks again is given one that can. One that is to be put
-/// together from parts is not lost with its place, since its parts are there; whole or deleted, it takes them along.
+/// Writes a material and enforces these rules:
+///
+/// - An upload that loses its only node is deleted. A pending concatenation is not, because its parts still exist.
+/// - All replicas of a deleted material are marked for deletion. The record is removed with the last one.
+/// - `replaces` is cleared once the replaced replica is gone.
+/// - A deleted upload that never completed releases its idempotency key, so that a retry creates a new material.
+/// - The parts of a concatenation are deleted once it is complete or deleted.
 pub(super) fn store_material(
     draft: &mut Draft<'_>,
     at: Timestamp,
@@ -65,7 +68,7 @@ pub(super) fn store_material(
     if let Some(before) = before.filter(|_| after.as_ref().is_none_or(MaterialRecord::is_deleted)) {
         spaces::depart(draft, id, before)?;
     }
-    // Those that speak an older protocol keep no such index: all come to the same state.
+    // Older coordinators do not maintain this index, and all must reach the same state.
     let belongs = meta(draft)?.protocol() >= protocol::BELONGING;
     reindex(draft, &material_index(id, before, belongs)?, material_index(id, after.as_ref(), belongs)?);
     listing::index_material(draft, id, before, after.as_ref())?;
@@ -77,7 +80,7 @@ pub(super) fn store_material(
     concat::end_parts(draft, at, id, ended.unwrap_or_default())
 }
 
-/// That it arrives counts as a use, and so does that its idle time becomes another: from then on it is counted.
+/// Restarts the idle timer when the upload completes or the idle timeout changes.
 fn note_arrival(at: Timestamp, before: Option<&MaterialRecord>, after: &mut MaterialRecord) {
     let counts = |record: &MaterialRecord| record.terms.idle_s.filter(|_| record.blake3.is_some());
     match counts(after) {

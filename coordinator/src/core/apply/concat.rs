@@ -1,4 +1,4 @@
-//! Materials that are put together from parts: made, and what becomes of the parts.
+//! Creates concatenated materials, and claims, releases and deletes their parts.
 
 use super::{
     Applied, Stop, accounts,
@@ -20,7 +20,6 @@ use microtome_proto::{
 };
 use std::collections::BTreeSet;
 
-/// What is asked for.
 pub(super) struct Wanted<'a> {
     pub(super) id: Option<&'a MaterialId>,
     pub(super) request: Option<&'a str>,
@@ -50,31 +49,31 @@ pub(super) fn join(draft: &mut Draft<'_>, at: Timestamp, wanted: &Wanted<'_>, no
     check_population(wanted.population)?;
     let distinct: BTreeSet<_> = wanted.parts.iter().collect();
     if wanted.parts.is_empty() || wanted.parts.len() > CONCAT_PARTS_MAX || distinct.len() != wanted.parts.len() {
-        return refuse(Code::BadRequest, format!("a file has 1 to {CONCAT_PARTS_MAX} parts, none of them twice"));
+        return refuse(Code::BadRequest, format!("a concatenation needs 1 to {CONCAT_PARTS_MAX} distinct parts"));
     }
     let mut parts = Vec::with_capacity(wanted.parts.len());
     for id in wanted.parts {
         let record = part(draft, id)?;
-        // An administrator may put together what others have sent.
+        // An administrator may concatenate other users' parts.
         if wanted.owner.is_some() && record.owner.as_ref() != wanted.owner {
             return refuse(Code::NotFound, format!("there is no part {id}"));
         }
         if let Some(taker) = record.taken_by() {
-            // Its sender asks again: the first answer was lost.
+            // A retry after a lost response.
             let taken = living(draft, taker)?;
             if taken.joining() == Some(wanted.parts) {
                 return Ok(made_before(taker.clone(), &taken));
             }
-            return refuse(Code::Conflict, format!("{id} is a part of {taker} already"));
+            return refuse(Code::Conflict, format!("{id} is already a part of {taker}"));
         }
         if record.blake3.is_none() {
-            return refuse(Code::Conflict, format!("the part {id} has not all its bytes yet"));
+            return refuse(Code::Conflict, format!("the part {id} is not completely uploaded"));
         }
         parts.push(record);
     }
     let size = parts.iter().fold(0, |sum: u64, part| sum.saturating_add(part.size));
     if size > MATERIAL_SIZE_MAX {
-        return refuse(Code::TooLarge, format!("{size} bytes in all: a material has at most {MATERIAL_SIZE_MAX}"));
+        return refuse(Code::TooLarge, format!("the parts total {size} bytes: the maximum size of a material is {MATERIAL_SIZE_MAX}"));
     }
     spaces::must_admit(draft, wanted.terms, wanted.owner, size)?;
     nodes::member(draft, node)?;
@@ -118,12 +117,12 @@ fn made_before(material: MaterialId, record: &MaterialRecord) -> Outcome {
     }
 }
 
-/// A part, whole or not.
+/// Loads a partial upload, complete or not.
 fn part(draft: &Draft<'_>, id: &MaterialId) -> Result<MaterialRecord, Stop> {
     match draft.get_record::<Materials>(id)? {
         Some(record) if record.is_deleted() => refuse(Code::Gone, format!("the part {id} was deleted")),
         Some(record) if record.is_partial() => Ok(record),
-        Some(_) => refuse(Code::BadRequest, format!("{id} is no part: it was made without 'Upload-Concat: partial'")),
+        Some(_) => refuse(Code::BadRequest, format!("{id} is not a part: it was created without 'Upload-Concat: partial'")),
         None => refuse(Code::NotFound, format!("there is no part {id}")),
     }
 }
@@ -145,7 +144,7 @@ pub(super) fn release(draft: &mut Draft<'_>, at: Timestamp, material: &MaterialI
     let (Some(parts), true) = (before.joining(), is_latest) else {
         return refuse(
             Code::StaleGeneration,
-            format!("{material} is not to be put together at generation {generation}"),
+            format!("{material} has no pending concatenation with generation {generation}"),
         );
     };
     for part in parts {
@@ -158,7 +157,7 @@ pub(super) fn release(draft: &mut Draft<'_>, at: Timestamp, material: &MaterialI
     Ok(Outcome::Done)
 }
 
-/// A file is whole or no more: parts that are still its own end.
+/// Deletes the parts still claimed by a material that is now complete or deleted.
 pub(super) fn end_parts(
     draft: &mut Draft<'_>,
     at: Timestamp,

@@ -1,4 +1,4 @@
-//! Deleted materials are remembered, and forgotten after [`DELETED_KEPT_MS`].
+//! Keeps tombstones of deleted materials for [`DELETED_KEPT_MS`].
 
 use super::meta;
 use crate::core::{
@@ -8,10 +8,10 @@ use crate::core::{
 };
 use microtome_proto::{MaterialId, Timestamp, protocol};
 
-/// Old entries that are removed for each new one: so they never pile up, and no command does much at once.
+/// Number of expired tombstones removed per new one. Keeps both the table and the work per command small.
 const FORGOTTEN_AT_ONCE: usize = 4;
 
-/// Remembers a material that is being deleted, as its record was before or has become with its deletion.
+/// Writes a tombstone if this change deletes the material.
 pub(super) fn remember(
     draft: &mut Draft<'_>,
     at: Timestamp,
@@ -20,7 +20,7 @@ pub(super) fn remember(
     after: &MaterialRecord,
 ) -> Result<(), ViewError> {
     let is_new = after.is_deleted() && before.is_none_or(|before| !before.is_deleted());
-    // Coordinators of the version before remember none: all come to the same state.
+    // Older coordinators write no tombstones, and all must reach the same state.
     if !is_new || meta(draft)?.protocol() < protocol::RECOVERY {
         return Ok(());
     }
@@ -31,14 +31,14 @@ pub(super) fn remember(
     put(draft, id, &deleted)
 }
 
-/// Writes what is remembered of a deleted material.
+/// Writes a tombstone.
 pub(super) fn put(draft: &mut Draft<'_>, id: &MaterialId, deleted: &DeletedRecord) -> Result<(), ViewError> {
     forget(draft, id)?;
     draft.put::<DeletedMaterials>(id, deleted)?;
     draft.put::<DeletedByAge>(&(deleted.deleted_at, id.clone()), &())
 }
 
-/// Removes what is remembered of a deleted material.
+/// Removes a tombstone.
 pub(super) fn forget(draft: &mut Draft<'_>, id: &MaterialId) -> Result<(), ViewError> {
     if let Some(deleted) = draft.get_record::<DeletedMaterials>(id)? {
         draft.remove::<DeletedByAge>(&(deleted.deleted_at, id.clone()));

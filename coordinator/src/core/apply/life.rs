@@ -1,4 +1,4 @@
-//! What ends materials, and what keeps them.
+//! Applies expiry, recorded reads and upload check results.
 
 use super::{
     Applied, Stop,
@@ -42,8 +42,8 @@ pub(super) fn apply(draft: &mut Draft<'_>, at: Timestamp, command: &Life) -> App
     }
 }
 
-/// What was extended or read since this was planned has another end, and stays. So does all while it is new that the state was
-/// set back: that may have been found after this was planned.
+/// Deletes expired materials. Skips those extended or read since the command was planned. Deletes nothing after a
+/// recent restore, which may also have been detected since.
 fn end(draft: &mut Draft<'_>, at: Timestamp, due: &[(MaterialId, Timestamp)]) -> Applied {
     if meta(draft)?.was_restored_lately(at) {
         return Ok(Outcome::Done);
@@ -62,7 +62,7 @@ fn end(draft: &mut Draft<'_>, at: Timestamp, due: &[(MaterialId, Timestamp)]) ->
 fn read(draft: &mut Draft<'_>, at: Timestamp, reads: &[(MaterialId, Timestamp)]) -> Applied {
     for (material, read_at) in reads {
         let Some(before) = draft.get_record::<Materials>(material)? else { continue };
-        // Nobody reads in the future, whatever a clock says.
+        // Clamp times in the future, which come from clock skew.
         let read_at = (*read_at).min(at);
         if !before.is_deleted() && !before.covers(read_at) {
             let after = MaterialRecord { used_at: before.used_at.max(Some(read_at)), ..before.clone() };
@@ -72,7 +72,7 @@ fn read(draft: &mut Draft<'_>, at: Timestamp, reads: &[(MaterialId, Timestamp)])
     Ok(Outcome::Done)
 }
 
-/// Only what has never counted can be refused.
+/// Rejects an upload. Only possible before its first replica is verified.
 fn refuse_upload(
     draft: &mut Draft<'_>,
     at: Timestamp,
@@ -82,7 +82,7 @@ fn refuse_upload(
     let before = living(draft, material)?;
     assigned(&before, material, node, generation)?;
     if before.blake3.is_some() {
-        return super::refuse(Code::StaleGeneration, format!("a copy of {material} counts already"));
+        return super::refuse(Code::StaleGeneration, format!("{material} already has a verified replica"));
     }
     let mut after = MaterialRecord { deleted_at: Some(at), ..before.clone() };
     after.replicas.retain(|replica| replica.node != *node);

@@ -1,4 +1,4 @@
-//! Materials: made, renamed, deleted.
+//! Creates, updates and deletes materials.
 
 use super::{
     Applied, Stop, accounts, books::store_material, earlier, key_reused, next_generation, next_material, nodes, refuse,
@@ -16,7 +16,6 @@ use microtome_proto::{
     material::{Origin, Owner, ReplicaState, Terms},
 };
 
-/// What is asked for.
 pub(super) struct Wanted<'a> {
     pub(super) id: Option<&'a MaterialId>,
     pub(super) request: Option<&'a str>,
@@ -40,7 +39,7 @@ pub(super) fn create(draft: &mut Draft<'_>, at: Timestamp, wanted: &Wanted<'_>, 
     check_name(wanted.name)?;
     check_population(wanted.population)?;
     if wanted.size > MATERIAL_SIZE_MAX {
-        return refuse(Code::TooLarge, format!("{} bytes: a material has at most {MATERIAL_SIZE_MAX}", wanted.size));
+        return refuse(Code::TooLarge, format!("{} bytes exceed the maximum size of a material, {MATERIAL_SIZE_MAX}", wanted.size));
     }
     accounts::must_live(draft, wanted.terms.case.as_ref())?;
     spaces::must_admit(draft, wanted.terms, wanted.owner, if wanted.size_deferred { 0 } else { wanted.size })?;
@@ -76,7 +75,7 @@ pub(super) fn create(draft: &mut Draft<'_>, at: Timestamp, wanted: &Wanted<'_>, 
     Ok(Outcome::Material { material: id, generation, existed: false })
 }
 
-/// The answer to a request that was carried out before.
+/// Returns the outcome for a repeated request.
 fn repeat(draft: &Draft<'_>, earlier: &RequestRecord, wanted: &Wanted<'_>) -> Applied {
     let RequestRecord::Material(id) = earlier else { return key_reused() };
     let record = living(draft, id)?;
@@ -91,13 +90,13 @@ fn repeat(draft: &Draft<'_>, earlier: &RequestRecord, wanted: &Wanted<'_>) -> Ap
     {
         return key_reused();
     }
-    // Of a material that has arrived no assignment is open: any of its copies' will do.
+    // A complete material has no upload assignment, so use any replica's generation.
     let replica = record.receiving().or_else(|| record.replicas.first());
     let generation = replica.map_or(Generation(0), |replica| replica.generation);
     Ok(Outcome::Material { material: id.clone(), generation, existed: true })
 }
 
-/// Whether two things belong to the same place; when they end is told anew with each request.
+/// Compares space, key and case. Expiry is ignored because it is recomputed for each request.
 pub(super) fn is_same_place(one: &Terms, other: &Terms) -> bool {
     (&one.space, &one.key, &one.case) == (&other.space, &other.key, &other.case)
 }
@@ -115,7 +114,7 @@ pub(super) fn move_upload(
         return refuse(Code::StaleGeneration, format!("the upload of {material} is not at generation {generation}"));
     };
     if place.node != *node && before.replica(node).is_some() {
-        return refuse(Code::Conflict, format!("node {node} has a copy of {material} already"));
+        return refuse(Code::Conflict, format!("node {node} already has a replica of {material}"));
     }
     let generation = next_generation(draft)?;
     let mut after = before.clone();
@@ -152,11 +151,11 @@ pub(super) fn update(
 pub(super) fn delete(draft: &mut Draft<'_>, at: Timestamp, material: &MaterialId) -> Applied {
     if let Some(record) = draft.get_record::<Materials>(material)? {
         if let Some(taker) = record.taken_by() {
-            let detail = format!("{material} is a part of {taker}, which is being put together: delete that one");
+            let detail = format!("{material} is a part of {taker}, which is being concatenated: delete that material instead");
             return refuse(Code::Conflict, detail);
         }
         if let Some(pipeline) = &record.package_of {
-            return refuse(Code::Conflict, format!("{material} is the package of pipeline {pipeline}: remove that"));
+            return refuse(Code::Conflict, format!("{material} is the package of pipeline {pipeline}: remove the pipeline instead"));
         }
     }
     if !discard(draft, at, material)? {
@@ -165,7 +164,7 @@ pub(super) fn delete(draft: &mut Draft<'_>, at: Timestamp, material: &MaterialId
     Ok(Outcome::Done)
 }
 
-/// Deletes a material if there is one.
+/// Deletes a material. Returns whether it existed.
 pub(super) fn discard(draft: &mut Draft<'_>, at: Timestamp, material: &MaterialId) -> Result<bool, Stop> {
     let Some(before) = draft.get_record::<Materials>(material)? else { return Ok(false) };
     let mut after = before.clone();
@@ -174,7 +173,7 @@ pub(super) fn discard(draft: &mut Draft<'_>, at: Timestamp, material: &MaterialI
     Ok(true)
 }
 
-/// A material that is not deleted.
+/// Loads a material, or rejects the command if it is missing or deleted.
 pub(super) fn living(draft: &Draft<'_>, material: &MaterialId) -> Result<MaterialRecord, Stop> {
     match draft.get_record::<Materials>(material)? {
         Some(record) if record.is_deleted() => refuse(Code::Gone, format!("material {material} was deleted")),
@@ -185,7 +184,7 @@ pub(super) fn living(draft: &Draft<'_>, material: &MaterialId) -> Result<Materia
 
 pub(super) fn check_name(name: &str) -> Result<(), Stop> {
     if name.is_empty() || name.len() > NAME_LEN_MAX {
-        return refuse(Code::BadRequest, format!("a name has 1 to {NAME_LEN_MAX} bytes"));
+        return refuse(Code::BadRequest, format!("a name must have 1 to {NAME_LEN_MAX} bytes"));
     }
     Ok(())
 }
@@ -194,7 +193,7 @@ pub(super) fn check_population(population: u32) -> Result<(), Stop> {
     if !(1..=POPULATION_MAX).contains(&population) {
         return refuse(
             Code::BadRequest,
-            format!("population {population}: 1 to {POPULATION_MAX} copies can be wanted"),
+            format!("population {population} is out of range: it must be 1 to {POPULATION_MAX}"),
         );
     }
     Ok(())

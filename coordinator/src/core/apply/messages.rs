@@ -1,5 +1,5 @@
-//! Messages about what has ended. They stand in the books until they are sent: a change of leader may send one twice, and
-//! forgets none.
+//! The notification queue. Entries stay in the state until sent, so a leader change can duplicate a notification but
+//! not lose it.
 
 use super::{Applied, Stop, next, refuse};
 use crate::core::{
@@ -10,7 +10,7 @@ use crate::core::{
 };
 use microtome_proto::{Code, Timestamp, limits::MESSAGES_MAX};
 
-/// Has a message sent to each of them. Where too many wait already, none is added: whoever is to read them does not.
+/// Queues a notification for each recipient. Drops it if the queue is full, which means that delivery is failing.
 pub(super) fn post(draft: &mut Draft<'_>, at: Timestamp, to: &[String], subject: &Subject) -> Result<(), Stop> {
     for to in to {
         if draft.scan_keys::<Messages>(&[], None).nth(MESSAGES_MAX - 1).is_some() {
@@ -30,7 +30,7 @@ pub(super) fn told(draft: &mut Draft<'_>, message: u64) -> Applied {
 
 pub(super) fn not_told(draft: &mut Draft<'_>, message: u64, due_at: Timestamp) -> Applied {
     let Some(before) = draft.get_record::<Messages>(&message)? else {
-        return refuse(Code::NotFound, format!("message {message} was sent already"));
+        return refuse(Code::NotFound, format!("notification {message} was already sent"));
     };
     draft.put::<Messages>(&message, &MessageRecord { tries: before.tries + 1, due_at, ..before })?;
     Ok(Outcome::Done)

@@ -1,9 +1,10 @@
-//! The books change here and nowhere else: `apply` turns a proposal from the log into changes and an outcome.
+//! The state machine. `apply` turns a proposal from the log into changes and an outcome; nothing else modifies the
+//! state.
 //!
-//! A pure function of the view and the proposal, so that every coordinator comes to the same state. A refused command
-//! changes nothing. A report that is repeated succeeds and changes nothing; one about an assignment that has ended is
-//! refused with `stale_generation`. Indexes and sums (see [`super::tables`]) follow from each record's old and new
-//! form in `books`, never by hand.
+//! It is a pure function of the state and the proposal, so all coordinators reach the same state. A rejected command
+//! changes nothing. A repeated report succeeds without changes. A report about an ended assignment is rejected with
+//! `stale_generation`. Indexes and totals (see [`super::tables`]) are derived in `records` from each record's old and
+//! new value.
 
 mod accounts;
 mod batches;
@@ -32,10 +33,10 @@ use super::{
 };
 use microtome_proto::{Code, Generation, MaterialId, protocol};
 
-/// Applies a proposal: the changes, to be written in one batch in key order, and what the proposer is told.
+/// Applies a proposal. Returns the changes in key order, to be written atomically, and the outcome for the proposer.
 ///
 /// # Errors
-/// Where the state cannot be read: nothing may be applied until it is rebuilt.
+/// Fails if the state cannot be read. Nothing may be applied until it is rebuilt.
 pub fn apply(view: &dyn View, proposal: &Proposal) -> Result<(Vec<Change>, Outcome), ViewError> {
     let mut draft = Draft::new(view);
     match dispatch(&mut draft, proposal) {
@@ -48,7 +49,7 @@ pub fn apply(view: &dyn View, proposal: &Proposal) -> Result<(Vec<Change>, Outco
     }
 }
 
-/// Why a command goes no further.
+/// Why a command was not applied.
 enum Stop {
     Refused(Code, String),
     View(ViewError),
@@ -189,7 +190,7 @@ fn meta(draft: &Draft<'_>) -> Result<MetaRecord, ViewError> {
     Ok(draft.get_record::<Meta>(&())?.unwrap_or_default())
 }
 
-/// The next number of a counter, used up from now on.
+/// Increments a counter and returns its new value.
 fn next(draft: &mut Draft<'_>, counter: impl Fn(&mut MetaRecord) -> &mut u64) -> Result<u64, ViewError> {
     let mut meta = meta(draft)?;
     let last = counter(&mut meta);
@@ -199,7 +200,7 @@ fn next(draft: &mut Draft<'_>, counter: impl Fn(&mut MetaRecord) -> &mut u64) ->
     Ok(number)
 }
 
-/// The next material's number, and its id: the one that its proposer drew, where it did.
+/// Allocates a material's sequence number and id. Uses the proposer's id if there is one.
 fn next_material(draft: &mut Draft<'_>, drawn: Option<&MaterialId>) -> Result<(u64, MaterialId), Stop> {
     let meta = meta(draft)?;
     let Some(cluster) = &meta.cluster else {
@@ -207,7 +208,7 @@ fn next_material(draft: &mut Draft<'_>, drawn: Option<&MaterialId>) -> Result<(u
     };
     if let Some(id) = drawn {
         if is_used(draft, id)? {
-            return refuse(Code::Conflict, format!("the id {id} was used before"));
+            return refuse(Code::Conflict, format!("the id {id} is already used"));
         }
         return Ok((next(draft, |meta| &mut meta.material_last)?, id.clone()));
     }
@@ -217,14 +218,14 @@ fn next_material(draft: &mut Draft<'_>, drawn: Option<&MaterialId>) -> Result<(u
             true => MaterialId::from_counter(cluster, number),
             false => MaterialId::from_counter_alone(cluster, number),
         };
-        // One that is used already was adopted after the counter had gone back.
+        // The id may belong to a material that was recovered after a restore reset the counter.
         if !is_used(draft, &id)? {
             return Ok((number, id));
         }
     }
 }
 
-/// Whether there is a material with this id, or was one that is remembered as deleted.
+/// Returns whether a material or a tombstone has this id.
 fn is_used(draft: &Draft<'_>, id: &MaterialId) -> Result<bool, ViewError> {
     Ok(draft.get_record::<Materials>(id)?.is_some() || draft.get_record::<DeletedMaterials>(id)?.is_some())
 }
@@ -233,7 +234,7 @@ fn next_generation(draft: &mut Draft<'_>) -> Result<Generation, ViewError> {
     next(draft, |meta| &mut meta.generation_last).map(Generation)
 }
 
-/// What the caller's `Idempotency-Key` was used for before.
+/// Returns the object previously created with this `Idempotency-Key`.
 fn earlier(draft: &Draft<'_>, request: Option<&str>) -> Result<Option<RequestRecord>, ViewError> {
     match request {
         Some(request) => draft.get_record::<Requests>(&request.to_owned()),
@@ -242,5 +243,5 @@ fn earlier(draft: &Draft<'_>, request: Option<&str>) -> Result<Option<RequestRec
 }
 
 fn key_reused<T>() -> Result<T, Stop> {
-    refuse(Code::Conflict, "the Idempotency-Key was used before, for something else")
+    refuse(Code::Conflict, "the Idempotency-Key was already used for a different request")
 }

@@ -1,4 +1,4 @@
-//! The cluster's identity and protocol. Nodes: their registration, what the operator wants of them and of the balance between them, their end.
+//! Cluster identity and protocol version; registration, scheduling, maintenance, rebalancing and removal of nodes.
 
 use super::{Applied, Stop, meta, next, refuse};
 use crate::core::{
@@ -15,7 +15,7 @@ use microtome_proto::{
 };
 use std::collections::BTreeMap;
 
-/// What a node tells of itself at each of its starts.
+/// The data that a node sends at each start.
 pub(super) struct Told<'a> {
     pub(super) name: &'a str,
     pub(super) url: &'a str,
@@ -77,7 +77,7 @@ pub(super) fn schedule(draft: &mut Draft<'_>, node: &NodeId, scheduling: Schedul
     Ok(Outcome::Done)
 }
 
-/// Begins a node's maintenance or gives it another end, or ends it.
+/// Starts, reschedules or ends a node's maintenance.
 pub(super) fn maintain(draft: &mut Draft<'_>, at: Timestamp, node: &NodeId, for_ms: Option<u64>) -> Applied {
     let mut record = member(draft, node)?;
     let until = for_ms.map(|ms| at.plus_millis(ms));
@@ -105,7 +105,8 @@ pub(super) fn remove(draft: &mut Draft<'_>, node: &NodeId, force: bool) -> Appli
     Ok(Outcome::Done)
 }
 
-/// Refuses where a node has bytes that no other member has. Looks at all that is there: a drained node has nothing.
+/// Rejects the command if the node has data that no other member has. Scans all its replicas, which is cheap after a
+/// drain.
 fn holds_nothing_alone(draft: &Draft<'_>, node: &NodeId) -> Result<(), Stop> {
     for place in draft.scan_keys::<OnNode>(&keys::node(node), None) {
         let (_, material) = place?;
@@ -117,7 +118,7 @@ fn holds_nothing_alone(draft: &Draft<'_>, node: &NodeId) -> Result<(), Stop> {
             is_alone &= !is_member(draft, &other.node)?;
         }
         if is_alone {
-            return refuse(Code::Conflict, format!("what node {node} has of {material} is on no other node"));
+            return refuse(Code::Conflict, format!("node {node} has the only replica of {material}"));
         }
     }
     Ok(())
@@ -154,13 +155,13 @@ pub(super) fn is_member(draft: &Draft<'_>, node: &NodeId) -> Result<bool, Stop> 
     Ok(draft.get_record::<Nodes>(node)?.is_some_and(|record| record.lifecycle == Lifecycle::Member))
 }
 
-/// A node that belongs to the cluster.
+/// Loads a node, or rejects the command if it is unknown or removed.
 pub(super) fn member(draft: &Draft<'_>, node: &NodeId) -> Result<NodeRecord, Stop> {
     let record = known(draft, node)?;
     if record.lifecycle == Lifecycle::Removed {
         return refuse(
             Code::Gone,
-            format!("node {node} was removed from the cluster; started with --new-identity it may join as a new one"),
+            format!("node {node} was removed from the cluster: start it with --new-identity to join as a new node"),
         );
     }
     Ok(record)

@@ -1,4 +1,4 @@
-//! Installed pipelines. A package is examined by a run like any other, whose result is what was found in it.
+//! Installs and removes pipelines. An ordinary run inspects the package and returns its contents as the result.
 
 use super::{Applied, Stop, books::store_material, earlier, key_reused, materials, next, refuse, runs};
 use crate::core::{
@@ -26,12 +26,12 @@ pub(super) fn install(draft: &mut Draft<'_>, at: Timestamp, request: Option<&str
         return refuse(Code::NotFound, format!("there is no material {package}"));
     }
     if let Some(pipeline) = &before.package_of {
-        return refuse(Code::Conflict, format!("{package} is the package of {pipeline} already"));
+        return refuse(Code::Conflict, format!("{package} is already the package of {pipeline}"));
     }
     if let Some(case) = &before.terms.case {
         return refuse(
             Code::Conflict,
-            format!("{package} belongs to {case}, and would end with it: upload it outside"),
+            format!("{package} belongs to {case} and would be deleted with it: upload the package outside a case"),
         );
     }
     if draft.scan_keys::<Pipelines>(&[], None).nth(PIPELINES_MAX - 1).is_some() {
@@ -51,7 +51,7 @@ pub(super) fn install(draft: &mut Draft<'_>, at: Timestamp, request: Option<&str
     Ok(Outcome::Pipeline { pipeline })
 }
 
-/// A package was examined. Why it is not installed, where the same is there already.
+/// Completes an installation with the run's result. The inner error says why it failed, such as a duplicate version.
 pub(super) fn installed(
     draft: &mut Draft<'_>,
     run: &RunId,
@@ -89,7 +89,7 @@ pub(super) fn uninstall(draft: &mut Draft<'_>, at: Timestamp, pipeline: &Pipelin
         }
     }
     if let Some(run) = used_by {
-        return refuse(Code::Conflict, format!("run {run} of {pipeline} has not ended: cancel it, or wait for it"));
+        return refuse(Code::Conflict, format!("run {run} of {pipeline} has not finished: cancel it or wait for it"));
     }
     if draft.get_record::<Runs>(&record.run)?.is_some_and(|run| !run.state.is_final()) {
         runs::cancel(draft, at, &record.run)?;

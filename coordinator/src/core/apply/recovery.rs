@@ -1,4 +1,4 @@
-//! The cluster state is older than what nodes hold, or was lost: counters are raised, and materials made from their copies.
+//! Recovery from an outdated or lost cluster state: raises counters and recreates materials from their replicas.
 
 use super::{Applied, Stop, books::store_material, deleted, meta, next, nodes, refuse};
 use crate::core::{
@@ -19,12 +19,12 @@ use microtome_proto::{
 };
 use std::collections::BTreeMap;
 
-/// Numbers that are skipped of what people make, and at least of what programs make in quantity.
+/// Minimum margin for ids issued in bulk.
 const SKIPPED_MIN: u64 = 1_000;
 const SKIPPED_OF_PEOPLE: u64 = 100;
-/// The highest generation that is believed: counters never come near it.
+/// The highest generation accepted from a node. Real counters stay far below it.
 const GENERATION_MAX: u64 = 1 << 48;
-/// How long a recovered material stays at least whose time was over meanwhile.
+/// Grace period for a recovered material that has expired in the meantime.
 const GRACE_MS: u64 = 7 * 86_400_000;
 
 pub(super) fn apply(draft: &mut Draft<'_>, at: Timestamp, command: &RecoveryCommand) -> Applied {
@@ -39,14 +39,15 @@ pub(super) fn apply(draft: &mut Draft<'_>, at: Timestamp, command: &RecoveryComm
     }
 }
 
-/// Each copy, upload and attempt takes a generation: so many things were made at most since the state was copied.
+/// Every replica, upload and attempt uses a generation, so the gap limits the number of objects created since the
+/// backup.
 fn raise_counters(draft: &mut Draft<'_>, at: Timestamp, generation: Generation) -> Applied {
     let mut meta = meta(draft)?;
     let Some(ahead) = generation.0.checked_sub(meta.generation_last).filter(|ahead| *ahead > 0) else {
         return Ok(Outcome::Done);
     };
     if generation.0 > GENERATION_MAX {
-        return refuse(Code::BadRequest, format!("generation {generation} is none that a cluster can reach"));
+        return refuse(Code::BadRequest, format!("generation {generation} is implausibly high"));
     }
     let before = founding(draft)?;
     let margins =
@@ -69,7 +70,7 @@ fn adopt(
     let id = &found.material;
     let not_adopted = |note: String| Ok(Adoption { material: id.clone(), adopted: false, notes: vec![note] });
     if draft.get_record::<Materials>(id)?.is_some() {
-        return not_adopted("the cluster knows a material with this id by now".to_owned());
+        return not_adopted("a material with this id already exists".to_owned());
     }
     if let Some(deleted) = draft.get_record::<DeletedMaterials>(id)?
         && found.copies.iter().any(|(_, generation)| deleted.covers(id, &found.blake3, *generation))
@@ -84,7 +85,7 @@ fn adopt(
         }
     }
     if replicas.is_empty() {
-        return not_adopted("none of its nodes has reported its copies to this leader yet: try again".to_owned());
+        return not_adopted("none of its nodes has reported its inventory to this leader yet: try again".to_owned());
     }
     let description = found.description.clone();
     let record = MaterialRecord {
@@ -100,8 +101,8 @@ fn adopt(
         concat: None,
         owner: description.owner,
         terms: description.terms,
-        // It may have become a package after its copies were described.
         notify: None,
+        // It may have become a package after the description on its replicas was written.
         package_of: packages.get(id).cloned(),
         used_at: None,
         check: None,
@@ -112,10 +113,10 @@ fn adopt(
     };
     let (record, mut notes) = fit(draft, at, record)?;
     if let (Some(pipeline), None) = (description.package_of, &record.package_of) {
-        notes.push(format!("{pipeline}, whose package it was, is not installed: the package is a plain file"));
+        notes.push(format!("it was the package of {pipeline}, which is not installed: recovered as an ordinary file"));
     }
     let place = record.terms.space.clone().zip(record.terms.key.clone());
-    // An upload that this older state took for lost.
+    // The restored state may have recorded the upload as lost.
     deleted::forget(draft, id)?;
     store_material(draft, at, id, None, record)?;
     if let Some(place) = place {
@@ -124,7 +125,7 @@ fn adopt(
     Ok(Adoption { material: id.clone(), adopted: true, notes })
 }
 
-/// Leaves out what the record refers to and the state does not have, and says so.
+/// Removes references to objects that the state lacks, and returns a note for each adjustment.
 fn fit(
     draft: &mut Draft<'_>,
     at: Timestamp,
@@ -134,19 +135,19 @@ fn fit(
     let created_at = record.created_at;
     record.terms.condition = None;
     if let Some(case) = record.terms.case.take() {
-        // A case that was created after the file is another one with the same number.
+        // A case newer than the file is a different case with a reused id.
         match draft.get_record::<Cases>(&case)? {
             Some(known) if known.deleted_at.is_none() && known.created_at <= created_at => {
                 record.terms.case = Some(case);
             }
-            _ => notes.push(format!("{case} is gone: the file belongs to no case")),
+            _ => notes.push(format!("{case} no longer exists: the file was recovered without a case")),
         }
     }
     if let Some(owner) = record.owner.take() {
         match is_known(draft, &owner, created_at)? {
             true => record.owner = Some(owner),
             false => {
-                notes.push(format!("its owner {} is not known: it belongs to the administrators", owner.name));
+                notes.push(format!("its owner {} is unknown: the file now belongs to the administrators", owner.name));
             }
         }
     }
@@ -155,13 +156,13 @@ fn fit(
         if run.is_some_and(|run| run.created_at <= created_at) {
             record.origin = Some(origin);
         } else {
-            notes.push(format!("{}, which made it, is not known", origin.run));
+            notes.push(format!("{}, which created it, is unknown", origin.run));
         }
     }
     if let Some(ended_at) = record.terms.expires_at.filter(|expires_at| *expires_at <= at) {
         let expires_at = at.plus_millis(GRACE_MS);
         record.terms.expires_at = Some(expires_at);
-        notes.push(format!("it was to be deleted at {ended_at}: that is put off until {expires_at}"));
+        notes.push(format!("it expired at {ended_at}: deletion is postponed until {expires_at}"));
     }
     notes.extend(place_under_key(draft, at, &mut record)?);
     Ok((record, notes))
@@ -173,7 +174,7 @@ fn packages(draft: &Draft<'_>) -> Result<BTreeMap<MaterialId, PipelineId>, ViewE
     pipelines.map(|entry| entry.map(|(pipeline, record)| (record.package, pipeline))).collect()
 }
 
-/// The newest file stands under the key; what another one was is said.
+/// Resolves a key conflict in favour of the newer file and returns a note about it.
 fn place_under_key(draft: &mut Draft<'_>, at: Timestamp, record: &mut MaterialRecord) -> Result<Option<String>, Stop> {
     let Some(place) = record.terms.space.clone().zip(record.terms.key.clone()) else { return Ok(None) };
     let Some(present) = draft.get_record::<Keys>(&place)? else { return Ok(None) };
@@ -182,7 +183,7 @@ fn place_under_key(draft: &mut Draft<'_>, at: Timestamp, record: &mut MaterialRe
     if other.created_at > record.created_at {
         record.terms.key = None;
         return Ok(Some(format!(
-            "the newer file {present} has the key '{key}': this one lies in the space without a key"
+            "the newer file {present} has the key '{key}': this file stays in the space without a key"
         )));
     }
     let mut older = other.clone();
@@ -191,8 +192,8 @@ fn place_under_key(draft: &mut Draft<'_>, at: Timestamp, record: &mut MaterialRe
     Ok(Some(format!("it takes the key '{key}' from the older file {present}, which stays in the space without a key")))
 }
 
-/// Whether an owner is the one that the file was created by. Users of the cluster's own are told by a number, which somebody
-/// else may have got since: whoever was created after the file does not own it.
+/// Returns whether the owner is the one who created the file. User ids may have been reissued, so a user newer than the
+/// file is not its owner.
 fn is_known(draft: &Draft<'_>, owner: &Owner, created_at: Timestamp) -> Result<bool, ViewError> {
     let user = owner.name.parse::<UserId>().ok().filter(|_| owner.space.is_empty());
     let Some(user) = user else { return Ok(true) };
@@ -202,7 +203,7 @@ fn is_known(draft: &Draft<'_>, owner: &Owner, created_at: Timestamp) -> Result<b
 fn delete(draft: &mut Draft<'_>, at: Timestamp, materials: &[(MaterialId, String)]) -> Applied {
     for (id, _) in materials {
         if draft.get_record::<Materials>(id)?.is_some() {
-            return refuse(Code::Conflict, format!("the cluster knows {id} by now: delete it as any material"));
+            return refuse(Code::Conflict, format!("{id} is no longer unknown: delete it like any other material"));
         }
     }
     for (id, blake3) in materials {

@@ -1,4 +1,4 @@
-//! Copies: assigned, proven, freed, lost, and found again.
+//! Assigns, verifies, deletes and reconciles replicas.
 
 use super::{Applied, Stop, books::store_material, materials::living, meta, next_generation, nodes, refuse, spaces};
 use crate::core::{
@@ -11,7 +11,7 @@ use microtome_proto::{
     Code, Generation, MaterialId, NodeId, Timestamp, internal::Held, material::ReplicaState, protocol,
 };
 
-/// Assigns one more copy, or one in place of that on the node `replaces`.
+/// Assigns a new replica, optionally as a replacement for the one on `replaces`.
 pub(super) fn add(
     draft: &mut Draft<'_>,
     at: Timestamp,
@@ -23,7 +23,7 @@ pub(super) fn add(
     nodes::member(draft, node)?;
     match before.replica(node) {
         Some(replica) if replica.state == ReplicaState::Dropping => {
-            return refuse(Code::Conflict, format!("node {node} has not freed its last copy of {material} yet"));
+            return refuse(Code::Conflict, format!("node {node} has not deleted its previous replica of {material} yet"));
         }
         Some(replica) => return Ok(Outcome::Assigned { generation: replica.generation }),
         None => {}
@@ -32,12 +32,12 @@ pub(super) fn add(
         return place_join(draft, at, material, &before, node);
     }
     if before.verified().next().is_none() {
-        return refuse(Code::Conflict, format!("there is no verified copy of {material} to copy from"));
+        return refuse(Code::Conflict, format!("{material} has no verified replica to clone"));
     }
     if let Some(from) = replaces
         && before.replica(from).is_none_or(|replica| replica.state != ReplicaState::Verified)
     {
-        return refuse(Code::Conflict, format!("node {from} has no verified copy of {material} to be moved"));
+        return refuse(Code::Conflict, format!("node {from} has no verified replica of {material} to move"));
     }
     let generation = next_generation(draft)?;
     let mut after = before.clone();
@@ -47,7 +47,7 @@ pub(super) fn add(
     Ok(Outcome::Assigned { generation })
 }
 
-/// A place for what is to be put together and has none.
+/// Assigns a node to a concatenation that has none.
 fn place_join(
     draft: &mut Draft<'_>,
     at: Timestamp,
@@ -56,7 +56,7 @@ fn place_join(
     node: &NodeId,
 ) -> Applied {
     if let Some(place) = before.receiving() {
-        return refuse(Code::Conflict, format!("{material} is put together on node {}", place.node));
+        return refuse(Code::Conflict, format!("{material} is being concatenated on node {}", place.node));
     }
     let generation = next_generation(draft)?;
     let mut after = before.clone();
@@ -76,7 +76,7 @@ pub(super) fn verified(
     let before = living(draft, material)?;
     let state = assigned(&before, material, node, generation)?.state;
     if state == ReplicaState::Dropping {
-        return refuse(Code::StaleGeneration, format!("the copy of {material} on {node} is to be freed"));
+        return refuse(Code::StaleGeneration, format!("the replica of {material} on {node} is marked for deletion"));
     }
     let is_right = before.may_have(size)
         && before.blake3.as_deref().or(before.announced.as_deref()).is_none_or(|wanted| wanted == blake3);
@@ -90,10 +90,10 @@ pub(super) fn verified(
             return Ok(Outcome::Refused { code, detail });
         }
     } else if before.joining().is_some() {
-        // The parts never make what was announced.
+        // These parts can never produce the expected hash.
         after.deleted_at = Some(at);
     } else if !matches!(state, ReplicaState::Verified | ReplicaState::Damaged) {
-        // What was whole once stays: it may be the last from which anything can be read.
+        // A replica that was once complete is kept, because it may be the last readable one.
         after.replicas.retain(|replica| replica.node != *node);
     }
     store_material(draft, at, material, Some(&before), after)?;
@@ -101,7 +101,8 @@ pub(super) fn verified(
         return Ok(Outcome::Done);
     }
     let detail =
-        format!("the copy of {material} on {node}, {size} bytes with BLAKE3 {blake3}, is not what was announced");
+        format!("the replica of {material} on {node} ({size} bytes, BLAKE3 {blake3}) does not match the expected size \
+             and hash");
     Ok(Outcome::Refused { code: Code::HashMismatch, detail })
 }
 
@@ -133,11 +134,11 @@ pub(super) fn free(
     if state == ReplicaState::Verified && verified_on_members(draft, &before)? <= before.population as usize {
         return refuse(
             Code::Conflict,
-            format!("no more copies of {material} than the {} wanted are verified", before.population),
+            format!("{material} has no verified replicas beyond its population of {}", before.population),
         );
     }
     if state == ReplicaState::Damaged && verified_on_members(draft, &before)? == 0 {
-        return refuse(Code::Conflict, format!("no copy of {material} is whole: this one may have what others lack"));
+        return refuse(Code::Conflict, format!("{material} has no intact replica: this damaged one may hold data that the others lack"));
     }
     let mut after = before.clone();
     set_state(&mut after, node, ReplicaState::Dropping);
@@ -182,7 +183,7 @@ pub(super) fn settle(
     for held in held.iter().filter(|held| held.generation <= generation_last) {
         let Some(before) = draft.get_record::<Materials>(&held.material)? else { continue };
         if let Some(mut after) = with_held(&before, node, held, protocol) {
-            // Where it is refused its sender asks in vain, and nobody is told: the node told of all that it holds.
+            // A rejection deletes the material silently: an inventory has no uploader to respond to.
             spaces::arrive(draft, at, &held.material, &before, &mut after)?;
             store_material(draft, at, &held.material, Some(&before), after)?;
         }
@@ -190,14 +191,15 @@ pub(super) fn settle(
     Ok(Outcome::Done)
 }
 
-/// The material with a copy that its node holds and has proven; none where it does not count. The disk is the truth
-/// about bytes: a copy with the material's hash counts under the generation that it was made with, also where its
-/// assignment was given up meanwhile; one that was damaged stays so until its node says otherwise. Where the hash is not
-/// known yet only the upload's own assignment may tell it, or one that is newer than all that the state has: then the state
-/// was set back to before the upload moved there.
+/// Returns the material with an inventory entry added as a replica, or `None` if the entry does not count.
+///
+/// The disk is authoritative. A replica with the material's hash counts under its original generation, even if that
+/// assignment was abandoned. A damaged replica stays damaged until its node reports otherwise. If the hash is still
+/// unknown, it can only be set by the upload's own assignment, or by one newer than all in the state, which means that
+/// the state was restored to before the upload moved.
 pub(crate) fn with_held(before: &MaterialRecord, node: &NodeId, held: &Held, protocol: u32) -> Option<MaterialRecord> {
     let replica = before.replica(node);
-    // An id from a counter may have been issued once more to another file.
+    // A counter-based id may have been reissued to another file.
     let is_newer = || {
         protocol >= protocol::RECOVERY
             && held.material.is_random()
@@ -231,7 +233,7 @@ pub(crate) fn with_held(before: &MaterialRecord, node: &NodeId, held: &Held, pro
     Some(after)
 }
 
-/// Verified copies on nodes that belong to the cluster: what a removed node held is not relied on.
+/// Counts verified replicas, excluding those on removed nodes.
 fn verified_on_members(draft: &Draft<'_>, record: &MaterialRecord) -> Result<usize, Stop> {
     let mut count = 0;
     for replica in record.verified() {
@@ -240,7 +242,7 @@ fn verified_on_members(draft: &Draft<'_>, record: &MaterialRecord) -> Result<usi
     Ok(count)
 }
 
-/// The copy that a report is about.
+/// Returns the replica that a report refers to, or rejects a stale report.
 pub(super) fn assigned<'m>(
     record: &'m MaterialRecord,
     material: &MaterialId,
@@ -251,9 +253,9 @@ pub(super) fn assigned<'m>(
         Some(replica) if replica.generation == generation => Ok(replica),
         Some(replica) => refuse(
             Code::StaleGeneration,
-            format!("the copy of {material} on {node} has generation {}, not {generation}", replica.generation),
+            format!("the replica of {material} on {node} has generation {}, not {generation}", replica.generation),
         ),
-        None => refuse(Code::StaleGeneration, format!("no copy of {material} is assigned to {node}")),
+        None => refuse(Code::StaleGeneration, format!("no replica of {material} is assigned to {node}")),
     }
 }
 

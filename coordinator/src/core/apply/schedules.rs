@@ -1,4 +1,4 @@
-//! Schedules. Whoever leads proposes that a time has come; the books let each come once.
+//! Schedules. The leader proposes each occurrence, and the state machine applies it exactly once.
 
 use super::{Applied, Stop, batches, earlier, key_reused, meta, next, refuse};
 use crate::core::{
@@ -18,7 +18,7 @@ use microtome_proto::{
 };
 use unicode_normalization::UnicodeNormalization as _;
 
-/// How long files that arrive one after the other are waited for, so that one batch takes up many.
+/// Delay after a file arrives, so that one batch covers files uploaded in quick succession.
 const ARRIVALS_GATHERED_MS: u64 = 2_000;
 
 pub(super) fn create(
@@ -77,9 +77,9 @@ pub(super) fn set(
     Ok(Outcome::Done)
 }
 
-/// Somebody's account is deleted: what they have scheduled begins nothing more.
+/// Disables the schedules of a user who is being deleted.
 pub(super) fn disable_all_of(draft: &mut Draft<'_>, user: &UserId) -> Result<(), Stop> {
-    // Coordinators of the version before leave them as they are, and must come to the same state.
+    // Older coordinators leave them enabled, and all must reach the same state.
     if meta(draft)?.protocol() < protocol::RECOVERY {
         return Ok(());
     }
@@ -98,7 +98,7 @@ pub(super) fn delete(draft: &mut Draft<'_>, schedule: &ScheduleId) -> Applied {
     let before = known(draft, schedule)?;
     let waiting = keys::text(&Trigger::EndOf(schedule).text());
     if let Some(other) = draft.scan_keys::<TriggeredSchedules>(&waiting, None).next().transpose()? {
-        return refuse(Code::Conflict, format!("{} begins when {schedule} has ended: delete that one first", other.1));
+        return refuse(Code::Conflict, format!("{} runs after {schedule}: delete that schedule first", other.1));
     }
     if let Some(request) = &before.request {
         draft.remove::<Requests>(request);
@@ -107,7 +107,7 @@ pub(super) fn delete(draft: &mut Draft<'_>, schedule: &ScheduleId) -> Applied {
     Ok(Outcome::Done)
 }
 
-/// The time of a schedule that has come: see [`Work::Fire`](crate::core::command::Work::Fire).
+/// A due occurrence, see [`PipelineCommand::Fire`](crate::core::command::PipelineCommand::Fire).
 pub(super) struct Time {
     pub(super) due: Option<Timestamp>,
     pub(super) next_at: Option<Timestamp>,
@@ -123,16 +123,16 @@ pub(super) fn fire(
 ) -> Applied {
     let before = known(draft, schedule)?;
     if due.is_some() && (before.disabled || before.next_at != due) {
-        return refuse(Code::StaleGeneration, format!("that time of {schedule} has come already, or will not"));
+        return refuse(Code::StaleGeneration, format!("this occurrence of {schedule} has already fired or was cancelled"));
     }
-    // What has happened since its files were looked for is for the next time.
+    // Fire again for events since the inputs were selected.
     let next_at = if before.triggers > triggers { Some(at) } else { next_at };
     let mut after = ScheduleRecord { next_at, queued: false, reason: None, ..before.clone() };
     let last = match &before.last_batch {
         Some(last) => draft.get_record::<Batches>(last)?.filter(|batch| batch.state == BatchState::Running),
         None => None,
     };
-    // An event does not come again as a time does: it is left out by none.
+    // Unlike a cron time, an event does not recur, so it is never skipped.
     let overlap = match before.wanted.overlap {
         Overlap::Skip if before.trigger().is_some() && due.is_some() => Overlap::Queue,
         overlap => overlap,
@@ -143,7 +143,7 @@ pub(super) fn fire(
             None
         }
         (Begins::Batch { .. }, Some(_), Overlap::Skip) if due.is_none() => {
-            return refuse(Code::Conflict, format!("the last batch of {schedule} has not ended"));
+            return refuse(Code::Conflict, format!("the previous batch of {schedule} has not finished"));
         }
         (Begins::Batch { .. }, Some(_), Overlap::Skip) => {
             after.reason = Some("the last batch had not ended".to_owned());
@@ -159,11 +159,11 @@ pub(super) fn fire(
             }
             match batches::begin(draft, at, None, batch, Some(schedule.clone())) {
                 Ok(id) => {
-                    // There may be more files than one batch has.
+                    // There may be more files than fit in one batch.
                     after.queued = before.trigger().is_some() && batch.inputs.len() >= BATCH_INPUTS_MAX;
                     Some(id)
                 }
-                // Its time has come all the same.
+                // The occurrence still counts as fired.
                 Err(Stop::Refused(_, reason)) => {
                     after.reason = Some(reason);
                     None
@@ -172,19 +172,19 @@ pub(super) fn fire(
             }
         }
     };
-    // Ending the last batch may have written it.
+    // Cancelling the previous batch may have changed the record.
     let before = known(draft, schedule)?;
     after.last_batch = begun.clone().or(after.last_batch);
     store(draft, schedule, Some(&before), Some(&after))?;
     Ok(begun.map_or(Outcome::Done, |batch| Outcome::Batch { batch }))
 }
 
-/// A file can be read in a space from now on.
+/// Triggers schedules when a file becomes readable in a space.
 pub(super) fn file_arrived(draft: &mut Draft<'_>, at: Timestamp, space: &str, key: Option<&str>) -> Result<(), Stop> {
     trigger(draft, at.plus_millis(ARRIVALS_GATHERED_MS), Trigger::ArrivalIn(space), key)
 }
 
-/// What schedules wait for has happened: they are due at `at`, unless they are already.
+/// Makes the matching schedules due at `at`, unless they already have a due time.
 fn trigger(draft: &mut Draft<'_>, at: Timestamp, trigger: Trigger<'_>, key: Option<&str>) -> Result<(), Stop> {
     let prefix = keys::text(&trigger.text());
     let waiting: Vec<_> = draft.scan_keys::<TriggeredSchedules>(&prefix, None).collect::<Result<_, _>>()?;
@@ -204,7 +204,7 @@ fn trigger(draft: &mut Draft<'_>, at: Timestamp, trigger: Trigger<'_>, key: Opti
     Ok(())
 }
 
-/// Its batch has ended: what waited for that is due now. Where all of it has failed, no other schedule goes on from there.
+/// Fires the queued occurrence and dependent schedules after a batch. Dependents do not fire if no run succeeded.
 pub(super) fn batch_ended(
     draft: &mut Draft<'_>,
     at: Timestamp,

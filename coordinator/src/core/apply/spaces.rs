@@ -1,7 +1,7 @@
-//! Spaces: described, their quotas kept, and which material stands under which key.
+//! Space settings, quotas and the mapping from keys to materials.
 //!
-//! A key changes hands in the entry that brings the first verified copy of its new material: whoever asks before is sent to
-//! the old one, whoever asks after to the new one, and the old one stays a while for those who are on their way to it.
+//! A key switches atomically, in the log entry that verifies the new material's first replica. The old material is kept
+//! briefly for clients that were already redirected to it.
 
 use super::{
     Applied, Stop,
@@ -26,7 +26,7 @@ use microtome_proto::{
     space::{DescribeSpace, PatchSpace},
 };
 
-/// How long a file that was overwritten is still there for who was sent to it before.
+/// How long an overwritten file stays readable for clients already redirected to it.
 const OVERWRITTEN_STAYS_MS: u64 = 60_000;
 
 pub(super) fn apply(draft: &mut Draft<'_>, at: Timestamp, command: &SpaceCommand) -> Applied {
@@ -40,7 +40,7 @@ pub(super) fn apply(draft: &mut Draft<'_>, at: Timestamp, command: &SpaceCommand
 fn describe(draft: &mut Draft<'_>, at: Timestamp, name: &String, patch: &PatchSpace, anew: bool) -> Applied {
     let described = draft.get_record::<Spaces>(name)?;
     if described.is_none() && !anew {
-        return refuse(Code::NotFound, format!("there is no space '{name}' that was described"));
+        return refuse(Code::NotFound, format!("there is no configured space '{name}'"));
     }
     let created_at = described.as_ref().and_then(|space| space.created_at).or(Some(at));
     let before = described.clone().filter(|_| !anew).unwrap_or_else(|| access::undescribed(name));
@@ -54,12 +54,12 @@ fn describe(draft: &mut Draft<'_>, at: Timestamp, name: &String, patch: &PatchSp
         former_addresses: before.former_addresses,
     });
     if after.members.len() > SPACE_MEMBERS_MAX {
-        let detail = format!("{} members: a space has at most {SPACE_MEMBERS_MAX}", after.members.len());
+        let detail = format!("{} members exceed the limit of {SPACE_MEMBERS_MAX} per space", after.members.len());
         return refuse(Code::BadRequest, detail);
     }
     for address in &after.former_addresses {
         if let Some(other) = draft.get_record::<FormerAddresses>(address)?.filter(|other| other != name) {
-            return refuse(Code::Conflict, format!("'{address}' leads to the space '{other}' already"));
+            return refuse(Code::Conflict, format!("'{address}' already redirects to the space '{other}'"));
         }
     }
     for address in described.iter().flat_map(|space| &space.former_addresses) {
@@ -85,11 +85,11 @@ fn describe(draft: &mut Draft<'_>, at: Timestamp, name: &String, patch: &PatchSp
 
 fn forget(draft: &mut Draft<'_>, name: &String) -> Applied {
     let Some(record) = draft.get_record::<Spaces>(name)? else {
-        return refuse(Code::NotFound, format!("there is no space '{name}' that was described"));
+        return refuse(Code::NotFound, format!("there is no configured space '{name}'"));
     };
     let held = draft.get_record::<SpaceTotals>(name)?.unwrap_or_default();
     if held.replicas > 0 {
-        let detail = format!("{} materials lie in the space '{name}': delete them first", held.replicas);
+        let detail = format!("{} materials are still in the space '{name}': delete them first", held.replicas);
         return refuse(Code::Conflict, detail);
     }
     for address in &record.former_addresses {
@@ -108,12 +108,12 @@ fn remove_file(
 ) -> Applied {
     match draft.get_record::<Keys>(&(space.clone(), key.clone()))? {
         Some(present) if present == *material => delete(draft, at, material),
-        Some(_) => refuse(Code::PreconditionFailed, format!("another file stands under '{key}' by now")),
+        Some(_) => refuse(Code::PreconditionFailed, format!("the file under '{key}' has been replaced")),
         None => refuse(Code::NotFound, format!("there is no file under '{key}' in the space '{space}'")),
     }
 }
 
-/// Refuses what is to be made where its key's condition does not hold already, or its bytes are too many for its space.
+/// Rejects a new material whose key precondition already fails or that would exceed a quota.
 pub(super) fn must_admit(draft: &Draft<'_>, terms: &Terms, owner: Option<&Owner>, bytes: u64) -> Result<(), Stop> {
     must_hold(draft, terms)?;
     must_fit(draft, terms, owner, bytes)
@@ -128,21 +128,21 @@ fn must_hold(draft: &Draft<'_>, terms: &Terms) -> Result<(), Stop> {
     if condition.holds(present.as_deref()) {
         return Ok(());
     }
-    // Which one it is those are not told who only drop files off: with its hash they could overwrite it.
+    // Do not reveal the existing file's hash: an upload-only caller could use it to overwrite the file.
     let stands = match (condition, &present) {
-        (Condition::Nothing, _) => "a file stands",
-        (_, None) => "no file stands",
-        (_, Some(_)) => "another file stands",
+        (Condition::Nothing, _) => "a file already exists",
+        (_, None) => "no file exists",
+        (_, Some(_)) => "a different file exists",
     };
     refuse(Code::PreconditionFailed, format!("{stands} under '{key}' in the space '{space}'"))
 }
 
-/// Bytes count from when they are announced: uploads that race for the rest of a quota do not get it twice.
+/// Checks the quotas. An upload counts from its creation, so concurrent uploads cannot both take the remaining quota.
 fn must_fit(draft: &Draft<'_>, terms: &Terms, owner: Option<&Owner>, bytes: u64) -> Result<(), Stop> {
     let Some(name) = &terms.space else { return Ok(()) };
     let Some(space) = draft.get_record::<Spaces>(name)? else { return Ok(()) };
     let refused = |whose: &str, held: u64, quota: u64| {
-        let detail = format!("{whose} the space '{name}' has {held} of {quota} bytes, and {bytes} more are announced");
+        let detail = format!("{whose}the space '{name}' uses {held} of {quota} bytes and cannot take {bytes} more");
         refuse(Code::QuotaExceeded, detail)
     };
     if let Some(quota) = space.quota_bytes {
@@ -155,15 +155,14 @@ fn must_fit(draft: &Draft<'_>, terms: &Terms, owner: Option<&Owner>, bytes: u64)
         let of_owner = (name.clone(), owner_text(owner));
         let held = draft.get_record::<OwnerTotals>(&of_owner)?.unwrap_or_default().bytes;
         if held.saturating_add(bytes) > quota {
-            return refused("its owner's share of", held, quota);
+            return refused("the owner's share of ", held, quota);
         }
     }
     Ok(())
 }
 
-/// The first verified copy of a material is there. With it the material stands under its key, and what stood there before
-/// has an end; or it is deleted, and why is answered: its length, which was told last, is too much for the space, or what was
-/// to stand under the key does not. The material itself is for the caller to store.
+/// Handles a material's first verified replica by publishing it under its key. If its deferred size exceeds a quota or
+/// the key's precondition fails, marks it deleted and returns the rejection. The caller stores the material.
 pub(super) fn arrive(
     draft: &mut Draft<'_>,
     at: Timestamp,
@@ -189,14 +188,14 @@ pub(super) fn arrive(
         let subject = Subject::File { name: after.name.clone(), size: after.size, refused: None };
         messages::post(draft, at, &[to], &subject)?;
     }
-    // What a run makes is there for others when the run is done.
+    // Run outputs are published when the run finishes.
     if after.origin.is_none() {
         publish(draft, at, id, &after.terms)?;
     }
     Ok(None)
 }
 
-/// A file can be read by others from now on. Under its key it takes the place of what stood there, which has an end.
+/// Makes a file visible under its key and sets the file that it replaces to expire.
 pub(super) fn publish(draft: &mut Draft<'_>, at: Timestamp, id: &MaterialId, terms: &Terms) -> Result<(), Stop> {
     let Some(space) = &terms.space else { return Ok(()) };
     schedules::file_arrived(draft, at, space, terms.key.as_deref())?;
@@ -213,7 +212,7 @@ pub(super) fn publish(draft: &mut Draft<'_>, at: Timestamp, id: &MaterialId, ter
     Ok(draft.put::<Keys>(&place, id)?)
 }
 
-/// What is deleted stands under its key no more.
+/// Releases the key of a deleted material.
 pub(super) fn depart(draft: &mut Draft<'_>, id: &MaterialId, before: &MaterialRecord) -> Result<(), ViewError> {
     let (Some(space), Some(key)) = (&before.terms.space, &before.terms.key) else { return Ok(()) };
     let place = (space.clone(), key.clone());
@@ -223,13 +222,13 @@ pub(super) fn depart(draft: &mut Draft<'_>, id: &MaterialId, before: &MaterialRe
     Ok(())
 }
 
-/// Where a material that has arrived is found by its hash.
+/// Returns the hash index key of a complete material.
 pub(super) fn by_hash(id: &MaterialId, record: &MaterialRecord) -> Option<<ByHash as Table>::Key> {
     let hash = record.blake3.clone().filter(|_| !record.is_deleted() && !record.is_partial())?;
     Some((record.terms.space.clone().unwrap_or_default(), hash, id.clone()))
 }
 
-/// Keeps the sums over a space, and over what one owner has there.
+/// Updates the totals of the space and of the owner in it.
 pub(super) fn sum(
     draft: &mut Draft<'_>,
     before: Option<&MaterialRecord>,

@@ -1,4 +1,4 @@
-//! Pipelines, what runs can do since there are any, batches and schedules: to whom each command goes.
+//! Dispatches commands for pipelines, run control, batches, schedules and notifications.
 
 use super::{Applied, batches, messages, pipelines, runs, schedules};
 use crate::core::{

@@ -1,12 +1,12 @@
-//! How unequally full the nodes are, and which copies to move so that they are equally full.
+//! Measures how evenly nodes are filled and chooses replicas to move.
 //!
-//! A node's level is the fraction of its disk that is used once everything under way has ended: what the books have
-//! there and on its way, less what is being moved away, and whatever else lies on the disk. Counted so, a move changes
-//! the levels when it is planned, not when it is done, and none is planned twice.
+//! A node's level is the fraction of its disk in use once all transfers finish: its recorded and incoming replicas,
+//! minus those being moved away, plus other data on the disk. A move therefore changes the levels as soon as it is
+//! planned and is never planned twice.
 //!
-//! Copies go only from nodes above the mean to nodes below it, while one of the two is further from it than
-//! [`TOLERANCE`]: so hardly a byte is moved that need not be. A copy that is larger than the gap between its two nodes may
-//! turn it round, but only to half of it: so there is an end.
+//! Replicas move only from nodes above the mean to nodes below it, and only while one of the two deviates by more than
+//! [`TOLERANCE`]. This avoids needless moves. A large replica may reverse the gap between two nodes, but must at least
+//! halve it, so rebalancing terminates.
 
 mod moves;
 
@@ -24,38 +24,34 @@ use std::collections::BTreeMap;
 /// How far from the mean a node may be, as a fraction of its disk.
 pub const TOLERANCE: f64 = 0.02;
 
-/// A copy to be moved.
+/// A planned move of a replica.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Move {
-    /// Its material.
     pub material: MaterialId,
-    /// Bytes.
+    /// Size in bytes.
     pub size: u64,
-    /// The node that gives it away.
     pub from: NodeId,
-    /// The node that takes it.
     pub to: NodeId,
 }
 
-/// A move under way, until the copy that it replaces is gone.
+/// A move in progress. It lasts until the replaced replica is gone.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Moving {
-    /// The move.
     pub what: Move,
-    /// The assignment of the new copy.
+    /// Generation of the new replica.
     pub generation: Generation,
-    /// Whether it is still on its way.
+    /// Whether the new replica is still being cloned.
     pub is_copying: bool,
 }
 
 #[derive(Debug, Clone)]
 struct Level {
     place: Option<String>,
-    /// Bytes of the disk.
+    /// Disk size in bytes.
     total: f64,
-    /// Bytes used when all that is under way has ended.
+    /// Bytes in use once all transfers finish.
     used: f64,
-    /// Bytes that can still be promised.
+    /// Unreserved bytes.
     room: u64,
     moves_in: usize,
     moves_out: usize,
@@ -67,25 +63,25 @@ impl Level {
     }
 }
 
-/// The nodes that take part, and what is being moved between them.
+/// The levels of the participating nodes and the moves between them.
 #[derive(Debug, Clone)]
 pub struct Balance {
     levels: BTreeMap<NodeId, Level>,
-    /// The level of all of them together, which moving does not change.
+    /// The overall level, which moves do not change.
     mean: f64,
-    /// Moves under way.
+    /// Moves in progress.
     pub moving: Vec<Moving>,
-    /// Copies of any kind on their way to these nodes.
+    /// Number of clones to these nodes, for any reason.
     pub copying: usize,
-    /// Nodes that will soon take part: they were silent for a moment, or still tell what they hold.
+    /// Nodes that will participate soon: briefly unreachable, or reporting their inventory.
     pub waits_for: Vec<NodeId>,
 }
 
 impl Balance {
-    /// Looks at all nodes, and at everything that is not settled.
+    /// Computes the balance. Scans all nodes and all materials that are not fully replicated.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn survey(view: &dyn View, roster: &Roster<'_>) -> Result<Self, ViewError> {
         let sites = Sites::survey(view, roster)?;
         let mut levels = BTreeMap::new();
@@ -118,7 +114,7 @@ impl Balance {
         !self.levels.values().any(|level| self.is_over(level) || self.is_under(level))
     }
 
-    /// Bytes to be moved before every node is close enough to the mean, beyond what is under way.
+    /// Returns the bytes to move, beyond the moves in progress, until all nodes are within tolerance.
     pub fn bytes_left(&self) -> u64 {
         let beyond = |distance: f64, total: f64| (distance - TOLERANCE * total).max(0.0);
         let (mut over, mut under) = (0.0, 0.0);
@@ -137,7 +133,7 @@ impl Balance {
         level.fraction() < self.mean - TOLERANCE
     }
 
-    /// Whether anything is to go from one to the other.
+    /// Returns whether data should move between these nodes.
     fn is_worthwhile(&self, from: &Level, to: &Level) -> bool {
         from.fraction() > self.mean && to.fraction() < self.mean && (self.is_over(from) || self.is_under(to))
     }
@@ -162,7 +158,7 @@ fn level(view: &dyn View, roster: &Roster<'_>, node: &NodeId, site: &Site) -> Re
     }))
 }
 
-/// Copies that take the place of one which is still there.
+/// Finds the replicas whose replaced replica still exists.
 fn moves_under_way(view: &dyn View) -> Result<Vec<Moving>, ViewError> {
     let mut moving = Vec::new();
     for material in view.scan_keys::<Unsettled>(&[], None) {

@@ -1,4 +1,4 @@
-//! Which copies go where.
+//! Chooses the replicas to move and their target nodes.
 
 use super::{Balance, Level, Move};
 use crate::core::{
@@ -13,53 +13,49 @@ use crate::core::{
 use microtome_proto::{MaterialId, NodeId};
 use std::collections::BTreeMap;
 
-/// So many of a node's copies are a fair sample of it: ids are in no order.
+/// Sample size per node. Ids are unordered, so the first ones are representative.
 const SAMPLE: usize = 1_000;
 
-/// How much is moved at once.
+/// Limits for one search.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
-    /// Moves in all.
+    /// Total number of moves.
     pub moves_max: usize,
-    /// Moves to one node, and from one node.
+    /// Moves per node, in each direction.
     pub per_node_max: usize,
-    /// Copies of a node that are looked at.
+    /// Replicas scanned per node.
     pub seen_max: usize,
-    /// Copies that could be moved from a node and are compared.
+    /// Movable replicas compared per node.
     pub found_max: usize,
 }
 
 impl Limits {
-    /// So many moves, and so many to and from one node. Where some are under way a look at a sample is enough to find
-    /// more; only where none is must it be known whether there are any.
+    /// While moves are in progress, a sample is enough to find more. Otherwise a full scan must establish whether any
+    /// remain.
     pub fn new(moves_max: usize, per_node_max: usize, is_moving: bool) -> Self {
         let seen_max = if is_moving { SAMPLE } else { usize::MAX };
         Self { moves_max, per_node_max, seen_max, found_max: SAMPLE }
     }
 
-    /// All that there are: what comes about in the end.
+    /// No limits, to preview the final result.
     pub const NONE: Self =
         Self { moves_max: usize::MAX, per_node_max: usize::MAX, seen_max: usize::MAX, found_max: usize::MAX };
 }
 
-/// What moves are looked for in, and how many.
+/// The inputs of a search for moves.
 #[derive(Clone, Copy)]
 pub struct Search<'a> {
-    /// The books.
     pub view: &'a dyn View,
-    /// The leader's eyes.
     pub observed: &'a Observed,
-    /// All nodes.
     pub roster: &'a Roster<'a>,
-    /// How many.
     pub limits: Limits,
 }
 
 impl Balance {
-    /// The next moves, from the fullest node first; from then on they count as under way.
+    /// Returns the next moves, starting with the fullest node, and applies them to the levels.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn moves(&mut self, search: &Search<'_>) -> Result<Vec<Move>, ViewError> {
         let mut moves = BTreeMap::new();
         let mut sources: Vec<_> = self.fractions().filter(|(_, used)| *used > self.mean).collect();
@@ -86,8 +82,8 @@ impl Balance {
         Ok(moves.into_values().collect())
     }
 
-    /// Copies that a node could give away: the larger ones first, so that few are moved, but before those with which it
-    /// would end below the mean all that would not. Nothing is looked at where nothing could begin now.
+    /// Returns the replicas that could leave a node, largest first to minimise the number of moves. Those that would
+    /// take it below the mean come last. Skips the scan if no move can start.
     fn movable(&self, search: &Search<'_>, from: &NodeId) -> Result<Vec<(MaterialId, MaterialRecord)>, ViewError> {
         let mut found = Vec::new();
         let Some(source) = self.levels.get(from) else { return Ok(found) };
@@ -98,7 +94,7 @@ impl Balance {
             let (_, material) = place?;
             let Some(record) = search.view.get_record::<Materials>(&material)? else { continue };
             let is_up = Standing::of(&record, search.roster).counted_up == record.replicas.len();
-            // Parts are gone soon, and looked for where they are.
+            // Partial uploads are short-lived and are expected on their node.
             if record.is_settled()
                 && !record.is_partial()
                 && is_up
@@ -118,7 +114,7 @@ impl Balance {
         Ok(found)
     }
 
-    /// The emptiest node that may take a copy, in a place that has no more of its copies than the one it leaves.
+    /// Returns the emptiest eligible node whose failure domain has no more replicas of the material than the source's.
     fn target(
         &self,
         search: &Search<'_>,
@@ -143,7 +139,7 @@ impl Balance {
         targets.min_by(|a, b| a.1.fraction().total_cmp(&b.1.fraction())).map(|(node, _)| node.clone())
     }
 
-    /// Whether anything is to go from one to the other, and may begin now.
+    /// Returns whether a move between these nodes is worthwhile and within the limits.
     fn may_begin(&self, search: &Search<'_>, from: &Level, to: &Level) -> bool {
         let per_node_max = search.limits.per_node_max;
         self.is_worthwhile(from, to) && from.moves_out < per_node_max && to.moves_in < per_node_max
@@ -162,7 +158,7 @@ impl Balance {
     }
 }
 
-/// Whether so many bytes bring the two levels closer to each other, and not far past each other.
+/// Returns whether moving `size` bytes narrows the gap without overshooting by more than half.
 fn closes_in(from: &Level, to: &Level, size: u64) -> bool {
     let gap = from.fraction() - to.fraction();
     gap - size as f64 / from.total - size as f64 / to.total >= -gap / 2.0

@@ -1,4 +1,4 @@
-//! How long materials live: what ends them, and what keeps them.
+//! Commands for expiry and upload checks.
 
 use microtome_proto::{
     Generation, MaterialId, NodeId, Timestamp,
@@ -6,23 +6,21 @@ use microtome_proto::{
 };
 use serde::{Deserialize, Serialize};
 
-/// What changes a material's life.
+/// A command that affects how long a material is kept.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "life", rename_all = "snake_case")]
 pub enum Life {
-    /// Their time is over: deletes those of which that is still so, and which no run uses that has not ended.
+    /// Deletes the materials that are still expired and not used by an unfinished run.
     End {
-        /// The materials, each with the end that it had when this was planned: one that has another by now stays.
+        /// Each material with its deadline at planning time. It is kept if the deadline has changed.
         due: Vec<(MaterialId, Timestamp)>,
     },
-    /// Materials were read.
+    /// Records reads.
     Use {
-        /// Which, and when.
         reads: Vec<(MaterialId, Timestamp)>,
     },
-    /// From now on a material ends at another time.
+    /// Changes a material's expiry.
     Set {
-        /// The material.
         material: MaterialId,
         /// A new name and population, in the same step.
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -30,34 +28,27 @@ pub enum Life {
         /// See `name`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         population: Option<u32>,
-        /// When it is deleted, used or not; null for never, and left out for as before.
+        /// Expiry date. Null means never; absent means unchanged.
         #[serde(default, deserialize_with = "material::given", skip_serializing_if = "Option::is_none")]
         expires_at: Option<Option<Timestamp>>,
-        /// After how many seconds without a reader it is deleted; likewise.
+        /// Idle timeout in seconds. Null means none; absent means unchanged.
         #[serde(default, deserialize_with = "material::given", skip_serializing_if = "Option::is_none")]
         idle_s: Option<Option<u64>>,
     },
-    /// All of an upload has come, and its node's check refuses it: the material ends, and what it was to be made of.
+    /// Deletes a complete upload that the node's check rejected, including its parts.
     Refuse {
-        /// The material.
         material: MaterialId,
-        /// The node.
         node: NodeId,
-        /// The assignment.
         generation: Generation,
-        /// Why, for its sender.
+        /// The reason, for the uploader.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         reason: Option<String>,
     },
-    /// A node's check accepts an upload.
+    /// Records that the node's check accepted an upload.
     Check {
-        /// The material.
         material: MaterialId,
-        /// The node.
         node: NodeId,
-        /// The assignment.
         generation: Generation,
-        /// How it was checked.
         result: CheckResult,
     },
 }

@@ -1,37 +1,34 @@
-//! Commands after the cluster state was set back to an earlier one, or lost.
+//! Commands for recovering from a restored or lost cluster state.
 
 use microtome_proto::{Generation, MaterialId, recovery::FoundMaterial};
 use serde::{Deserialize, Serialize};
 
-/// What brings the cluster state up to what nodes hold.
+/// A command that brings the cluster state in line with the data on the nodes.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "recovery", rename_all = "snake_case")]
 pub enum RecoveryCommand {
-    /// A node reported a generation that this state has not assigned: the state is older than the node's copies. Raises all
-    /// counters above what may have been issued since, so that no number is issued twice.
+    /// Raises all counters so that no id is issued twice. Proposed when a node reports a generation that this state has
+    /// not assigned, which shows that the state is outdated.
     RaiseCounters {
         /// The highest generation that was reported.
         generation: Generation,
     },
-    /// Makes materials of copies that the state does not know.
+    /// Creates materials from unknown replicas.
     Adopt {
-        /// The materials, with their copies.
         materials: Vec<FoundMaterial>,
     },
-    /// Remembers unknown materials as deleted: nodes free their copies.
+    /// Writes tombstones for unknown materials, so that nodes delete their replicas.
     Delete {
-        /// Each with the hash that its copies have.
+        /// Each material with the hash of its replicas.
         materials: Vec<(MaterialId, String)>,
     },
 }
 
-/// What became of a material that was to be adopted.
+/// The result of adopting one material.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Adoption {
-    /// The material.
     pub material: MaterialId,
-    /// Whether it is a material now.
     pub adopted: bool,
-    /// What could not be restored exactly, and what was done instead; or why it was not adopted.
+    /// Adjustments made during recovery, or the reason why it was not adopted.
     pub notes: Vec<String>,
 }

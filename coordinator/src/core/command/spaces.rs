@@ -1,4 +1,4 @@
-//! What changes spaces, and what lies under their keys.
+//! Commands for spaces and their files.
 
 use microtome_proto::{MaterialId, space::PatchSpace};
 use serde::{Deserialize, Serialize};
@@ -7,27 +7,23 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "change", rename_all = "snake_case")]
 pub enum SpaceCommand {
-    /// Describes a space.
+    /// Creates or updates a space's settings.
     Describe {
-        /// Its name.
         space: String,
-        /// What is said of it.
         patch: PatchSpace,
-        /// Whether all that is not said becomes as in a new space. Otherwise it stays, and the space must be described.
+        /// Whether to reset omitted settings to their defaults. Otherwise they are kept, and the space must already be
+        /// configured.
         anew: bool,
     },
-    /// Takes a space's description away. Refused while anything lies in it.
+    /// Deletes a space's settings. Rejected unless the space is empty.
     Forget {
-        /// Its name.
         space: String,
     },
     /// Deletes the file under a key.
     RemoveFile {
-        /// The space.
         space: String,
-        /// The key.
         key: String,
-        /// What stands there: if it is another file by now, that one stays.
+        /// The expected material. If the key has been overwritten, nothing is deleted.
         material: MaterialId,
     },
 }

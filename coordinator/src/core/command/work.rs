@@ -1,4 +1,5 @@
-//! What runs can do since [`microtome_proto::protocol::PIPELINES`], and what begins them.
+//! Commands for pipelines, run control, batches, schedules and notifications. Since
+//! [`microtome_proto::protocol::PIPELINES`].
 
 use microtome_proto::{
     BatchId, Generation, MaterialId, PipelineId, RunId, ScheduleId, Timestamp,
@@ -15,110 +16,91 @@ use crate::core::tables::{Manner, Subject};
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "work", rename_all = "snake_case")]
 pub enum Work {
-    /// Begins to install a package: a run examines it.
+    /// Starts a run that inspects and installs a package.
     Install {
         /// The caller's `Idempotency-Key`.
         request: Option<String>,
-        /// The package.
         package: MaterialId,
     },
-    /// Takes an installed pipeline away, with its package. Refused while runs of it have not ended.
+    /// Removes a pipeline and its package. Rejected while it has unfinished runs.
     Uninstall {
-        /// The pipeline.
         pipeline: PipelineId,
     },
-    /// Halts a run where it stands.
+    /// Pauses a run.
     Pause {
-        /// The run.
         run: RunId,
     },
-    /// Lets a halted run go on.
+    /// Resumes a paused run.
     Resume {
-        /// The run.
         run: RunId,
     },
-    /// A run's program has ended; what it made is being published.
+    /// Records that a run's program has exited and its outputs are being published.
     Finalizing {
-        /// The run.
         run: RunId,
-        /// The attempt.
         attempt: Generation,
     },
-    /// Parts a waiting run: a run for each share. When all have ended it waits again, to join what they have made.
+    /// Splits a waiting run into shards. When all are done, it is queued again to merge their outputs.
     Part {
-        /// The run.
         run: RunId,
-        /// Into how many.
+        /// Number of shards.
         parts: u32,
     },
     /// Submits a batch.
     Batch {
         /// The caller's `Idempotency-Key`.
         request: Option<String>,
-        /// What it is.
         batch: Box<NewBatch>,
     },
-    /// Ends a batch, and its runs that have not ended.
+    /// Cancels a batch and its unfinished runs.
     CancelBatch {
-        /// The batch.
         batch: BatchId,
     },
-    /// Makes a schedule.
+    /// Creates a schedule.
     Schedule {
         /// The caller's `Idempotency-Key`.
         request: Option<String>,
-        /// What was asked for.
         wanted: Box<CreateSchedule>,
-        /// Whose it is.
         owner: Option<Owner>,
-        /// When it begins something first.
+        /// The first occurrence.
         next_at: Option<Timestamp>,
     },
-    /// Has a schedule begin things by itself, or not.
+    /// Enables or disables a schedule.
     SetSchedule {
-        /// The schedule.
         schedule: ScheduleId,
-        /// From now on.
         enabled: bool,
-        /// When it does next.
+        /// The next occurrence.
         next_at: Option<Timestamp>,
     },
-    /// Deletes a schedule. What it has begun goes on.
+    /// Deletes a schedule. Its batches continue.
     Unschedule {
-        /// The schedule.
         schedule: ScheduleId,
     },
-    /// A schedule's time has come: once, whoever proposes it how often.
+    /// Fires a schedule. Each occurrence is applied once, however often it is proposed.
     Fire {
-        /// The schedule.
         schedule: ScheduleId,
-        /// The time that has come, as the schedule had it when this was planned; none where a user wants it now.
+        /// The schedule's due time when this was planned. `None` if a user fires it manually.
         due: Option<Timestamp>,
-        /// When it is next.
+        /// The next occurrence.
         next_at: Option<Timestamp>,
-        /// Its `triggers` when its files were looked for: where there are more by now, it begins once more.
+        /// The schedule's `triggers` when the inputs were selected. If it has grown since, the schedule fires again.
         #[serde(default, skip_serializing_if = "is_default")]
         triggers: u64,
-        /// What it begins; or why it begins nothing.
         begins: Begins,
     },
-    /// Tells people of something.
+    /// Queues notifications.
     Tell {
-        /// Whom.
+        /// The recipients.
         to: Vec<String>,
-        /// Of what.
         subject: Subject,
     },
-    /// A message was sent, or is given up.
+    /// Removes a notification that was sent or abandoned.
     Told {
-        /// Its number.
         message: u64,
     },
-    /// A message could not be sent: it is tried again.
+    /// Schedules another attempt to send a notification.
     NotTold {
-        /// Its number.
         message: u64,
-        /// Not before this.
+        /// Earliest time of the next attempt.
         due_at: Timestamp,
     },
 }
@@ -146,58 +128,53 @@ impl Work {
 }
 
 impl NewBatch {
-    /// Whether it has anything that came with [`protocol::RECOVERY`].
+    /// Returns whether it uses a feature of [`protocol::RECOVERY`].
     fn is_new(&self) -> bool {
         self.together || self.notify_failures_only || self.manner.to.is_some()
     }
 }
 
-/// A batch that is to begin: what it works on is known.
+/// A batch with its inputs resolved.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct NewBatch {
-    /// The user's name for it.
+    /// Name chosen by the user.
     pub name: String,
-    /// The pipeline, as runs have it.
+    /// The pipeline name as recorded on runs.
     pub pipeline: String,
-    /// Its materials.
     pub inputs: Vec<MaterialId>,
     /// Parameters of all its runs.
     pub parameters: serde_json::Value,
-    /// How its runs are carried out.
     #[serde(default)]
     pub manner: Manner,
-    /// Whether what was done before is done again.
+    /// Whether to ignore previous results.
     #[serde(default)]
     pub force: bool,
-    /// Whose it is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
-    /// Who is told when all has ended.
+    /// Recipients to notify when the batch finishes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notify: Vec<String>,
-    /// Whether they are told only where a run has failed.
+    /// Notify only if a run failed.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub notify_failures_only: bool,
-    /// Whether one run works on all of them.
+    /// Whether a single run processes all inputs.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub together: bool,
-    /// A hash of what was asked for: the same again is the same batch.
+    /// Hash of the request, to recognise a retry.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub asked: String,
 }
 
-/// What comes of a schedule's time.
+/// The action of a schedule when it fires.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "begins", rename_all = "snake_case")]
 pub enum Begins {
-    /// A batch, unless the last one is still under way and the schedule has it otherwise.
+    /// Start a batch, subject to the schedule's overlap policy.
     Batch {
-        /// The batch.
         batch: Box<NewBatch>,
     },
-    /// Nothing.
+    /// Start nothing.
     Nothing {
-        /// Why.
         reason: String,
     },
 }

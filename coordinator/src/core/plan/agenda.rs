@@ -1,11 +1,10 @@
-//! What the planner need not look at again: the memory that makes a round cost what has changed since the last one, not all
-//! that is out of order.
+//! The planner's cache. It makes the cost of a round depend on what has changed, not on the number of unhealthy
+//! materials.
 //!
-//! After a zone is lost a tenth of all materials is out of order for hours, and most of them can only wait for their turn.
-//! So each material that may want something stands here with the reasons for which it is to be looked at again; it is
-//! examined anew when its record was written, when a node that holds it comes, goes or is to be emptied, and when its time
-//! has come. The agenda only saves work: with an empty one a round plans the same (every plan in the tests is made with
-//! both). It is the leader's own and never stored.
+//! After a zone is lost, a tenth of all materials are unhealthy for hours, and most can only wait. The cache lists each
+//! material that may need action, with the reasons to revisit it. It is examined again when its record changes, when
+//! the status of one of its nodes changes, or when a timer expires. An empty cache gives the same plan, which the tests
+//! check for every plan. The cache is local to the leader and never stored.
 
 use super::{Scene, examine::examine};
 use crate::core::{
@@ -21,13 +20,13 @@ use std::{
     mem,
 };
 
-/// So many materials are noted one by one; when more were written, all are looked at again. Bounds the memory of a
-/// coordinator that follows and never plans.
+/// Maximum number of changed materials tracked individually. Beyond it, all are examined again. Limits memory use on
+/// followers, which never plan.
 const TOUCHED_MAX: usize = 100_000;
-/// So many entries of the agenda are examined about as fast as a node's copies are walked.
+/// Number of cache entries that take about as long to examine as scanning one node's replicas.
 const ENTRIES_PER_NODE: usize = 1_000;
 
-/// Materials that were written since the last round. Whoever writes changes into the view notes them here, too.
+/// Materials changed since the last round. Every write to the state must be recorded here.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Touched {
     materials: BTreeSet<MaterialId>,
@@ -35,12 +34,12 @@ pub struct Touched {
 }
 
 impl Touched {
-    /// Any of them: the whole state was replaced.
+    /// Marks everything as changed, after the whole state was replaced.
     pub fn all() -> Self {
         Self { materials: BTreeSet::new(), is_all: true }
     }
 
-    /// Changes are written.
+    /// Records the materials affected by `changes`.
     pub fn note(&mut self, changes: &[Change]) {
         if self.is_all {
             return;
@@ -53,24 +52,24 @@ impl Touched {
     }
 }
 
-/// Why a material is looked at again, in the order in which its reasons are walked.
+/// A reason to revisit a material, in processing order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Due {
-    /// Copies of it are on their way: how far they are is news each round.
+    /// It has clones whose progress changes every round.
     Copying,
-    /// Assignments are to end with their nodes.
+    /// It has assignments on lost nodes.
     Ends,
-    /// Copies are to be dropped.
+    /// It has replicas to delete.
     Drops,
-    /// A copy lacks, and it has so many without it.
+    /// It lacks a replica. The value is the replica count without that one.
     Lacks(usize),
-    /// A copy lacks, and all nodes that take work have one: until other nodes do.
+    /// It lacks a replica, but every active node already has one. Waits until the set of active nodes changes.
     Stuck,
-    /// At this time, in milliseconds.
+    /// A timer, in monotonic milliseconds.
     At(u64),
 }
 
-/// What of a node decides what its copies are worth.
+/// The properties of a node that affect how its replicas count.
 #[derive(Debug, Clone, PartialEq)]
 struct Posture {
     is_member: bool,
@@ -97,21 +96,21 @@ impl Posture {
         }
     }
 
-    /// Whether copies there are not kept, so that all of them are looked at: see [`troubled`].
+    /// Returns whether all of the node's replicas must be examined, see [`materials_needing_attention`].
     fn is_loose(&self) -> bool {
         !self.is_member || self.is_draining || self.is_in_maintenance || self.availability == Availability::Down
     }
 }
 
-/// A material that may want something.
+/// A material that may need action.
 #[derive(Debug, Clone)]
 struct Entry {
     dues: Vec<Due>,
-    /// What it adds to the cluster's healing, where it has fewer copies than wanted.
+    /// Its contribution to the repair totals, if it is under-replicated.
     lack: Option<Lack>,
 }
 
-/// A material that has fewer copies than wanted.
+/// Details of an under-replicated material.
 #[derive(Debug, Clone, Copy)]
 struct Lack {
     bytes_left: u64,
@@ -119,27 +118,27 @@ struct Lack {
     waits: bool,
 }
 
-/// Materials that may want something, with what was last known of the nodes.
+/// Materials that may need action, and the last known status of the nodes.
 #[derive(Debug, Clone, Default)]
 pub struct Agenda {
-    /// Whether all that is out of order stands here.
+    /// Whether all unhealthy materials are in the cache.
     is_complete: bool,
     postures: BTreeMap<NodeId, Posture>,
     touched: BTreeSet<MaterialId>,
     entries: BTreeMap<MaterialId, Entry>,
     queue: BTreeMap<Due, BTreeSet<MaterialId>>,
-    /// What all entries lack, and the copies under way as the last round found them.
+    /// Repair totals over all entries, with clone progress from the last round.
     healing: Healing,
 }
 
 impl Agenda {
-    /// What was written since the last round, before the view was read that the next one looks at.
+    /// Records the changes between the last round and the state that the next round reads.
     pub fn note(&mut self, touched: Touched) {
         self.is_complete &= !touched.is_all;
         self.touched.extend(touched.materials);
     }
 
-    /// Brings it up to date. How many copies are under way that have something to copy from.
+    /// Updates the cache. Returns the number of clones in progress that have a source.
     pub(super) fn refresh(&mut self, scene: &Scene<'_>) -> Result<usize, ViewError> {
         let mut again = mem::take(&mut self.touched);
         if mem::replace(&mut self.is_complete, true) {
@@ -152,7 +151,7 @@ impl Agenda {
         again.extend(self.due(Due::Copying).cloned());
         again
             .extend(self.queue.range(Due::At(0)..=Due::At(scene.now_ms)).flat_map(|(_, materials)| materials).cloned());
-        // Whatever has copies under way is looked at below.
+        // Recomputed below, since every material with clones is examined.
         (self.healing.copies, self.healing.bytes_per_s) = (0, 0.0);
         self.healing.repair_starts_at =
             scene.roster.iter().filter_map(|(_, peer)| peer.repair_starts_at(scene.at)).min();
@@ -163,7 +162,7 @@ impl Agenda {
         Ok(copying)
     }
 
-    /// What was being made whole in the last round.
+    /// Returns the repair progress as of the last round.
     pub fn healing(&self) -> Healing {
         let Healing { bytes_left, bytes_per_s, .. } = self.healing;
         let seconds_left = (bytes_per_s > 0.0).then(|| bytes_left as f64 / bytes_per_s);
@@ -171,17 +170,17 @@ impl Agenda {
         Healing { seconds_left, repair_starts_at, ..self.healing.clone() }
     }
 
-    /// What stands here for that reason, in the order of ids.
+    /// Returns the materials queued for a reason, in id order.
     pub(super) fn due(&self, due: Due) -> impl Iterator<Item = &MaterialId> {
         self.queue.get(&due).into_iter().flatten()
     }
 
-    /// Materials that lack a copy, each with the population that it has without it: the lowest first.
+    /// Yields each material once per missing replica, lowest replica count first.
     pub(super) fn lacking(&self) -> impl Iterator<Item = &MaterialId> {
         self.queue.range(Due::Lacks(0)..Due::Stuck).flat_map(|(_, materials)| materials)
     }
 
-    /// No node that takes work can ever have a copy that these lack.
+    /// Parks materials whose missing replicas no active node can take.
     pub(super) fn stick(&mut self, materials: Vec<MaterialId>) {
         for material in materials {
             let Some(mut entry) = self.remove(&material) else { continue };
@@ -215,7 +214,7 @@ impl Agenda {
         record.replicas.iter().any(|replica| self.postures.get(&replica.node).is_some_and(Posture::is_loose))
     }
 
-    /// Finds the materials for which a change of nodes means something.
+    /// Collects the materials affected by changes in node status.
     fn node_changes(&mut self, scene: &Scene<'_>, again: &mut BTreeSet<MaterialId>) -> Result<(), ViewError> {
         let (mut loosened, mut flipped, mut others_work) = (Vec::new(), Vec::new(), false);
         for (id, after) in scene.roster.iter().map(|(id, peer)| (id, Posture::of(peer))) {
@@ -239,7 +238,7 @@ impl Agenda {
         if others_work {
             again.extend(self.due(Due::Stuck).cloned());
         }
-        // A node that answers or does so no more means something only to what is out of order already.
+        // A change in reachability only affects materials that are already unhealthy.
         if self.entries.len() <= flipped.len() * ENTRIES_PER_NODE {
             again.extend(self.entries.keys().cloned());
             return Ok(());

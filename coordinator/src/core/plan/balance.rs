@@ -1,4 +1,4 @@
-//! Copies moved from the fullest nodes to the emptiest, as an operator asked for, until there is nothing left to move.
+//! Plans rebalancing: moves replicas from the fullest nodes to the emptiest until nothing is left to move.
 
 use super::Scene;
 use crate::core::{
@@ -7,8 +7,8 @@ use crate::core::{
     view::ViewError,
 };
 
-/// Moves to begin now, or the end where nothing is or can be moved any more. While a node is expected back, or a copy of
-/// any kind is on its way, how full the nodes are is not known for good.
+/// Returns the moves to start, or the command that ends rebalancing. Fill levels are not final while a node is expected
+/// back or a clone is in progress.
 pub(super) fn plan(scene: &Scene<'_>) -> Result<Vec<Command>, ViewError> {
     let mut balance = Balance::survey(scene.view, scene.roster)?;
     let budget = scene.knobs.copies_max.saturating_sub(balance.copying).min(scene.knobs.commands_max);

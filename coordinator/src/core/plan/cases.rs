@@ -1,4 +1,4 @@
-//! Deleted cases: their materials are deleted, so many in a round. The record goes with the last one.
+//! Deletes the materials of deleted cases, a limited number per round. The case record is removed with the last one.
 
 use super::Scene;
 use crate::core::{

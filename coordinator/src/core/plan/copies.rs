@@ -1,4 +1,4 @@
-//! Copies: the wanted population everywhere, no more and no less.
+//! Keeps each material at exactly its target number of replicas.
 
 use super::{
     Scene,
@@ -23,7 +23,7 @@ pub(super) fn plan(scene: &Scene<'_>, agenda: &mut Agenda) -> Result<Vec<Command
     Ok(commands)
 }
 
-/// Commands of one kind, in the order of materials, as many as a round may have.
+/// Collects commands of one kind in material order, up to the limit per round.
 fn gather<'m>(
     scene: &Scene<'_>,
     materials: impl Iterator<Item = &'m MaterialId>,
@@ -42,7 +42,7 @@ fn gather<'m>(
     Ok(commands)
 }
 
-/// Copies that lack, the lowest population first, as far as nodes and knobs allow.
+/// Places missing replicas within the limits, materials with the fewest replicas first.
 fn place(scene: &Scene<'_>, agenda: &mut Agenda, copying: usize) -> Result<Vec<Command>, ViewError> {
     let knobs = scene.knobs;
     let budget = knobs.copies_max.saturating_sub(copying).min(knobs.commands_max);

@@ -1,4 +1,4 @@
-//! Damaged copies: what the nodes tell of theirs is brought into the books, and out of them again when it is mended.
+//! Records the damage that nodes report, and clears it after repair.
 
 use super::Scene;
 use crate::core::{
@@ -28,18 +28,18 @@ pub(super) fn plan(scene: &Scene<'_>) -> Result<Vec<Command>, ViewError> {
     Ok(commands)
 }
 
-/// What a node that answers tells of its damaged copies, once it agrees with the books.
+/// Returns the damaged replicas reported by a node that is up and has reported its inventory.
 fn told<'a>(scene: &Scene<'a>, node: &NodeId) -> Option<&'a BTreeMap<MaterialId, Generation>> {
     let peer = scene.roster.get(node).filter(|peer| peer.is_up())?;
     peer.seen.filter(|seen| seen.settled)?.damaged.as_ref()
 }
 
-/// Copies that the books call damaged, and their node no more.
+/// Finds replicas that are damaged in the state but no longer reported as damaged.
 fn mended(scene: &Scene<'_>, commands: &mut Vec<Command>) -> Result<(), ViewError> {
     for entry in scene.view.scan_records::<Damaged>(&[], None) {
         let ((node, material), generation) = entry?;
         let is_told = |told: &BTreeMap<MaterialId, Generation>| {
-            // A node tells of so many at most, the first ones: of what comes behind them nothing is known.
+            // The report is truncated at the limit, so nothing is known about later ids.
             let is_beyond =
                 || told.len() >= DAMAGED_MAX && told.last_key_value().is_some_and(|(last, _)| material > *last);
             told.contains_key(&material) || is_beyond()

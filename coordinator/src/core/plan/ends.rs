@@ -1,4 +1,4 @@
-//! Materials whose time is over, and reads that are to be written so that it is not: see [`uses`](crate::core::uses).
+//! Plans expiry and records the reads that prevent it, see [`idle_expiry`](crate::core::idle_expiry).
 
 use super::Scene;
 use crate::core::{
@@ -23,7 +23,7 @@ pub(super) fn plan(scene: &Scene<'_>) -> Result<Vec<Command>, ViewError> {
     Ok(commands)
 }
 
-/// What nodes have told and the books do not cover yet: for each material the latest read.
+/// Returns the latest reported read of each material that the state does not cover yet.
 fn reads(scene: &Scene<'_>) -> Result<Vec<(MaterialId, Timestamp)>, ViewError> {
     let mut latest = BTreeMap::<&MaterialId, Timestamp>::new();
     let told = scene.roster.iter().filter_map(|(_, peer)| peer.seen?.uses.as_ref());
@@ -43,7 +43,7 @@ fn reads(scene: &Scene<'_>) -> Result<Vec<(MaterialId, Timestamp)>, ViewError> {
     Ok(reads)
 }
 
-/// Materials that are due and that nobody uses.
+/// Returns the materials that are due and not in use.
 fn ending(scene: &Scene<'_>) -> Result<Vec<(MaterialId, Timestamp)>, ViewError> {
     if scene.view.get_record::<Meta>(&())?.is_some_and(|meta| meta.was_restored_lately(scene.at)) {
         return Ok(Vec::new());
@@ -73,8 +73,8 @@ fn ending(scene: &Scene<'_>) -> Result<Vec<(MaterialId, Timestamp)>, ViewError> 
     Ok(ending)
 }
 
-/// Those whose time is over that this round looks at: where there are too many some by turns, so that what is used keeps
-/// none from ending.
+/// Returns the due materials for this round. If there are too many they rotate, so that those in use cannot block the
+/// rest.
 fn in_turn(scene: &Scene<'_>) -> Result<Vec<(Timestamp, MaterialId)>, ViewError> {
     let is_due = |key: &Result<(Timestamp, MaterialId), ViewError>| match key {
         Ok((ends_at, _)) => *ends_at <= scene.at,

@@ -1,4 +1,4 @@
-//! What one material wants done: which assignments are to end, which copies are too many, how many lack.
+//! Examines one material for lost assignments, surplus replicas and missing replicas.
 
 use super::{Scene, agenda::Due, healing::Share};
 use crate::core::{
@@ -12,34 +12,34 @@ use crate::core::{
 use microtome_proto::{MaterialId, NodeId, material::ReplicaState, node::Scheduling};
 use std::{cmp::Reverse, collections::BTreeMap};
 
-/// A disk is nearly full where less than one part in so many is left.
+/// A disk is nearly full if less than 1/N of it is free.
 const NEARLY_FULL_ROOM: u64 = 10;
 
-/// What one material wants.
+/// The actions that a material needs.
 #[derive(Debug, Default)]
 pub(super) struct Findings {
     /// Assignments that end because their node is gone.
     pub(super) ends: Vec<Command>,
-    /// Copies that are too many.
+    /// Surplus replicas.
     pub(super) drops: Vec<Command>,
-    /// Copies that it has or that are on their way or being mended.
+    /// Replicas that exist or are being cloned or repaired.
     population: usize,
-    /// Copies that lack.
+    /// Number of missing replicas.
     lacks: usize,
-    /// Copies under way that have something to copy from.
+    /// Clones in progress that have a source.
     pub(super) copying: usize,
-    /// Whether any copy is under way.
+    /// Whether any clone is in progress.
     is_copying: bool,
-    /// Whether copies that are too many wait for runs that work on them.
+    /// Whether a surplus replica is kept for a run that reads it.
     is_worked_on: bool,
-    /// When copies that are too many may be dropped, if that is not now.
+    /// When surplus replicas may be deleted, if not now.
     calm_at_ms: Option<u64>,
-    /// What it adds to the cluster's healing, where it has fewer copies than wanted.
+    /// Contribution to the repair totals, if the material is under-replicated.
     pub(super) share: Option<Share>,
 }
 
 impl Findings {
-    /// Why the material is looked at again before it or its nodes change.
+    /// Returns the reasons to revisit the material even if neither it nor its nodes change.
     pub(super) fn dues(&self) -> Vec<Due> {
         let reasons = [
             (self.is_copying, Due::Copying),
@@ -52,7 +52,6 @@ impl Findings {
     }
 }
 
-/// Looks at a material.
 pub(super) fn examine(scene: &Scene<'_>, id: &MaterialId, record: &MaterialRecord) -> Result<Findings, ViewError> {
     let standing = Standing::of(record, scene.roster);
     let is_copying = record.replicas.iter().any(is_copying);
@@ -83,14 +82,14 @@ impl Look<'_> {
         }
         let (roster, standing) = (self.scene.roster, self.standing);
         if !self.record.readable().any(|replica| roster.is(&replica.node, |peer| peer.counts())) {
-            // No holder is expected back soon: what is on its way makes room for copies that have something to copy
-            // from. It is planned anew when a holder is back.
+            // No source is expected back soon. Cancel the clones to release their slots; they are planned again when a
+            // source returns.
             standing.copying.iter().for_each(|replica| self.drop(replica));
             return Ok(());
         }
         self.trim()?;
         if standing.up.is_empty() {
-            // Nothing to copy from just now.
+            // No source is reachable at the moment.
             return Ok(());
         }
         self.found.copying = standing.copying.len();
@@ -99,7 +98,7 @@ impl Look<'_> {
         Ok(())
     }
 
-    /// What is on its way to a node that is gone will not arrive; what a removed node held is no longer its.
+    /// Ends clones to lost or draining nodes, and replicas on removed nodes.
     fn end_with_nodes(&mut self) {
         let (roster, record, standing) = (self.scene.roster, self.record, self.standing);
         for replica in &standing.hopeless {
@@ -113,17 +112,19 @@ impl Look<'_> {
         for replica in record.replicas.iter().filter(|replica| !roster.is(&replica.node, |peer| peer.is_member())) {
             match replica.state {
                 ReplicaState::Copying => {}
-                // While no other node has its bytes the books go on telling where they were.
+                // Keep the last known location while no other node has the data.
                 ReplicaState::Verified | ReplicaState::Damaged if !is_held => {}
                 _ => self.end(replica),
             }
         }
     }
 
-    /// Copies beyond the population. Only those on nodes that answer, and have told what they hold, are counted for it
-    /// and dropped: neither a short silence nor a start must cost a copy. One that is on its way in another's place is
-    /// none too many while the balance is wanted. One of a part that was taken up was made where that is put
-    /// together, and goes with it. One that a run on its node works on stays as long as the run.
+    /// Deletes surplus replicas. Only nodes that are up and have reported their inventory count, so that a brief outage
+    /// or a restart never costs a replica. These are not surplus:
+    ///
+    /// - the target of a move while rebalancing is on;
+    /// - replicas of a claimed part, which were cloned for the concatenation and are deleted with it;
+    /// - a replica that a run on its node reads.
     fn trim(&mut self) -> Result<(), ViewError> {
         let (record, standing) = (self.record, self.standing);
         if record.taken_by().is_some() {
@@ -178,9 +179,9 @@ impl Look<'_> {
         Ok(false)
     }
 
-    /// The copy to part with first: one that was moved, on a cordoned node, in a place that has another one, on a disk that
-    /// is nearly full. Of the others the newest: it was made in place of one whose node has come back, which so keeps what
-    /// it holds.
+    /// Chooses the replica to delete first. In order: one that was moved, is on a cordoned node, shares its failure
+    /// domain, or is on a nearly full disk. Otherwise the newest, so that a returning node keeps its data and the
+    /// replacement is deleted.
     fn least_wanted(&self, replicas: &[&ReplicaRecord]) -> Option<usize> {
         let mut places = BTreeMap::<&str, usize>::new();
         let place = |node: &NodeId| self.scene.roster.get(node)?.record.place().map(String::as_str);
@@ -201,7 +202,7 @@ impl Look<'_> {
         (0..replicas.len()).max_by_key(|&index| rank(replicas[index]))
     }
 
-    /// When all nodes with a copy will have answered for a while.
+    /// Returns when all holders will have been up for `trim_after_ms`.
     fn calm_at_ms(&self) -> u64 {
         let holders = self.standing.up.iter().filter_map(|replica| self.scene.observed.seen(&replica.node));
         holders.map(|seen| seen.up_since_ms + self.scene.knobs.trim_after_ms).max().unwrap_or(0)

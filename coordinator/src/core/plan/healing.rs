@@ -1,27 +1,26 @@
-//! What is being made whole, added up while planning looks at what is out of order: so telling it costs no look of its
-//! own.
+//! Repair progress. It is summed during planning, so reporting it needs no extra scan.
 
 use super::Scene;
 use crate::core::{standing::Standing, tables::MaterialRecord};
 use microtome_proto::MaterialId;
 
-/// What one material that has fewer copies than wanted adds to [`microtome_proto::cluster::Healing`].
+/// An under-replicated material's contribution to [`microtome_proto::cluster::Healing`].
 #[derive(Debug)]
 pub(super) struct Share {
-    /// Copies under way that it needs.
+    /// Needed clones in progress.
     pub(super) copies: u64,
     /// Bytes still to copy.
     pub(super) bytes_left: u64,
-    /// Bytes a second over the last seconds.
+    /// Recent transfer rate.
     pub(super) bytes_per_s: f64,
-    /// Whether a single verified copy is left.
+    /// Whether only one verified replica is left.
     pub(super) is_single: bool,
-    /// See [`Standing::waits`].
+    /// See [`ReplicaSummary::is_repair_delayed`].
     pub(super) waits: bool,
 }
 
 impl Share {
-    /// None where nothing lacks, or the bytes have not arrived once yet.
+    /// Returns `None` if no replica is missing or the upload is incomplete.
     pub(super) fn of(
         scene: &Scene<'_>,
         id: &MaterialId,

@@ -1,7 +1,7 @@
-//! What is to be put together: a place for it where all its parts are, or come to be.
+//! Assigns pending concatenations to nodes and clones missing parts there.
 //!
-//! It stays where it is as long as that node has all parts, or takes those that it lacks. Where the node is gone or given
-//! no work any more, another one that has or can have the parts takes over; where there is none it waits.
+//! A concatenation stays on its node while that node has all parts or can receive the rest. Otherwise another node that
+//! has or can get the parts takes over. If there is none, it waits.
 
 use super::Scene;
 use crate::core::{
@@ -13,7 +13,7 @@ use crate::core::{
 };
 use microtome_proto::{MaterialId, NodeId};
 
-/// Looked at in one round.
+/// Concatenations examined per round.
 const JOINS_AT_ONCE: usize = 100;
 
 pub(super) fn plan(scene: &Scene<'_>) -> Result<Vec<Command>, ViewError> {
@@ -44,7 +44,7 @@ pub(super) fn plan(scene: &Scene<'_>) -> Result<Vec<Command>, ViewError> {
     Ok(commands)
 }
 
-/// Those that this round looks at, with all their parts. Where there are too many they take turns.
+/// Returns the concatenations for this round, rotating if there are too many.
 fn in_turn(scene: &Scene<'_>) -> Result<Vec<MaterialId>, ViewError> {
     let mut joining = scene.view.scan_keys::<Joining>(&[], None).collect::<Result<Vec<_>, _>>()?;
     if joining.len() > JOINS_AT_ONCE {
@@ -55,13 +55,13 @@ fn in_turn(scene: &Scene<'_>) -> Result<Vec<MaterialId>, ViewError> {
     Ok(joining)
 }
 
-/// What a place is worth.
+/// Status of the node assigned to a concatenation.
 enum Stand {
-    /// All parts are there, or it will be heard of.
+    /// It has all parts or is expected back soon.
     Waits,
-    /// It takes what it lacks.
+    /// It lacks parts and can receive them.
     Lacks(NodeId),
-    /// It will not have all of them.
+    /// It cannot get all parts.
     Gone,
 }
 
@@ -91,7 +91,7 @@ fn fetch(scene: &Scene<'_>, node: &NodeId, parts: &Parts) -> Vec<Command> {
     to_begin.take(budget).map(begin).collect()
 }
 
-/// Finds a place. A node where it failed lately is passed over for a while.
+/// Chooses a node, skipping those on which the concatenation recently failed.
 fn settle_down(
     scene: &Scene<'_>,
     sites: &mut Sites,

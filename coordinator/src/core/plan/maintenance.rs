@@ -1,4 +1,4 @@
-//! The end of a node's maintenance, when its time is over.
+//! Ends node maintenance when it expires.
 
 use super::Scene;
 use crate::core::command::Command;

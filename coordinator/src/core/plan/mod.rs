@@ -1,9 +1,9 @@
-//! What the leader does by itself: copies made where they lack, dropped where there are too many, given up where their
-//! node died, moved where nodes are to be equally full; a place for what is put together; runs handed out and taken back.
+//! Plans the leader's automatic work: creating missing replicas, deleting surplus ones, abandoning those on dead nodes,
+//! rebalancing, placing concatenations, and assigning and requeueing runs.
 //!
-//! Each round plans from the books and the leader's eyes as they are, so a command that was refused or lost is simply
-//! planned again, and one that was applied is not. What is remembered from round to round ([`Agenda`]) only saves looks:
-//! work grows with what has changed and with what is under way, never with what is stored.
+//! Each round plans from the current state and observations, so a rejected or lost command is planned again and an
+//! applied one is not. The [`PlannerCache`] only saves reads: the cost of a round depends on changes and work in
+//! progress, not on the amount stored.
 
 mod agenda;
 mod balance;
@@ -29,34 +29,33 @@ use super::{
 use microtome_proto::{MaterialId, Timestamp};
 use std::{collections::BTreeSet, mem};
 
-/// Records that one command adds to the index of lists: all coordinators stand still for as long as that takes.
+/// Records per command when backfilling the listing index. All coordinators block while it is applied.
 const INDEXED_AT_ONCE: usize = 2_000;
 
-/// How much is done at once.
+/// Limits and delays of the planner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Knobs {
-    /// Copies under way in the whole cluster.
+    /// Concurrent clones in the cluster.
     pub copies_max: usize,
-    /// Copies under way to one node.
+    /// Concurrent clones to one node.
     pub copies_per_node_max: usize,
-    /// Copies under way to one node, and from one node, for the balance's sake only.
+    /// Concurrent rebalancing moves per node, in each direction.
     pub moves_per_node_max: usize,
-    /// Runs under way on one node that does not tell how many it takes.
+    /// Concurrent runs on a node that reports no limit.
     pub runs_per_node_max: usize,
-    /// Runs of one user under way in the whole cluster; 0 for as many as there is room for.
+    /// Concurrent runs per user in the cluster. 0 means unlimited.
     pub runs_per_user_max: usize,
-    /// How long a run waits for a slot where its inputs are, before these are copied to where there is one.
+    /// How long a run waits for a slot on a node with its inputs before it may run on another node.
     pub copy_inputs_after_ms: u64,
-    /// Waiting runs looked at in one round.
+    /// Waiting runs examined per round.
     pub waiting_runs_max: usize,
     /// Commands of one kind in one round.
     pub commands_max: usize,
-    /// Materials whose time is over that are looked at in one round.
+    /// Expired materials examined per round.
     pub ends_max: usize,
-    /// How long a node where a copy or a run failed is passed over for it.
+    /// How long a node is skipped for a replica or run that failed on it.
     pub failure_pause_ms: u64,
-    /// How long all holders must have answered before surplus copies are dropped, so that a node that comes and goes
-    /// does not have copies made and dropped with it.
+    /// How long all holders must be up before surplus replicas are deleted. Prevents churn from a flapping node.
     pub trim_after_ms: u64,
 }
 
@@ -78,11 +77,13 @@ impl Default for Knobs {
     }
 }
 
-/// The commands to propose now, by the leader's monotonic clock and by the calendar, in this order. The agenda was told what was written before this view; with an empty one
-/// the same is planned, after a look at all that is out of order.
+/// Returns the commands to propose, in order. `now_ms` is monotonic and `at` is wall-clock time.
+///
+/// The cache must know all changes up to `view`. An empty cache gives the same plan after scanning all unhealthy
+/// materials.
 ///
 /// # Errors
-/// Where the state cannot be read.
+/// Fails if the state cannot be read.
 pub fn plan(
     view: &dyn View,
     agenda: &mut Agenda,
@@ -95,13 +96,13 @@ pub fn plan(
     let meta = view.get_record::<Meta>(&())?.unwrap_or_default();
     let rebalances = meta.rebalancing_since.is_some();
     let scene = Scene { view, observed, roster: &roster, now_ms, at, timing, knobs, rebalances };
-    // Whatever goes wrong on the way, what was half looked at is looked at anew.
+    // On error the cache stays empty, so the next round examines everything again.
     let mut remembered = mem::take(agenda);
     let mut commands = plan_all(&scene, &mut remembered)?;
     if meta.scopes_built != ScopesBuilt::Everything {
         commands.push(Command::IndexScopes { records: INDEXED_AT_ONCE });
     }
-    // What a coordinator does not understand yet waits until it is upgraded.
+    // Hold back commands until all coordinators support them.
     commands.retain(|command| command.protocol() <= meta.protocol());
     *agenda = remembered;
     Ok(commands)
@@ -110,13 +111,13 @@ pub fn plan(
 fn plan_all(scene: &Scene<'_>, agenda: &mut Agenda) -> Result<Vec<Command>, ViewError> {
     let mut commands = damage::plan(scene)?;
     let mut copies = copies::plan(scene, agenda)?;
-    // Damage that is news to the books changes what a material's copies are worth: none is dropped in this round.
+    // Newly reported damage changes the replica count, so delete no replica of that material in this round.
     let damaged: BTreeSet<_> = commands.iter().filter_map(damaged).collect();
     copies.retain(|command| !matches!(command, Command::DropReplica { material, .. } if damaged.contains(material)));
     commands.extend(cases::plan(scene)?);
     commands.append(&mut copies);
     commands.extend(joins::plan(scene)?);
-    // What lacks comes first, and a look at the nodes is right only when nothing else is about to change them.
+    // Missing replicas take priority, and adding them would invalidate the fill levels.
     if scene.rebalances && !commands.iter().any(|command| matches!(command, Command::AddReplica { .. })) {
         commands.extend(balance::plan(scene)?);
     }
@@ -126,7 +127,7 @@ fn plan_all(scene: &Scene<'_>, agenda: &mut Agenda) -> Result<Vec<Command>, View
     Ok(commands)
 }
 
-/// Of which material the command tells that a copy is damaged.
+/// Returns the material that a command marks as damaged.
 fn damaged(command: &Command) -> Option<&MaterialId> {
     match command {
         Command::ReplicaDamaged { material, .. } => Some(material),
@@ -134,16 +135,16 @@ fn damaged(command: &Command) -> Option<&MaterialId> {
     }
 }
 
-/// What a round of planning looks at.
+/// The inputs of a planning round.
 struct Scene<'a> {
     view: &'a dyn View,
     observed: &'a Observed,
     roster: &'a Roster<'a>,
     now_ms: u64,
-    /// The calendar's time, by which materials end.
+    /// Wall-clock time, for expiry.
     at: Timestamp,
     timing: &'a Timing,
     knobs: &'a Knobs,
-    /// Whether copies are to be moved so that nodes are equally full.
+    /// Whether rebalancing is in progress.
     rebalances: bool,
 }

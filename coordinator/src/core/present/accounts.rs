@@ -1,4 +1,4 @@
-//! Users, teams and cases as the API shows them, and who did what.
+//! API representations of users, teams, cases and the audit log.
 
 use super::{
     PresentError, Scene,
@@ -20,18 +20,18 @@ use microtome_proto::{
 };
 
 impl Scene<'_> {
-    /// A user.
+    /// Returns a user.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn user(&self, id: &UserId) -> Result<Option<User>, ViewError> {
         Ok(self.view.get_record::<Users>(id)?.map(|record| present_user(id.clone(), record)))
     }
 
-    /// A user by id or name.
+    /// Looks up a user by id or name.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn user_named(&self, text: &str) -> Result<Option<UserId>, ViewError> {
         match text.parse::<UserId>() {
             Ok(id) => Ok(self.view.get_record::<Users>(&id)?.map(|_| id)),
@@ -39,20 +39,20 @@ impl Scene<'_> {
         }
     }
 
-    /// Users, in the order of their making.
+    /// Lists users, oldest first.
     ///
     /// # Errors
-    /// Where the state cannot be read or the query is not understood.
+    /// Fails if the state cannot be read or the query is invalid.
     pub fn users(&self, query: &PageQuery) -> Result<Page<User>, PresentError> {
         let (entries, next_cursor) = page::<Users>(self.view, query)?;
         let items = entries.into_iter().map(|(id, record)| present_user(id, record)).collect();
         Ok(Page { items, next_cursor })
     }
 
-    /// The sessions of a user that have not ended.
+    /// Lists a user's active sessions.
     ///
     /// # Errors
-    /// As [`Scene::users`].
+    /// See [`Self::users`].
     pub fn sessions(&self, user: &UserId, query: &PageQuery) -> Result<Page<Session>, PresentError> {
         let (entries, next_cursor) = page_within::<SessionsOfUser>(self.view, &keys::numbered(user.as_str()), query)?;
         let mut items = Vec::with_capacity(entries.len());
@@ -62,28 +62,28 @@ impl Scene<'_> {
         Ok(Page { items, next_cursor })
     }
 
-    /// A session that has not ended.
+    /// Returns an active session.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn session(&self, id: &SessionId) -> Result<Option<Session>, ViewError> {
         let shown =
             |SessionRecord { label, created_at, ends_at, .. }| Session { id: id.clone(), label, created_at, ends_at };
         Ok(self.view.get_record::<Sessions>(id)?.map(shown))
     }
 
-    /// A team.
+    /// Returns a team.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn team(&self, id: &TeamId) -> Result<Option<Team>, ViewError> {
         self.view.get_record::<Teams>(id)?.map(|record| self.present_team(id.clone(), record)).transpose()
     }
 
-    /// The teams of somebody, in the order of their making: all of them to who administers the cluster.
+    /// Lists the caller's teams, oldest first. Cluster administrators see all.
     ///
     /// # Errors
-    /// As [`Scene::users`].
+    /// See [`Self::users`].
     pub fn teams(&self, asker: &Principal, query: &PageQuery) -> Result<Page<Team>, PresentError> {
         let everything = asker.is_administrator(self.view)?;
         let (ids, next_cursor) = match asker.user() {
@@ -105,10 +105,10 @@ impl Scene<'_> {
         Ok(Page { items, next_cursor })
     }
 
-    /// The teams that a user belongs to.
+    /// Returns a user's team memberships.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn memberships(&self, user: &UserId) -> Result<Vec<Membership>, ViewError> {
         let mut teams = Vec::new();
         for entry in self.view.scan_records::<TeamsOfUser>(&keys::numbered(user.as_str()), None) {
@@ -119,19 +119,19 @@ impl Scene<'_> {
         Ok(teams)
     }
 
-    /// A case that was not deleted.
+    /// Returns a case unless it is deleted.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn case(&self, id: &CaseId) -> Result<Option<Case>, ViewError> {
         let record = self.view.get_record::<Cases>(id)?.filter(|record| record.deleted_at.is_none());
         Ok(record.map(|record| present_case(id.clone(), record)))
     }
 
-    /// The cases of a team, in the order of their making.
+    /// Lists a team's cases, oldest first.
     ///
     /// # Errors
-    /// As [`Scene::users`].
+    /// See [`Self::users`].
     pub fn cases_of_team(&self, team: &TeamId, query: &PageQuery) -> Result<Page<Case>, PresentError> {
         let (entries, next_cursor) = page_within::<CasesOfTeam>(self.view, &keys::numbered(team.as_str()), query)?;
         let mut items = Vec::with_capacity(entries.len());
@@ -141,10 +141,10 @@ impl Scene<'_> {
         Ok(Page { items, next_cursor })
     }
 
-    /// The cases of all teams that somebody belongs to, in the order of their making.
+    /// Lists the cases of all the caller's teams, oldest first.
     ///
     /// # Errors
-    /// As [`Scene::users`].
+    /// See [`Self::users`].
     pub fn cases(&self, asker: &Principal, query: &PageQuery) -> Result<Page<Case>, PresentError> {
         if !asker.is_administrator(self.view)? {
             return self.own_cases(asker, query);
@@ -154,10 +154,10 @@ impl Scene<'_> {
         Ok(Page { items: entries.into_iter().map(|(id, record)| present_case(id, record)).collect(), next_cursor })
     }
 
-    /// Who did what, the newest first.
+    /// Lists the audit log, newest first.
     ///
     /// # Errors
-    /// As [`Scene::users`].
+    /// See [`Self::users`].
     pub fn audit(&self, query: &PageQuery) -> Result<Page<AuditEntry>, PresentError> {
         let (entries, next_cursor) = page::<Audit>(self.view, query)?;
         let shown = |(sequence, entry): (u64, crate::core::tables::AuditRecord)| AuditEntry {

@@ -1,4 +1,4 @@
-//! The balance between nodes as the API shows it: what is being moved, and what would be.
+//! API representations of rebalancing progress and previews.
 
 use super::Scene;
 use crate::core::{
@@ -16,10 +16,10 @@ use microtome_proto::{
 use std::collections::BTreeMap;
 
 impl Scene<'_> {
-    /// What rebalancing would do from now on. Looks at all copies on the fuller nodes.
+    /// Previews rebalancing. Scans all replicas on the fuller nodes.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn rebalanced(&self) -> Result<Rebalanced, ViewError> {
         let roster = Roster::all(self.view, self.observed, self.now_ms, self.timing)?;
         let mut balance = Balance::survey(self.view, &roster)?;
@@ -48,10 +48,10 @@ impl Scene<'_> {
         })
     }
 
-    /// What is being moved; none while nobody wants it. Costs a look at everything that the books call unsettled.
+    /// Returns rebalancing progress, or `None` if it is off. Scans all materials that are not fully replicated.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn rebalance(&self) -> Result<Option<Rebalance>, ViewError> {
         let meta = self.view.get_record::<Meta>(&())?.unwrap_or_default();
         let Some(since) = meta.rebalancing_since else { return Ok(None) };

@@ -1,4 +1,4 @@
-//! The cluster's numbers.
+//! Cluster totals.
 
 use super::Scene;
 use crate::core::{
@@ -8,29 +8,28 @@ use crate::core::{
 };
 use microtome_proto::ClusterId;
 
-/// What the books and the leader know for `GET /v1/cluster`. What is being made whole the planner knows:
-/// [`Agenda::healing`](crate::core::plan::Agenda::healing).
+/// Data for `GET /v1/cluster`. Repair progress comes from
+/// [`PlannerCache::healing`](crate::core::plan::PlannerCache::healing).
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Overview {
     /// None before the cluster was founded.
     pub id: Option<ClusterId>,
-    /// Its name.
     pub name: String,
-    /// Nodes that belong to it.
+    /// Number of member nodes.
     pub nodes: u64,
-    /// Those of them that answer.
+    /// Number of members that are up.
     pub nodes_up: u64,
     /// Materials that are not deleted.
     pub materials: u64,
-    /// Their bytes, each counted once.
+    /// Their total size, not counting replication.
     pub bytes: u64,
 }
 
 impl Scene<'_> {
-    /// The cluster's numbers. Costs a look at its nodes.
+    /// Returns the cluster totals. Scans only the nodes.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn overview(&self) -> Result<Overview, ViewError> {
         let roster = Roster::all(self.view, self.observed, self.now_ms, self.timing)?;
         let meta = self.view.get_record::<Meta>(&())?.unwrap_or_default();

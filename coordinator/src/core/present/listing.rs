@@ -1,5 +1,5 @@
-//! Lists of what somebody may see, the newest first: merged from the places where that is, so that a page costs the same
-//! however much there is of others.
+//! Lists the records that a caller may see, newest first. Merges one index range per scope, so the cost of a page does
+//! not depend on other users' data.
 
 use super::{
     PresentError, Scene,
@@ -28,13 +28,13 @@ use std::{
     str::FromStr,
 };
 
-/// Gives the next entry of a place in the order of the list, with what it is sorted by.
+/// Yields the next sort key and id of an index range.
 type Next<'a> = Box<dyn FnMut() -> Result<Option<(Vec<u8>, String)>, ViewError> + 'a>;
 
-/// Entries of several places in the order of the list, each once.
+/// Merges index ranges in order and removes duplicates.
 struct Merged<'a> {
     places: Vec<Next<'a>>,
-    /// The next entry of each place, by what it is sorted by.
+    /// The next entry of each range, by sort key.
     next: BTreeMap<(Vec<u8>, usize), String>,
     last: Option<Vec<u8>>,
 }
@@ -67,12 +67,12 @@ impl<'a> Merged<'a> {
 }
 
 impl<'a> Scene<'a> {
-    /// Whether the index of what belongs to whom is whole: until then lists are walked.
+    /// Returns whether the scope index is complete. Until then, lists use full scans.
     pub(super) fn has_scopes(&self) -> Result<bool, ViewError> {
         Ok(self.view.get_record::<Meta>(&())?.is_some_and(|meta| meta.scopes_built == ScopesBuilt::Everything))
     }
 
-    /// A page of the materials that somebody may read who is no administrator.
+    /// Lists the materials that a non-administrator may read.
     pub(super) fn readable_materials(
         &self,
         asker: &Principal,
@@ -99,7 +99,7 @@ impl<'a> Scene<'a> {
         Ok(Page { items: self.all_of(ids)?, next_cursor })
     }
 
-    /// A page of the runs that somebody has submitted or may read all inputs of.
+    /// Lists the runs that the caller submitted or whose inputs the caller may all read.
     pub(super) fn readable_runs(&self, asker: &Principal, query: &PageQuery) -> Result<Page<Run>, PresentError> {
         let after = after::<Runs>(&[], query)?.map(|id| Runs::encode(&id));
         let mut places = Vec::new();
@@ -124,7 +124,7 @@ impl<'a> Scene<'a> {
         Ok(Page { items, next_cursor })
     }
 
-    /// A page of somebody's own batches.
+    /// Lists the caller's batches.
     pub(super) fn own_batches(
         &self,
         asker: &Principal,
@@ -142,7 +142,7 @@ impl<'a> Scene<'a> {
         Ok(Page { items, next_cursor })
     }
 
-    /// A page of the cases of somebody's teams, in the order of their making.
+    /// Lists the cases of the caller's teams, oldest first.
     pub(super) fn own_cases(&self, asker: &Principal, query: &PageQuery) -> Result<Page<Case>, PresentError> {
         let after = after::<Cases>(&[], query)?;
         let mut places = Vec::new();
@@ -166,7 +166,7 @@ impl<'a> Scene<'a> {
         self.walk::<InScope>(prefix, after, |(_, order), id| (order.clone(), id.clone()))
     }
 
-    /// A part of a table, entry by entry: nothing of it is held open between them.
+    /// Reads a range of a table one entry at a time, without holding an iterator open.
     fn walk<T: Table>(
         &self,
         prefix: Vec<u8>,
@@ -215,7 +215,7 @@ impl<'a> Scene<'a> {
     }
 }
 
-/// A page of those that are shown. Its cursor is that of the list of everything.
+/// Returns a page of the visible entries. The cursor is compatible with the unfiltered list.
 fn page_of_merged<I: FromStr>(
     places: Vec<Next<'_>>,
     query: &PageQuery,

@@ -1,4 +1,4 @@
-//! Materials as the API shows them, and where their bytes are.
+//! API representations of materials and their locations.
 
 use super::{
     PresentError, Scene,
@@ -19,18 +19,18 @@ use microtome_proto::{
 };
 
 impl Scene<'_> {
-    /// Whether a material is shown to nobody: a part of a file that is put together.
+    /// Returns whether a material is a partial upload, which is hidden from users.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn is_hidden(&self, id: &MaterialId) -> Result<bool, ViewError> {
         Ok(self.view.get_record::<Materials>(id)?.is_some_and(|record| record.is_partial()))
     }
 
-    /// A material, hidden or not; also a deleted one until its last copy is freed.
+    /// Returns a material, including a hidden one and a deleted one that still has replicas.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn material(&self, id: &MaterialId) -> Result<Option<Material>, ViewError> {
         let Some(record) = self.view.get_record::<Materials>(id)? else { return Ok(None) };
         let roster = self.roster_of([&record])?;
@@ -38,28 +38,28 @@ impl Scene<'_> {
         Ok(Some(present(id.clone(), record, owner, &roster)))
     }
 
-    /// Materials, the newest first.
+    /// Lists materials, newest first.
     ///
     /// # Errors
-    /// Where the state cannot be read or the query is not understood.
+    /// Fails if the state cannot be read or the query is invalid.
     pub fn materials(&self, query: &PageQuery) -> Result<Page<Material>, PresentError> {
         let (entries, next_cursor) = page::<MaterialsByAge>(self.view, query)?;
         Ok(Page { items: self.all_of(entries.into_iter().map(|(_, id)| id))?, next_cursor })
     }
 
-    /// Those of them that lie in a space.
+    /// Lists the materials in a space.
     ///
     /// # Errors
-    /// Where the state cannot be read or the query is not understood.
+    /// Fails if the state cannot be read or the query is invalid.
     pub fn materials_in(&self, space: &str, query: &PageQuery) -> Result<Page<Material>, PresentError> {
         let (entries, next_cursor) = page_within::<InSpace>(self.view, &keys::text(space), query)?;
         Ok(Page { items: self.all_of(entries.into_iter().map(|(_, id)| id))?, next_cursor })
     }
 
-    /// Those of them that somebody may read.
+    /// Lists the materials that the caller may read.
     ///
     /// # Errors
-    /// Where the state cannot be read or the query is not understood.
+    /// Fails if the state cannot be read or the query is invalid.
     pub fn materials_for(&self, asker: &Principal, query: &PageQuery) -> Result<Page<Material>, PresentError> {
         let is_walked = matches!(asker, Principal::Viewer(_)) || asker.is_administrator(self.view)?;
         if !is_walked && self.has_scopes()? {
@@ -73,10 +73,10 @@ impl Scene<'_> {
         Ok(Page { items: self.all_of(entries.into_iter().map(|(_, id)| id))?, next_cursor })
     }
 
-    /// Those that somebody may read whose metadata has all these values, in a space or anywhere.
+    /// Lists the readable materials that match all given metadata values, optionally within one space.
     ///
     /// # Errors
-    /// Where the state cannot be read or the query is not understood.
+    /// Fails if the state cannot be read or the query is invalid.
     pub fn materials_with(
         &self,
         asker: &Principal,
@@ -106,10 +106,10 @@ impl Scene<'_> {
         Ok(Page { items: self.all_of(entries.into_iter().filter_map(|(_, id)| id.parse().ok()))?, next_cursor })
     }
 
-    /// Those of a case.
+    /// Lists the materials of a case.
     ///
     /// # Errors
-    /// Where the state cannot be read or the query is not understood.
+    /// Fails if the state cannot be read or the query is invalid.
     pub fn materials_of_case(&self, case: &CaseId, query: &PageQuery) -> Result<Page<Material>, PresentError> {
         let (entries, next_cursor) = page_within::<InCase>(self.view, &keys::numbered(case.as_str()), query)?;
         Ok(Page { items: self.all_of(entries.into_iter().map(|(_, id)| id))?, next_cursor })
@@ -131,7 +131,7 @@ impl Scene<'_> {
         Ok(materials)
     }
 
-    /// An owner as people know them.
+    /// Returns an owner's display name.
     fn name_of(&self, owner: Option<&Owner>) -> Result<Option<String>, ViewError> {
         let Some(owner) = owner else { return Ok(None) };
         let user = match user_of(self.view, owner)? {
@@ -145,12 +145,12 @@ impl Scene<'_> {
         }))
     }
 
-    /// Where a material's bytes can be read just now: on nodes that answer, the least busy first. Where none of them
-    /// does, on those that were silent for a short while only: the reader may have more luck than the leader. Damaged
-    /// copies serve where there is no other. None for a material that is unknown or deleted.
+    /// Returns the nodes to read a material from, least busy first. If none is up, falls back to briefly unreachable
+    /// nodes, which the client may still reach. Damaged replicas are the last resort. `None` for an unknown or deleted
+    /// material.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn located(&self, id: &MaterialId) -> Result<Option<Located>, ViewError> {
         let record = self.view.get_record::<Materials>(id)?.filter(|record| !record.is_deleted());
         let Some(record) = record else { return Ok(None) };
@@ -180,10 +180,10 @@ impl Scene<'_> {
         }))
     }
 
-    /// The node that answers and has got furthest with a copy of its own: it serves what it has.
+    /// Returns the URL of the reachable node with the most advanced clone. It can serve the bytes received so far.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn arriving(&self, id: &MaterialId) -> Result<Option<String>, ViewError> {
         let record = self.view.get_record::<Materials>(id)?.filter(|record| !record.is_deleted());
         let Some(record) = record else { return Ok(None) };
@@ -209,7 +209,7 @@ fn present(id: MaterialId, record: MaterialRecord, owner: Option<String>, roster
     let state = if record.is_deleted() {
         MaterialState::Deleting
     } else if is_joining && !record.receiving().is_some_and(|replica| is_up(&replica.node)) {
-        // Its parts are acknowledged, and no node that answers has them together.
+        // The parts were acknowledged, but no reachable node is concatenating them.
         MaterialState::Unavailable
     } else if record.blake3.is_none() {
         MaterialState::Receiving

@@ -1,7 +1,7 @@
-//! What users see: materials, nodes and runs as the API shows them, from the books and the leader's eyes.
+//! Builds API responses from the cluster state and the leader's observations.
 //!
-//! Lists come a page at a time and cost a page's work. Their cursors are opaque: the last key shown, in hexadecimal, so
-//! that a page stays right while entries come and go.
+//! Lists are paginated and cost one page of work. A cursor is the last returned key in hexadecimal, opaque to clients,
+//! so it stays valid while entries are added and removed.
 
 mod accounts;
 mod balance;
@@ -25,15 +25,12 @@ use super::{
     view::View,
 };
 
-/// What is presented from. All times are of the observer's monotonic clock.
+/// Cluster state, heartbeat data and clock at one moment.
 #[derive(Clone, Copy)]
 pub struct Scene<'a> {
-    /// The books.
     pub view: &'a dyn View,
-    /// The leader's eyes.
     pub observed: &'a Observed,
-    /// Now.
+    /// The current time on the leader's monotonic clock.
     pub now_ms: u64,
-    /// How long silence may last.
     pub timing: &'a Timing,
 }

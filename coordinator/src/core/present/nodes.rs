@@ -1,4 +1,4 @@
-//! Nodes as the API shows them.
+//! API representation of nodes.
 
 use super::{PresentError, Scene, page::page};
 use crate::core::{
@@ -14,18 +14,18 @@ use microtome_proto::{
 };
 
 impl Scene<'_> {
-    /// A node; also one that was removed.
+    /// Returns a node, even if it was removed.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn node(&self, id: &NodeId) -> Result<Option<Node>, ViewError> {
         self.view.get_record::<Nodes>(id)?.map(|record| self.present_node(id.clone(), record)).transpose()
     }
 
-    /// All nodes ever registered, in that order.
+    /// Lists all nodes in order of registration.
     ///
     /// # Errors
-    /// Where the state cannot be read or the query is not understood.
+    /// Fails if the state cannot be read or the query is invalid.
     pub fn nodes(&self, query: &PageQuery) -> Result<Page<Node>, PresentError> {
         let (entries, next_cursor) = page::<Nodes>(self.view, query)?;
         let items = entries.into_iter().map(|(id, record)| self.present_node(id, record)).collect::<Result<_, _>>()?;
@@ -62,7 +62,7 @@ impl Scene<'_> {
         })
     }
 
-    /// What a draining node still has. Costs a look at the copies under way in the cluster, not at those that it holds.
+    /// Returns drain progress. Scans the cluster's clones in progress, not the node's replicas.
     fn drain(&self, id: &NodeId) -> Result<Drain, ViewError> {
         let totals = self.view.get_record::<Totals>(id)?.unwrap_or_default();
         let mut uploads = 0;

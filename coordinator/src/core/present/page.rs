@@ -1,4 +1,4 @@
-//! Any table as a list of pages.
+//! Pagination over any table.
 
 use crate::core::view::{Table, Typed, View, ViewError};
 use microtome_proto::{
@@ -8,13 +8,13 @@ use microtome_proto::{
 };
 use std::fmt::Write as _;
 
-/// Why there is no page.
+/// An error while listing.
 #[derive(Debug, thiserror::Error)]
 pub enum PresentError {
     /// The state cannot be read.
     #[error(transparent)]
     View(#[from] ViewError),
-    /// The limit or the cursor is not understood.
+    /// The limit or cursor is invalid.
     #[error("{0}")]
     Query(Box<Problem>),
 }
@@ -22,16 +22,16 @@ pub enum PresentError {
 /// A page's entries, and the next one's cursor.
 pub(super) type Entries<T> = (Vec<(<T as Table>::Key, <T as Table>::Record)>, Option<String>);
 
-/// Entries that one page is chosen from, at most: where hardly any of them is for the asker, a page may have few entries, and
-/// another behind it. Lists are walked where nearly all is theirs, see [`super::listing`].
+/// Maximum number of entries scanned per page. If few are visible to the caller, a page can be short and still have a
+/// successor. Callers who see few entries normally use the index, see [`super::listing`].
 pub(in crate::core) const LOOKS_MAX: usize = 2_000;
 
-/// A page of a table, in the order of its keys.
+/// Returns a page of a table in key order.
 pub(super) fn page<T: Table>(view: &dyn View, query: &PageQuery) -> Result<Entries<T>, PresentError> {
     page_within::<T>(view, &[], query)
 }
 
-/// The same of those entries whose encoded keys start with `prefix`.
+/// Returns a page of the entries whose encoded keys start with `prefix`.
 pub(super) fn page_within<T: Table>(
     view: &dyn View,
     prefix: &[u8],
@@ -40,7 +40,7 @@ pub(super) fn page_within<T: Table>(
     page_of::<T>(view, prefix, query, |_, _| Ok(true))
 }
 
-/// The same of those that are chosen.
+/// Like [`page_within`], with a filter.
 pub(super) fn page_of<T: Table>(
     view: &dyn View,
     prefix: &[u8],
@@ -63,16 +63,16 @@ pub(super) fn page_of<T: Table>(
     Ok((entries, None))
 }
 
-/// How many entries a page has.
+/// Validates the page size or returns the default.
 pub(super) fn limit(asked: Option<u32>) -> Result<usize, PresentError> {
     let limit = asked.unwrap_or(PAGE_ITEMS_DEFAULT);
     match (1..=PAGE_ITEMS_MAX).contains(&limit) {
         true => Ok(limit as usize),
-        false => Err(refused(format!("limit {limit}: a page has 1 to {PAGE_ITEMS_MAX} entries"))),
+        false => Err(refused(format!("limit {limit} is out of range: it must be 1 to {PAGE_ITEMS_MAX}"))),
     }
 }
 
-/// The key behind which the page starts: one of this list.
+/// Decodes the cursor and checks that it belongs to this list.
 pub(super) fn after<T: Table>(prefix: &[u8], query: &PageQuery) -> Result<Option<T::Key>, PresentError> {
     let Some(cursor) = &query.cursor else { return Ok(None) };
     let bytes = from_hex(cursor).filter(|bytes| bytes.starts_with(prefix));
@@ -85,7 +85,7 @@ pub(super) fn cursor_at<T: Table>(key: &T::Key) -> String {
 }
 
 pub(super) fn foreign() -> PresentError {
-    refused("the cursor is not one that this list gave out".to_owned())
+    refused("the cursor is not valid for this list".to_owned())
 }
 
 pub(super) fn refused(detail: String) -> PresentError {
@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hex_goes_there_and_back_and_refuses_the_rest() {
+    fn hex_round_trips_and_rejects_invalid_input() {
         assert_eq!(from_hex(&to_hex(&[0, 1, 0xab, 0xff])), Some(vec![0, 1, 0xab, 0xff]));
         for text in ["0", "0g", "é0", "0x12", " 1"] {
             assert_eq!(from_hex(text), None, "{text:?}");

@@ -1,4 +1,4 @@
-//! People as others find them, accounts that nobody uses, and invitations.
+//! User search, unused accounts and invitations.
 
 use super::{
     PresentError, Scene,
@@ -17,23 +17,23 @@ use microtome_proto::{
     page::{Page, PageQuery},
 };
 
-/// How long after the report an unused account is removed, where the operator wants that, in milliseconds.
+/// Delay between reporting an unused account and removing it, if removal is enabled.
 const REMOVED_AFTER_MS: u64 = 7 * 86_400_000;
 
-/// Accounts that nobody uses.
+/// Unused accounts that need action.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct UnusedAccounts {
-    /// Those that administrators were not told of yet, with their names and since when they are unused.
+    /// Not yet reported to administrators, each with its name and last activity.
     pub to_report: Vec<(UserId, String, Timestamp)>,
-    /// Those that they were told of a week ago and that are still unused. Administrators are left out.
+    /// Reported at least a week ago and still unused. Excludes administrators.
     pub to_remove: Vec<UserId>,
 }
 
 impl Scene<'_> {
-    /// The accounts that nobody has used for `after_ms` milliseconds.
+    /// Finds the accounts that have been unused for `after_ms`.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn unused_accounts(&self, now: Timestamp, after_ms: u64) -> Result<UnusedAccounts, ViewError> {
         let mut unused = UnusedAccounts::default();
         let Some(followed_since) = self.view.get_record::<Meta>(&())?.and_then(|meta| meta.activity_followed_since)
@@ -57,17 +57,17 @@ impl Scene<'_> {
         Ok(unused)
     }
 
-    /// People whose name, or name for display, has this text in it: those whose name begins with it first. Service accounts and
-    /// disabled users are left out.
+    /// Searches user names and display names for `text`, prefix matches first. Excludes service accounts and disabled
+    /// users.
     ///
     /// # Errors
-    /// Where the state cannot be read, or the text is too short or too long.
+    /// Fails if the state cannot be read or the text is too short or too long.
     pub fn find_people(&self, text: &str) -> Result<Vec<FoundUser>, PresentError> {
         let text = text.trim().to_lowercase();
         let chars = text.chars().count();
         if !(SEARCH_CHARS_MIN..=SEARCH_CHARS_MAX).contains(&chars) {
             let detail =
-                format!("'q' has {chars} characters: write {SEARCH_CHARS_MIN} to {SEARCH_CHARS_MAX} of a name");
+                format!("'q' has {chars} characters: it must have {SEARCH_CHARS_MIN} to {SEARCH_CHARS_MAX}");
             return Err(refused(detail));
         }
         let mut found = Vec::new();
@@ -83,10 +83,10 @@ impl Scene<'_> {
         Ok(found.into_iter().take(SEARCH_RESULTS_MAX).map(|(.., user)| user).collect())
     }
 
-    /// Users that were not active since a time, in the order of their making.
+    /// Lists the users with no activity after `before`, oldest first.
     ///
     /// # Errors
-    /// Where the state cannot be read or the query is not understood.
+    /// Fails if the state cannot be read or the query is invalid.
     pub fn unused_users(&self, before: Timestamp, query: &PageQuery) -> Result<Page<User>, PresentError> {
         let followed_since = self.view.get_record::<Meta>(&())?.and_then(|meta| meta.activity_followed_since);
         let is_shown = |_: &UserId, user: &UserRecord| {
@@ -96,10 +96,10 @@ impl Scene<'_> {
         Ok(Page { items: entries.into_iter().map(|(id, record)| present_user(id, record)).collect(), next_cursor })
     }
 
-    /// Whom a text names, by user name or e-mail address.
+    /// Finds users by name or e-mail address.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn users_called(&self, text: &str) -> Result<Vec<(UserId, UserRecord)>, ViewError> {
         let mut users = self.users_with_email(text)?;
         if let Some(id) = self.view.get_record::<UsersByName>(&text.to_lowercase())?
@@ -110,10 +110,10 @@ impl Scene<'_> {
         Ok(users)
     }
 
-    /// The users with an e-mail address.
+    /// Finds users by e-mail address.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn users_with_email(&self, email: &str) -> Result<Vec<(UserId, UserRecord)>, ViewError> {
         let mut users = Vec::new();
         for key in self.view.scan_keys::<UsersByEmail>(&keys::text(&email.to_lowercase()), None) {
@@ -123,10 +123,10 @@ impl Scene<'_> {
         Ok(users)
     }
 
-    /// Whether somebody may invite others: who administers a team, or the cluster.
+    /// Returns whether the caller administers a team or the cluster, and so may invite users.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn may_invite(&self, asker: &Principal) -> Result<bool, ViewError> {
         let heads = match asker.user() {
             Some(user) => self.memberships(user)?.iter().any(|team| team.role == TeamRole::Administrator),
@@ -135,19 +135,19 @@ impl Scene<'_> {
         Ok(heads || asker.is_administrator(self.view)?)
     }
 
-    /// An invitation that was not accepted yet.
+    /// Returns an open invitation.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn invitation(&self, id: &InvitationId) -> Result<Option<Invitation>, ViewError> {
         let record = self.view.get_record::<Invitations>(id)?;
         record.map(|record| self.present_invitation(id.clone(), record)).transpose()
     }
 
-    /// The invitations that somebody may take back: those of the teams that they administer; of one team where it is named.
+    /// Lists the invitations that the caller may revoke, optionally for one team.
     ///
     /// # Errors
-    /// As [`Scene::unused_users`].
+    /// See [`Self::unused_users`].
     pub fn invitations(
         &self,
         asker: &Principal,
@@ -166,10 +166,10 @@ impl Scene<'_> {
         Ok(Page { items, next_cursor })
     }
 
-    /// Whether somebody may invite to a team, or to the cluster alone, and take such invitations back.
+    /// Returns whether the caller may create and revoke invitations to a team, or to the cluster if `team` is `None`.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn may_take_back(&self, asker: &Principal, team: Option<&TeamId>) -> Result<bool, ViewError> {
         match team {
             Some(team) => Ok(asker.role_in(self.view, team)? == Some(TeamRole::Administrator)),

@@ -1,4 +1,4 @@
-//! Runs as the API shows them.
+//! API representation of runs.
 
 use super::{PresentError, Scene, page::page_of};
 use crate::core::{
@@ -14,18 +14,18 @@ use microtome_proto::{
 };
 
 impl Scene<'_> {
-    /// A run.
+    /// Returns a run.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn run(&self, id: &RunId) -> Result<Option<Run>, ViewError> {
         self.view.get_record::<Runs>(id)?.map(|record| self.present_run(id.clone(), record)).transpose()
     }
 
-    /// Runs, the newest first, parts of others left out: those that somebody has submitted or may read all inputs of.
+    /// Lists the runs that the caller submitted or whose inputs the caller may all read, newest first. Omits shards.
     ///
     /// # Errors
-    /// Where the state cannot be read or the query is not understood.
+    /// Fails if the state cannot be read or the query is invalid.
     pub fn runs(&self, asker: &Principal, query: &PageQuery) -> Result<Page<Run>, PresentError> {
         let everything = asker.is_administrator(self.view)?;
         if !everything && self.has_scopes()? {
@@ -81,7 +81,7 @@ impl Scene<'_> {
         })
     }
 
-    /// What the node that carries a run out last said of it.
+    /// Returns the latest heartbeat data for the current attempt.
     fn beat_of(&self, id: &RunId, record: &RunRecord) -> Option<&RunBeat> {
         if record.state.is_final() {
             return None;
@@ -90,7 +90,7 @@ impl Scene<'_> {
         (beat.attempt == record.attempt).then_some(beat)
     }
 
-    /// How far a run is that is parted among nodes.
+    /// Returns the average progress of a split run's shards.
     fn progress_of_parts(&self, whole: &RunRecord) -> Result<Progress, ViewError> {
         let mut sum = 0.0;
         for part in whole.parts() {
@@ -109,10 +109,10 @@ impl Scene<'_> {
         for input in &record.inputs {
             let material = self.view.get_record::<Materials>(input)?;
             if material.is_none_or(|material| material.blake3.is_none()) {
-                return Ok(format!("waits for input {input}, which is still arriving"));
+                return Ok(format!("waiting for input {input}, which is still being uploaded"));
             }
         }
-        let waits = "waits for a free slot on a node that holds its inputs";
+        let waits = "waiting for a free slot on a node that holds its inputs";
         Ok(match &record.reason {
             Some(reason) => format!("{waits}; attempt {} ended: {reason}", record.attempts),
             None => waits.to_owned(),

@@ -1,4 +1,4 @@
-//! Spaces as the API shows them, and the files under their keys.
+//! API representations of spaces and their files.
 
 use super::{PresentError, Scene, page};
 use crate::core::{
@@ -14,14 +14,14 @@ use microtome_proto::{
     space::{DescribeSpace, FilesQuery, Space, SpaceFile, SpaceFiles},
 };
 
-/// Spaces that one page is chosen from, at most: there are far fewer than materials.
+/// Maximum number of spaces scanned per page. There are far fewer spaces than materials.
 const SPACES_MAX: usize = 20_000;
 
 impl Scene<'_> {
-    /// A space, for somebody with these rights in it; none where nobody has described it and nothing lies in it.
+    /// Returns a space as visible with `rights`. `None` if it is empty and was never configured.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn space(&self, name: &str, rights: SpaceRights) -> Result<Option<Space>, ViewError> {
         let key = name.to_owned();
         let held = self.view.get_record::<SpaceTotals>(&key)?;
@@ -43,10 +43,10 @@ impl Scene<'_> {
         Ok(Some(Space { name: key, description, created_at, materials, bytes }))
     }
 
-    /// The spaces in which somebody may do something, by name: those that were described, and those that something lies in.
+    /// Lists by name the configured or non-empty spaces in which the caller has any permission.
     ///
     /// # Errors
-    /// Where the state cannot be read or the query is not understood.
+    /// Fails if the state cannot be read or the query is invalid.
     pub fn spaces_for(&self, asker: &Principal, query: &PageQuery) -> Result<Page<Space>, PresentError> {
         let (limit, after) = (page::limit(query.limit)?, page::after::<Spaces>(&[], query)?);
         let mut described = self.view.scan_keys::<Spaces>(&[], after.as_ref()).peekable();
@@ -78,34 +78,34 @@ impl Scene<'_> {
         }
     }
 
-    /// The material under a key of a space.
+    /// Returns the material stored under a key.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn under_key(&self, space: &str, key: &str) -> Result<Option<(MaterialId, MaterialRecord)>, ViewError> {
         let Some(id) = self.view.get_record::<Keys>(&(space.to_owned(), key.to_owned()))? else { return Ok(None) };
         Ok(self.view.get_record::<Materials>(&id)?.map(|record| (id, record)))
     }
 
-    /// The files of a space in the order of their keys. What has a beginning up to the delimiter in common is one entry,
-    /// and costs one look, however much it is.
+    /// Lists the files of a space in key order. Keys with a common prefix up to the delimiter form one entry, which
+    /// costs one lookup.
     ///
     /// # Errors
-    /// Where the state cannot be read or the query is not understood.
+    /// Fails if the state cannot be read or the query is invalid.
     pub fn files(&self, space: &str, query: &FilesQuery) -> Result<SpaceFiles, PresentError> {
         let limit = page::limit(query.limit)?;
         let prefix = query.prefix.as_deref().unwrap_or_default();
         if prefix.len() > FILE_KEY_LEN_MAX {
-            return Err(page::refused(format!("prefix has {} bytes: a key has {FILE_KEY_LEN_MAX}", prefix.len())));
+            return Err(page::refused(format!("prefix has {} bytes: the maximum is {FILE_KEY_LEN_MAX}", prefix.len())));
         }
         let divides = match query.delimiter.as_deref() {
             None | Some("") => false,
             Some("/") => true,
-            Some(other) => return Err(page::refused(format!("delimiter is '{other}': it can be '/' only"))),
+            Some(other) => return Err(page::refused(format!("delimiter is '{other}': only '/' is supported"))),
         };
         let stored = |rest: &[u8]| [&[Keys::TAG], keys::text(space).as_slice(), rest].concat();
         let within = stored(prefix.as_bytes());
-        // The end of the last entry: a key as it is stored, or what follows all keys with a beginning.
+        // Position after the last entry: an encoded key, or the upper limit of a common prefix.
         let mut end =
             query.cursor.as_deref().map(|cursor| page::from_hex(cursor).ok_or_else(page::foreign)).transpose()?;
         let mut files = SpaceFiles::default();
@@ -121,7 +121,7 @@ impl Scene<'_> {
             let common = key.get(prefix.len()..).and_then(|rest| rest.find('/')).filter(|_| divides);
             if let Some(at) = common {
                 let common = key[..=prefix.len() + at].to_owned();
-                // No text has this byte in it.
+                // 0xff never occurs in UTF-8.
                 end = Some([common.as_bytes(), &[0xff]].concat());
                 files.prefixes.push(common);
                 continue;

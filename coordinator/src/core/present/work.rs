@@ -1,4 +1,4 @@
-//! Pipelines, batches and schedules as the API shows them.
+//! API representations of pipelines, batches and schedules.
 
 use super::{PresentError, Scene, page::page_of};
 use crate::core::{
@@ -18,10 +18,10 @@ use microtome_proto::{
 };
 
 impl Scene<'_> {
-    /// All pipelines: those of the program first.
+    /// Lists all pipelines, built-in ones first.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn pipelines(&self) -> Result<Vec<Pipeline>, ViewError> {
         let mut all: Vec<_> = BUILT_IN.iter().map(|(name, description)| built_in(name, description)).collect();
         for entry in self.view.scan_records::<Pipelines>(&[], None) {
@@ -68,10 +68,10 @@ impl Scene<'_> {
         })
     }
 
-    /// A batch.
+    /// Returns a batch, including its failures.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn batch(&self, id: &BatchId) -> Result<Option<Batch>, ViewError> {
         let Some(record) = self.view.get_record::<Batches>(id)? else { return Ok(None) };
         let mut batch = present_batch(id.clone(), record);
@@ -81,7 +81,7 @@ impl Scene<'_> {
         Ok(Some(batch))
     }
 
-    /// The first runs that failed, and why one did that works on no material.
+    /// Returns the first failed runs, and the failure reason of a run without inputs.
     fn failures(&self, id: &BatchId) -> Result<(Vec<BatchFailure>, Option<String>), ViewError> {
         let (mut failures, mut reason) = (Vec::new(), None);
         for entry in self.view.scan_keys::<InBatch>(&keys::numbered(id.as_str()), None) {
@@ -103,10 +103,10 @@ impl Scene<'_> {
         Ok((failures, reason))
     }
 
-    /// Batches, the newest first: an administrator's all, others' their own. The runs that failed are not named.
+    /// Lists batches without their failures, newest first. Administrators see all, others their own.
     ///
     /// # Errors
-    /// Where the state cannot be read or the query is not understood.
+    /// Fails if the state cannot be read or the query is invalid.
     pub fn batches(&self, asker: &Principal, query: &PageQuery) -> Result<Page<Batch>, PresentError> {
         let everything = asker.is_administrator(self.view)?;
         if !everything && self.has_scopes()? {
@@ -120,10 +120,10 @@ impl Scene<'_> {
         Ok(Page { items, next_cursor })
     }
 
-    /// The runs of a batch, the oldest first; also those of earlier ones that left it nothing to do.
+    /// Lists the runs of a batch, oldest first, including previous runs whose results it reused.
     ///
     /// # Errors
-    /// Where the state cannot be read or the query is not understood.
+    /// Fails if the state cannot be read or the query is invalid.
     pub fn runs_of(&self, batch: &BatchId, query: &PageQuery) -> Result<Page<Run>, PresentError> {
         let prefix = keys::numbered(batch.as_str());
         let (entries, next_cursor) = page_of::<InBatch>(self.view, &prefix, query, |_, ()| Ok(true))?;
@@ -134,10 +134,10 @@ impl Scene<'_> {
         Ok(Page { items, next_cursor })
     }
 
-    /// Schedules, the oldest first: an administrator's all, others' their own.
+    /// Lists schedules, oldest first. Administrators see all, others their own.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn schedules(&self, asker: &Principal) -> Result<Vec<Schedule>, ViewError> {
         let everything = asker.is_administrator(self.view)?;
         let mut all = Vec::new();
@@ -150,10 +150,10 @@ impl Scene<'_> {
         Ok(all)
     }
 
-    /// A schedule.
+    /// Returns a schedule.
     ///
     /// # Errors
-    /// Where the state cannot be read.
+    /// Fails if the state cannot be read.
     pub fn schedule(&self, id: &ScheduleId) -> Result<Option<Schedule>, ViewError> {
         Ok(self.view.get_record::<Schedules>(id)?.map(|record| present_schedule(id.clone(), record)))
     }

@@ -1,4 +1,4 @@
-//! Batches of runs, the schedules that begin them, and messages about what has ended.
+//! Tables for batches, schedules and notifications.
 
 use super::is_default;
 use crate::core::{keys, view::Table};
@@ -10,32 +10,29 @@ use microtome_proto::{
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
 
-/// A batch. Which runs belong to it [`InBatch`] tells.
+/// A batch. Its runs are in [`RunsByBatch`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct BatchRecord {
-    /// The user's name for it.
+    /// Name chosen by the user.
     pub name: String,
-    /// The pipeline.
     pub pipeline: String,
-    /// Its parameters.
     pub parameters: serde_json::Value,
-    /// Who submitted it, where it was no administrator.
+    /// The submitter. `None` for an administrator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
-    /// Where it stands.
     pub state: BatchState,
-    /// What became of its runs.
+    /// Number of runs by outcome.
     pub runs: Tally,
-    /// Who is told when all has ended.
+    /// Recipients to notify when the batch finishes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notify: Vec<String>,
-    /// Whether they are told only where a run has failed.
+    /// Notify only if a run failed.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub notify_failures_only: bool,
-    /// The schedule that began it.
+    /// The schedule that started it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub schedule: Option<ScheduleId>,
-    /// A hash of what was asked for.
+    /// Hash of the request.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub asked: String,
     /// The `Idempotency-Key` that it was submitted with.
@@ -43,45 +40,43 @@ pub struct BatchRecord {
     pub request: Option<String>,
     /// When it was submitted.
     pub created_at: Timestamp,
-    /// When all had ended.
+    /// When its last run finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ended_at: Option<Timestamp>,
 }
 
-/// A schedule.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct ScheduleRecord {
-    /// What was asked for.
+    /// The request that created the schedule.
     pub wanted: CreateSchedule,
-    /// Who made it, where it was no administrator: what it begins is theirs.
+    /// The creator, who also owns its batches. `None` for an administrator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
-    /// Whether it begins nothing by itself.
+    /// A disabled schedule does not fire automatically.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub disabled: bool,
-    /// When it does next; none where its calendar has no such time any more.
+    /// The next occurrence, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_at: Option<Timestamp>,
-    /// Whether it is to begin when its last batch has ended.
+    /// Whether it fires as soon as its current batch finishes.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub queued: bool,
-    /// How often what it waits for has happened: arrivals of files, or ends of another schedule's batches.
+    /// Number of trigger events so far: new files, or finished batches of another schedule.
     #[serde(default, skip_serializing_if = "is_default")]
     pub triggers: u64,
-    /// The last batch that it began.
+    /// The most recent batch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_batch: Option<BatchId>,
-    /// Why nothing was begun the last time.
+    /// Why the last occurrence started no batch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// The `Idempotency-Key` that it was made with.
+    /// The `Idempotency-Key` that it was created with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<String>,
-    /// When it was made.
     pub created_at: Timestamp,
 }
 
-/// What a schedule can wait for beside a time.
+/// An event that fires a schedule.
 #[derive(Debug, Clone, Copy)]
 pub enum Trigger<'a> {
     /// A file arrives in a space.
@@ -91,7 +86,7 @@ pub enum Trigger<'a> {
 }
 
 impl Trigger<'_> {
-    /// The beginning of the keys of its schedules in [`TriggeredSchedules`].
+    /// Returns the key prefix in [`TriggeredSchedules`].
     pub fn text(self) -> String {
         match self {
             Self::ArrivalIn(space) => format!("arrival in {space}"),
@@ -101,7 +96,7 @@ impl Trigger<'_> {
 }
 
 impl ScheduleRecord {
-    /// What it waits for, where that is no time.
+    /// Returns the triggering event, or `None` for a cron schedule.
     pub fn trigger(&self) -> Option<Trigger<'_>> {
         match (&self.wanted.after, &self.wanted.batch.space) {
             (Some(schedule), _) => Some(Trigger::EndOf(schedule)),
@@ -111,7 +106,7 @@ impl ScheduleRecord {
     }
 }
 
-/// What a message is about.
+/// The subject of a notification.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "about", content = "id", rename_all = "snake_case")]
 pub enum Subject {
@@ -119,41 +114,38 @@ pub enum Subject {
     Run(RunId),
     /// A batch has ended.
     Batch(BatchId),
-    /// What became of a file is told to its sender.
+    /// An upload completed or was rejected.
     File {
-        /// Its name.
         name: String,
         /// Its length in bytes.
         size: u64,
-        /// Why the cluster's check refused it, where it did.
+        /// The reason, if the upload check rejected it.
         refused: Option<String>,
     },
-    /// Files that belong together have all arrived.
+    /// A group of files has been uploaded.
     Arrival {
-        /// Their space.
         space: String,
-        /// How their keys begin.
+        /// Common key prefix.
         prefix: String,
-        /// How many there are.
+        /// Number of files.
         files: u64,
-        /// Their bytes.
+        /// Total size.
         bytes: u64,
-        /// The page that shows them.
+        /// URL of the page that lists them.
         address: String,
     },
 }
 
-/// A message that is to be sent.
+/// A queued notification.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MessageRecord {
-    /// To whom.
+    /// The recipient.
     pub to: String,
-    /// About what.
     pub subject: Subject,
-    /// How often it was tried.
+    /// Number of delivery attempts.
     #[serde(default, skip_serializing_if = "is_default")]
     pub tries: u32,
-    /// Not before this.
+    /// Earliest time of the next attempt.
     pub due_at: Timestamp,
 }
 
@@ -163,21 +155,21 @@ table!(
     |id| keys::newest_numbered(id.as_str()), |bytes| keys::take_newest_numbered(bytes)
 );
 table!(
-    /// The runs of a batch; also those of earlier ones that left it nothing to do.
+    /// The runs of a batch, including previous runs whose results it reused.
     InBatch, b'b', (BatchId, RunId) => (),
     |key| [keys::numbered(key.0.as_str()), keys::run(&key.1)].concat(), |bytes| keys::take_ids(bytes)
 );
 table!(
-    /// What batches have done, or do: the latest run that was to do it.
+    /// The latest batch run for each deduplication key.
     Deeds, b'D', String => RunId, |deed| deed.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok()
 );
 table!(
-    /// All schedules, in the order in which they were made.
+    /// All schedules, oldest first.
     Schedules, b'F', ScheduleId => ScheduleRecord,
     |id| keys::numbered(id.as_str()), |bytes| keys::whole(keys::take_id(bytes))
 );
 table!(
-    /// Index: schedules that begin something by themselves, the next one first.
+    /// Index: enabled schedules by due time.
     DueSchedules, b'f', (Timestamp, ScheduleId) => (),
     |key| [keys::time(key.0), keys::numbered(key.1.as_str())].concat(),
     |bytes| {
@@ -186,7 +178,7 @@ table!(
     }
 );
 table!(
-    /// Index: schedules by what they wait for, where that is no time.
+    /// Index: event-triggered schedules by trigger.
     TriggeredSchedules, b'l', (String, ScheduleId) => (),
     |key| [keys::text(&key.0), keys::numbered(key.1.as_str())].concat(),
     |bytes| {
@@ -195,7 +187,7 @@ table!(
     }
 );
 table!(
-    /// Messages that are to be sent, the oldest first.
+    /// Queued notifications, oldest first.
     Messages, b'M', u64 => MessageRecord,
     |number| number.to_be_bytes().to_vec(), |bytes| bytes.try_into().ok().map(u64::from_be_bytes)
 );

@@ -1,11 +1,11 @@
-//! Materials that were deleted: remembered so that nodes free copies that come back later, and only those.
+//! Tombstones of deleted materials. A replica that reappears is deleted only if it matches one.
 
 use super::MaterialRecord;
 use crate::core::{keys, view::Table};
 use microtome_proto::{Generation, MaterialId, Timestamp};
 use serde::{Deserialize, Serialize};
 
-/// How long a deleted material is remembered. A copy that comes back later than that is kept and listed as unknown.
+/// How long a tombstone is kept. A replica that reappears later is kept and listed as unknown.
 pub const DELETED_KEPT_MS: u64 = 180 * 86_400_000;
 
 /// A deleted material.
@@ -13,27 +13,27 @@ pub const DELETED_KEPT_MS: u64 = 180 * 86_400_000;
 pub struct DeletedRecord {
     /// When it was deleted.
     pub deleted_at: Timestamp,
-    /// Its hash, where it was known.
+    /// The hash, if it was known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub blake3: Option<String>,
-    /// The latest assignment of a copy of it.
+    /// The highest generation of its replicas.
     pub generation: Generation,
 }
 
 impl DeletedRecord {
-    /// What is remembered of a material that is deleted at a time.
+    /// Creates the tombstone for a material.
     pub(crate) fn new(deleted_at: Timestamp, record: &MaterialRecord) -> Self {
         let generations = record.replicas.iter().map(|replica| replica.generation);
         Self {
             deleted_at,
-            // One that was only announced is left out: all of the file may have arrived after this state was copied.
+            // Ignore the expected hash: the upload may have completed after this state was backed up.
             blake3: record.blake3.clone(),
             generation: generations.max().unwrap_or(Generation(0)),
         }
     }
 
-    /// Whether a copy is one of this very material. Without a hash the id has to be one that is never issued twice, and the
-    /// copy no newer than the last that was assigned.
+    /// Returns whether a replica belongs to this exact material. Without a hash, the id must be random, and thus never
+    /// reused, and the replica no newer than the last assignment.
     pub fn covers(&self, id: &MaterialId, blake3: &str, generation: Generation) -> bool {
         match &self.blake3 {
             Some(deleted) => deleted == blake3,
@@ -41,7 +41,8 @@ impl DeletedRecord {
         }
     }
 
-    /// Whether a copy that this does not [cover](Self::covers) is another material's. Otherwise it is newer than this state.
+    /// Returns whether a replica that is not [covered](Self::covers) belongs to another material. Otherwise it is newer
+    /// than this state.
     pub fn is_of_another(&self, id: &MaterialId) -> bool {
         self.blake3.is_some() || !id.is_random()
     }

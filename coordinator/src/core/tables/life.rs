@@ -1,39 +1,39 @@
-//! When materials end.
+//! Expiry times of materials.
 
 use super::MaterialRecord;
 use crate::core::{keys, view::Table};
 use microtome_proto::{MaterialId, Timestamp};
 
-/// How exactly the books know when a material was read last: to a tenth of its idle time, within these bounds. So often
-/// at most are they written to for a reader's sake.
+/// Minimum and maximum resolution of the recorded last read, which is otherwise a tenth of the idle timeout. Reads
+/// cause at most one write per interval.
 const GRAIN_MS: (u64, u64) = (1_000, 3_600_000);
 
 impl MaterialRecord {
-    /// When it is to be looked whether it ends; never, where this is none. An upload under way ends by age alone: while
-    /// bytes come it is in use, and when none come its node ends it. A pipeline's package ends with that.
+    /// Returns when to check the material for expiry, or `None` for never. An upload in progress expires only by date,
+    /// because its node aborts it if it stalls. A pipeline package never expires.
     pub fn ends_at(&self) -> Option<Timestamp> {
         let ends = [self.terms.expires_at, self.idle_ends_at()];
         ends.into_iter().flatten().min().filter(|_| !self.is_deleted() && self.package_of.is_none())
     }
 
-    /// When it ends unless somebody reads it: never earlier than its idle time after the last read that the books
-    /// [cover](Self::covers).
+    /// Returns when the material expires unless it is read. This is at least the idle timeout after the last
+    /// [covered](Self::covers) read.
     pub fn idle_ends_at(&self) -> Option<Timestamp> {
         let used_at = self.used_at.filter(|_| self.blake3.is_some())?;
         Some(used_at.plus_millis(self.idle_ms()?).plus_millis(self.grain_ms()?))
     }
 
-    /// Whether a read at this time need not be written: what the books know keeps the material for all of its idle time
-    /// from then on, or it does not end by that at all.
+    /// Returns whether a read need not be recorded: the deadline is already a full idle timeout after it, or there is
+    /// no idle timeout.
     pub fn covers(&self, read_at: Timestamp) -> bool {
         match (self.grain_ms(), self.used_at) {
             (Some(grain_ms), Some(used_at)) => read_at <= used_at.plus_millis(grain_ms),
-            // Arriving is a use, too, and is written when it has.
+            // Completing the upload records the first use.
             _ => true,
         }
     }
 
-    /// Its idle time in milliseconds.
+    /// Returns the idle timeout in milliseconds.
     pub fn idle_ms(&self) -> Option<u64> {
         self.terms.idle_s.map(|seconds| seconds.saturating_mul(1_000))
     }
@@ -44,7 +44,7 @@ impl MaterialRecord {
 }
 
 table!(
-    /// Index: materials by the time at which it is to be looked whether they end.
+    /// Index: materials by the time of their expiry check.
     Ends, b'E', (Timestamp, MaterialId) => (),
     |key| [keys::time(key.0), keys::material(&key.1)].concat(),
     |bytes| {

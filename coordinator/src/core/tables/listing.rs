@@ -1,4 +1,4 @@
-//! What people find in lists among much that they may not see.
+//! An index for listing the records that a caller may see without scanning all others.
 
 use super::owner_text;
 use crate::core::{keys, view::Table};
@@ -6,40 +6,40 @@ use microtome_proto::{BatchId, MaterialId, RunId, TeamId, material::Owner, space
 use serde::{Deserialize, Serialize};
 use unicode_normalization::UnicodeNormalization as _;
 
-/// Whose things a list has, or of what place.
+/// A subset of records that can be listed.
 #[derive(Debug, Clone, Copy)]
 pub enum Scope<'a> {
-    /// The materials of an owner, wherever they lie, but for those that belong to a case.
+    /// The materials of an owner in any space, except those in a case.
     MaterialsOf(&'a Owner),
     /// The materials of all cases of a team.
     MaterialsOfTeam(&'a TeamId),
     /// The materials whose metadata has this value under this key, deleted ones left out.
     MaterialsWith(&'a str, &'a str),
-    /// The runs that somebody submitted.
+    /// The runs submitted by an owner.
     RunsOf(&'a Owner),
     /// The runs whose first input is this one.
     RunsOn(&'a MaterialId),
-    /// The runs whose first input is somebody's.
+    /// The runs whose first input belongs to an owner.
     RunsOnMaterialsOf(&'a Owner),
-    /// The runs whose first input lies in a space.
+    /// The runs whose first input is in a space.
     RunsInSpace(&'a str),
     /// The runs whose first input belongs to a case of a team.
     RunsOfTeam(&'a TeamId),
-    /// The batches that somebody submitted.
+    /// The batches submitted by an owner.
     BatchesOf(&'a Owner),
-    /// The spaces that have somebody, or a team, as a member.
+    /// The spaces of which a user or team is a member.
     SpacesOf(&'a Member),
     /// The spaces whose visibility is not private.
     SpacesOfAll,
 }
 
 impl Scope<'_> {
-    /// The beginning of its entries' keys.
+    /// Returns the key prefix of the scope's entries.
     pub fn text(self) -> String {
         match self {
             Self::MaterialsOf(owner) => format!("materials of {}", owner_text(owner)),
             Self::MaterialsOfTeam(team) => format!("materials of team {team}"),
-            // JSON escapes the zero at which a key's text would end.
+            // JSON escapes zero bytes, which would terminate the key.
             Self::MaterialsWith(key, value) => {
                 let value: String = value.nfc().collect();
                 format!("materials with {}", serde_json::Value::from(vec![key, value.as_str()]))
@@ -56,7 +56,7 @@ impl Scope<'_> {
     }
 }
 
-/// How much of [`InScope`] is built from the records that are older than the index.
+/// Progress of backfilling [`InScope`] with records that predate it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ScopesBuilt {
@@ -68,7 +68,7 @@ pub enum ScopesBuilt {
     Batches(Option<BatchId>),
     /// All materials, runs and batches, and the spaces up to this one.
     Spaces(Option<String>),
-    /// All of it: lists are read from the index.
+    /// Complete. Lists are read from the index.
     Everything,
 }
 
@@ -79,8 +79,8 @@ impl Default for ScopesBuilt {
 }
 
 table!(
-    /// Index: materials, runs, batches and spaces by [`Scope`], each in the order of its own list. Kept since all coordinators
-    /// speak [`microtome_proto::protocol::RECOVERY`].
+    /// Index: materials, runs, batches and spaces by [`ListScope`], in listing order. Maintained from protocol version
+    /// [`microtome_proto::protocol::RECOVERY`] on.
     InScope, b'>', (String, Vec<u8>) => String,
     |key| [keys::text(&key.0), key.1.clone()].concat(),
     |bytes| keys::take_text(bytes).map(|(scope, order)| (scope, order.to_vec()))

@@ -1,17 +1,16 @@
-//! Pipelines that come as packages.
+//! Pipelines installed from packages.
 
 use crate::core::{keys, view::Table};
 use microtome_proto::{MaterialId, PipelineId, RunId, Timestamp, pipeline::Installed};
 use serde::{Deserialize, Serialize};
 
-/// An installed pipeline, or one on its way. How far that is its run tells.
+/// A pipeline that is installed or being installed. Its run shows the progress.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct PipelineRecord {
-    /// Its package.
     pub package: MaterialId,
     /// The run that examines the package.
     pub run: RunId,
-    /// What was found in it, once it has been.
+    /// The package's contents, set once installation succeeds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub installed: Option<Installed>,
     /// The `Idempotency-Key` that it was submitted with.
@@ -22,7 +21,7 @@ pub struct PipelineRecord {
 }
 
 table!(
-    /// All of them, in the order in which they were submitted.
+    /// All packaged pipelines, oldest first.
     Pipelines, b'L', PipelineId => PipelineRecord,
     |id| keys::numbered(id.as_str()), |bytes| keys::whole(keys::take_id(bytes))
 );

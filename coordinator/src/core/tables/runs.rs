@@ -1,4 +1,4 @@
-//! Runs, and which of them wait where.
+//! Tables for runs and their queues.
 
 use super::is_default;
 use crate::core::{keys, view::Table};
@@ -11,32 +11,32 @@ use microtome_proto::{
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
 
-/// How a run is carried out, beyond what there was before [`microtome_proto::protocol::PIPELINES`].
+/// Run options, introduced with [`microtome_proto::protocol::PIPELINES`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Manner {
-    /// How urgent it is.
+    /// Higher priorities run first.
     #[serde(skip_serializing_if = "is_default")]
     pub priority: i8,
-    /// The installed pipeline that it is a run of; none of those that are part of the program.
+    /// The installed pipeline. `None` for a built-in one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub package: Option<PipelineId>,
-    /// What it reads as databases.
+    /// The database files that the run reads.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub databases: Vec<DatabaseFile>,
-    /// Among how many nodes it may be parted; up to 1 for none.
+    /// Maximum number of shards. 0 and 1 disable splitting.
     #[serde(skip_serializing_if = "is_default")]
     pub parts_max: u32,
-    /// Who is told when it has ended.
+    /// Recipients to notify when the run finishes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notify: Vec<String>,
     /// The batch that it belongs to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub batch: Option<BatchId>,
-    /// What it does, told apart from all else: a batch does nothing twice.
+    /// Identifies the computation, so that batches do not repeat it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deed: Option<String>,
-    /// Where the files that it makes go; none where they lie beside what they were made of.
+    /// Destination of the outputs. `None` stores them with the inputs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub to: Option<Destination>,
     /// Set if the pipeline takes a folder.
@@ -44,73 +44,65 @@ pub struct Manner {
     pub input_folder: Option<Box<InputFolder>>,
 }
 
-/// What a run has to do with others that share a slide.
+/// A run's role when a slide is processed on several nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "is", rename_all = "snake_case")]
 pub enum Parting {
-    /// It waits for its parts, and joins then what they have made.
+    /// A split run, which waits for its shards and then merges their outputs.
     Whole {
-        /// A run for each share, in order.
+        /// One run per shard, in order.
         parts: Vec<RunId>,
     },
-    /// It works on a share. It is listed nowhere, and ends with the whole.
+    /// A shard. It is not listed, and ends when its parent does.
     Part {
-        /// The run that it is a part of.
+        /// The parent run.
         of: RunId,
-        /// Its share.
         share: Share,
     },
 }
 
-/// A run.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct RunRecord {
-    /// The pipeline.
     pub pipeline: String,
-    /// The user's name for it.
+    /// Name chosen by the user.
     pub name: String,
-    /// Its inputs.
     pub inputs: Vec<MaterialId>,
-    /// Its parameters.
     pub parameters: serde_json::Value,
-    /// Who submitted it, where it was no administrator.
+    /// The submitter. `None` for an administrator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
-    /// How it is carried out.
     #[serde(default, skip_serializing_if = "is_default")]
     pub manner: Manner,
-    /// Whether it is parted among nodes, or a part.
+    /// Set for split runs and their shards.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parting: Option<Parting>,
-    /// Where it stands.
     pub state: RunState,
-    /// Of one that was halted while a node had it: whether its program had started.
+    /// For a run paused on a node, whether its program had started.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub held_running: bool,
-    /// The node of the present or last attempt; none while it waits.
+    /// The node of the current or last attempt. `None` while waiting.
     #[serde(default)]
     pub node: Option<NodeId>,
-    /// The present or last attempt; [`NO_ATTEMPT`] while it waits.
+    /// The current or last attempt. [`NO_ATTEMPT`] while waiting.
     pub attempt: Generation,
-    /// How many attempts there have been.
+    /// Number of attempts so far.
     #[serde(default)]
     pub attempts: u32,
-    /// Materials that the present attempt has created: deleted with it unless it publishes them.
+    /// Materials created by the current attempt. Those that it does not publish are deleted when it ends.
     #[serde(default)]
     pub made: Vec<MaterialId>,
-    /// What it published.
+    /// The published outputs.
     #[serde(default)]
     pub outputs: Vec<Output>,
-    /// What it found.
     #[serde(default)]
     pub result: Option<serde_json::Value>,
-    /// Why it failed, or why it waits again.
+    /// Why it failed or was requeued.
     #[serde(default)]
     pub reason: Option<String>,
-    /// The last lines that its program wrote.
+    /// The last lines of the program's output.
     #[serde(default, skip_serializing_if = "Tails::is_none")]
     pub logs: Tails,
-    /// Bytes of inputs that travelled.
+    /// Input bytes fetched from other nodes.
     #[serde(default)]
     pub bytes_moved: u64,
     /// The `Idempotency-Key` that it was created with.
@@ -118,7 +110,7 @@ pub struct RunRecord {
     pub request: Option<String>,
     /// When it was submitted.
     pub created_at: Timestamp,
-    /// When the present attempt was assigned.
+    /// When the current attempt was assigned.
     #[serde(default)]
     pub started_at: Option<Timestamp>,
     /// When it ended.
@@ -127,7 +119,7 @@ pub struct RunRecord {
 }
 
 impl RunRecord {
-    /// One that is submitted now, and waits.
+    /// Creates a waiting run.
     pub fn new(
         pipeline: &str,
         name: &str,
@@ -161,7 +153,7 @@ impl RunRecord {
         }
     }
 
-    /// The run that it is a part of, and its share.
+    /// Returns the parent run and the shard, if this run is a shard.
     pub fn part_of(&self) -> Option<(&RunId, Share)> {
         match &self.parting {
             Some(Parting::Part { of, share }) => Some((of, *share)),
@@ -169,7 +161,7 @@ impl RunRecord {
         }
     }
 
-    /// The runs that are its parts.
+    /// Returns the shards of a split run.
     pub fn parts(&self) -> &[RunId] {
         match &self.parting {
             Some(Parting::Whole { parts }) => parts,
@@ -177,18 +169,18 @@ impl RunRecord {
         }
     }
 
-    /// Its turn among those that wait. Of a parted run it had come when that was parted.
+    /// Returns the priority in the queue. Split runs and shards go first, because they have already waited once.
     pub fn urgency(&self) -> i8 {
         if self.parting.is_some() { i8::MAX } else { self.manner.priority }
     }
 
-    /// Whether only a node that speaks [`microtome_proto::protocol::PIPELINES`] can carry it out.
+    /// Returns whether the run needs a node that supports [`microtome_proto::protocol::PIPELINES`].
     pub fn is_particular(&self) -> bool {
         self.pipeline != "tissue" || self.manner.package.is_some() || self.parting.is_some()
     }
 }
 
-/// Stands for the attempt of a run that waits: generations from the log begin at 1.
+/// The attempt of a waiting run. Real generations start at 1.
 pub const NO_ATTEMPT: Generation = Generation(0);
 
 table!(
@@ -196,7 +188,7 @@ table!(
     Runs, b'r', RunId => RunRecord, |id| keys::run_newest_first(id), |bytes| keys::decode_run_newest_first(bytes)
 );
 table!(
-    /// Index: runs that wait for a node, the most urgent first, and of these the oldest.
+    /// Index: runs waiting for a node, by descending priority and then oldest first.
     WaitingRuns, b'w', (i8, RunId) => (),
     |key| [keys::urgency(key.0), keys::run(&key.1)].concat(),
     |bytes| {
@@ -205,11 +197,11 @@ table!(
     }
 );
 table!(
-    /// Index: runs that have not ended, and neither wait for a node nor have one: halted before they began, or parted.
+    /// Index: unfinished runs that are neither queued nor on a node, because they were paused while waiting, or split.
     HeldRuns, b'h', RunId => (), |id| keys::run(id), |bytes| keys::whole(keys::take_run(bytes))
 );
 table!(
-    /// Index: runs that a node is to carry out, or has halted, each with its attempt.
+    /// Index: runs assigned to a node, including paused ones, with their attempts.
     RunsOnNode, b'x', (NodeId, RunId) => Generation,
     |key| [keys::node(&key.0), keys::run(&key.1)].concat(),
     |bytes| {

@@ -1,4 +1,4 @@
-//! Spaces, what lies in them and under which keys.
+//! Tables for spaces and their files.
 
 use super::TotalsRecord;
 use crate::core::{keys, view::Table};
@@ -10,57 +10,56 @@ use microtome_proto::{
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Who an owner is in a key: told apart from all others, whatever tokens call their bearers.
+/// Encodes an owner for use in a key. Unambiguous for any token subject.
 pub fn owner_text(owner: &Owner) -> String {
-    // JSON escapes the zero at which a key's text would end.
+    // JSON escapes zero bytes, which would terminate the key.
     serde_json::Value::from(vec![owner.space.as_str(), owner.name.as_str()]).to_string()
 }
 
-/// A space that was described. One that only tokens name is as [`SpaceRecord::default`] has it.
+/// The settings of a space. A space that is only named in tokens uses [`SpaceRecord::default`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SpaceRecord {
-    /// Who may read what lies in it, beside its members.
+    /// Read access for non-members.
     pub visibility: Visibility,
-    /// Who may do what in it.
     pub members: BTreeMap<Member, SpaceRole>,
-    /// Most bytes that lie in it, each counted once.
+    /// Maximum total size, not counting replication.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub quota_bytes: Option<u64>,
-    /// Most of one owner's bytes that lie in it.
+    /// Maximum total size per owner.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub quota_bytes_per_owner: Option<u64>,
-    /// After how many seconds its materials are deleted, used or not, unless they say it themselves.
+    /// Default lifetime of its materials in seconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expires_in_s: Option<u64>,
-    /// After how many seconds without a reader they are.
+    /// Default idle timeout of its materials in seconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub idle_expires_in_s: Option<u64>,
     /// See [`DescribeSpace::former_addresses`](microtome_proto::space::DescribeSpace::former_addresses); each ends with a slash.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub former_addresses: Vec<String>,
-    /// When it was described first.
+    /// When it was first configured.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub created_at: Option<Timestamp>,
 }
 
 table!(
-    /// The spaces that were described, by name.
+    /// Configured spaces by name.
     Spaces, b'P', String => SpaceRecord,
     |name| name.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok()
 );
 table!(
-    /// Index: spaces by the addresses that their files had before.
+    /// Index: spaces by the former URLs of their files.
     FormerAddresses, b'v', String => String,
     |address| address.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok()
 );
 table!(
-    /// Sum: what lies in a space, deleted materials left out; also of spaces that only tokens name.
+    /// Totals by space, configured or not, excluding deleted materials.
     SpaceTotals, b'p', String => TotalsRecord,
     |name| name.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok()
 );
 table!(
-    /// Sum: what one owner has in a space.
+    /// Totals by space and owner.
     OwnerTotals, b'W', (String, String) => TotalsRecord,
     |key| keys::texts(&key.0, &key.1), |bytes| keys::take_texts(bytes)
 );
@@ -74,11 +73,11 @@ table!(
     }
 );
 table!(
-    /// Under which key of a space which material is served.
+    /// The current material for each space and key.
     Keys, b'K', (String, String) => MaterialId, |key| keys::texts(&key.0, &key.1), |bytes| keys::take_texts(bytes)
 );
 table!(
-    /// Index: verified materials by space (empty where they lie in none) and hash, so that nothing is sent twice.
+    /// Index for deduplication: verified materials by space (empty for none) and hash.
     ByHash, b'H', (String, String, MaterialId) => (),
     |key| [keys::texts(&key.0, &key.1), keys::material(&key.2)].concat(),
     |bytes| {

@@ -1,4 +1,4 @@
-//! A simulated cluster under faults comes to rest with everything in its place, and loses nothing on the way.
+//! A simulated cluster converges after faults and loses no data.
 
 use super::{invariants, simulation::Simulation, support::histories, virtual_node::VirtualNode};
 use crate::core::command::Command;
@@ -6,7 +6,7 @@ use microtome_proto::{material::ReplicaState, node::Scheduling};
 use proptest::prelude::*;
 
 #[test]
-fn a_quiet_cluster_takes_uploads_and_comes_to_rest() {
+fn a_healthy_cluster_accepts_uploads_and_converges() {
     let mut simulation = Simulation::new(3);
     simulation.second();
     for _ in 0..20 {
@@ -18,7 +18,7 @@ fn a_quiet_cluster_takes_uploads_and_comes_to_rest() {
 }
 
 #[test]
-fn a_dead_node_is_healed_and_its_return_trimmed() {
+fn a_dead_nodes_replicas_are_recreated_and_the_surplus_is_deleted_on_its_return() {
     let mut simulation = Simulation::new(4);
     simulation.second();
     for _ in 0..20 {
@@ -41,7 +41,7 @@ fn a_dead_node_is_healed_and_its_return_trimmed() {
 }
 
 #[test]
-fn parts_are_put_together_wherever_they_are() {
+fn parts_on_different_nodes_are_concatenated() {
     let mut simulation = Simulation::new(4);
     simulation.second();
     for nth in 0..12 {
@@ -49,7 +49,7 @@ fn parts_are_put_together_wherever_they_are() {
     }
     simulation.settle_down(20);
     simulation.join_parts();
-    // Its place dies on the way, and comes back.
+    // The concatenating node dies and comes back.
     (0..3).for_each(|_| simulation.second());
     simulation.nodes[0].kill();
     (0..30).for_each(|_| simulation.second());
@@ -59,7 +59,7 @@ fn parts_are_put_together_wherever_they_are() {
 }
 
 #[test]
-fn what_is_idle_ends_on_all_disks_and_what_is_read_stays() {
+fn idle_materials_expire_on_all_disks_and_read_ones_stay() {
     let mut simulation = Simulation::new(4);
     simulation.second();
     for _ in 0..6 {
@@ -69,7 +69,7 @@ fn what_is_idle_ends_on_all_disks_and_what_is_read_stays() {
     (0..6).for_each(|nth| simulation.limit(nth, 20, true));
     for second in 0..100 {
         simulation.read(0);
-        // A leader and a node are lost on the way.
+        // The leader and a node fail meanwhile.
         if second == 30 {
             simulation.fail_over();
             simulation.nodes[1].kill();
@@ -85,9 +85,9 @@ fn what_is_idle_ends_on_all_disks_and_what_is_read_stays() {
     assert!(simulation.nodes.iter().all(|node| node.disk.is_empty()));
 }
 
-/// A copy is to be freed as another one stands, and that one is lost first.
+/// A surplus replica is marked for deletion, and then the other replica is lost.
 #[test]
-fn what_is_to_be_freed_stays_when_it_is_the_last() {
+fn a_replica_marked_for_deletion_is_kept_if_it_is_the_last() {
     for dies in [false, true] {
         let mut simulation = Simulation::new(2);
         simulation.second();
@@ -111,9 +111,9 @@ fn what_is_to_be_freed_stays_when_it_is_the_last() {
     }
 }
 
-/// A clone becomes whole while nobody hears of it, and is given up; then the disk is lost that it was made from.
+/// A clone completes unreported and is abandoned. Then its source disk is lost.
 #[test]
-fn a_copy_that_was_given_up_on_its_way_counts_when_it_is_whole() {
+fn an_abandoned_clone_counts_if_it_is_complete() {
     let mut simulation = Simulation::new(2);
     simulation.second();
     simulation.upload(60, 2);
@@ -189,7 +189,7 @@ proptest! {
     #![proptest_config(histories(12))]
 
     #[test]
-    fn with_faults_over_the_cluster_comes_to_rest(faults in proptest::collection::vec(faults(), 0..60)) {
+    fn the_cluster_converges_once_faults_stop(faults in proptest::collection::vec(faults(), 0..60)) {
         let mut simulation = Simulation::new(5);
         simulation.second();
         let count = simulation.nodes.len();

@@ -1,4 +1,4 @@
-//! Planning looks at what is out of order, not at what is stored.
+//! The cost of planning and listing depends on the pending work, not on the amount stored.
 
 use super::{
     stories_accounts::{case, team, user, with_terms},
@@ -20,7 +20,7 @@ use microtome_proto::{
 };
 use std::cell::Cell;
 
-/// A view that counts what is read.
+/// A state reader that counts reads.
 struct Counting<'a> {
     view: &'a Memory,
     reads: Cell<usize>,
@@ -31,7 +31,7 @@ impl<'a> Counting<'a> {
         Self { view: &world.view, reads: Cell::new(0) }
     }
 
-    /// What was read since the last call.
+    /// Returns the number of reads since the last call.
     fn take(&self) -> usize {
         self.reads.take()
     }
@@ -48,7 +48,7 @@ impl View for Counting<'_> {
     }
 }
 
-/// A node of four is down, and has a copy of each of 300 materials, whose other ones are spread over the rest.
+/// Four nodes, one of them down. It has a replica of each of 300 materials, whose other replicas are spread evenly.
 fn after_a_death() -> World {
     let mut world = World::new();
     let n = world.nodes(4);
@@ -60,7 +60,7 @@ fn after_a_death() -> World {
 }
 
 #[test]
-fn progress_costs_no_more_than_what_is_under_way() {
+fn progress_cost_depends_on_transfers_in_progress() {
     let mut world = World::new();
     let n = world.nodes(4);
     for i in 0..300 {
@@ -86,7 +86,7 @@ fn progress_costs_no_more_than_what_is_under_way() {
 }
 
 #[test]
-fn while_something_is_moved_no_more_than_a_sample_is_looked_at() {
+fn rebalancing_scans_only_a_sample_while_moves_are_in_progress() {
     let mut world = World::new();
     let n = world.nodes(2);
     (0..2_000).for_each(|_| drop(world.stored(GIB / 100, 2, &[&n[0], &n[1]])));
@@ -103,7 +103,7 @@ fn while_something_is_moved_no_more_than_a_sample_is_looked_at() {
 }
 
 #[test]
-fn a_settled_cluster_costs_no_more_to_plan_than_its_nodes() {
+fn planning_a_healthy_cluster_reads_only_its_nodes() {
     let mut world = World::new();
     let n = world.nodes(4);
     for i in 0..300 {
@@ -125,7 +125,7 @@ fn a_settled_cluster_costs_no_more_to_plan_than_its_nodes() {
 }
 
 #[test]
-fn what_waits_for_its_turn_is_not_looked_at_again() {
+fn queued_materials_are_not_examined_again() {
     let mut world = after_a_death();
     let mut agenda = Agenda::default();
     let view = Counting::of(&world);
@@ -144,10 +144,9 @@ fn what_waits_for_its_turn_is_not_looked_at_again() {
     assert!(reads <= 3 * planned + 4 * 4, "{reads} records read while 276 materials wait for their turn");
 }
 
-/// After a node was lost everyone who looked at the cluster had all its copies looked at, and the console looks all the
-/// time.
+/// Regression test: each status request scanned all replicas of a lost node, and the console polls constantly.
 #[test]
-fn who_looks_at_the_cluster_costs_no_more_than_its_nodes() {
+fn cluster_status_reads_only_the_nodes() {
     let world = after_a_death();
     let mut agenda = Agenda::default();
     world.plan_with(&world.view, &mut agenda);
@@ -156,7 +155,7 @@ fn who_looks_at_the_cluster_costs_no_more_than_its_nodes() {
     Scene { view: &view, ..world.scene() }.overview().unwrap();
     Scene { view: &view, ..world.scene() }.rebalance().unwrap();
     assert!(view.take() <= 2 * 4, "{} records read", view.take());
-    // Nor does what the planner adds up, while nothing changes.
+    // The planner's totals are also cheap while nothing changes.
     view.take();
     world.plan_with(&view, &mut agenda);
     assert_eq!((agenda.healing().materials, agenda.healing().bytes_left), (300, 1_500));
@@ -165,7 +164,7 @@ fn who_looks_at_the_cluster_costs_no_more_than_its_nodes() {
 }
 
 #[test]
-fn a_page_costs_what_it_shows_however_much_there_is() {
+fn page_cost_depends_only_on_page_size() {
     let mut world = World::new();
     let n = world.nodes(1);
     for i in 0..2_500 {
@@ -188,7 +187,7 @@ fn a_page_costs_what_it_shows_however_much_there_is() {
     scene.spaces_for(&Principal::Administrator, &page).unwrap();
     let shown = view.take();
     assert!(shown <= 110, "{shown} records read for three pages of ten and two spaces");
-    // Who may read little of much finds it at once.
+    // A caller who may read few of many materials needs no scan.
     let member = Principal::Member(Owner { space: "first".to_owned(), name: "ada".to_owned() });
     let first = scene.materials_for(&member, &page).unwrap();
     let looked = view.take();
@@ -223,7 +222,7 @@ fn a_page_costs_the_same_in_a_team_with_many_cases_and_beside_many_spaces() {
 }
 
 #[test]
-fn what_ends_later_costs_a_round_nothing() {
+fn future_expiry_adds_no_planning_cost() {
     let mut world = World::new();
     let n = world.nodes(2);
     let all: Vec<_> = (0..300).map(|_| world.stored(5, 2, &[&n[0], &n[1]])).collect();

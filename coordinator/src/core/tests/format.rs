@@ -1,4 +1,4 @@
-//! Yesterday's bytes stay readable: records and log entries as version 0.1.0 wrote them.
+//! Records and log entries written by earlier versions, back to 0.1.0, stay readable.
 
 use super::support::*;
 use crate::core::{
@@ -31,12 +31,12 @@ fn materials_of_version_1() {
     );
     let record = view.get_record::<Materials>(&id).unwrap().unwrap();
     assert_eq!((record.sequence, record.replicas[0].state), (7, ReplicaState::Verified));
-    // The least that a record can have: all else has a default.
+    // A minimal record. All other fields have defaults.
     let least = r#"{"sequence":7,"name":"a.svs","size":5,"media_type":"image/tiff","population":2,
                     "created_at":"2025-01-01T00:00:00.000Z"}"#;
     let record: MaterialRecord = serde_json::from_str(least).unwrap();
     assert!(record.replicas.is_empty() && record.blake3.is_none());
-    // Where nothing is moved, it is written as it was then.
+    // A replica that replaces no other is written in the old format.
     let replica = r#"{"node":"n-1","state":"verified","generation":4}"#;
     let read: ReplicaRecord = serde_json::from_str(replica).unwrap();
     assert_eq!((serde_json::to_string(&read).unwrap().as_str(), read.replaces), (replica, None));
@@ -72,11 +72,11 @@ fn log_entries_of_version_1() {
     assert!(matches!(proposal.command, Command::ReplicaVerified { generation: Generation(4), .. }));
     let entry = r#"{"at":"2025-01-01T00:00:00.000Z","command":{"do":"remove_node","node":"n-1"}}"#;
     let proposal: Proposal = serde_json::from_str(entry).unwrap();
-    assert!(matches!(proposal.command, Command::RemoveNode { force: false, .. }), "no version before proposed any");
+    assert!(matches!(proposal.command, Command::RemoveNode { force: false, .. }), "no earlier version proposed it");
 }
 
 #[test]
-fn parts_and_what_is_put_together_since_protocol_3() {
+fn partial_uploads_and_concatenations_since_protocol_3() {
     let record = |concat: &str| {
         let json = format!(
             r#"{{"sequence":7,"name":"a.svs","size":5,"media_type":"image/tiff","population":1,{concat}
@@ -89,7 +89,7 @@ fn parts_and_what_is_put_together_since_protocol_3() {
     assert_eq!(record(taken).taken_by().unwrap().as_str(), "m-abc");
     let whole = record(r#""concat":{"is":"final","parts":["m-a","m-b"],"given":"final;/v1/uploads/m-a"},"#);
     assert_eq!((whole.joining().unwrap().len(), whole.is_partial()), (2, false));
-    // All others are written as before.
+    // Other materials are written in the old format.
     assert!(!serde_json::to_string(&record("")).unwrap().contains("concat"));
     let entry = r#"{"at":"2026-12-01T00:00:00.000Z","command":{"do":"join_parts","request":null,"name":"a.svs",
                     "media_type":"image/tiff","blake3":null,"population":1,"parts":["m-a"],
@@ -101,19 +101,19 @@ fn parts_and_what_is_put_together_since_protocol_3() {
     let proposal: Proposal = serde_json::from_str(entry).unwrap();
     assert!(
         matches!(proposal.command, Command::CreateMaterial { partial: false, .. }),
-        "no version before knew of parts"
+        "earlier versions had no partial uploads"
     );
 }
 
 #[test]
-fn spaces_and_what_lies_in_them_since_protocol_4() {
+fn spaces_and_their_files_since_protocol_4() {
     let entry = r#"{"at":"2026-12-01T00:00:00.000Z","command":{"do":"space","change":"describe","space":"lab",
                     "patch":{"visibility":"anonymous","members":{"user:u-1":"writer","team:t-1":null},"quota_bytes":null},
                     "anew":true}}"#;
     let proposal: Proposal = serde_json::from_str(entry).unwrap();
     let Command::Space(SpaceCommand::Describe { patch, anew: true, .. }) = &proposal.command else { panic!() };
     assert_eq!((patch.members.len(), patch.quota_bytes, patch.expires_in_s), (2, Some(None), None));
-    // As it is written it is read again.
+    // It round-trips.
     let again: Proposal = serde_json::from_value(serde_json::to_value(&proposal).unwrap()).unwrap();
     assert_eq!(again, proposal);
     let entry = r#"{"at":"2026-12-01T00:00:00.000Z","command":{"do":"create_material","request":null,"name":"a.svs",
@@ -128,7 +128,7 @@ fn spaces_and_what_lies_in_them_since_protocol_4() {
 }
 
 #[test]
-fn users_teams_and_who_asked_since_protocol_4() {
+fn users_teams_and_actors_since_protocol_4() {
     let entries = [
         r#"{"at":"2026-12-01T00:00:00.000Z","by":{"name":"u-1","address":"10.0.0.7"},"command":{"do":"account","account":"set_member","team":"t-1","user":"u-2","role":"administrator"}}"#,
         r#"{"at":"2026-12-01T00:00:00.000Z","command":{"do":"account","account":"start_session","session":"s-1","user":"u-2","proven":"00","refresh":"00","ends_at":"2026-12-31T00:00:00.000Z"}}"#,

@@ -1,6 +1,6 @@
-//! The core tried from outside its modules: stories, a model under random commands, a simulated cluster.
+//! Tests across the core's modules: scenarios, a model test with random commands, and a simulated cluster.
 
-#![allow(clippy::needless_pass_by_value, reason = "commands are made where they are given away")]
+#![allow(clippy::needless_pass_by_value, reason = "commands are built at the call site")]
 
 mod cluster;
 mod cost;

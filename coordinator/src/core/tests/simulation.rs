@@ -1,4 +1,4 @@
-//! A cluster in memory: the real books, plans, orders and settlements, with nodes whose disks are maps.
+//! An in-memory cluster: the real state machine, planner, orders and reconciliation, with virtual nodes.
 
 use super::{
     support::*,
@@ -30,17 +30,17 @@ pub(super) struct Simulation {
     pub(super) world: World,
     pub(super) nodes: Vec<VirtualNode>,
     born: usize,
-    /// Materials whose upload was acknowledged and that nobody deleted.
+    /// Acknowledged uploads that have not been deleted.
     pub(super) acknowledged: BTreeSet<MaterialId>,
-    /// Those of them whose last copy went with a wiped disk.
+    /// Acknowledged uploads whose last replica was on a wiped disk.
     pub(super) lost_with_disks: BTreeSet<MaterialId>,
-    /// Bytes of the moves that were begun for the balance's sake.
+    /// Total size of the rebalancing moves started.
     pub(super) moved_bytes: u64,
     /// Parts that were uploaded.
     parts: Vec<MaterialId>,
-    /// How many materials came to their end.
+    /// Number of expired materials.
     pub(super) ended: usize,
-    /// When, and at which node, materials were read last.
+    /// Time and node of each material's last read.
     reads: BTreeMap<MaterialId, (Timestamp, NodeId)>,
     /// Whether the coordinators were restored from an older copy of their state.
     was_set_back: bool,
@@ -74,7 +74,7 @@ impl Simulation {
         self.nodes.push(VirtualNode::new(name, node));
     }
 
-    /// Another leader: all that was only observed is forgotten.
+    /// Simulates a leader change, which discards all observations.
     pub(super) fn fail_over(&mut self) {
         self.world.observed = Observed::new(self.world.now_ms);
     }
@@ -88,7 +88,7 @@ impl Simulation {
         self.nodes.iter_mut().for_each(|node| node.is_new = true);
     }
 
-    /// An administrator recovers what nodes hold and the state does not know; how many materials that are.
+    /// Recovers unknown materials as an administrator would. Returns their number.
     pub(super) fn recover(&mut self) -> usize {
         let view = &self.world.view;
         let is_known = |held: &Held| {
@@ -111,14 +111,14 @@ impl Simulation {
         count
     }
 
-    /// The disk dies with its node; a new one takes its place under a new identity.
+    /// Destroys a node and its disk, and adds a new node.
     pub(super) fn wipe(&mut self, nth: usize) {
         let dead = self.take_out(nth);
         self.world.apply(Command::RemoveNode { node: dead, force: true });
         self.join();
     }
 
-    /// A disk is there no more, and what was right on no other one is lost with it.
+    /// Removes a disk. Materials without an intact replica elsewhere are lost.
     fn take_out(&mut self, nth: usize) -> NodeId {
         let gone = self.nodes.remove(nth);
         self.reads.retain(|_, (_, node)| *node != gone.id);
@@ -131,7 +131,7 @@ impl Simulation {
         gone.id
     }
 
-    /// A byte of one of two or more whole copies that count changes on its disk.
+    /// Corrupts one replica of a material that has at least two intact ones.
     pub(super) fn rot(&mut self, nth: usize) {
         let Some(material) = self.acknowledged.iter().nth(nth % self.acknowledged.len().max(1)).cloned() else {
             return;
@@ -147,8 +147,8 @@ impl Simulation {
         }
     }
 
-    /// Whether all copies that count have a changed byte that nobody has found yet: two faults at once, and another copy that
-    /// is just being freed is freed.
+    /// Returns whether all counted replicas have undetected damage. In this double fault, an intact replica marked for
+    /// deletion is still deleted.
     fn is_trusted_wrongly(&self, material: &MaterialId) -> bool {
         let Some(record) = self.world.view.get_record::<Materials>(material).unwrap() else { return false };
         let trusted = self.nodes.iter().filter(|node| record.verified().any(|replica| replica.node == node.id));
@@ -160,7 +160,7 @@ impl Simulation {
         !self.nodes.iter().any(|node| node.sound().any(|sound| sound == material))
     }
 
-    /// What was to be put together from a part is lost with it, unless it is so already; its other parts wait for ever.
+    /// Marks a pending concatenation and its other parts as lost along with `part`.
     fn lose_whole(&mut self, part: &MaterialId) {
         let record = |id: &MaterialId| self.world.view.get_record::<Materials>(id).unwrap();
         let Some(whole) = record(part).and_then(|record| record.taken_by().cloned()) else { return };
@@ -178,7 +178,7 @@ impl Simulation {
         self.receive(best, material, generation, size);
     }
 
-    /// A part begins to arrive at some node: not always the one where the others are.
+    /// Starts a partial upload, not always on the same node as the others.
     pub(super) fn upload_part(&mut self, size: u64, nth: usize) {
         let world = &mut self.world;
         let sent = (size, if nth.is_multiple_of(3) { "another" } else { "sender" });
@@ -190,7 +190,7 @@ impl Simulation {
         self.receive(node, material, generation, size);
     }
 
-    /// All parts that are whole are put together: from now on that is acknowledged.
+    /// Concatenates all complete parts. The result counts as acknowledged.
     pub(super) fn join_parts(&mut self) {
         let world = &mut self.world;
         let is_whole = |id: &&MaterialId| {
@@ -227,7 +227,7 @@ impl Simulation {
         }
     }
 
-    /// From now on a material ends at some time, or when nobody reads it.
+    /// Gives a material an expiry date or an idle timeout.
     pub(super) fn limit(&mut self, nth: usize, seconds: u64, is_idle: bool) {
         let Some(material) = self.acknowledged.iter().nth(nth % self.acknowledged.len().max(1)).cloned() else {
             return;
@@ -239,7 +239,7 @@ impl Simulation {
         self.world.apply(Command::Life(Life::Set { material, name: None, population: None, expires_at, idle_s }));
     }
 
-    /// Somebody reads a material, at a node that is not cut off.
+    /// Reads a material on a connected node.
     pub(super) fn read(&mut self, nth: usize) {
         let Some(material) = self.acknowledged.iter().nth(nth % self.acknowledged.len().max(1)) else { return };
         let hearing = self.nodes.iter_mut().filter(|node| node.hears());
@@ -251,7 +251,7 @@ impl Simulation {
         }
     }
 
-    /// What ends is over, and nobody had read it lately.
+    /// Asserts that each expiring material is past its date or was not read recently.
     fn ends_rightly(&mut self, due: &[(MaterialId, Timestamp)]) {
         for (material, _) in due {
             let record = self.world.view.get_record::<Materials>(material).unwrap();
@@ -266,7 +266,7 @@ impl Simulation {
         }
     }
 
-    /// A second passes: nodes work and beat, the leader plans.
+    /// Advances by a second: nodes work and send heartbeats, and the leader plans.
     pub(super) fn second(&mut self) {
         self.world.now_ms += 1_000;
         for nth in 0..self.nodes.len() {
@@ -286,7 +286,7 @@ impl Simulation {
             if let Command::Life(Life::End { due }) = &command {
                 self.ends_rightly(due);
             }
-            // Refusals are no fault: between planning and applying another command may have come.
+            // A rejection is fine: another command may have been applied since planning.
             if let Outcome::Refused { .. } = self.world.apply(command.clone()) {
                 continue;
             }
@@ -313,8 +313,7 @@ impl Simulation {
         self.world.replica(material, node).is_some_and(|(state, _)| state == ReplicaState::Verified)
     }
 
-    /// Whoever has a verified copy dropped, for a drain or for the balance: as many as are wanted stand without it, on nodes
-    /// that answer and stay.
+    /// Asserts that after a verified replica is deleted, enough remain on nodes that are up and not draining.
     fn population_stands(&self, command: &Command) {
         let Command::DropReplica { material, .. } = command else { return };
         let (world, record) = (&self.world, self.world.material(material));
@@ -323,13 +322,13 @@ impl Simulation {
         assert!(standing.counted_up >= record.population as usize, "too few of {record:?}");
     }
 
-    /// An operator drains a node, or gives it work again.
+    /// Sets a node's scheduling state.
     pub(super) fn schedule(&mut self, nth: usize, scheduling: Scheduling) {
         let node = self.nodes[nth].id.clone();
         self.world.accept(Command::ScheduleNode { node, scheduling });
     }
 
-    /// An operator takes a node out where the books have all that it holds elsewhere, too; another one joins.
+    /// Removes a node without force and, if that succeeds, adds a new one.
     pub(super) fn remove(&mut self, nth: usize) {
         let command = Command::RemoveNode { node: self.nodes[nth].id.clone(), force: false };
         if self.world.apply(command) == Outcome::Done {
@@ -338,7 +337,7 @@ impl Simulation {
         }
     }
 
-    /// Everything that the node and the coordinator tell each other in a second.
+    /// Runs one second of communication between a node and the coordinator.
     fn talk(&mut self, nth: usize) {
         if self.nodes[nth].is_new {
             self.register(nth);
@@ -352,7 +351,7 @@ impl Simulation {
         node.heard(&again);
         let Told { orders, keeps_last } = world.told(&node.id);
         orders.into_iter().for_each(|order| node.obey(order));
-        // It is asked for all that it holds.
+        // The leader requests an inventory.
         node.is_new |= keeps_last || world.observed.seen(&node.id).is_some_and(|seen| !seen.settled);
     }
 
@@ -360,7 +359,7 @@ impl Simulation {
         let (world, node) = (&mut self.world, &mut self.nodes[nth]);
         node.is_new = false;
         let Outcome::Node { node: id } = world.accept(register(&node.name, None)) else { panic!() };
-        // It keeps the one that it has, unless the state was set back to before it joined.
+        // It keeps its id unless the state was restored to before it joined.
         assert!(id == node.id || self.was_set_back);
         node.id = id;
         world.observed.registered(&node.id, world.now_ms, world.at(), &node.report(), &world.timing);
@@ -383,15 +382,15 @@ impl Simulation {
         let Command::ReplicaVerified { material, .. } = &report else { return };
         match outcome {
             Outcome::Done => self.acknowledge(material),
-            // Whether it counts, maybe as the last one, the next inventory tells: a node drops nothing for a refused report.
+            // A node keeps a replica whose report is rejected. The next inventory decides whether it counts.
             _ => self.nodes[nth].is_new = true,
         }
     }
 
-    /// The client hears that its upload is safe.
+    /// Records that the upload was acknowledged to the client.
     fn acknowledge(&mut self, material: &MaterialId) {
         let record = self.world.view.get_record::<Materials>(material).unwrap();
-        // Of a part alone nothing is promised.
+        // A part alone has no durability guarantee.
         let is_kept = |record: &MaterialRecord| !record.is_deleted() && record.origin.is_none() && !record.is_partial();
         if record.is_some_and(|record| is_kept(&record)) {
             self.acknowledged.insert(material.clone());
@@ -418,7 +417,7 @@ impl Simulation {
         }
     }
 
-    /// What was acknowledged is on some disk, unless the disks themselves were wiped.
+    /// Asserts that every acknowledged material is on a disk, unless its disks were wiped.
     fn nothing_is_lost(&self) {
         for material in self.acknowledged.difference(&self.lost_with_disks) {
             let record = self.world.view.get_record::<Materials>(material).unwrap();
@@ -432,7 +431,8 @@ impl Simulation {
         }
     }
 
-    /// Whether every material has its population and every disk holds what the books say, no more and no less.
+    /// Returns `None` if every material is fully replicated and the disks match the state, or else a description of a
+    /// difference.
     pub(super) fn unrest(&self) -> Option<String> {
         let members = self.nodes.len();
         let mut on_disks = BTreeMap::<(NodeId, MaterialId), Generation>::new();
@@ -448,7 +448,7 @@ impl Simulation {
                 continue;
             }
             if record.joining().is_some() {
-                return Some(format!("{id} is not put together yet: {record:?}"));
+                return Some(format!("{id} is not concatenated yet: {record:?}"));
             }
             if record.replicas.is_empty() {
                 continue;
@@ -456,18 +456,18 @@ impl Simulation {
             for replica in &record.replicas {
                 let place = (replica.node.clone(), id.clone());
                 if replica.state != ReplicaState::Verified || on_disks.remove(&place) != Some(replica.generation) {
-                    return Some(format!("{id} on {} is not as the books say: {record:?}", replica.node));
+                    return Some(format!("{id} on {} differs from the state: {record:?}", replica.node));
                 }
             }
             if record.replicas.len() != members.min(record.population as usize) {
-                return Some(format!("{id} has not its population: {record:?}"));
+                return Some(format!("{id} has the wrong number of replicas: {record:?}"));
             }
         }
         on_disks.retain(|(_, material), _| !self.lost_with_disks.contains(material));
         on_disks.into_keys().next().map(|place| format!("{place:?} is an orphan"))
     }
 
-    /// Lets seconds pass until all is as it should be; how many it took.
+    /// Advances until the cluster has converged. Returns the number of seconds.
     pub(super) fn settle_down(&mut self, seconds_max: usize) -> usize {
         for seconds in 0..seconds_max {
             self.second();
@@ -475,7 +475,7 @@ impl Simulation {
                 return seconds;
             }
         }
-        panic!("not at rest after {seconds_max} s: {:?}; plan {:?}", self.unrest(), self.world.plan());
+        panic!("not converged after {seconds_max} s: {:?}; plan {:?}", self.unrest(), self.world.plan());
     }
 
     pub(super) fn node_record(&self, id: &NodeId) -> NodeRecord {

@@ -1,16 +1,16 @@
-//! Nodes that are away for a while: what is copied meanwhile, and who keeps its copies afterwards.
+//! Temporarily absent nodes: the repair delay, maintenance, and which replicas are kept afterwards.
 
 use super::support::*;
 use crate::core::{command::Command, tables::Nodes, view::Typed as _};
 use microtome_proto::{NodeId, node::Scheduling};
 
-/// Nodes where verified copies of a material are.
+/// Returns the nodes with a verified replica.
 fn holders(world: &World, material: &microtome_proto::MaterialId) -> Vec<NodeId> {
     world.material(material).verified().map(|replica| replica.node.clone()).collect()
 }
 
 #[test]
-fn a_node_that_comes_back_keeps_its_copies_and_the_replacements_go() {
+fn a_returning_node_keeps_its_replicas_and_the_replacements_are_deleted() {
     let (mut world, n, m) = World::replicated(3);
     let all = [&n[0], &n[1], &n[2]];
     // The disk of the node that comes back is the fuller one.
@@ -26,7 +26,7 @@ fn a_node_that_comes_back_keeps_its_copies_and_the_replacements_go() {
 }
 
 #[test]
-fn what_has_two_copies_left_waits_for_the_third_ones_node() {
+fn repair_is_delayed_while_two_replicas_are_left() {
     let mut world = World::new();
     let n = world.nodes(4);
     let m = world.stored(5, 3, &[&n[0], &n[1], &n[2]]);
@@ -36,18 +36,18 @@ fn what_has_two_copies_left_waits_for_the_third_ones_node() {
     assert_eq!((healing.materials, healing.waiting, healing.single_copy, healing.bytes_left), (1, 1, 0, 0));
     assert_eq!(healing.repair_starts_at, Some(world.at().plus_millis(10_000)));
     assert_eq!(world.scene().node(&n[0]).unwrap().unwrap().repair_starts_at, healing.repair_starts_at);
-    assert_eq!(copies(&world.work(10, &others)), 1, "after ten minutes it is not waited for any more");
+    assert_eq!(copies(&world.work(10, &others)), 1, "the delay ends after ten minutes");
     assert_eq!(holders(&world, &m).len(), 4);
     assert_eq!(world.healing().waiting, 0);
 }
 
 #[test]
-fn a_second_loss_is_copied_at_once() {
+fn a_second_loss_is_repaired_immediately() {
     let mut world = World::new();
     let n = world.nodes(5);
     world.stored(5, 3, &[&n[0], &n[1], &n[2]]);
     assert_eq!(world.work(60, &[&n[1], &n[2], &n[3], &n[4]]), []);
-    assert_eq!(copies(&world.work(15, &[&n[2], &n[3], &n[4]])), 1, "two copies stand again, the third waits");
+    assert_eq!(copies(&world.work(15, &[&n[2], &n[3], &n[4]])), 1, "the second replica is restored, the third is delayed");
 }
 
 #[test]
@@ -70,22 +70,22 @@ fn maintain(world: &mut World, node: &NodeId, for_ms: Option<u64>) {
 }
 
 #[test]
-fn nothing_is_copied_because_a_node_in_maintenance_is_silent() {
+fn a_silent_node_in_maintenance_triggers_no_repair() {
     let (mut world, n, m) = World::replicated(3);
     maintain(&mut world, &n[0], Some(3_600_000));
-    assert!(!world.candidates(5).unwrap().contains(&n[0]), "nothing new goes there");
-    assert_eq!(world.scene().located(&m).unwrap().unwrap().holders, [url("node-2")], "readers are led elsewhere");
+    assert!(!world.candidates(5).unwrap().contains(&n[0]), "it gets no new data");
+    assert_eq!(world.scene().located(&m).unwrap().unwrap().holders, [url("node-2")], "reads go to other nodes");
     assert_eq!(world.work(3_599, &[&n[1], &n[2]]), []);
     let until = world.at().plus_millis(1_000);
     assert_eq!(world.scene().node(&n[0]).unwrap().unwrap().repair_starts_at, Some(until));
     let planned = world.work(2, &[&n[1], &n[2]]);
-    assert_eq!(planned[0], Command::EndMaintenance { node: n[0].clone() }, "it ends by itself");
+    assert_eq!(planned[0], Command::EndMaintenance { node: n[0].clone() }, "maintenance expires");
     assert_eq!(copies(&planned), 1);
     assert_eq!(holders(&world, &m).len(), 3);
 }
 
 #[test]
-fn maintenance_that_is_extended_when_it_ends_goes_on() {
+fn maintenance_extended_just_as_it_expires_continues() {
     let (mut world, n, _) = World::replicated(3);
     maintain(&mut world, &n[0], Some(1_000));
     world.pass(1, &[&n[1], &n[2]]);
@@ -97,21 +97,21 @@ fn maintenance_that_is_extended_when_it_ends_goes_on() {
 }
 
 #[test]
-fn what_is_only_on_a_node_in_maintenance_is_copied_while_it_can_be_read() {
+fn a_sole_replica_on_a_node_in_maintenance_is_cloned() {
     let mut world = World::new();
     let n = world.nodes(3);
     let m = world.stored(5, 1, &[&n[0]]);
     let all = [&n[0], &n[1], &n[2]];
     maintain(&mut world, &n[0], Some(60_000));
     assert_eq!(copies(&world.work(20, &all)), 1);
-    assert_eq!(holders(&world, &m).len(), 2, "neither copy goes while it lasts");
+    assert_eq!(holders(&world, &m).len(), 2, "both replicas are kept during maintenance");
     maintain(&mut world, &n[0], None);
     world.work(20, &all);
     assert_eq!(holders(&world, &m), [n[0].clone()], "the node keeps what it had");
 }
 
 #[test]
-fn a_second_loss_during_maintenance_is_copied_at_once() {
+fn a_second_loss_during_maintenance_is_repaired_immediately() {
     let mut world = World::new();
     let n = world.nodes(5);
     world.stored(5, 3, &[&n[0], &n[1], &n[2]]);

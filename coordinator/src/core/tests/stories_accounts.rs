@@ -1,4 +1,4 @@
-//! Users, sessions, teams and cases: who may do what, role by role, and what ends with what.
+//! Users, sessions, teams and cases: permissions by role, and cascading deletion.
 
 mod people;
 
@@ -28,7 +28,7 @@ fn password(text: &str) -> Hidden {
     Hidden(format!("hash of {text}"))
 }
 
-/// What tells the books which hash a password was held against.
+/// Returns the digest that identifies the hash a password was checked against.
 fn proof(text: &str) -> Hidden {
     Hidden(blake3::hash(password(text).0.as_bytes()).to_hex().to_string())
 }
@@ -75,7 +75,7 @@ pub(super) fn case(world: &mut World, team: &TeamId) -> CaseId {
     case
 }
 
-/// A material of a case, with a verified copy on each of these nodes.
+/// Creates a material in a case, with a verified replica on each node.
 fn material_in(world: &mut World, case: &CaseId, nodes: &[NodeId]) -> MaterialId {
     let terms = Terms { case: Some(case.clone()), ..Terms::default() };
     let made = world.accept(with_terms(terms, create(5, u32::try_from(nodes.len()).unwrap(), &nodes[0])));
@@ -136,7 +136,7 @@ fn far() -> Timestamp {
 }
 
 #[test]
-fn a_case_is_read_by_its_team_changed_by_its_administrators_and_not_there_for_others() {
+fn a_case_is_read_by_members_changed_by_administrators_and_hidden_from_others() {
     let mut world = World::new();
     let nodes = world.nodes(1);
     let [ada, bob, eve] = ["ada", "bob", "eve"].map(|name| user(&mut world, name));
@@ -168,7 +168,7 @@ fn a_case_is_read_by_its_team_changed_by_its_administrators_and_not_there_for_ot
     assert_eq!(shown(&world, &of(&eve)), (0, 0));
     assert_eq!(shown(&world, &of(&root)), (1, 1));
 
-    // Whoever is taken out, or shut out, reads no more from then on.
+    // A removed or disabled member loses access.
     world.accept(leave(&team, &bob));
     assert_eq!(rights(&world, &of(&bob)), (nothing, None));
     world.accept(set(&team, &bob, TeamRole::Member));
@@ -206,7 +206,7 @@ fn a_team_is_never_without_an_administrator() {
 }
 
 #[test]
-fn a_deleted_case_frees_the_bytes_of_all_its_materials_on_every_replica_and_ends_with_the_last() {
+fn deleting_a_case_deletes_all_replicas_of_its_materials_and_then_its_record() {
     let mut world = World::new();
     let nodes = world.nodes(3);
     let ada = user(&mut world, "ada");
@@ -218,7 +218,7 @@ fn a_deleted_case_frees_the_bytes_of_all_its_materials_on_every_replica_and_ends
     world.work(10, &beating);
     world.knobs.commands_max = 2;
     world.accept(account(AccountCommand::DeleteCase { case: case.clone() }));
-    // From then on it is not there, and nothing comes into it.
+    // The case is now hidden and accepts no uploads.
     assert_eq!(Principal::User(ada.clone()).role_in_case(&world.view, &case).unwrap(), None);
     let terms = Terms { case: Some(case.clone()), ..Terms::default() };
     assert_eq!(world.refused(with_terms(terms, create(5, 1, &nodes[0]))), Code::Gone);
@@ -227,7 +227,7 @@ fn a_deleted_case_frees_the_bytes_of_all_its_materials_on_every_replica_and_ends
     let begun = world.work(1, &beating);
     assert_eq!(begun.iter().filter(|command| matches!(command, Command::DeleteMaterial { .. })).count(), 2);
     assert!(world.view.get_record::<Cases>(&case).unwrap().is_some());
-    // Copies are freed as those of any deleted material are: by the nodes that have them, also by one that comes back later.
+    // Nodes delete the replicas as usual, including a node that returns later.
     world.work(10, &[&nodes[0], &nodes[2]]);
     assert_eq!(world.view.get_record::<Cases>(&case).unwrap(), None);
     assert_eq!(world.view.get_record::<EndingCases>(&case).unwrap(), None);
@@ -247,7 +247,7 @@ fn a_deleted_case_frees_the_bytes_of_all_its_materials_on_every_replica_and_ends
 }
 
 #[test]
-fn names_differ_whatever_their_case_and_go_with_their_users() {
+fn user_names_are_case_insensitive_and_released_on_deletion() {
     let mut world = World::new();
     let ada = user(&mut world, "Ada");
     let root = world.accept(create_user("root", true));
@@ -277,12 +277,12 @@ fn names_differ_whatever_their_case_and_go_with_their_users() {
 }
 
 #[test]
-fn there_is_always_somebody_who_can_log_in_and_administer_the_cluster() {
+fn the_last_administrator_who_can_log_in_cannot_be_removed() {
     let mut world = World::new();
     let first = AccountCommand::FirstUser { name: "admin".to_owned(), password: password("admin") };
     let Outcome::User { user: admin } = world.accept(account(first.clone())) else { panic!() };
     assert_eq!(world.refused(account(first)), Code::Conflict);
-    // A program that administers is nobody who logs in.
+    // A service account does not count, since it cannot log in.
     let (request, name) = (None, "robot".to_owned());
     let robot = AccountCommand::CreateUser { request, name, service: true, administrator: true, password: None };
     world.accept(account(robot));
@@ -299,22 +299,22 @@ fn there_is_always_somebody_who_can_log_in_and_administer_the_cluster() {
 }
 
 #[test]
-fn a_refresh_token_is_good_once_and_once_more_for_who_never_got_the_answer() {
+fn a_refresh_token_is_single_use_except_for_one_retry() {
     let mut world = World::new();
     let ada = user(&mut world, "ada");
     let goes_on = |nth| Outcome::Session { session: SessionId::from_random(nth), user: ada.clone() };
-    // The usual way.
+    // Normal rotation.
     world.accept(login(&ada, "ada", 1, far()));
     assert_eq!(world.apply(refresh(1, 0, 1)), goes_on(1));
     assert_eq!(world.apply(refresh(1, 1, 2)), goes_on(1));
-    assert_eq!(world.refused(refresh(1, 0, 3)), Code::Unauthorized, "older ones tell nothing");
+    assert_eq!(world.refused(refresh(1, 0, 3)), Code::Unauthorized, "older tokens are not recognised");
     assert!(session(&world, 1).is_some());
-    // An answer that got lost: nobody has what was in it.
+    // A retry after a lost response.
     world.now_ms += 29_000;
     assert_eq!(world.apply(refresh(1, 1, 3)), goes_on(1));
     assert_eq!(world.apply(refresh(1, 3, 5)), goes_on(1));
     assert_eq!(world.refused(refresh(1, 2, 4)), Code::Unauthorized);
-    // A copy that somebody else has taken: within half a minute a second time, or later.
+    // A stolen token: reused twice within 30 s, or once after that.
     assert_eq!(world.apply(refresh(1, 3, 6)), goes_on(1));
     assert_eq!(world.apply(refresh(1, 3, 7)), Outcome::Stolen { user: ada.clone() });
     assert_eq!(session(&world, 1), None);
@@ -323,7 +323,7 @@ fn a_refresh_token_is_good_once_and_once_more_for_who_never_got_the_answer() {
     world.now_ms += 31_000;
     assert_eq!(world.apply(refresh(2, 0, 2)), Outcome::Stolen { user: ada.clone() });
     assert_eq!(world.refused(refresh(2, 1, 3)), Code::Unauthorized);
-    // The copy was taken half a minute within the first time, and whoever got the first answer goes on.
+    // A thief reuses the token within 30 s, and then the real client refreshes.
     world.accept(login(&ada, "ada", 3, far()));
     assert_eq!(world.apply(refresh(3, 0, 1)), goes_on(3));
     assert_eq!(world.apply(refresh(3, 0, 2)), goes_on(3));
@@ -334,7 +334,7 @@ fn a_refresh_token_is_good_once_and_once_more_for_who_never_got_the_answer() {
 }
 
 #[test]
-fn sessions_end_with_passwords_with_who_is_shut_out_and_by_themselves() {
+fn sessions_end_on_password_change_disabling_and_expiry() {
     let mut world = World::new();
     let ada = user(&mut world, "ada");
     let begin = |world: &mut World, nth| world.accept(login(&ada, "ada", nth, far()));
@@ -348,19 +348,19 @@ fn sessions_end_with_passwords_with_who_is_shut_out_and_by_themselves() {
     assert_eq!(world.refused(renew("other", "new", &keep)), Code::WrongLogin);
     world.accept(renew("ada", "new", &keep));
     assert!(session(&world, 1).is_some() && session(&world, 2).is_none());
-    // A login that was proven by the password before comes too late.
+    // A login checked against the old password is rejected.
     assert_eq!(world.refused(login(&ada, "ada", 3, far())), Code::WrongLogin);
     world.accept(login(&ada, "new", 3, far()));
     world.accept(change(&ada, None, Some(true)));
     assert_eq!(world.view.scan_keys::<Sessions>(&[], None).count(), 0);
     assert_eq!(world.refused(login(&ada, "new", 4, far())), Code::Conflict);
-    // Nodes look at no session: they are told, of what may still be carried about. What ended before is the user's own.
+    // Nodes do not check sessions, so live tokens are revoked. The session that the user ended earlier is not.
     let told = world.view.scan_records::<Revoked>(&[], None).map(Result::unwrap);
     let told: Vec<_> = told.map(|(id, until)| (id, until.millis_since(world.at()))).collect();
     let id = |nth| SessionId::from_random(nth).to_string();
     assert_eq!(told, [(id(1), 930_000), (id(3), 930_000)]);
     world.accept(change(&ada, None, Some(false)));
-    // The oldest goes where there are too many, and what has ended is forgotten.
+    // The oldest session is evicted at the limit, and expired ones are pruned.
     for nth in 0..SESSIONS_MAX as u128 + 1 {
         world.now_ms += 1_000;
         world.accept(login(&ada, "new", 100 + nth, world.at().plus_millis(5_000)));
@@ -376,7 +376,7 @@ fn sessions_end_with_passwords_with_who_is_shut_out_and_by_themselves() {
 }
 
 #[test]
-fn tokens_are_for_service_accounts_and_those_taken_back_are_forgotten_when_they_end() {
+fn tokens_are_for_service_accounts_and_revocations_are_pruned_after_expiry() {
     let mut world = World::new();
     let (request, name) = (None, "robot".to_owned());
     let robot = AccountCommand::CreateUser { request, name, service: true, administrator: false, password: None };
@@ -394,7 +394,7 @@ fn tokens_are_for_service_accounts_and_those_taken_back_are_forgotten_when_they_
     };
     world.accept(revoke("one", world.at().plus_millis(1_000)));
     world.accept(revoke("one", world.at().plus_millis(1_000)));
-    assert_eq!(version(&world), 1, "the same once more changes nothing");
+    assert_eq!(version(&world), 1, "a repeat changes nothing");
     world.accept(revoke("two", far()));
     world.now_ms += 1_000;
     world.accept(account(AccountCommand::Tidy));
@@ -403,7 +403,7 @@ fn tokens_are_for_service_accounts_and_those_taken_back_are_forgotten_when_they_
     world.accept(account(AccountCommand::Tidy));
     assert_eq!(version(&world), 3);
     for nth in 1..REVOKED_MAX {
-        // The other half is the administrators'.
+        // The other half is reserved for administrators.
         if [0, 1].contains(&(REVOKED_MAX / 2).abs_diff(nth)) {
             assert_eq!(access::may_revoke_own(&world.view).unwrap(), nth < REVOKED_MAX / 2, "{nth}");
         }
@@ -415,7 +415,7 @@ fn tokens_are_for_service_accounts_and_those_taken_back_are_forgotten_when_they_
 }
 
 #[test]
-fn what_is_done_for_somebody_is_in_the_trail_and_what_the_cluster_does_is_not() {
+fn user_actions_are_audited_and_automatic_ones_are_not() {
     let mut world = World::new();
     let nodes = world.nodes(1);
     let ada = user(&mut world, "ada");
@@ -442,7 +442,7 @@ fn what_is_done_for_somebody_is_in_the_trail_and_what_the_cluster_does_is_not() 
     let rest = world.scene().audit(&PageQuery { limit: None, cursor: page.next_cursor }).unwrap();
     assert_eq!(rest.items.len(), 1);
     assert_eq!((rest.items[0].act.as_str(), rest.items[0].address.as_str()), ("create_material", "10.0.0.7:1"));
-    // A password's hash is in no entry.
+    // Password hashes are redacted.
     let text = format!("{:?}", create_user("eve", false));
     assert!(!text.contains("hash of"), "{text}");
 
@@ -455,7 +455,7 @@ fn what_is_done_for_somebody_is_in_the_trail_and_what_the_cluster_does_is_not() 
 }
 
 #[test]
-fn a_run_is_seen_by_who_reads_its_inputs_and_cancelled_by_who_made_it() {
+fn a_run_is_visible_to_readers_of_its_inputs_and_cancellable_by_its_owner() {
     let mut world = World::new();
     let nodes = world.nodes(1);
     let [ada, bob, eve] = ["ada", "bob", "eve"].map(|name| user(&mut world, name));
@@ -487,7 +487,7 @@ fn a_run_is_seen_by_who_reads_its_inputs_and_cancelled_by_who_made_it() {
 }
 
 #[test]
-fn a_request_with_a_key_makes_one_user_one_team_and_one_case() {
+fn an_idempotency_key_creates_only_one_user_team_or_case() {
     let mut world = World::new();
     let keyed = |command: &Command, key: &str| {
         let mut command = command.clone();
@@ -512,7 +512,7 @@ fn a_request_with_a_key_makes_one_user_one_team_and_one_case() {
     let Outcome::Case { case } = world.accept(make_case.clone()) else { panic!() };
     assert_eq!(world.accept(make_case.clone()), Outcome::Case { case: case.clone() });
     assert_eq!(world.refused(keyed(&make_case, "b")), Code::Conflict);
-    // The keys go with what they made.
+    // Deleting an object releases its key.
     world.accept(account(AccountCommand::DeleteCase { case }));
     world.accept(account(AccountCommand::DeleteTeam { team: team.clone() }));
     assert_ne!(world.accept(make), Outcome::Team { team });

@@ -1,4 +1,4 @@
-//! Nodes made equally full as an operator wants it, one story a test.
+//! Rebalancing.
 
 use super::{simulation::Simulation, support::*, virtual_node::DISK};
 use crate::core::{
@@ -25,7 +25,7 @@ fn moves(planned: &[Command]) -> usize {
 }
 
 #[test]
-fn few_copies_are_moved_and_then_it_ends() {
+fn rebalancing_moves_few_replicas_and_then_stops() {
     let mut world = World::new();
     world.knobs.trim_after_ms = 0;
     let n = world.nodes(3);
@@ -36,17 +36,17 @@ fn few_copies_are_moved_and_then_it_ends() {
     assert_eq!((told.to_move.copies, told.to_move.bytes, told.evens_out), (6, 30 * GIB, true));
     assert_eq!(told.nodes.iter().map(|node| node.used).collect::<Vec<_>>(), [0.6, 0.2, 0.1]);
     assert!(told.nodes.iter().all(|node| (node.used_then - 0.3).abs() < 0.001), "{:?}", told.nodes);
-    assert_eq!(world.plan(), [], "nobody asked for it");
+    assert_eq!(world.plan(), [], "rebalancing is off");
 
     world.accept(START);
     let planned = world.plan_and_apply();
-    assert_eq!((planned.len(), moves(&planned)), (2, 2), "no more at once than the knobs allow: {planned:?}");
+    assert_eq!((planned.len(), moves(&planned)), (2, 2), "limited by the planner: {planned:?}");
     let shown = world.scene().rebalance().unwrap().unwrap();
-    assert_eq!((shown.copies, shown.bytes_left), (2, 28 * GIB), "two under way, and 18 GiB that are too much");
+    assert_eq!((shown.copies, shown.bytes_left), (2, 28 * GIB), "two moves in progress and 18 GiB of excess");
     for command in planned {
         let Command::MoveReplica { material, from, node } = command else { panic!() };
         let generation = world.generation(&material, &node);
-        assert_eq!(world.material(&material).verified().count(), 1, "first the copy");
+        assert_eq!(world.material(&material).verified().count(), 1, "the clone comes first");
         world.verify(&material, &node, generation);
         assert_eq!(world.material(&material).replica(&from).unwrap().state, Verified);
     }
@@ -59,7 +59,7 @@ fn few_copies_are_moved_and_then_it_ends() {
 }
 
 #[test]
-fn what_is_nearly_even_is_left_alone() {
+fn nearly_balanced_nodes_are_left_alone() {
     let mut world = World::new();
     let n = world.nodes(2);
     for (node, gib) in [(&n[0], 42), (&n[1], 39)] {
@@ -71,8 +71,8 @@ fn what_is_nearly_even_is_left_alone() {
 }
 
 #[test]
-fn what_cannot_be_moved_does_not_go_on_for_ever() {
-    // One copy, larger than the gap: moved, it would only turn the gap round. And every node has a copy of the others.
+fn rebalancing_stops_if_nothing_can_be_moved() {
+    // Moving the large replica would only reverse the gap, and both nodes have the other material.
     let mut world = World::new();
     let n = world.nodes(2);
     world.stored(50 * GIB, 1, &[&n[0]]);
@@ -84,8 +84,8 @@ fn what_cannot_be_moved_does_not_go_on_for_ever() {
 }
 
 #[test]
-fn what_is_alike_on_two_nodes_does_not_hide_what_can_be_moved() {
-    // More copies than are compared in one round have nowhere to go. Behind them are some that have.
+fn immovable_replicas_do_not_hide_movable_ones() {
+    // More replicas than one round samples cannot move. The movable ones come after them.
     let mut world = World::new();
     world.knobs.trim_after_ms = 0;
     let n = world.nodes(2);
@@ -120,7 +120,7 @@ fn zones_stay_apart() {
 }
 
 #[test]
-fn what_lacks_comes_first_and_a_move_becomes_a_copy_where_its_source_dies() {
+fn repair_comes_first_and_a_move_becomes_a_repair_if_its_source_dies() {
     let mut world = World::new();
     world.knobs.moves_per_node_max = 1;
     let n = world.nodes(3);
@@ -158,7 +158,7 @@ fn a_cordoned_node_and_a_silent_one_are_left_out() {
 }
 
 #[test]
-fn a_cancelled_one_gives_up_what_is_under_way() {
+fn cancelling_abandons_moves_in_progress() {
     let mut world = World::new();
     let n = world.nodes(2);
     (0..10).for_each(|_| drop(world.stored(5 * GIB, 1, &[&n[0]])));
@@ -173,7 +173,7 @@ fn a_cancelled_one_gives_up_what_is_under_way() {
 }
 
 #[test]
-fn a_node_that_joins_gets_its_share_also_under_a_new_leader() {
+fn a_new_node_gets_its_share_across_a_leader_change() {
     let mut simulation = Simulation::new(3);
     simulation.second();
     for _ in 0..75 {
@@ -187,7 +187,7 @@ fn a_node_that_joins_gets_its_share_also_under_a_new_leader() {
     (0..20).for_each(|_| simulation.second());
     simulation.fail_over();
     simulation.settle_down(400);
-    assert!(!is_wanted(&simulation.world), "it ended by itself");
+    assert!(!is_wanted(&simulation.world), "it stopped automatically");
     let used: Vec<_> = simulation.nodes.iter().map(|node| node.disk.values().map(|held| held.size).sum()).collect();
     let mean = used.iter().sum::<u64>() as f64 / used.len() as f64;
     let allowed = TOLERANCE * DISK as f64;

@@ -1,4 +1,4 @@
-//! Files that are put together from parts: what is acknowledged, where it happens, and what becomes of the parts.
+//! Concatenation of partial uploads: acknowledgement, placement and cleanup.
 
 use super::support::*;
 use crate::core::{
@@ -22,7 +22,7 @@ fn ids(parts: &[&MaterialId]) -> Vec<MaterialId> {
     parts.iter().map(|part| (*part).clone()).collect()
 }
 
-/// So many nodes; three parts of 5 bytes on the first of them, and what is to be put together from them there.
+/// Creates a cluster with three 5-byte parts and their pending concatenation on the first node.
 fn joining(nodes: usize) -> (World, Vec<NodeId>, [MaterialId; 3], MaterialId, Generation) {
     let mut world = World::new();
     let n = world.nodes(nodes);
@@ -31,7 +31,7 @@ fn joining(nodes: usize) -> (World, Vec<NodeId>, [MaterialId; 3], MaterialId, Ge
     (world, n, parts, whole, generation)
 }
 
-/// What a node is told to put together.
+/// Returns a node's concatenation orders.
 fn ordered(world: &World, node: &NodeId) -> Vec<(MaterialId, Vec<MaterialId>)> {
     let joins = world.orders(node).into_iter().filter_map(|order| match order {
         Order::Join { wanted, parts } => Some((wanted.material, parts)),
@@ -45,7 +45,7 @@ fn state(world: &World, material: &MaterialId) -> MaterialState {
 }
 
 #[test]
-fn parts_are_shown_to_nobody_and_what_is_put_together_is() {
+fn parts_are_hidden_and_the_concatenation_is_listed() {
     let (mut world, n, parts, whole, generation) = joining(1);
     let listed = |world: &World| {
         let page = world.scene().materials(&PageQuery::default()).unwrap();
@@ -64,23 +64,23 @@ fn parts_are_shown_to_nobody_and_what_is_put_together_is() {
     assert_eq!((shown.state, shown.size, shown.upload_url), (MaterialState::Receiving, 15, None));
     assert_eq!(ordered(&world, &n[0]), [(whole.clone(), parts.to_vec())]);
     world.beat_receiving(&n[0], &whole, generation, 7);
-    assert_eq!(ordered(&world, &n[0]).len(), 1, "until it is met");
+    assert_eq!(ordered(&world, &n[0]).len(), 1, "the order repeats until it is fulfilled");
 
     world.verify(&whole, &n[0], generation);
     assert!(ordered(&world, &n[0]).is_empty());
     let drops = world.orders(&n[0]).into_iter().filter(|order| matches!(order, Order::Drop { .. })).count();
-    assert_eq!(drops, 3, "the parts go with their end");
+    assert_eq!(drops, 3, "the parts are deleted");
     for part in &parts {
         let generation = world.generation(part, &n[0]);
         world.accept(gone(part, &n[0], generation));
         assert!(!world.exists(part));
     }
     assert_eq!((listed(&world), counted(&world)), (vec![whole.clone()], (1, 15)));
-    assert_eq!(world.material(&whole).concat_header().as_deref(), Some(GIVEN), "its head tells it for life");
+    assert_eq!(world.material(&whole).concat_header().as_deref(), Some(GIVEN), "the header is kept");
 }
 
 #[test]
-fn what_cannot_be_put_together_is_refused_with_the_part_that_is_wrong() {
+fn an_invalid_concatenation_is_rejected_and_names_the_part() {
     let (mut world, n, parts, whole, _) = joining(1);
     let (free, other) = (world.part(5, &n[0]), world.stored(5, 1, &[&n[0]]));
     let Outcome::Material { material: begun, .. } = world.accept(create_part(5, &n[0])) else { panic!() };
@@ -94,21 +94,21 @@ fn what_cannot_be_put_together_is_refused_with_the_part_that_is_wrong() {
     };
     assert_eq!(refused(&[]), Code::BadRequest);
     assert_eq!(refused(&[&free, &free]), Code::BadRequest);
-    assert_eq!(refused(&[&free, &other]), Code::BadRequest, "it is no part");
+    assert_eq!(refused(&[&free, &other]), Code::BadRequest, "not a partial upload");
     assert_eq!(refused(&[&free, &"m-none".parse().unwrap()]), Code::NotFound);
-    assert_eq!(refused(&[&free, &begun]), Code::Conflict, "it has not all its bytes yet");
-    assert_eq!(refused(&[&free, &parts[0]]), Code::Conflict, "it belongs to another");
+    assert_eq!(refused(&[&free, &begun]), Code::Conflict, "incomplete");
+    assert_eq!(refused(&[&free, &parts[0]]), Code::Conflict, "already claimed");
     let large = [0; 2].map(|_| world.part(1 << 40, &n[0]));
     assert_eq!(world.refused(join(&large, &n[0])), Code::TooLarge);
-    assert_eq!(world.material(&free).taken_by(), None, "a refusal takes nothing");
+    assert_eq!(world.material(&free).taken_by(), None, "a rejection claims no part");
     assert_eq!(world.material(&parts[0]).taken_by(), Some(&whole));
 }
 
 #[test]
-fn who_asks_again_is_given_the_same() {
+fn a_repeated_request_returns_the_same_material() {
     let (mut world, n, parts, whole, generation) = joining(2);
     let again = Outcome::Material { material: whole, generation, existed: true };
-    assert_eq!(world.accept(join(&parts, &n[1])), again, "also without a key, while it is put together");
+    assert_eq!(world.accept(join(&parts, &n[1])), again, "even without a key, while it is pending");
     let reversed: Vec<_> = parts.iter().rev().cloned().collect();
     assert_eq!(world.refused(join(&reversed, &n[0])), Code::Conflict);
 
@@ -121,22 +121,22 @@ fn who_asks_again_is_given_the_same() {
     assert_eq!(world.refused(with_key("key", create(5, 1, &n[0]))), Code::Conflict, "the key is used");
 }
 
-/// From 201 on nothing but the end of the whole may take a part.
+/// After the 201 response, a part is only deleted together with its concatenation.
 #[test]
-fn a_part_that_is_taken_up_is_deleted_with_the_whole_only() {
+fn a_claimed_part_is_only_deleted_with_its_concatenation() {
     let (mut world, n, parts, whole, _) = joining(2);
     assert_eq!(world.refused(delete(&parts[1])), Code::Conflict);
     world.work(300, &[&n[0], &n[1]]);
     assert!(parts.iter().all(|part| world.material(part).taken_by() == Some(&whole)));
     world.accept(delete(&whole));
     assert!(parts.iter().chain([&whole]).all(|it| world.material(it).is_deleted()));
-    assert_eq!(world.orders(&n[0]).len(), 4, "both are freed");
+    assert_eq!(world.orders(&n[0]).len(), 4, "the parts and the result are deleted");
     let alone = world.part(5, &n[0]);
     world.accept(delete(&alone));
 }
 
 #[test]
-fn other_bytes_than_were_announced_end_it_with_its_parts() {
+fn a_hash_mismatch_deletes_the_concatenation_and_its_parts() {
     let mut world = World::new();
     let n = world.nodes(1);
     let parts = [world.part(5, &n[0])];
@@ -149,7 +149,7 @@ fn other_bytes_than_were_announced_end_it_with_its_parts() {
 }
 
 #[test]
-fn parts_on_other_nodes_are_copied_to_where_they_are_put_together() {
+fn remote_parts_are_cloned_to_the_concatenating_node() {
     let mut world = World::new();
     let n = world.nodes(3);
     let parts = [world.part(50, &n[0]), world.part(5, &n[1]), world.part(5, &n[2])];
@@ -166,15 +166,15 @@ fn parts_on_other_nodes_are_copied_to_where_they_are_put_together() {
     assert_eq!(ordered(&world, &n[0]), [], "one is still on its way");
     world.arrive(&parts[2], &n[0]);
     assert_eq!(ordered(&world, &n[0]), [(whole.clone(), parts.to_vec())]);
-    assert_eq!(world.work(60, &[&n[0], &n[1], &n[2]]), [], "no copy of a part is one too many until then");
+    assert_eq!(world.work(60, &[&n[0], &n[1], &n[2]]), [], "replicas of claimed parts are not surplus");
     world.verify(&whole, &n[0], generation);
-    assert!(n.iter().all(|node| !world.orders(node).is_empty()), "all copies of parts are freed");
+    assert!(n.iter().all(|node| !world.orders(node).is_empty()), "all replicas of parts are deleted");
 }
 
 #[test]
-fn a_node_that_cannot_put_it_together_gives_way_to_another() {
+fn a_failed_concatenation_moves_to_another_node() {
     let (mut world, n, parts, whole, generation) = joining(2);
-    // It has no room, say.
+    // For example, the node runs out of space.
     world.observed.replica_failed(&whole, &n[0], world.now_ms);
     world.accept(gone(&whole, &n[0], generation));
     assert_eq!((state(&world, &whole), world.material(&whole).replicas.len()), (MaterialState::Unavailable, 0));
@@ -189,7 +189,7 @@ fn a_node_that_cannot_put_it_together_gives_way_to_another() {
 }
 
 #[test]
-fn a_place_is_left_only_where_the_parts_are_elsewhere() {
+fn a_concatenation_moves_only_if_its_parts_are_available_elsewhere() {
     let (mut world, n, parts, whole, generation) = joining(2);
     world.pass(60, &[&n[1]]);
     assert_eq!((world.plan(), state(&world, &whole)), (vec![], MaterialState::Unavailable), "it may come back");
@@ -204,7 +204,7 @@ fn a_place_is_left_only_where_the_parts_are_elsewhere() {
     let planned = world.plan_and_apply();
     assert_eq!(planned, [Command::MoveUpload { material: whole.clone(), generation, node: n[1].clone() }]);
     assert_eq!(ordered(&world, &n[1]).len(), 1);
-    // What the first node has made of it meanwhile does not count.
+    // The first node's result does not count.
     world.restart(&n[0]);
     let held = parts.iter().map(|part| held(part, world.generation(part, &n[0]), 5));
     let mut held: Vec<_> = held.chain([self::held(&whole, generation, 15)]).collect();
@@ -213,7 +213,7 @@ fn a_place_is_left_only_where_the_parts_are_elsewhere() {
 }
 
 #[test]
-fn with_the_last_copy_of_a_part_it_is_unavailable_until_it_is_deleted() {
+fn losing_a_part_makes_the_material_unavailable_until_it_is_deleted() {
     let (mut world, n, parts, whole, _) = joining(2);
     world.accept(remove(&n[0], true));
     world.work(5, &[&n[1]]);
@@ -224,16 +224,16 @@ fn with_the_last_copy_of_a_part_it_is_unavailable_until_it_is_deleted() {
     assert!(parts.iter().chain([&whole]).all(|it| !world.exists(it)));
 }
 
-/// A node that is started anew tells all that it holds: of what it has not begun to put together nothing is lost.
+/// A concatenation that has not started is missing from a restarted node's inventory, but is not lost.
 #[test]
-fn an_inventory_without_it_leaves_it_where_it_is() {
+fn an_inventory_does_not_cancel_a_pending_concatenation() {
     let (mut world, n, parts, whole, generation) = joining(1);
     world.restart(&n[0]);
     let mut held: Vec<_> = parts.iter().map(|part| held(part, world.generation(part, &n[0]), 5)).collect();
     held.sort_by(|a, b| a.material.cmp(&b.material));
     assert_eq!(world.settle(&n[0], &page(held.clone())), []);
     assert_eq!(world.generation(&whole, &n[0]), generation);
-    // It was whole, and nobody had heard of it.
+    // It completed without being reported.
     held.push(self::held(&whole, generation, 15));
     held.sort_by(|a, b| a.material.cmp(&b.material));
     let (commands, _) = settle(&world.scene(), world.at(), &n[0], &page(held)).unwrap();
@@ -243,7 +243,7 @@ fn an_inventory_without_it_leaves_it_where_it_is() {
 }
 
 #[test]
-fn a_node_that_is_drained_ends_it_or_gives_it_away() {
+fn a_draining_node_finishes_a_concatenation_and_then_moves_it() {
     let (mut world, n, _, whole, generation) = joining(2);
     schedule(&mut world, &n[0], Scheduling::Draining);
     world.work(5, &[&n[0], &n[1]]);
@@ -254,7 +254,7 @@ fn a_node_that_is_drained_ends_it_or_gives_it_away() {
 }
 
 #[test]
-fn where_no_node_has_room_the_parts_are_given_back() {
+fn parts_are_released_if_no_node_has_space() {
     let (mut world, n, parts, whole, generation) = joining(1);
     let release = |generation| Command::ReleaseParts { material: whole.clone(), generation };
     assert_eq!(world.refused(release(Generation(generation.0 + 1))), Code::StaleGeneration);
@@ -264,11 +264,11 @@ fn where_no_node_has_room_the_parts_are_given_back() {
     let (again, generation) = world.join(&parts.each_ref(), &n[0]);
     world.verify(&again, &n[0], generation);
     let late = Command::ReleaseParts { material: again.clone(), generation };
-    assert_eq!(world.refused(late), Code::StaleGeneration, "it is whole");
+    assert_eq!(world.refused(late), Code::StaleGeneration, "it is complete");
 }
 
 #[test]
-fn a_senders_parts_go_to_one_node_as_long_as_it_has_room() {
+fn a_senders_parts_go_to_one_node_while_it_has_space() {
     let mut world = World::new();
     let n = world.nodes(4);
     let of = |world: &World, size, sender: &str| {
@@ -278,7 +278,7 @@ fn a_senders_parts_go_to_one_node_as_long_as_it_has_room() {
     };
     let first = of(&world, 5, "lab|10.0.0.7").unwrap();
     assert_eq!(first.len(), 4);
-    // Whatever comes and goes meanwhile.
+    // Other uploads do not change the order.
     for nth in 0..20 {
         world.upload(GIB, 1, &n[nth % 4]);
         assert_eq!(of(&world, 5 + nth as u64, "lab|10.0.0.7").unwrap(), first);
@@ -292,7 +292,7 @@ fn a_senders_parts_go_to_one_node_as_long_as_it_has_room() {
 }
 
 #[test]
-fn nodes_and_coordinators_of_the_version_before_have_nothing_to_do_with_it() {
+fn older_nodes_and_coordinators_get_no_parts_or_concatenations() {
     let mut world = World::new();
     let n = world.nodes(2);
     let part = world.part(5, &n[0]);
@@ -306,7 +306,7 @@ fn nodes_and_coordinators_of_the_version_before_have_nothing_to_do_with_it() {
     let parts = std::slice::from_ref(&part);
     let found = joins::candidates(&world.view, &world.observed, parts, world.now_ms, &world.timing).unwrap();
     assert_eq!(found, Some(Err(NoCandidate::Older)));
-    // A part that has to leave its node waits for one that hides it.
+    // A part on a draining node waits for a node that supports partial uploads.
     schedule(&mut world, &n[0], Scheduling::Draining);
     assert_eq!(world.plan(), []);
     world.beat(&n[1]);
@@ -321,7 +321,7 @@ fn nodes_and_coordinators_of_the_version_before_have_nothing_to_do_with_it() {
 }
 
 #[test]
-fn only_own_parts_are_put_together_and_what_others_asked_for_is_not_told() {
+fn other_users_parts_and_idempotency_keys_cannot_be_used() {
     let mut world = World::new();
     let n = world.nodes(1);
     let other = Owner { name: "eve".to_owned(), ..lab() };

@@ -1,4 +1,4 @@
-//! Copies that the disk damaged: they do not count, they are not given away, and they count again when they are mended.
+//! Damaged replicas do not count, are not deleted prematurely, and count again after repair.
 
 use super::support::*;
 use crate::core::{command::Command, settle::settle};
@@ -13,7 +13,7 @@ fn damaged(material: &MaterialId, node: &NodeId, generation: Generation) -> Comm
     Command::ReplicaDamaged { material: material.clone(), node: node.clone(), generation }
 }
 
-/// The node tells from its next heartbeat on that its copy is damaged.
+/// Makes the node report its replica as damaged.
 fn damage(world: &mut World, material: &MaterialId, node: &NodeId) {
     let generation = world.generation(material, node);
     world.damaged.insert(node.clone(), vec![(material.clone(), generation)]);
@@ -31,23 +31,23 @@ fn shown(world: &World, material: &MaterialId) -> (MaterialState, u32, Vec<Strin
 }
 
 #[test]
-fn a_damaged_copy_does_not_count_until_it_is_mended_and_is_not_made_anew_meanwhile() {
+fn a_damaged_replica_does_not_count_and_is_not_replaced_during_repair() {
     let (mut world, n, m) = World::replicated(3);
     n.iter().for_each(|node| world.beat(node));
     damage(&mut world, &m, &n[0]);
     let own = world.generation(&m, &n[0]);
     assert_eq!(world.plan_and_apply(), [damaged(&m, &n[0], own)]);
     assert_eq!(world.replica(&m, &n[0]), Some((Damaged, own)));
-    assert_eq!(shown(&world, &m), (MaterialState::Degraded, 1, vec![url("node-2")]), "readers go to the whole one");
+    assert_eq!(shown(&world, &m), (MaterialState::Degraded, 1, vec![url("node-2")]), "reads go to the intact replica");
     world.pass(60, &[&n[0], &n[1], &n[2]]);
-    assert_eq!(world.plan(), [], "its node mends it from the other one");
+    assert_eq!(world.plan(), [], "its node repairs it from the other replica");
     mend(&mut world, &n[0]);
     assert_eq!(world.plan_and_apply(), [verified(&m, &n[0], own, 5)]);
     assert_eq!(shown(&world, &m).0, MaterialState::Ready);
 }
 
 #[test]
-fn a_damaged_copy_whose_node_gives_it_up_or_dies_is_made_elsewhere() {
+fn a_damaged_replica_is_replaced_if_its_node_gives_up_or_dies() {
     let (mut world, n, m) = World::replicated(3);
     n.iter().for_each(|node| world.beat(node));
     damage(&mut world, &m, &n[0]);
@@ -71,7 +71,7 @@ fn a_damaged_copy_whose_node_gives_it_up_or_dies_is_made_elsewhere() {
 }
 
 #[test]
-fn the_only_copy_that_can_be_read_is_kept_and_served_though_it_is_damaged() {
+fn the_only_readable_replica_is_kept_and_served_despite_damage() {
     let (mut world, n, m) = World::replicated(3);
     world.knobs.trim_after_ms = 0;
     n.iter().for_each(|node| world.beat(node));
@@ -79,7 +79,7 @@ fn the_only_copy_that_can_be_read_is_kept_and_served_though_it_is_damaged() {
     world.plan_and_apply();
     let (own, other) = (world.generation(&m, &n[0]), world.generation(&m, &n[1]));
     world.pass(20, &[&n[0], &n[2]]);
-    assert_eq!(world.plan(), [], "there is nothing whole to copy from");
+    assert_eq!(world.plan(), [], "there is no intact source");
     assert_eq!(shown(&world, &m), (MaterialState::Degraded, 0, vec![url("node-1")]));
     world.accept(gone(&m, &n[1], other));
     assert_eq!(world.plan(), []);
@@ -87,9 +87,9 @@ fn the_only_copy_that_can_be_read_is_kept_and_served_though_it_is_damaged() {
     assert_eq!(world.refused(add(&m, &n[2])), Code::Conflict);
 }
 
-/// What it has proven of it is as good as from a whole one.
+/// The ranges that verify are as good as those of an intact replica.
 #[test]
-fn a_copy_under_way_goes_on_from_a_damaged_one() {
+fn a_clone_continues_from_a_damaged_replica() {
     let (mut world, n, m) = World::lacking(3);
     n.iter().for_each(|node| world.beat(node));
     assert_eq!(world.plan_and_apply(), [add(&m, &n[1])]);
@@ -100,7 +100,7 @@ fn a_copy_under_way_goes_on_from_a_damaged_one() {
 }
 
 #[test]
-fn after_a_restart_a_copy_stays_damaged_until_its_node_says_otherwise() {
+fn a_replica_stays_damaged_after_a_restart_until_reported_otherwise() {
     let (mut world, n, m) = World::replicated(2);
     n.iter().for_each(|node| world.beat(node));
     damage(&mut world, &m, &n[0]);
@@ -113,13 +113,13 @@ fn after_a_restart_a_copy_stays_damaged_until_its_node_says_otherwise() {
     let (commands, answer) = settle(&world.scene(), world.at(), &n[0], &page).unwrap();
     assert_eq!((commands, answer.drop), (vec![], vec![]));
     world.observed.inventory_settled(&n[0]);
-    assert_eq!(world.plan(), [], "it has not said anything of it yet");
+    assert_eq!(world.plan(), [], "no heartbeat yet");
     world.beat(&n[0]);
     assert_eq!(world.plan(), [], "it is damaged still");
     mend(&mut world, &n[0]);
     assert_eq!(world.plan_and_apply(), [verified(&m, &n[0], own, 5)]);
 
-    // One whose disk was wiped of it is lost, damaged or not.
+    // A replica that is missing on disk is lost, damaged or not.
     damage(&mut world, &m, &n[0]);
     world.plan_and_apply();
     let empty = Inventory { held: Vec::new(), ..page };
@@ -129,7 +129,7 @@ fn after_a_restart_a_copy_stays_damaged_until_its_node_says_otherwise() {
 }
 
 #[test]
-fn what_a_node_says_of_an_assignment_that_has_ended_changes_nothing() {
+fn damage_reported_for_a_stale_generation_is_ignored() {
     let (mut world, n, m) = World::replicated(2);
     let old = world.generation(&m, &n[0]);
     world.accept(gone(&m, &n[0], old));
@@ -141,10 +141,9 @@ fn what_a_node_says_of_an_assignment_that_has_ended_changes_nothing() {
     assert_eq!(world.refused(damaged(&m, &n[0], old)), Code::StaleGeneration);
 }
 
-/// A node told of its damaged copy, the only one, a hash that was not the material's, and the books forgot that bytes were
-/// there.
+/// Regression test: a report with the wrong hash removed the only, damaged replica from the state.
 #[test]
-fn a_damaged_copy_that_is_told_with_another_hash_stays_damaged() {
+fn a_damaged_replica_reported_with_another_hash_stays_damaged() {
     let mut world = World::new();
     let n = world.nodes(1);
     let m = world.stored(5, 1, &[&n[0]]);
@@ -156,9 +155,9 @@ fn a_damaged_copy_that_is_told_with_another_hash_stays_damaged() {
     assert_eq!(world.replica(&m, &n[0]), Some((Damaged, g)));
 }
 
-/// A disk had damaged more copies than a heartbeat names: those that were left out counted as mended.
+/// Regression test: damaged replicas that did not fit in the heartbeat counted as repaired.
 #[test]
-fn a_copy_that_its_node_has_no_room_to_name_stays_damaged() {
+fn a_replica_beyond_a_truncated_damage_report_stays_damaged() {
     let mut world = World::new();
     world.knobs.commands_max = 2 * DAMAGED_MAX;
     let n = world.nodes(2);
@@ -177,7 +176,7 @@ fn a_copy_that_its_node_has_no_room_to_name_stays_damaged() {
     expected.push(verified(&all[first], &n[0], own(&world, first), 5));
     assert_eq!(world.plan_and_apply(), expected, "the first one would have been named");
     assert_eq!(world.replica(&all[last], &n[0]).unwrap().0, Damaged);
-    // One is mended, and there is room in the list for the last one if it were damaged.
+    // After one repair the list is no longer truncated, so the last replica must be intact.
     told.remove(0);
     world.damaged.insert(n[0].clone(), told);
     world.beat(&n[0]);

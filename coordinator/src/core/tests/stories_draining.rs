@@ -1,4 +1,4 @@
-//! Nodes emptied and taken out as an operator wants it, one story a test.
+//! Draining and removing nodes.
 
 use super::support::*;
 use crate::core::{
@@ -26,7 +26,7 @@ fn amount(copies: u64, bytes: u64) -> Amount {
 }
 
 #[test]
-fn a_node_is_emptied_only_as_copies_stand_elsewhere() {
+fn a_drain_deletes_replicas_only_after_they_are_cloned() {
     let (mut world, n, m) = World::replicated(3);
     world.knobs.trim_after_ms = 0;
     schedule(&mut world, &n[0], Scheduling::Draining);
@@ -36,7 +36,7 @@ fn a_node_is_emptied_only_as_copies_stand_elsewhere() {
     assert_eq!(world.plan_and_apply(), [free(&m, &n[0], old)]);
     world.accept(gone(&m, &n[0], old));
     assert!(world.material(&m).is_settled());
-    // Where there is no other place its copies stay.
+    // Without another node, its replicas stay.
     schedule(&mut world, &n[1], Scheduling::Draining);
     assert_eq!(world.plan(), []);
     schedule(&mut world, &n[1], Scheduling::Active);
@@ -44,7 +44,7 @@ fn a_node_is_emptied_only_as_copies_stand_elsewhere() {
 }
 
 #[test]
-fn a_node_is_not_emptied_on_the_word_of_one_that_has_just_started() {
+fn a_drain_does_not_rely_on_a_node_without_an_inventory() {
     let mut world = World::new();
     world.knobs.trim_after_ms = 0;
     let n = world.nodes(3);
@@ -57,9 +57,10 @@ fn a_node_is_not_emptied_on_the_word_of_one_that_has_just_started() {
     assert_eq!(world.plan(), [free(&m, &n[0], old)]);
 }
 
-/// Nobody looked again at what a node that was being emptied holds once it had told of it: the drain never ended.
+/// Regression test: a draining node's replicas were not examined again after its inventory, so the drain never
+/// finished.
 #[test]
-fn a_drain_goes_on_when_its_node_was_started_again() {
+fn a_drain_continues_after_its_node_restarts() {
     let mut world = World::new();
     world.knobs.trim_after_ms = 0;
     let n = world.nodes(3);
@@ -81,11 +82,11 @@ fn a_removed_node_is_replaced_and_forgotten_but_not_as_the_only_holder() {
     world.accept(remove(&n[0], true));
     let old = world.generation(&m, &n[0]);
     assert_eq!(world.plan_and_apply(), [gone(&m, &n[0], old), add(&m, &n[2])]);
-    assert!(world.replica(&only, &n[0]).is_some(), "the books go on telling where its bytes were");
+    assert!(world.replica(&only, &n[0]).is_some(), "the last known location is kept");
 }
 
 #[test]
-fn a_drain_tells_before_what_it_does_and_then_does_it_to_the_end() {
+fn a_drain_does_what_its_preview_says() {
     let mut world = World::new();
     let n = world.nodes(4);
     for i in 0..9 {
@@ -113,7 +114,7 @@ fn a_drain_tells_before_what_it_does_and_then_does_it_to_the_end() {
 }
 
 #[test]
-fn a_drain_shows_its_pace_and_what_holds_it_up() {
+fn a_drain_reports_its_rate_and_what_blocks_it() {
     let mut world = World::new();
     let n = world.nodes(3);
     let m = world.stored(1_000, 2, &[&n[0], &n[1]]);
@@ -132,19 +133,19 @@ fn a_drain_shows_its_pace_and_what_holds_it_up() {
     let drain = shown(&world, &n[0]);
     assert_eq!((drain.copies, drain.uploads, drain.runs, drain.bytes_left), (1, 1, 1, 800));
     assert_eq!((drain.bytes_per_s, drain.seconds_left), (100.0, Some(8.0)));
-    assert_eq!(foreseen(&world, &n[0], Way::Drained).seconds, Some(10.0), "at the pace of what is copied now");
+    assert_eq!(foreseen(&world, &n[0], Way::Drained).seconds, Some(10.0), "at the current clone rate");
     world.verify(&m, &n[2], generation);
     world.work(10, &[&n[0], &n[1], &n[2]]);
     assert_eq!(world.replica(&m, &n[0]).unwrap().0, Verified, "a run works on it");
     world.accept(Command::CancelRun { run });
     world.verify(&upload, &n[0], receiving);
     world.work(10, &[&n[0], &n[1], &n[2]]);
-    assert!(world.replica(&upload, &n[0]).is_none(), "what arrives in a drain is moved, too");
+    assert!(world.replica(&upload, &n[0]).is_none(), "an upload that completes during the drain is moved too");
     assert!(shown(&world, &n[0]).is_done());
 }
 
 #[test]
-fn a_drain_without_room_goes_as_far_as_it_can() {
+fn a_drain_without_enough_space_moves_what_fits() {
     let mut world = World::new();
     let n = world.nodes(3);
     world.beat_as(&n[2], report(25 * GIB));
@@ -163,14 +164,14 @@ fn a_drain_without_room_goes_as_far_as_it_can() {
     }
     let drain = shown(&world, &n[0]);
     assert_eq!((drain.copies, drain.bytes_left, drain.seconds_left), (2, 20 * GIB, None));
-    // A node more, and it goes on by itself.
+    // It continues when a node is added.
     let fourth = world.node("node-4", None);
     world.work(10, &[&n[0], &n[1], &n[2], &fourth]);
     assert!(shown(&world, &n[0]).is_done());
 }
 
 #[test]
-fn with_fewer_nodes_than_copies_wanted_nothing_is_given_up() {
+fn a_drain_deletes_nothing_if_too_few_nodes_remain() {
     let (mut world, n, m) = World::replicated(2);
     let told = foreseen(&world, &n[0], Way::Drained);
     assert_eq!(told.unplaced, [Unplaced { why: NoPlace::NoNode, amount: amount(1, 5) }]);
@@ -186,12 +187,12 @@ fn a_cancelled_drain_leaves_everything_where_it_is() {
     assert_eq!(world.plan_and_apply(), [add(&m, &n[2])]);
     let generation = world.generation(&m, &n[2]);
     schedule(&mut world, &n[0], Scheduling::Active);
-    assert_eq!(world.plan_and_apply(), [free(&m, &n[2], generation)], "the copy under way is none too few any more");
+    assert_eq!(world.plan_and_apply(), [free(&m, &n[2], generation)], "the clone is no longer needed");
     assert_eq!(world.replica(&m, &n[0]).unwrap().0, Verified);
 }
 
 #[test]
-fn a_node_that_comes_and_goes_during_a_drain_costs_no_copy() {
+fn a_flapping_node_during_a_drain_costs_no_replica() {
     // The other holder is silent for 11 s, back for 2 s, over and over, while the first is emptied.
     let mut world = World::new();
     let n = world.nodes(4);
@@ -217,7 +218,7 @@ fn a_node_that_comes_and_goes_during_a_drain_costs_no_copy() {
 }
 
 #[test]
-fn what_lives_nowhere_else_keeps_its_node_unless_it_is_meant() {
+fn removing_a_node_with_a_sole_replica_requires_force() {
     let mut world = World::new();
     let n = world.nodes(3);
     let only = world.stored(7, 1, &[&n[0]]);
@@ -233,16 +234,16 @@ fn what_lives_nowhere_else_keeps_its_node_unless_it_is_meant() {
     let refusal = refusal.unwrap();
     assert_eq!((refusal.code, Some(&refusal.detail)), (Code::Conflict, told.refusal.as_ref()));
     assert!(
-        refusal.detail.contains("on no other node (1, 7 bytes in all)")
+        refusal.detail.contains("on no other node (1, 7 bytes in total)")
             && refusal.way_out.contains("microtome drain n-1 --wait")
     );
-    assert_eq!(world.refused(remove(&n[0], false)), Code::Conflict, "also where nobody asked before");
+    assert_eq!(world.refused(remove(&n[0], false)), Code::Conflict, "even without a preview");
     assert_eq!(act(&world, true).1, None);
     world.accept(remove(&n[0], true));
     world.work(3, &[&n[1], &n[2]]);
     assert_eq!(world.material(&both).verified().count(), 2);
     assert_eq!(world.scene().material(&only).unwrap().unwrap().state, MaterialState::Unavailable);
-    // Again: it is removed already, which is all that was wanted. But it cannot be given work any more.
+    // Removing it again succeeds, but it cannot be uncordoned.
     let (again, refusal) = act(&world, false);
     assert_eq!((again.changes, again.departure, refusal), (false, None, None));
     let (_, refusal) = foresee(&world.scene(), &n[0], Operation::Uncordon, How::default()).unwrap().unwrap();
@@ -260,14 +261,14 @@ fn a_holder_that_is_down_is_not_relied_on() {
     world.pass(10, &[&n[0]]);
     let told = foreseen(&world, &n[0], Way::Removed);
     assert_eq!((told.only_here, told.uploads), (amount(1, 5), 1));
-    assert_eq!(world.refused(remove(&n[0], false)), Code::Conflict, "its upload would be broken off");
+    assert_eq!(world.refused(remove(&n[0], false)), Code::Conflict, "its upload would be aborted");
     world.accept(Command::DeleteMaterial { material: upload });
     world.accept(remove(&n[0], false));
 }
 
 #[test]
-fn the_last_copy_on_a_member_is_not_dropped_for_one_on_a_removed_node() {
-    // A surplus copy was to go, and the drop was on its way when the other holder was removed.
+fn the_last_replica_on_a_member_is_not_deleted_for_one_on_a_removed_node() {
+    // The other holder is removed after the deletion of a surplus replica was planned.
     let mut world = World::new();
     let n = world.nodes(2);
     let m = world.stored(5, 1, &[&n[0], &n[1]]);

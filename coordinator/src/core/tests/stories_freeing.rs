@@ -1,4 +1,4 @@
-//! Copies that are too many, and what becomes of those that are to be freed, one story a test.
+//! Deletion of surplus replicas.
 
 use super::support::*;
 use crate::core::{command::Command, observed::Observed};
@@ -8,7 +8,7 @@ use microtome_proto::{
     material::{MaterialState, ReplicaState::*},
 };
 
-/// One of two holders is down, and a third node makes a copy in place of what was there.
+/// One of two holders is down, and a third node is cloning a replacement.
 fn replacing() -> (World, Vec<NodeId>, MaterialId) {
     let (mut world, n, m) = World::replicated(3);
     world.pass(10, &[&n[1], &n[2]]);
@@ -22,7 +22,7 @@ fn a_returning_holder_counts_again_and_the_fullest_is_trimmed() {
     world.arrive(&m, &n[2]);
     let all = [&n[0], &n[1], &n[2]];
     world.pass(1, &all);
-    assert_eq!(world.plan(), [], "not before it has answered for a while: it may come and go");
+    assert_eq!(world.plan(), [], "not until it has been up for a while");
     world.pass(5, &all);
     world.beat_as(&n[1], report(GIB));
     let second = world.generation(&m, &n[1]);
@@ -43,7 +43,7 @@ fn a_returning_holder_counts_again_and_the_fullest_is_trimmed() {
 }
 
 #[test]
-fn a_copy_that_is_not_needed_any_more_is_dropped_at_once() {
+fn an_unneeded_clone_is_cancelled_immediately() {
     let (mut world, n, m) = replacing();
     let generation = world.generation(&m, &n[2]);
     world.pass(1, &[&n[0], &n[1], &n[2]]);
@@ -51,9 +51,9 @@ fn a_copy_that_is_not_needed_any_more_is_dropped_at_once() {
     assert_eq!(world.replica(&m, &n[2]), Some((Dropping, generation)));
 }
 
-/// Between plan and log its node tells that it is whole.
+/// The clone completes between planning and applying.
 #[test]
-fn a_copy_that_is_whole_before_it_is_called_off_is_known_until_it_is_freed() {
+fn a_clone_that_completes_before_cancellation_is_tracked_until_deleted() {
     let (mut world, n, m) = replacing();
     let generation = world.generation(&m, &n[2]);
     world.pass(1, &[&n[0], &n[1], &n[2]]);
@@ -65,9 +65,9 @@ fn a_copy_that_is_whole_before_it_is_called_off_is_known_until_it_is_freed() {
     assert_eq!(world.replica(&m, &n[2]), Some((Dropping, generation)));
 }
 
-/// A node was started again with an empty disk, and its copies in the books cost those that others had.
+/// Regression test: a node restarted with an empty disk, and its recorded replicas caused real ones to be deleted.
 #[test]
-fn no_copy_is_dropped_for_one_on_a_node_that_has_not_told_what_it_holds() {
+fn replicas_on_a_node_without_an_inventory_make_none_surplus() {
     let mut world = World::new();
     world.knobs.trim_after_ms = 0;
     let n = world.nodes(3);
@@ -81,7 +81,7 @@ fn no_copy_is_dropped_for_one_on_a_node_that_has_not_told_what_it_holds() {
 }
 
 #[test]
-fn a_copy_under_way_goes_on_until_the_node_that_is_back_has_told_what_it_holds() {
+fn a_clone_continues_until_the_returning_node_has_reported_its_inventory() {
     let (mut world, n, m) = replacing();
     let generation = world.generation(&m, &n[2]);
     world.restart(&n[0]);
@@ -92,19 +92,19 @@ fn a_copy_under_way_goes_on_until_the_node_that_is_back_has_told_what_it_holds()
 }
 
 #[test]
-fn a_lower_population_frees_and_a_higher_one_copies() {
+fn changing_the_population_deletes_or_adds_replicas() {
     let (mut world, n, m) = World::replicated(3);
     world.knobs.trim_after_ms = 0;
     world.accept(want(&m, 3));
     assert_eq!(world.plan_and_apply(), [add(&m, &n[2])]);
     world.accept(want(&m, 1));
     let planned = world.plan_and_apply();
-    assert_eq!(planned.len(), 2, "the copy under way and one verified one: {planned:?}");
+    assert_eq!(planned.len(), 2, "the clone and one verified replica: {planned:?}");
     assert_eq!(world.material(&m).verified().count(), 1);
 }
 
 #[test]
-fn the_copy_that_is_furthest_is_kept_when_one_is_too_many() {
+fn the_most_advanced_of_two_clones_is_kept() {
     let mut world = World::new();
     let n = world.nodes(3);
     let m = world.stored(5, 3, &[&n[0]]);
@@ -114,7 +114,7 @@ fn the_copy_that_is_furthest_is_kept_when_one_is_too_many() {
     assert_eq!(world.plan(), [free(&m, &n[1], first)]);
 }
 
-/// Three nodes have a copy, and the first one is to free its own: which assignment that is.
+/// Three nodes have a replica, and the first is marked for deletion. Also returns its generation.
 fn freeing() -> (World, Vec<NodeId>, MaterialId, Generation) {
     let (mut world, n, m) = World::replicated(3);
     world.copy(&m, &n[2]);
@@ -124,21 +124,21 @@ fn freeing() -> (World, Vec<NodeId>, MaterialId, Generation) {
 }
 
 #[test]
-fn what_is_being_freed_does_not_count() {
+fn a_replica_marked_for_deletion_does_not_count() {
     let (mut world, n, m, _) = freeing();
     let shown = |world: &World| world.scene().material(&m).unwrap().unwrap();
     let holders = |world: &World| world.scene().located(&m).unwrap().unwrap().holders;
     assert_eq!((shown(&world).state, shown(&world).population_live), (MaterialState::Ready, 2));
     assert_eq!(holders(&world), [url("node-2"), url("node-3")]);
     assert_eq!(world.scene().node(&n[0]).unwrap().unwrap().replicas, 0);
-    assert_eq!(world.plan(), [], "it is none too many");
+    assert_eq!(world.plan(), [], "no other replica is surplus");
 
-    // Its bytes are there still, but nobody is to rely on them: not even where another copy is lost.
+    // Its data still exists, but does not count even if another replica is lost.
     world.pass(10, &[&n[0], &n[2]]);
     assert_eq!((shown(&world).state, shown(&world).population_live), (MaterialState::Degraded, 1));
     assert_eq!(holders(&world), [url("node-3")]);
     assert_eq!(world.healing().bytes_left, 5);
-    assert_eq!(world.plan(), [], "a copy may come there only when this one has gone");
+    assert_eq!(world.plan(), [], "the node must delete the old replica first");
     let fourth = world.node("node-4", None);
     assert_eq!(world.plan_and_apply(), [add(&m, &fourth)]);
     let orders = world.orders(&fourth);
@@ -146,7 +146,7 @@ fn what_is_being_freed_does_not_count() {
 }
 
 #[test]
-fn what_is_to_be_freed_ends_freed_whatever_comes_between() {
+fn a_replica_marked_for_deletion_is_eventually_deleted() {
     let (mut world, n, m, leaving) = freeing();
     let order = [Order::Drop {
         material: m.clone(),
@@ -160,29 +160,29 @@ fn what_is_to_be_freed_ends_freed_whatever_comes_between() {
         assert_eq!(world.orders(&n[0]), order);
     };
     is_still_to_go(&world);
-    // Another leader, which knows nothing of the order.
+    // The leader changes.
     world.observed = Observed::new(world.now_ms);
     n.iter().for_each(|node| world.restart(node));
     is_still_to_go(&world);
-    // It has not freed it, was started again, and tells that it has it.
+    // The node restarts before deleting it and lists it in its inventory.
     assert_eq!(world.settle(&n[0], &page(vec![held(&m, leaving, 5)])), std::slice::from_ref(&m));
     n.iter().for_each(|node| world.observed.inventory_settled(node));
     is_still_to_go(&world);
-    // What it was told before, it says now. And as many copies are wanted as there were.
+    // Delayed reports arrive, and the population is raised.
     assert_eq!(world.refused(verified(&m, &n[0], leaving, 5)), Code::StaleGeneration);
     world.accept(Command::ReplicaDamaged { material: m.clone(), node: n[0].clone(), generation: leaving });
     world.accept(want(&m, 3));
     assert_eq!(world.plan(), []);
     assert_eq!(world.refused(add(&m, &n[0])), Code::Conflict);
     is_still_to_go(&world);
-    // It was silent until all took it for lost, and is back.
+    // The node goes down and returns.
     world.pass(60, &[&n[1], &n[2]]);
     assert_eq!(world.plan(), []);
     world.pass(10, &[&n[0], &n[1], &n[2]]);
     assert_eq!(world.plan(), []);
     is_still_to_go(&world);
 
-    // It says so, or has nothing of it at its next start, or is taken out of the cluster.
+    // The record is removed by a report, by an inventory without it, or with the node.
     let ends: [&dyn Fn(&mut World); 3] = [
         &|world| drop(world.accept(gone(&m, &n[0], leaving))),
         &|world| assert_eq!(world.settle(&n[0], &page(vec![])), []),

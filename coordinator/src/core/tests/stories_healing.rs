@@ -1,4 +1,4 @@
-//! Copies made where some lack, one story a test.
+//! Creation of missing replicas.
 
 use super::support::*;
 use crate::core::{command::Command, placement::NoCandidate};
@@ -10,7 +10,7 @@ use microtome_proto::{
 };
 
 #[test]
-fn a_fresh_upload_gets_its_second_copy() {
+fn a_new_upload_gets_its_second_replica() {
     let (mut world, n, m) = World::lacking(2);
     assert_eq!(world.plan_and_apply(), [add(&m, &n[1])]);
     let (state, generation) = world.replica(&m, &n[1]).unwrap();
@@ -61,7 +61,7 @@ fn the_lowest_population_comes_first() {
 }
 
 #[test]
-fn copies_are_bounded_per_node_and_overall() {
+fn clones_are_limited_per_node_and_overall() {
     let mut world = World::new();
     let n = world.nodes(3);
     for _ in 0..20 {
@@ -75,8 +75,8 @@ fn copies_are_bounded_per_node_and_overall() {
 }
 
 #[test]
-fn copies_whose_sources_died_do_not_block_the_others() {
-    // Ten copies wait for a holder that is down: they must not use up what may be under way, nor their nodes' share of it.
+fn clones_whose_sources_died_do_not_block_others() {
+    // Ten clones wait for a source that is down. They must not use up the cluster's or their nodes' limits.
     let mut world = World::new();
     let n = world.nodes(4);
     for _ in 0..10 {
@@ -95,7 +95,7 @@ fn copies_whose_sources_died_do_not_block_the_others() {
 }
 
 #[test]
-fn copies_spread_over_zones() {
+fn replicas_spread_over_zones() {
     let mut world = World::new();
     let [a1, a2, b1] = [("a1", "a"), ("a2", "a"), ("b1", "b")].map(|(name, zone)| world.node(name, Some(zone)));
     let m = world.stored(5, 2, &[&a1]);
@@ -103,7 +103,7 @@ fn copies_spread_over_zones() {
     world.beat_as(&b1, report(GIB));
     assert_eq!(world.plan_and_apply(), [add(&m, &b1)]);
     world.arrive(&m, &b1);
-    // With a copy too many the zone that has two parts with one, though its disks are emptier.
+    // A surplus replica is deleted from the zone that has two, although its disks are emptier.
     world.copy(&m, &a2);
     world.pass(6, &[&a1, &a2]);
     for _ in 0..6 {
@@ -115,7 +115,7 @@ fn copies_spread_over_zones() {
 }
 
 #[test]
-fn a_node_where_it_failed_is_passed_over_for_a_while() {
+fn a_node_where_a_clone_failed_is_skipped_for_a_while() {
     let (mut world, n, m) = World::lacking(3);
     world.beat_as(&n[2], report(50 * GIB));
     assert_eq!(world.plan(), [add(&m, &n[1])]);
@@ -128,14 +128,14 @@ fn a_node_where_it_failed_is_passed_over_for_a_while() {
 }
 
 #[test]
-fn a_node_is_not_promised_more_than_it_has() {
+fn a_node_is_not_overcommitted() {
     let mut world = World::new();
     let n = world.nodes(2);
     for _ in 0..3 {
         world.stored(40 * GIB, 2, &[&n[0]]);
     }
     assert_eq!(world.plan_and_apply().len(), 2, "two fit in 100 GiB");
-    // The node begins with the first: its promise now stands in its own report.
+    // The node starts the first clone and now reports the reservation itself.
     let (material, generation) = match &world.orders(&n[1])[0] {
         Order::Copy { material, generation, .. } => (material.clone(), *generation),
         order => panic!("{order:?}"),
@@ -149,7 +149,7 @@ fn a_node_is_not_promised_more_than_it_has() {
 }
 
 #[test]
-fn candidates_are_nodes_that_work_and_have_room_best_first() {
+fn candidates_are_active_nodes_with_free_space_best_first() {
     let mut world = World::new();
     let n = world.nodes(6);
     world.beat_as(&n[0], report(90 * GIB));
@@ -166,19 +166,19 @@ fn candidates_are_nodes_that_work_and_have_room_best_first() {
     for _ in 0..6 {
         world.upload(GIB, 1, &n[5]);
     }
-    assert_eq!(world.candidates(10 * GIB).unwrap()[0], n[0], "uploads under way make it less wanted");
+    assert_eq!(world.candidates(10 * GIB).unwrap()[0], n[0], "uploads in progress lower its score");
     world.pass(3, &[]);
     assert_eq!(world.candidates(1), Err(NoCandidate::Silent));
 }
 
 #[test]
-fn copies_to_a_dead_node_are_given_up_and_made_elsewhere() {
+fn clones_to_a_dead_node_are_reassigned() {
     let (mut world, n, m) = World::lacking(3);
     let generation = world.assign(&m, &n[1]);
     world.pass(10, &[&n[0], &n[2]]);
     let planned = world.plan_and_apply();
     assert_eq!(planned, [gone(&m, &n[1], generation), add(&m, &n[2])]);
-    // It was only cut off, and still pulls: told to drop what is no longer its.
+    // The node was only partitioned and is still cloning, so it is ordered to delete the clone.
     world.beat_receiving(&n[1], &m, generation, 3);
     assert_eq!(
         world.orders(&n[1]),

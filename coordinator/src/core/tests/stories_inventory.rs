@@ -1,4 +1,4 @@
-//! A node lists what it holds, and both sides settle the difference: one story a test.
+//! Inventory reconciliation.
 
 use super::support::*;
 use crate::core::{
@@ -13,7 +13,7 @@ use microtome_proto::{
 };
 
 #[test]
-fn a_restart_with_all_copies_changes_nothing() {
+fn a_restart_with_all_replicas_changes_nothing() {
     let (mut world, n, m) = World::replicated(2);
     let (upload, receiving) = world.upload(5, 2, &n[0]);
     let copying = {
@@ -29,31 +29,31 @@ fn a_restart_with_all_copies_changes_nothing() {
 }
 
 #[test]
-fn copies_that_are_not_there_any_more_are_lost() {
+fn replicas_missing_on_disk_are_lost() {
     let (mut world, n, m) = World::replicated(2);
     let (upload, _) = world.upload(5, 2, &n[0]);
     assert_eq!(world.settle(&n[0], &page(Vec::new())), []);
     assert_eq!(world.replica(&m, &n[0]), None);
-    assert!(!world.exists(&upload), "an upload whose bytes are gone begins anew");
-    assert_eq!(world.plan().len(), 1, "and the lost copy is made again");
+    assert!(!world.exists(&upload), "a lost upload must be restarted");
+    assert_eq!(world.plan().len(), 1, "the lost replica is recreated");
 }
 
 #[test]
-fn deleted_materials_do_not_rise_with_a_returning_node() {
+fn a_returning_node_does_not_resurrect_deleted_materials() {
     let (mut world, n, m) = World::replicated(2);
     let [first, second] = [0, 1].map(|i| world.generation(&m, &n[i]));
     world.accept(delete(&m));
     world.accept(gone(&m, &n[1], second));
     assert_eq!(world.settle(&n[0], &page(vec![held(&m, first, 5)])), std::slice::from_ref(&m));
-    assert_eq!(world.replica(&m, &n[0]), Some((Dropping, first)), "until the node says that it is free");
-    // It freed it and could not say so before it was started again.
+    assert_eq!(world.replica(&m, &n[0]), Some((Dropping, first)), "until the node reports the deletion");
+    // The node deleted it but restarted before reporting that.
     assert_eq!(world.settle(&n[0], &page(Vec::new())), []);
     assert!(!world.exists(&m));
     assert_eq!(world.settle(&n[0], &page(vec![held(&m, first, 5)])), [m]);
 }
 
 #[test]
-fn what_was_finished_while_no_coordinator_listened_counts() {
+fn a_replica_completed_without_a_report_counts() {
     let mut world = World::new();
     let n = world.nodes(2);
     let (m, generation) = world.upload(5, 2, &n[0]);
@@ -65,9 +65,9 @@ fn what_was_finished_while_no_coordinator_listened_counts() {
 }
 
 #[test]
-fn a_proven_copy_counts_though_its_assignment_was_given_up() {
-    // The node was cut off while it pulled a copy. The leader gave the assignment up, then the only other holder's disk
-    // died. The bytes are on the first one: dropping them for a generation's sake would lose the material.
+fn a_verified_replica_counts_although_its_assignment_was_abandoned() {
+    // The node was partitioned while cloning. The leader abandoned the clone, and then the only other disk died.
+    // Deleting the replica for its stale generation would lose the material.
     let (mut world, n, m) = World::lacking(2);
     let generation = world.assign(&m, &n[1]);
     world.accept(gone(&m, &n[1], generation));
@@ -94,7 +94,7 @@ fn a_cluster_that_has_just_come_up_is_not_called_full() {
 }
 
 #[test]
-fn a_copy_with_other_bytes_is_lost_to_its_material_and_kept_as_another() {
+fn a_replica_with_different_content_is_kept_as_misnamed() {
     let (mut world, n, m) = World::replicated(2);
     let generation = world.generation(&m, &n[0]);
     let mut wrong = held(&m, generation, 5);
@@ -107,7 +107,7 @@ fn a_copy_with_other_bytes_is_lost_to_its_material_and_kept_as_another() {
 }
 
 #[test]
-fn an_upload_that_was_moved_away_does_not_count_at_its_old_place() {
+fn a_reassigned_upload_does_not_count_on_its_old_node() {
     let mut world = World::new();
     let n = world.nodes(2);
     let (m, first) = world.upload(5, 2, &n[0]);
@@ -119,9 +119,10 @@ fn an_upload_that_was_moved_away_does_not_count_at_its_old_place() {
     assert_eq!(world.replica(&m, &n[0]), None);
 }
 
-/// The coordinator went down between writing an upload down and asking its node for room: the books waited for ever.
+/// Regression test: the coordinator crashed between committing an upload and reserving its space, and the upload stayed
+/// forever.
 #[test]
-fn an_upload_that_its_node_does_not_tell_of_is_missed_after_a_minute() {
+fn an_unreported_upload_is_detected_after_a_minute() {
     let mut world = World::new();
     let n = world.nodes(2);
     let misses = |world: &World, i: usize| misses_upload(&world.view, &n[i], &world.observed, world.at()).unwrap();
@@ -129,24 +130,23 @@ fn an_upload_that_its_node_does_not_tell_of_is_missed_after_a_minute() {
     let other = world.stored(5, 2, &[&n[0]]);
     world.assign(&other, &n[1]);
     world.pass(59, &[&n[0], &n[1]]);
-    assert!(!misses(&world, 0), "it may yet hear of it");
+    assert!(!misses(&world, 0), "the node may still receive the assignment");
     world.pass(1, &[&n[0], &n[1]]);
     assert!(misses(&world, 0));
-    assert!(!misses(&world, 1), "a copy is ordered again until it is there");
+    assert!(!misses(&world, 1), "clone orders repeat anyway");
     for (told, missed) in [(generation, false), (Generation(generation.0 - 1), true)] {
         world.beat_receiving(&n[0], &m, told, 0);
         assert_eq!(misses(&world, 0), missed);
     }
-    // It tells of all that it holds, and the sender begins anew.
+    // The inventory deletes the upload, so the client can start again.
     let whole = held(&other, world.generation(&other, &n[0]), 5);
     world.settle(&n[0], &page(vec![whole]));
     assert!(!world.exists(&m) && !misses(&world, 0));
 }
 
-/// The minute counted from the upload's creation: a node that was given an old one was asked at once, before it was
-/// told to receive it, and the upload was taken for lost.
+/// Regression test: the timeout counted from creation, so an old upload was declared lost right after being reassigned.
 #[test]
-fn an_upload_that_was_moved_is_not_missed_at_once() {
+fn a_reassigned_upload_gets_a_new_timeout() {
     let mut world = World::new();
     let n = world.nodes(2);
     let (m, generation) = world.upload(5, 2, &n[0]);
@@ -160,8 +160,8 @@ fn an_upload_that_was_moved_is_not_missed_at_once() {
 }
 
 #[test]
-fn a_copy_from_a_future_generation_is_kept_as_unknown_and_raises_the_counters() {
-    // The coordinators were restored from an old backup. What they do not know they must not delete.
+fn a_replica_from_a_future_generation_is_kept_as_unknown_and_raises_the_counters() {
+    // The coordinators were restored from a backup and must not delete unknown data.
     let mut world = World::new();
     let n = world.nodes(1);
     let m: MaterialId = "m-0000000000".parse().unwrap();
@@ -174,7 +174,7 @@ fn a_copy_from_a_future_generation_is_kept_as_unknown_and_raises_the_counters() 
 }
 
 #[test]
-fn each_page_speaks_for_its_own_part() {
+fn each_page_covers_only_its_id_range() {
     let mut world = World::new();
     let n = world.nodes(1);
     let mut materials: Vec<_> = (0..9).map(|_| world.stored(5, 1, &[&n[0]])).collect();
@@ -200,10 +200,10 @@ fn each_page_speaks_for_its_own_part() {
     }
 }
 
-/// An emptied disk has one page, which speaks for all that the books have there: the command that took a million copies
-/// out was too large to be sent to the other coordinators, and nothing that came behind it was, either.
+/// Regression test: the single page of a wiped disk produced a command with a million replicas. It was too large to
+/// replicate and blocked the log.
 #[test]
-fn an_emptied_disk_is_settled_in_parts() {
+fn a_wiped_disk_is_reconciled_in_several_commands() {
     let mut world = World::new();
     let n = world.nodes(1);
     let all = INVENTORY_PAGE_MAX + 3;

@@ -1,4 +1,4 @@
-//! How materials come to their end, and what keeps them, one story a test.
+//! Expiry of materials by date and by idle timeout.
 
 use super::support::*;
 use crate::core::{
@@ -23,14 +23,14 @@ fn end(material: &MaterialId, ends_at: Timestamp) -> Command {
     Command::Life(Life::End { due: vec![(material.clone(), ends_at)] })
 }
 
-/// Two holders of a material that ends after 60 s without a reader: with the tenth that the books may be late, 66 s.
+/// Two holders of a material with a 60 s idle timeout. With the read resolution it expires after 66 s.
 fn idle() -> (World, Vec<NodeId>, MaterialId) {
     let (mut world, n, m) = World::replicated(2);
     world.accept(set(&m, None, Some(Some(60))));
     (world, n, m)
 }
 
-/// In `uses` of a node: it was read a moment ago.
+/// Makes the node report a read that has just happened.
 fn read_now(world: &mut World, node: &NodeId, material: &MaterialId) {
     let read = Read { material: material.clone(), ago_ms: 0 };
     world.uses.insert(node.clone(), Uses { read: vec![read], ..Uses::default() });
@@ -41,7 +41,7 @@ fn is_there(world: &World, material: &MaterialId) -> bool {
 }
 
 #[test]
-fn what_has_its_age_ends_then_and_no_sooner() {
+fn a_material_expires_at_its_date_and_no_sooner() {
     let (mut world, n, m) = World::replicated(2);
     let expires_at = world.at().plus_millis(30_000);
     world.accept(set(&m, Some(Some(expires_at)), None));
@@ -62,7 +62,7 @@ fn what_has_its_age_ends_then_and_no_sooner() {
 }
 
 #[test]
-fn an_end_that_was_put_off_between_plan_and_log_does_not_come() {
+fn an_extension_after_planning_prevents_expiry() {
     let (mut world, n, m) = World::replicated(2);
     let expires_at = world.at().plus_millis(1_000);
     world.accept(set(&m, Some(Some(expires_at)), None));
@@ -70,8 +70,8 @@ fn an_end_that_was_put_off_between_plan_and_log_does_not_come() {
     let planned = world.plan();
     world.accept(set(&m, Some(None), None));
     world.accept(planned[0].clone());
-    assert!(is_there(&world, &m) && world.plan().is_empty(), "it never ends now");
-    // Nor does a clock that is ahead bring it.
+    assert!(is_there(&world, &m) && world.plan().is_empty(), "it no longer expires");
+    // A clock that is ahead does not expire it either.
     let later = world.at().plus_millis(60_000);
     world.accept(set(&m, Some(Some(later)), None));
     world.accept(end(&m, later));
@@ -79,7 +79,7 @@ fn an_end_that_was_put_off_between_plan_and_log_does_not_come() {
 }
 
 #[test]
-fn what_nobody_reads_ends_after_its_idle_time_and_a_reader_puts_that_off() {
+fn an_unread_material_expires_and_a_read_postpones_that() {
     let (mut world, n, m) = idle();
     world.pass(50, &[&n[0], &n[1]]);
     read_now(&mut world, &n[1], &m);
@@ -93,7 +93,7 @@ fn what_nobody_reads_ends_after_its_idle_time_and_a_reader_puts_that_off() {
     world.pass(1, &[&n[0], &n[1]]);
     let planned = world.plan();
     assert_eq!(planned, [end(&m, read_at.plus_millis(66_000))]);
-    // Somebody reads it before that is written: it is planned, and does not come.
+    // A read between planning and applying prevents the expiry.
     let now = world.at();
     world.accept(use_of(now));
     world.accept(planned[0].clone());
@@ -101,7 +101,7 @@ fn what_nobody_reads_ends_after_its_idle_time_and_a_reader_puts_that_off() {
 }
 
 #[test]
-fn the_books_are_written_to_once_in_a_tenth_of_the_idle_time() {
+fn reads_are_recorded_once_per_tenth_of_the_idle_timeout() {
     let (mut world, n, m) = idle();
     let mut written = 0;
     for _ in 0..120 {
@@ -114,7 +114,7 @@ fn the_books_are_written_to_once_in_a_tenth_of_the_idle_time() {
 }
 
 #[test]
-fn a_node_tells_a_read_again_until_it_is_in_the_books_whoever_leads() {
+fn a_read_is_reported_until_committed_across_leader_changes() {
     let (mut world, n, m) = idle();
     world.pass(30, &[&n[0], &n[1]]);
     let beat = |world: &mut World, ago_ms| {
@@ -125,29 +125,29 @@ fn a_node_tells_a_read_again_until_it_is_in_the_books_whoever_leads() {
     };
     assert!(beat(&mut world, 0).contains(&m));
     let read_at = world.at();
-    // That leader ends before it has written anything.
+    // The leader changes before recording the read.
     world.observed = Observed::new(world.now_ms);
     world.now_ms += 1_000;
     assert!(beat(&mut world, 1_000).contains(&m));
     assert_eq!(world.plan_and_apply(), [Command::Life(Life::Use { reads: vec![(m.clone(), read_at)] })]);
     world.now_ms += 1_000;
-    assert!(!beat(&mut world, 2_000).contains(&m), "it is in the books");
-    // Of what does not end by idleness nothing is wanted.
+    assert!(!beat(&mut world, 2_000).contains(&m), "the read is committed");
+    // Reads are ignored without an idle timeout.
     world.accept(set(&m, None, Some(None)));
     assert!(!beat(&mut world, 0).contains(&m));
     assert_eq!(world.material(&m).used_at, None);
 }
 
 #[test]
-fn it_does_not_end_before_each_holder_was_heard_behind_its_end() {
+fn expiry_waits_for_a_heartbeat_from_each_holder_after_the_deadline() {
     let (mut world, n, _) = idle();
     world.pass(65, &[&n[0], &n[1]]);
     world.now_ms += 1_000;
     world.beat(&n[0]);
-    assert_eq!(world.plan(), [], "what the other had to tell of that second is not known");
+    assert_eq!(world.plan(), [], "the other node may have unreported reads");
     world.beat(&n[1]);
     assert_eq!(world.plan().len(), 1);
-    // Another leader knows of none of them.
+    // A new leader has no heartbeats yet.
     world.observed = Observed::new(world.now_ms);
     assert_eq!(world.plan(), []);
     world.beat(&n[0]);
@@ -157,7 +157,7 @@ fn it_does_not_end_before_each_holder_was_heard_behind_its_end() {
 }
 
 #[test]
-fn a_holder_that_is_gone_is_waited_for_as_long_as_it_may_have_served_a_reader() {
+fn expiry_waits_while_a_dead_holder_may_have_served_a_read() {
     let (mut world, n, _) = idle();
     world.pass(60, &[&n[0], &n[1]]);
     // It serves a reader, and dies before its next heartbeat.
@@ -169,7 +169,7 @@ fn a_holder_that_is_gone_is_waited_for_as_long_as_it_may_have_served_a_reader() 
     world.pass(1, &[&n[0]]);
     assert_eq!(world.now_ms - heard_ms, 63_000);
     assert_eq!(world.plan().len(), 1);
-    // One that was started again may have served one until then.
+    // A restarted node may have served a read just before the restart.
     let (mut world, n, m) = idle();
     world.pass(60, &[&n[0], &n[1]]);
     world.restart(&n[1]);
@@ -185,10 +185,10 @@ fn a_holder_that_is_gone_is_waited_for_as_long_as_it_may_have_served_a_reader() 
 }
 
 #[test]
-fn a_copy_that_leaves_may_have_been_read_until_then() {
+fn removing_a_replica_records_a_read() {
     let (mut world, n, m) = idle();
     let before = |world: &World| before_leaving(&world.view, world.at(), [&m]).unwrap();
-    assert_eq!(before(&world), None, "it was read just now, as far as the books know");
+    assert_eq!(before(&world), None, "the recorded read is recent enough");
     world.pass(30, &[&n[0], &n[1]]);
     let read = Command::Life(Life::Use { reads: vec![(m.clone(), world.at())] });
     assert_eq!(before(&world), Some(read.clone()));
@@ -196,26 +196,26 @@ fn a_copy_that_leaves_may_have_been_read_until_then() {
     assert!(matches!(&commands[..], [first, Command::SettleNode { .. }] if *first == read), "{commands:?}");
     world.accept(read);
     assert_eq!(before(&world), None);
-    // Of what does not end by idleness nothing is written.
+    // Nothing is recorded without an idle timeout.
     world.pass(30, &[&n[0], &n[1]]);
     world.accept(set(&m, None, Some(None)));
     assert_eq!(before(&world), None);
 }
 
 #[test]
-fn a_node_of_the_version_before_keeps_what_is_idle_there() {
+fn an_older_node_prevents_idle_expiry() {
     let (mut world, n, m) = idle();
     let old = || NodeReport { protocol: protocol::CONCATENATION, ..report(100 * GIB) };
     world.pass(66, &[&n[0]]);
     world.beat_as(&n[1], old());
-    assert_eq!(world.plan(), [], "it tells of no reader");
+    assert_eq!(world.plan(), [], "it does not report reads");
     let expires_at = world.at();
     world.accept(set(&m, Some(Some(expires_at)), None));
     assert_eq!(world.plan().len(), 1);
 }
 
 #[test]
-fn a_run_keeps_its_inputs_and_what_it_makes() {
+fn a_run_prevents_expiry_of_its_inputs_and_outputs() {
     let (mut world, n, m) = World::replicated(2);
     let run = world.submit(&[&m]);
     let attempt = world.assign_run(&run, &n[0]);
@@ -229,7 +229,7 @@ fn a_run_keeps_its_inputs_and_what_it_makes() {
     }
     let ends = |world: &World| world.plan().into_iter().filter(|it| matches!(it, Command::Life(_))).count();
     assert_eq!(ends(&world), 0);
-    // Nor does a plan end it that was made before the run.
+    // An expiry planned before the run has no effect either.
     world.accept(end(&m, expires_at));
     assert!(is_there(&world, &m));
     world.accept(verified(&made, &n[0], generation, 10));
@@ -240,14 +240,14 @@ fn a_run_keeps_its_inputs_and_what_it_makes() {
 }
 
 #[test]
-fn a_download_keeps_what_it_reads_until_it_ends() {
+fn a_download_in_progress_prevents_expiry() {
     let (mut world, n, m) = World::replicated(2);
     let expires_at = world.at().plus_millis(1_000);
     world.accept(set(&m, Some(Some(expires_at)), None));
     world.uses.insert(n[1].clone(), Uses { open: vec![m.clone()], ..Uses::default() });
     world.pass(100, &[&n[0], &n[1]]);
     assert_eq!(world.plan(), []);
-    // There are more than it could tell.
+    // The list of open materials is truncated.
     world.uses.insert(n[1].clone(), Uses { more_open: true, ..Uses::default() });
     world.pass(1, &[&n[0], &n[1]]);
     assert_eq!(world.plan(), []);
@@ -257,19 +257,19 @@ fn a_download_keeps_what_it_reads_until_it_ends() {
 }
 
 #[test]
-fn a_node_that_could_not_tell_of_all_readers_keeps_what_may_be_among_it() {
+fn a_truncated_read_report_prevents_idle_expiry() {
     let (mut world, n, m) = idle();
     world.uses.insert(n[1].clone(), Uses { more_read: true, ..Uses::default() });
     world.pass(100, &[&n[0], &n[1]]);
     assert_eq!(world.plan(), []);
-    // What ends by age does not ask for readers of the past.
+    // Expiry by date ignores past reads.
     let expires_at = world.at();
     world.accept(set(&m, Some(Some(expires_at)), None));
     assert_eq!(world.plan().len(), 1);
 }
 
 #[test]
-fn more_than_a_round_looks_at_come_to_their_end_by_turns() {
+fn due_materials_beyond_the_round_limit_are_checked_in_rotation() {
     let mut world = World::new();
     let n = world.nodes(1);
     world.knobs.ends_max = 3;
@@ -278,7 +278,7 @@ fn more_than_a_round_looks_at_come_to_their_end_by_turns() {
     for m in &all {
         world.accept(set(m, Some(Some(expires_at)), None));
     }
-    // Most are being downloaded for as long as anybody looks.
+    // All but one are being downloaded throughout.
     let open: Vec<_> = all.iter().filter(|m| **m != all[7]).cloned().collect();
     world.uses.insert(n[0].clone(), Uses { open, ..Uses::default() });
     for _ in 0..10 {
@@ -289,7 +289,7 @@ fn more_than_a_round_looks_at_come_to_their_end_by_turns() {
 }
 
 #[test]
-fn an_upload_ends_by_age_and_never_because_nobody_reads_it() {
+fn an_upload_in_progress_expires_by_date_but_not_as_idle() {
     let mut world = World::new();
     let n = world.nodes(1);
     let (m, generation) = world.upload(5, 1, &n[0]);
@@ -301,7 +301,7 @@ fn an_upload_ends_by_age_and_never_because_nobody_reads_it() {
     assert_eq!(world.plan(), []);
     world.accept(verified(&m, &n[0], generation, 5));
     let arrived_at = world.at();
-    assert_eq!(world.material(&m).used_at, Some(arrived_at), "from then on it is counted");
+    assert_eq!(world.material(&m).used_at, Some(arrived_at), "the idle timer starts now");
     let (other, generation) = world.upload(5, 1, &n[0]);
     let expires_at = world.at();
     world.accept(set(&other, Some(Some(expires_at)), None));
@@ -314,7 +314,7 @@ fn an_upload_ends_by_age_and_never_because_nobody_reads_it() {
 }
 
 #[test]
-fn what_ended_while_its_holder_was_away_is_freed_there_when_it_is_back() {
+fn a_returning_node_deletes_materials_that_expired_meanwhile() {
     let (mut world, n, m) = World::replicated(2);
     let generations = [world.generation(&m, &n[0]), world.generation(&m, &n[1])];
     let expires_at = world.at().plus_millis(20_000);
@@ -322,14 +322,14 @@ fn what_ended_while_its_holder_was_away_is_freed_there_when_it_is_back() {
     world.pass(30, &[&n[0]]);
     assert_eq!(world.plan_and_apply(), [end(&m, expires_at)]);
     world.accept(gone(&m, &n[0], generations[0]));
-    assert!(world.exists(&m), "it is known until the last copy is freed");
+    assert!(world.exists(&m), "the record stays until the last replica is deleted");
     assert_eq!(world.settle(&n[1], &page(vec![held(&m, generations[1], 5)])), std::slice::from_ref(&m));
     world.accept(gone(&m, &n[1], generations[1]));
     assert!(!world.exists(&m));
 }
 
 #[test]
-fn a_file_that_the_check_refuses_ends_and_its_parts_with_it() {
+fn an_upload_rejected_by_the_check_is_deleted_with_its_parts() {
     let mut world = World::new();
     let n = world.nodes(1);
     let refuse = |material: &MaterialId, generation| {

@@ -1,4 +1,4 @@
-//! What the books take no more of: the last one that fits, and the first that does not.
+//! Limits of the cluster state, tested at and just above each limit.
 
 use super::{
     stories_accounts::{create_case, create_team, set, team, user},
@@ -21,7 +21,7 @@ use microtome_proto::{
 };
 
 #[test]
-fn a_team_has_so_many_members_and_a_user_so_many_teams() {
+fn members_per_team_and_teams_per_user_are_limited() {
     let mut world = World::new();
     let head = user(&mut world, "head");
     let full = team(&mut world, &head);
@@ -36,7 +36,7 @@ fn a_team_has_so_many_members_and_a_user_so_many_teams() {
 }
 
 #[test]
-fn a_case_is_described_in_so_many_bytes() {
+fn case_descriptions_are_limited_in_bytes() {
     let mut world = World::new();
     let head = user(&mut world, "head");
     let team = team(&mut world, &head);
@@ -45,7 +45,7 @@ fn a_case_is_described_in_so_many_bytes() {
 }
 
 #[test]
-fn a_space_has_so_many_members() {
+fn members_per_space_are_limited() {
     let mut world = World::new();
     let member = |nth: usize| Member::User(UserId::from_counter(nth as u64));
     let with = |count: usize| {
@@ -57,7 +57,7 @@ fn a_space_has_so_many_members() {
 }
 
 #[test]
-fn so_many_pipelines_are_installed_and_so_many_schedules_wait() {
+fn pipelines_and_schedules_are_limited() {
     let mut world = World::new();
     let n = world.nodes(1);
     let install = |world: &mut World| {
@@ -78,7 +78,7 @@ fn so_many_pipelines_are_installed_and_so_many_schedules_wait() {
 }
 
 #[test]
-fn runs_and_batches_have_so_many_inputs_and_a_run_so_many_outputs() {
+fn inputs_and_outputs_of_runs_and_batches_are_limited() {
     let mut world = World::new();
     let n = world.nodes(1);
     let inputs: Vec<MaterialId> = (0..=RUN_INPUTS_MAX).map(|_| world.stored(5, 1, &[&n[0]])).collect();

@@ -1,4 +1,4 @@
-//! Lists of those who may see a little of much, one story a test.
+//! Listing for callers who may see only a few of many records.
 
 use super::{
     invariants,
@@ -29,7 +29,7 @@ fn made(world: &mut World, command: Command) -> MaterialId {
     material
 }
 
-/// All that is listed, in pages of this size: each page but the last is full.
+/// Collects all pages and asserts that each except the last is full.
 fn all<T, I>(
     page_len: u32,
     page: impl Fn(&PageQuery) -> microtome_proto::page::Page<T>,
@@ -46,7 +46,7 @@ fn all<T, I>(
 }
 
 #[test]
-fn thousands_of_others_files_hide_nobodys_own() {
+fn a_users_files_are_listed_among_thousands_of_others() {
     let mut world = World::new();
     let node = world.node("a", None);
     let (ada, bob) = (somebody("ada"), somebody("bob"));
@@ -54,7 +54,7 @@ fn thousands_of_others_files_hide_nobodys_own() {
     let mut readable = Vec::new();
     for nth in 0..2_600 {
         match nth % 500 {
-            // Her own in her space, in everybody's, and somebody else's in everybody's.
+            // Ada's files in her space and in the public one, and Bob's public files.
             1 => readable.push(made(&mut world, in_space(&ada, "ada"))),
             2 => readable.push(made(&mut world, in_space(&ada, "public"))),
             3 => readable.push(made(&mut world, in_space(&bob, "public"))),
@@ -71,7 +71,7 @@ fn thousands_of_others_files_hide_nobodys_own() {
 }
 
 #[test]
-fn others_runs_and_batches_hide_nobodys_own() {
+fn a_users_runs_are_listed_among_thousands_of_others() {
     let mut world = World::new();
     let node = world.node("a", None);
     let (ada, bob) = (somebody("ada"), somebody("bob"));
@@ -85,7 +85,7 @@ fn others_runs_and_batches_hide_nobodys_own() {
         let Outcome::Run { run } = world.accept(command) else { panic!() };
         run
     };
-    // One that an administrator made of her file, and her own.
+    // Ada's run, and an administrator's run on her file.
     let readable = [submit(Some(&ada), &hers), submit(None, &hers)];
     (0..2_100).for_each(|_| drop(submit(Some(&bob), &his)));
     let (scene, asker) = (world.scene(), Principal::Member(ada));
@@ -93,9 +93,9 @@ fn others_runs_and_batches_hide_nobodys_own() {
     assert_eq!(listed, [readable[1].clone(), readable[0].clone()]);
 }
 
-/// Files live shortly, and what was done with them is kept.
+/// Runs are kept longer than their inputs.
 #[test]
-fn runs_on_files_that_are_gone_hide_nobodys_own() {
+fn runs_on_deleted_files_do_not_crowd_out_others() {
     let mut world = World::new();
     let node = world.node("a", None);
     let (ada, bob) = (somebody("ada"), somebody("bob"));
@@ -104,7 +104,7 @@ fn runs_on_files_that_are_gone_hide_nobodys_own() {
     let run = world.submit(&[&hers]);
     (0..2_100).for_each(|_| drop(world.submit(&[&gone_soon])));
     let (asker, page) = (Principal::Member(ada), PageQuery { limit: Some(1), cursor: None });
-    assert_ne!(world.scene().runs(&asker, &page).unwrap().items[0].id, run, "the others are there for all");
+    assert_ne!(world.scene().runs(&asker, &page).unwrap().items[0].id, run, "the other runs are public");
     world.accept(Command::DeleteMaterial { material: gone_soon.clone() });
     let generation = world.generation(&gone_soon, &node);
     world.accept(gone(&gone_soon, &node, generation));
@@ -112,7 +112,7 @@ fn runs_on_files_that_are_gone_hide_nobodys_own() {
 }
 
 #[test]
-fn runs_on_a_file_that_comes_back_from_a_node_are_listed_again() {
+fn runs_on_a_recovered_file_are_listed_again() {
     let mut world = World::new();
     let node = world.node("a", None);
     let (m, generation) = world.upload(5, 1, &node);
@@ -133,7 +133,7 @@ fn runs_on_a_file_that_comes_back_from_a_node_are_listed_again() {
 
 /// Someone who has left a team sees none of its cases, not even those that they created.
 #[test]
-fn what_somebody_made_for_a_team_that_they_have_left_hides_nothing() {
+fn uploads_to_a_former_team_do_not_crowd_out_others() {
     let mut world = World::new();
     let node = world.node("a", None);
     let (ada, bob) = (user(&mut world, "ada"), user(&mut world, "bob"));
@@ -153,7 +153,7 @@ fn what_somebody_made_for_a_team_that_they_have_left_hides_nothing() {
     assert_eq!(page(&Principal::User(bob)).0.len(), 2);
 }
 
-/// Makes a state one of the version before, which keeps no index of lists.
+/// Downgrades the state to a version without the listing index.
 fn set_back(world: &mut World) {
     let mut meta = world.view.get_record::<Meta>(&()).unwrap().unwrap();
     (meta.raised_to, meta.scopes_built) = (NEIGHBOURS, ScopesBuilt::default());
@@ -164,16 +164,16 @@ fn raise(world: &mut World) {
     world.accept(Command::RaiseProtocol { protocol: RECOVERY });
 }
 
-/// As a backup of a cluster that was not upgraded yet is restored.
+/// Restores the state like a backup from before the upgrade.
 fn restore(world: &mut World) {
     let cluster = ClusterId::from_random(7);
     let changes = found_from(&world.view, (&cluster, "lab"), FoundingRecord::default()).unwrap();
     world.write(changes);
 }
 
-/// Lists were empty after a restore; and one command that looked at everything stopped all coordinators.
+/// Regression test: lists were empty after a restore, and building the index in one command blocked all coordinators.
 #[test]
-fn what_is_older_than_the_index_is_listed_before_and_after_it_is_built() {
+fn existing_records_are_listed_before_and_after_the_backfill() {
     for begin in [raise, restore] {
         let mut world = World::new();
         let node = world.node("a", None);

@@ -1,4 +1,4 @@
-//! What happens to a material in the books, one story a test.
+//! The life cycle of a material in the cluster state.
 
 use super::support::*;
 use crate::core::{
@@ -8,7 +8,7 @@ use crate::core::{
 };
 use microtome_proto::{Code, Generation, MaterialId, NodeId, material::ReplicaState::*, node::Scheduling};
 
-/// The same creation under an `Idempotency-Key`.
+/// Adds an `Idempotency-Key` to the command.
 fn under_key(key: &str, mut command: Command) -> Command {
     let Command::CreateMaterial { request, .. } = &mut command else { panic!() };
     *request = Some(key.to_owned());
@@ -16,7 +16,7 @@ fn under_key(key: &str, mut command: Command) -> Command {
 }
 
 #[test]
-fn an_upload_arrives_and_its_first_verified_copy_gives_the_hash() {
+fn the_first_verified_replica_sets_the_hash() {
     let mut world = World::new();
     let n = world.nodes(2);
     let (m, generation) = world.upload(5, 2, &n[0]);
@@ -32,7 +32,7 @@ fn an_upload_arrives_and_its_first_verified_copy_gives_the_hash() {
 }
 
 #[test]
-fn a_lost_answer_does_not_make_a_second_material() {
+fn a_retry_after_a_lost_response_creates_no_second_material() {
     // The client's connection broke after the coordinator had committed; it sends the request again.
     let mut world = World::new();
     let n = world.nodes(2);
@@ -42,13 +42,13 @@ fn a_lost_answer_does_not_make_a_second_material() {
     assert_eq!(again, Outcome::Material { material: material.clone(), generation, existed: true });
     assert_eq!(world.refused(request(6, &n[0])), Code::Conflict, "the key was used for another file");
     assert_eq!(world.refused(create_run(Some("key"), vec![material.clone()])), Code::Conflict);
-    // No node took it, or its upload was broken off: the caller that comes again under its key gets a new one at once.
+    // After an aborted upload, the same key immediately creates a new material.
     world.accept(delete(&material));
     let second = world.accept(request(5, &n[1]));
     let Outcome::Material { material: other, generation: later, existed: false } = second else { panic!() };
     assert_ne!(other, material);
     world.accept(gone(&material, &n[0], generation));
-    // It arrived and was deleted: the key does not bring it back while its bytes are freed, and is free afterwards.
+    // After a complete material is deleted, the key is rejected until its replicas are gone.
     world.verify(&other, &n[1], later);
     world.accept(delete(&other));
     assert_eq!(world.refused(request(5, &n[0])), Code::Gone);
@@ -58,7 +58,7 @@ fn a_lost_answer_does_not_make_a_second_material() {
 }
 
 #[test]
-fn bytes_that_are_not_what_was_announced_are_refused_and_leave_nothing() {
+fn an_upload_with_the_wrong_hash_is_rejected_and_removed() {
     let mut world = World::new();
     let n = world.nodes(1);
     let mut command = create(5, 1, &n[0]);
@@ -69,9 +69,9 @@ fn bytes_that_are_not_what_was_announced_are_refused_and_leave_nothing() {
     assert!(!world.exists(&material));
 }
 
-/// Its sender did not know how much would come. The log tells no older coordinator of it.
+/// An upload with a deferred size, which older coordinators do not support.
 #[test]
-fn the_first_copy_tells_a_length_that_was_not_known() {
+fn the_first_replica_sets_a_deferred_size() {
     let mut world = World::new();
     let n = world.nodes(2);
     let mut command = under_key("key", create(0, 2, &n[0]));
@@ -92,7 +92,7 @@ fn the_first_copy_tells_a_length_that_was_not_known() {
 }
 
 #[test]
-fn a_copy_with_another_hash_or_length_never_counts() {
+fn a_replica_with_another_hash_or_size_never_counts() {
     let (mut world, n, m) = World::lacking(3);
     let second = world.assign(&m, &n[1]);
     let wrong = Command::ReplicaVerified {
@@ -110,7 +110,7 @@ fn a_copy_with_another_hash_or_length_never_counts() {
 }
 
 #[test]
-fn reports_of_an_ended_assignment_are_refused() {
+fn stale_reports_are_rejected() {
     let (mut world, n, m) = World::lacking(2);
     let first = world.assign(&m, &n[1]);
     world.accept(gone(&m, &n[1], first));
@@ -123,7 +123,7 @@ fn reports_of_an_ended_assignment_are_refused() {
 }
 
 #[test]
-fn verified_copies_are_dropped_only_beyond_the_population() {
+fn only_surplus_verified_replicas_can_be_deleted() {
     let mut world = World::new();
     let n = world.nodes(3);
     let m = world.stored(5, 2, &[&n[0], &n[1], &n[2]]);
@@ -135,14 +135,14 @@ fn verified_copies_are_dropped_only_beyond_the_population() {
     world.accept(want(&m, 1));
     world.accept(free(&m, &n[1], g1));
     assert_eq!(world.refused(free(&m, &n[2], g2)), Code::Conflict, "the last verified copy");
-    assert_eq!(world.refused(verified(&m, &n[0], g0, 5)), Code::StaleGeneration, "it is to be freed");
-    assert_eq!(world.refused(add(&m, &n[0])), Code::Conflict, "not before the node has freed the old one");
+    assert_eq!(world.refused(verified(&m, &n[0], g0, 5)), Code::StaleGeneration, "it is marked for deletion");
+    assert_eq!(world.refused(add(&m, &n[0])), Code::Conflict, "the node must delete the old replica first");
     world.accept(gone(&m, &n[0], g0));
     world.assign(&m, &n[0]);
 }
 
 #[test]
-fn a_deleted_material_goes_with_its_last_copy_and_its_id_stays_unusable() {
+fn a_deleted_material_is_removed_with_its_last_replica_and_its_id_is_not_reused() {
     let mut world = World::new();
     let n = world.nodes(3);
     let m = world.stored(5, 3, &[&n[0], &n[1]]);
@@ -154,7 +154,7 @@ fn a_deleted_material_goes_with_its_last_copy_and_its_id_stays_unusable() {
     assert_eq!(world.refused(verified(&m, &n[2], copying, 5)), Code::Gone);
     assert_eq!(world.refused(want(&m, 1)), Code::Gone);
     for node in &n {
-        // A node that was away confirms later; until then its copy is remembered.
+        // The record stays until each node confirms the deletion.
         assert!(world.exists(&m));
         let generation = world.generation(&m, node);
         world.accept(gone(&m, node, generation));
@@ -166,7 +166,7 @@ fn a_deleted_material_goes_with_its_last_copy_and_its_id_stays_unusable() {
 }
 
 #[test]
-fn an_upload_is_moved_before_its_first_byte_and_the_old_place_is_fenced() {
+fn reassigning_an_upload_fences_the_old_node() {
     let mut world = World::new();
     let n = world.nodes(2);
     let (m, first) = world.upload(5, 2, &n[0]);
@@ -181,7 +181,7 @@ fn an_upload_is_moved_before_its_first_byte_and_the_old_place_is_fenced() {
 }
 
 #[test]
-fn an_upload_that_loses_its_only_place_is_deleted() {
+fn an_upload_that_loses_its_only_node_is_deleted() {
     let mut world = World::new();
     let n = world.nodes(1);
     let (m, generation) = world.upload(5, 2, &n[0]);
@@ -192,9 +192,9 @@ fn an_upload_that_loses_its_only_place_is_deleted() {
     assert!(world.material(&m).is_deleted());
 }
 
-/// No node had taken an upload, and it was deleted while a repeated request, answered meanwhile, completed it.
+/// Regression test: an upload that no node had accepted was deleted while a concurrent retry completed it.
 #[test]
-fn an_upload_that_is_given_up_goes_unless_it_has_arrived() {
+fn an_abandoned_upload_is_deleted_unless_it_is_complete() {
     let mut world = World::new();
     let n = world.nodes(1);
     let again = |material: &MaterialId, generation| Command::MoveUpload {
@@ -213,7 +213,7 @@ fn an_upload_that_is_given_up_goes_unless_it_has_arrived() {
 }
 
 #[test]
-fn losing_all_copies_is_told_not_hidden() {
+fn a_material_stays_visible_after_losing_all_replicas() {
     // Both disks die. The record stays: its user must see what was lost.
     let (mut world, n, m) = World::replicated(2);
     for node in &n {
@@ -226,7 +226,7 @@ fn losing_all_copies_is_told_not_hidden() {
 }
 
 #[test]
-fn nonsense_is_refused_before_anything_changes() {
+fn invalid_commands_are_rejected_without_changes() {
     let mut world = World::new();
     let n = world.nodes(1);
     assert_eq!(world.refused(create(5, 0, &n[0])), Code::BadRequest);
@@ -239,7 +239,7 @@ fn nonsense_is_refused_before_anything_changes() {
 }
 
 #[test]
-fn a_node_is_the_same_as_long_as_its_instance_is() {
+fn a_node_is_identified_by_its_instance() {
     let mut world = World::new();
     let first = world.node("a", None);
     assert_eq!(world.accept(register("a", Some("hall"))), Outcome::Node { node: first.clone() });
@@ -259,7 +259,7 @@ fn a_node_is_the_same_as_long_as_its_instance_is() {
 }
 
 #[test]
-fn nothing_begins_before_the_cluster_is_founded_and_it_is_founded_once() {
+fn the_cluster_is_founded_once_and_before_anything_else() {
     let mut world = World::new();
     let id = world.view.get_record::<Meta>(&()).unwrap().unwrap().cluster;
     world.accept(Command::Found { cluster: "c-other".parse().unwrap(), name: "other".to_owned() });

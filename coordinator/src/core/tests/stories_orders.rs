@@ -1,4 +1,4 @@
-//! Whom a planned command gives something to do.
+//! Which node gets an order from a planned command.
 
 use super::support::*;
 use crate::core::command::Command;
@@ -9,7 +9,7 @@ use microtome_proto::{
     protocol::{self, PROTOCOL},
 };
 
-/// Plans and applies: the nodes that have something to do by it, each with its orders.
+/// Plans and applies, then returns each target node with its orders.
 fn doers(world: &mut World) -> Vec<(NodeId, Vec<Order>)> {
     let planned = world.plan_and_apply();
     let doers = planned.iter().filter_map(Command::doer);
@@ -17,7 +17,7 @@ fn doers(world: &mut World) -> Vec<(NodeId, Vec<Order>)> {
 }
 
 #[test]
-fn the_nodes_named_by_what_was_planned_find_their_orders() {
+fn the_target_nodes_of_planned_commands_get_orders() {
     let (mut world, n, m) = World::lacking(2);
     world.knobs.trim_after_ms = 0;
     let is_doer = |doers: &[(NodeId, Vec<Order>)], node: &NodeId| {
@@ -26,7 +26,7 @@ fn the_nodes_named_by_what_was_planned_find_their_orders() {
     let copying = doers(&mut world);
     assert!(is_doer(&copying, &n[1]) && matches!(copying[0].1[0], Order::Copy { .. }), "{copying:?}");
     let generation = world.generation(&m, &n[1]);
-    // What has come of a copy is dropped where it is not to be made any more.
+    // A cancelled clone is deleted.
     world.beat_receiving(&n[1], &m, generation, 3);
     schedule(&mut world, &n[1], Scheduling::Draining);
     let dropping = doers(&mut world);
@@ -40,7 +40,7 @@ fn the_nodes_named_by_what_was_planned_find_their_orders() {
 }
 
 #[test]
-fn a_node_of_the_version_before_keeps_an_upload_that_is_not_known() {
+fn an_older_node_keeps_an_unknown_upload() {
     let mut world = World::new();
     let n = world.nodes(1);
     let material = MaterialId::from_random(world.at(), 7);
@@ -53,7 +53,7 @@ fn a_node_of_the_version_before_keeps_an_upload_that_is_not_known() {
 }
 
 #[test]
-fn a_move_is_for_the_node_that_takes_the_copy() {
+fn a_move_targets_the_receiving_node() {
     let (from, node) = ("n-1".parse::<NodeId>().unwrap(), "n-2".parse().unwrap());
     let command = Command::MoveReplica { material: "m-abc".parse().unwrap(), from, node };
     assert_eq!(command.doer(), Some(&"n-2".parse().unwrap()));

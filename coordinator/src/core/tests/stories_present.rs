@@ -1,4 +1,4 @@
-//! What users see, one story a test.
+//! API representations of materials, runs and nodes.
 
 use super::support::*;
 use crate::core::{access::Principal, command::Command, present::PresentError};
@@ -9,7 +9,7 @@ fn query(limit: u32, cursor: Option<String>) -> PageQuery {
 }
 
 #[test]
-fn a_materials_state_follows_its_copies_and_their_nodes() {
+fn a_materials_state_follows_its_replicas_and_their_nodes() {
     let mut world = World::new();
     let n = world.nodes(2);
     let (m, generation) = world.upload(5, 2, &n[0]);
@@ -21,7 +21,7 @@ fn a_materials_state_follows_its_copies_and_their_nodes() {
     world.beat_receiving(&n[0], &m, generation, 3);
     assert_eq!(shown(&world).replicas[0].offset, Some(3));
     world.beat_receiving(&n[0], &m, Generation(generation.0 + 1), 4);
-    assert_eq!(shown(&world).replicas[0].offset, None, "that is of another assignment");
+    assert_eq!(shown(&world).replicas[0].offset, None, "a different generation");
     world.verify(&m, &n[0], generation);
     assert_eq!((shown(&world).state, shown(&world).upload_url), (MaterialState::Degraded, None));
     world.copy(&m, &n[1]);
@@ -38,7 +38,7 @@ fn a_materials_state_follows_its_copies_and_their_nodes() {
 }
 
 #[test]
-fn readers_are_sent_to_the_least_busy_holder_that_answers() {
+fn reads_go_to_the_least_busy_reachable_holder() {
     let mut world = World::new();
     let n = world.nodes(3);
     let m = world.stored(5, 3, &[&n[0], &n[1], &n[2]]);
@@ -50,7 +50,7 @@ fn readers_are_sent_to_the_least_busy_holder_that_answers() {
     world.pass(3, &[&n[2]]);
     assert_eq!(holders(&world), [url("node-3")]);
     world.pass(3, &[]);
-    assert_eq!(holders(&world).len(), 3, "a short silence of all: the reader may try");
+    assert_eq!(holders(&world).len(), 3, "briefly unreachable nodes are the fallback");
     world.pass(10, &[]);
     assert_eq!(holders(&world).len(), 0);
     let (upload, _) = world.upload(5, 2, &n[1]);
@@ -61,7 +61,7 @@ fn readers_are_sent_to_the_least_busy_holder_that_answers() {
 }
 
 #[test]
-fn where_no_holder_is_left_readers_are_sent_to_the_copy_that_has_come_furthest() {
+fn without_a_holder_reads_go_to_the_most_advanced_clone() {
     let mut world = World::new();
     let n = world.nodes(3);
     let m = world.stored(5, 3, &[&n[0]]);
@@ -78,14 +78,14 @@ fn where_no_holder_is_left_readers_are_sent_to_the_copy_that_has_come_furthest()
 }
 
 #[test]
-fn lists_are_paged_newest_first_and_stay_right_while_things_go() {
+fn lists_are_newest_first_and_cursors_survive_deletions() {
     let mut world = World::new();
     let n = world.nodes(12);
     let materials: Vec<_> = (0..7).map(|_| world.stored(5, 1, &[&n[0]])).collect();
     let first = world.scene().materials(&query(3, None)).unwrap();
     let ids: Vec<_> = first.items.iter().map(|material| material.id.clone()).collect();
     assert_eq!(ids, [&materials[6], &materials[5], &materials[4]].map(Clone::clone));
-    // The entry that the cursor names is deleted and freed, and a new one is made.
+    // Delete the entry at the cursor and create a new one.
     let generation = world.generation(&materials[4], &n[0]);
     world.accept(delete(&materials[4]));
     world.accept(gone(&materials[4], &n[0], generation));
@@ -109,7 +109,7 @@ fn lists_are_paged_newest_first_and_stay_right_while_things_go() {
 }
 
 #[test]
-fn nonsense_cursors_and_limits_are_refused() {
+fn invalid_cursors_and_limits_are_rejected() {
     let world = World::new();
     let refused = |query: &PageQuery| match world.scene().materials(query) {
         Err(PresentError::Query(problem)) => problem.code,
@@ -123,13 +123,13 @@ fn nonsense_cursors_and_limits_are_refused() {
 }
 
 #[test]
-fn a_run_shows_what_its_node_says_and_what_it_waits_for() {
+fn a_run_shows_its_progress_and_why_it_waits() {
     let mut world = World::new();
     let n = world.nodes(1);
     let (m, generation) = world.upload(5, 1, &n[0]);
     let run = world.submit(&[&m]);
     let shown = |world: &World| world.scene().run(&run).unwrap().unwrap();
-    assert!(shown(&world).reason.unwrap().contains("still arriving"));
+    assert!(shown(&world).reason.unwrap().contains("still being uploaded"));
     world.verify(&m, &n[0], generation);
     assert!(shown(&world).reason.unwrap().contains("free slot"));
     let attempt = world.assign_run(&run, &n[0]);
@@ -141,11 +141,11 @@ fn a_run_shows_what_its_node_says_and_what_it_waits_for() {
     assert_eq!(running.progress.label, "half");
     world.accept(Command::RequeueRun { run: run.clone(), attempt, reason: "node n-1 does not answer".to_owned() });
     assert!(shown(&world).reason.unwrap().contains("n-1 does not answer"));
-    assert_eq!(shown(&world).progress.label, "", "the ended attempt's progress is no news");
+    assert_eq!(shown(&world).progress.label, "", "an ended attempt's progress is ignored");
 }
 
 #[test]
-fn healing_tells_what_lacks_and_how_long_it_still_takes() {
+fn repair_progress_shows_remaining_bytes_and_time() {
     let mut world = World::new();
     let n = world.nodes(3);
     let m = world.stored(1000, 2, &[&n[0], &n[1]]);
@@ -173,7 +173,7 @@ fn healing_tells_what_lacks_and_how_long_it_still_takes() {
 }
 
 #[test]
-fn a_node_shows_what_is_counted_there() {
+fn a_node_shows_its_replica_count() {
     let mut world = World::new();
     let n = world.nodes(2);
     world.stored(5, 2, &[&n[0], &n[1]]);

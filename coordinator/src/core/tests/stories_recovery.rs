@@ -1,4 +1,4 @@
-//! The cluster state was set back to an earlier one, or lost, and nodes hold more than it knows: one story a test.
+//! Recovery when the cluster state was restored or lost and nodes hold unknown data.
 
 use super::{invariants, simulation::Simulation, support::*};
 use crate::core::{
@@ -24,7 +24,7 @@ pub(super) fn adopt(world: &mut World, found: &FoundMaterial) -> Adoption {
     }
 }
 
-/// A material of which a node has a copy and the state knows nothing.
+/// Returns a material that is on a node but not in the state.
 fn unknown(world: &World, name: &str, node: &microtome_proto::NodeId) -> FoundMaterial {
     let id = MaterialId::from_random(world.at(), name.bytes().fold(0, |sum, byte| sum << 8 | u128::from(byte)));
     let generation = Generation(name.as_bytes()[0].into());
@@ -36,7 +36,7 @@ fn unknown(world: &World, name: &str, node: &microtome_proto::NodeId) -> FoundMa
 }
 
 #[test]
-fn an_id_that_is_or_was_used_is_refused() {
+fn a_used_id_is_rejected() {
     let (mut world, n, m) = World::replicated(2);
     let again = |id: &MaterialId| {
         let mut command = create(5, 1, &n[0]);
@@ -52,11 +52,11 @@ fn an_id_that_is_or_was_used_is_refused() {
         world.accept(gone(&m, node, generation));
     }
     assert!(!world.exists(&m));
-    assert_eq!(world.refused(again(&m)), Code::Conflict, "it is remembered");
+    assert_eq!(world.refused(again(&m)), Code::Conflict, "it has a tombstone");
 }
 
 #[test]
-fn what_was_deleted_is_remembered_for_half_a_year_and_then_forgotten() {
+fn tombstones_are_kept_for_half_a_year() {
     let (mut world, n, m) = World::replicated(2);
     let first = world.generation(&m, &n[0]);
     world.accept(delete(&m));
@@ -65,7 +65,7 @@ fn what_was_deleted_is_remembered_for_half_a_year_and_then_forgotten() {
         world.accept(gone(&m, node, generation));
     }
     let copy = page(vec![held(&m, first, 5)]);
-    assert_eq!(world.settle(&n[0], &copy), std::slice::from_ref(&m), "a copy that comes back late is freed");
+    assert_eq!(world.settle(&n[0], &copy), std::slice::from_ref(&m), "a replica that reappears is deleted");
     let mut other = held(&m, first, 5);
     other.blake3 = "other".to_owned();
     let settled = world.settle_all(&n[0], &page(vec![other]));
@@ -79,7 +79,7 @@ fn what_was_deleted_is_remembered_for_half_a_year_and_then_forgotten() {
 }
 
 #[test]
-fn a_copy_of_an_upload_that_moved_after_the_backup_counts() {
+fn an_upload_reassigned_after_the_backup_counts() {
     let mut world = World::new();
     let n = world.nodes(2);
     let (m, first) = world.upload(5, 1, &n[0]);
@@ -92,9 +92,9 @@ fn a_copy_of_an_upload_that_moved_after_the_backup_counts() {
     assert_eq!(world.replica(&m, &n[1]), Some((Verified, second)));
 }
 
-/// The state knows the upload from before it was moved, and its first node has nothing of it any more.
+/// The state predates the upload's reassignment, and the first node no longer has it.
 #[test]
-fn a_file_stays_whose_upload_the_older_state_takes_for_lost() {
+fn a_file_is_kept_although_the_restored_state_considers_its_upload_lost() {
     let mut world = World::new();
     let n = world.nodes(2);
     let id = MaterialId::from_random(world.at(), 7);
@@ -119,9 +119,9 @@ fn a_file_stays_whose_upload_the_older_state_takes_for_lost() {
     assert_eq!(world.replica(&id, &n[1]), Some((Verified, second)));
 }
 
-/// The number was given to another upload after the state had been set back to before the first one.
+/// The id was reissued to another upload after a restore.
 #[test]
-fn a_copy_with_a_counted_id_does_not_become_the_upload_of_another_file() {
+fn a_replica_with_a_reissued_id_does_not_complete_another_upload() {
     let mut world = World::new();
     let n = world.nodes(2);
     let id: MaterialId = "m-7".parse().unwrap();
@@ -135,7 +135,7 @@ fn a_copy_with_a_counted_id_does_not_become_the_upload_of_another_file() {
 }
 
 #[test]
-fn the_first_user_of_a_new_cluster_can_be_made_after_numbers_were_skipped() {
+fn the_first_user_can_be_created_after_counters_were_raised() {
     let mut world = World::new();
     let generation = Generation(900);
     world.accept(Command::Recovery(RecoveryCommand::RaiseCounters { generation }));
@@ -147,7 +147,7 @@ fn the_first_user_of_a_new_cluster_can_be_made_after_numbers_were_skipped() {
 }
 
 #[test]
-fn no_counter_gives_out_a_number_twice_after_a_restore() {
+fn no_id_is_reissued_after_a_restore() {
     let mut world = World::new();
     let n = world.nodes(1);
     let backup = world.view.clone();
@@ -166,7 +166,7 @@ fn no_counter_gives_out_a_number_twice_after_a_restore() {
 }
 
 #[test]
-fn an_unknown_file_comes_back_with_its_id_name_and_place() {
+fn an_unknown_file_is_recovered_with_its_id_name_and_key() {
     let mut world = World::new();
     let n = world.nodes(2);
     let mut found = unknown(&world, "a.svs", &n[0]);
@@ -207,9 +207,9 @@ fn the_newest_file_gets_the_key() {
     assert_eq!([first, older].map(|id| world.material(&id).terms.key), [None, None]);
 }
 
-/// Numbers of users and cases may have been given to others since: nobody gets somebody else's file.
+/// User and case ids may have been reissued, and a file must not go to the wrong owner.
 #[test]
-fn what_a_file_refers_to_and_is_gone_is_left_out_and_told() {
+fn dangling_references_are_removed_and_reported() {
     let mut world = World::new();
     let n = world.nodes(1);
     let mut found = unknown(&world, "a.svs", &n[0]);
@@ -226,8 +226,8 @@ fn what_a_file_refers_to_and_is_gone_is_left_out_and_told() {
     assert_eq!((adoption.adopted, adoption.notes.len()), (true, 4), "{adoption:?}");
     let record = world.material(&found.material);
     assert_eq!((record.owner, record.terms.case, record.origin), (None, None, None));
-    assert!(record.terms.expires_at > Some(world.at()), "it is not deleted before anybody has seen it");
-    // Names that tokens give are nobody's number.
+    assert!(record.terms.expires_at > Some(world.at()), "it gets a grace period");
+    // An owner named by a token is not a reissued id.
     let mut of_token = unknown(&world, "b.svs", &n[0]);
     of_token.description.owner = Some(lab());
     assert_eq!(adopt(&mut world, &of_token).notes, Vec::<String>::new());
@@ -236,7 +236,7 @@ fn what_a_file_refers_to_and_is_gone_is_left_out_and_told() {
 }
 
 #[test]
-fn an_unknown_file_that_nobody_wants_is_freed() {
+fn an_unknown_file_can_be_deleted() {
     let mut world = World::new();
     let n = world.nodes(1);
     let found = unknown(&world, "a.svs", &n[0]);
@@ -251,7 +251,7 @@ fn an_unknown_file_that_nobody_wants_is_freed() {
 }
 
 #[test]
-fn no_file_is_lost_when_the_state_is_set_back() {
+fn no_file_is_lost_when_the_state_is_restored() {
     for seed in 0..8 {
         let mut simulation = Simulation::new(4);
         let step = |simulation: &mut Simulation, nth: usize| {
@@ -268,7 +268,7 @@ fn no_file_is_lost_when_the_state_is_set_back() {
             simulation.join();
         }
         (0..12).for_each(|nth| step(&mut simulation, nth + seed));
-        // A restored coordinator may take uploads before it has heard of the nodes.
+        // A restored coordinator may accept uploads before all nodes have reported.
         simulation.set_back(backup);
         simulation.second();
         simulation.upload(10, 2);
@@ -282,9 +282,9 @@ fn no_file_is_lost_when_the_state_is_set_back() {
     }
 }
 
-/// Its node may be the one to tell that the state is an older one.
+/// That node could reveal that the state is outdated.
 #[test]
-fn what_is_on_a_node_that_was_never_heard_does_not_end_at_once() {
+fn expiry_waits_for_a_node_that_was_never_seen() {
     let mut world = World::new();
     let n = world.nodes(2);
     let m = world.stored(5, 1, &[&n[0]]);
@@ -299,9 +299,9 @@ fn what_is_on_a_node_that_was_never_heard_does_not_end_at_once() {
     }
 }
 
-/// The state does not know what was extended or read since it was copied.
+/// The state lacks the extensions and reads since the backup.
 #[test]
-fn nothing_is_deleted_by_its_age_for_a_week_after_a_restore() {
+fn nothing_expires_for_a_week_after_a_restore() {
     let mut world = World::new();
     let n = world.nodes(1);
     let command = create(5, 1, &n[0]);
@@ -318,21 +318,21 @@ fn nothing_is_deleted_by_its_age_for_a_week_after_a_restore() {
     world.accept(Command::Recovery(RecoveryCommand::RaiseCounters { generation: newer }));
     assert!(!ends(&world));
     planned.into_iter().for_each(|command| drop(world.apply(command)));
-    assert!(!world.material(&material).is_deleted(), "nor what was planned to end a moment ago");
+    assert!(!world.material(&material).is_deleted(), "an expiry planned just before has no effect");
     world.now_ms += 7 * 86_400_000;
     world.pass(20, &[&n[0]]);
     assert!(ends(&world));
 }
 
 #[test]
-fn a_package_that_comes_back_is_its_pipelines_again() {
+fn a_recovered_package_is_linked_to_its_pipeline() {
     let mut world = World::new();
     let n = world.nodes(1);
     let (package, generation) = world.upload(5, 1, &n[0]);
     let install = Command::Work(Work::Install { request: None, package: package.clone() });
     let Outcome::Pipeline { pipeline } = world.accept(install) else { panic!() };
     world.accept(gone(&package, &n[0], generation));
-    // Its copy was described before it was installed.
+    // The replica's description predates the installation.
     let mut found = found_material(&held(&package, Generation(100), 5));
     found.copies.push((n[0].clone(), Generation(100)));
     assert!(adopt(&mut world, &found).adopted);

@@ -1,4 +1,4 @@
-//! Which files runs begin with, and where what they make goes, one story a test.
+//! Input selection, output destinations and event-triggered schedules.
 
 use super::{
     stories_work::{done, every_minute, failed, over, work},
@@ -23,7 +23,7 @@ use microtome_proto::{
 };
 
 impl World {
-    /// An upload that has arrived in a space, under a key or without one.
+    /// Completes an upload to a space, with or without a key.
     fn dropped(&mut self, space: &str, key: &str, node: &NodeId) -> MaterialId {
         let made = self.accept(under(space, key, None, create(5, 1, node)));
         let Outcome::Material { material, generation, .. } = made else { panic!("{made:?}") };
@@ -31,7 +31,7 @@ impl World {
         material
     }
 
-    /// What a run makes for a key of the space 'results'.
+    /// Creates a run output for a key in the space 'results'.
     fn made_for(&mut self, run: &RunId, key: &str, node: &NodeId) -> MaterialId {
         let attempt = self.run(run).attempt;
         let mut command = under("results", key, None, create(10, 1, node));
@@ -48,7 +48,7 @@ impl World {
         self.view.get_record::<Keys>(&("results".to_owned(), key.to_owned())).unwrap()
     }
 
-    /// The files that a batch over a space takes.
+    /// Returns the inputs that a batch selects.
     fn chosen(&self, wanted: CreateBatch) -> Result<Vec<MaterialId>, String> {
         let inputs = Inputs { min: 1, max: 10 };
         let selection = Selection::new(Principal::Administrator, wanted, Manner::default(), inputs);
@@ -70,7 +70,7 @@ fn to_results(key: &str) -> Manner {
     Manner { to: Some(Destination { space: "results".to_owned(), key: key.to_owned() }), ..Manner::default() }
 }
 
-/// Partners' clients name no keys.
+/// Partners' clients upload without keys.
 #[test]
 fn uploads_without_a_key_are_found_and_results_are_not() {
     let mut world = World::new();
@@ -78,7 +78,7 @@ fn uploads_without_a_key_are_found_and_results_are_not() {
     let keyless = world.dropped("public", "", &n[0]);
     let keyed = world.dropped("public", "2026/a", &n[0]);
     world.dropped("other", "", &n[0]);
-    // It has not arrived.
+    // An incomplete upload.
     world.accept(under("public", "", None, create(5, 1, &n[0])));
     let run = world.submit(&[&keyless]);
     let attempt = world.assign_run(&run, &n[0]);
@@ -92,10 +92,10 @@ fn uploads_without_a_key_are_found_and_results_are_not() {
     world.accept(done(&run, attempt, &[&material]));
     assert_eq!(world.chosen(in_space("public")), Ok(vec![keyed.clone(), keyless]));
     let prefix = CreateBatch { prefix: "2026/".to_owned(), ..in_space("public") };
-    assert_eq!(world.chosen(prefix), Ok(vec![keyed]), "a prefix is one of keys");
+    assert_eq!(world.chosen(prefix), Ok(vec![keyed]), "a prefix only matches keys");
 }
 
-/// A table that is written anew each morning: readers have the old one until the new one is whole, also where a run fails.
+/// A table is regenerated every morning. Readers get the old one until a run succeeds.
 #[test]
 fn results_take_their_key_when_their_run_is_done() {
     let mut world = World::new();
@@ -144,18 +144,18 @@ fn one_run_works_on_all_files_together_and_once() {
     assert!(inputs.contains(&a) && inputs.contains(&b));
     let attempt = world.assign_run(&run, &n[0]);
     world.accept(done(&run, attempt, &[]));
-    assert!(world.chosen(together.clone()).unwrap_err().contains("nothing is left to do"));
+    assert!(world.chosen(together.clone()).unwrap_err().contains("nothing to do"));
     world.dropped("lab", "c", &n[0]);
     assert_eq!(world.chosen(together.clone()).unwrap().len(), 3, "one more file makes other results");
     for key in 0..8 {
         world.dropped("lab", &format!("more {key}"), &n[0]);
     }
-    assert!(world.chosen(together).unwrap_err().contains("1 to 10"), "the pipeline takes no 11 inputs");
+    assert!(world.chosen(together).unwrap_err().contains("1 to 10"), "11 inputs are too many");
 }
 
-/// A task that fetches its data from outside works on no material.
+/// A task that fetches external data has no inputs.
 #[test]
-fn a_run_without_inputs_begins_at_once_on_any_node() {
+fn a_run_without_inputs_starts_immediately_on_any_node() {
     let mut world = World::new();
     let n = world.nodes(2);
     world.work(1, &[&n[0], &n[1]]);
@@ -168,7 +168,7 @@ fn a_run_without_inputs_begins_at_once_on_any_node() {
     let shown = world.scene().batch(&batch).unwrap().unwrap();
     assert_eq!(shown.reason.as_deref(), Some("the source does not answer"));
     let stranger = Principal::Member(lab());
-    assert!(!stranger.rights_on_run(&world.view, &world.run(&run)).unwrap().read, "it is nobody else's");
+    assert!(!stranger.rights_on_run(&world.view, &world.run(&run)).unwrap().read, "other users cannot see it");
 }
 
 fn on_arrival(batch: CreateBatch) -> CreateSchedule {
@@ -194,9 +194,9 @@ impl World {
     }
 }
 
-/// Files that arrive while a batch runs, or while it is being begun, are worked on by the next one.
+/// Files that arrive while a batch starts or runs are processed by the next one.
 #[test]
-fn a_schedule_begins_when_files_arrive_and_forgets_none() {
+fn a_schedule_fires_when_files_arrive_and_misses_none() {
     let mut world = World::new();
     let n = world.nodes(1);
     let schedule = world.make_schedule(on_arrival(in_space("drops")));
@@ -208,10 +208,10 @@ fn a_schedule_begins_when_files_arrive_and_forgets_none() {
     let planned = world.due();
     let second = world.dropped("drops", "", &n[0]);
     planned.into_iter().for_each(|command| drop(world.accept(command)));
-    assert_eq!(world.last_inputs(&schedule), [first], "the other came when its files had been looked for");
+    assert_eq!(world.last_inputs(&schedule), [first], "the second file arrived after the selection");
     world.pass(3, &[&n[0]]);
     world.begin_due();
-    assert!(world.schedule(&schedule).queued, "the first batch is under way");
+    assert!(world.schedule(&schedule).queued, "the first batch is in progress");
     world.end_all_runs(&n, |run, attempt| done(run, attempt, &[]));
     world.pass(1, &[&n[0]]);
     world.begin_due();
@@ -219,7 +219,7 @@ fn a_schedule_begins_when_files_arrive_and_forgets_none() {
 }
 
 #[test]
-fn a_schedule_begins_after_another_unless_all_of_that_has_failed() {
+fn a_schedule_fires_after_another_unless_all_its_runs_failed() {
     for fails in [false, true] {
         let mut world = World::new();
         let n = world.nodes(1);
@@ -230,21 +230,21 @@ fn a_schedule_begins_after_another_unless_all_of_that_has_failed() {
         world.dropped("drops", "", &n[0]);
         world.pass(3, &[&n[0]]);
         world.begin_due();
-        assert_eq!(world.schedule(&refine).last_batch, None, "the first one is under way");
+        assert_eq!(world.schedule(&refine).last_batch, None, "the first batch is in progress");
         world.end_all_runs(&n, |run, attempt| match fails {
             true => failed(run, attempt, "no table"),
             false => done(run, attempt, &[]),
         });
         world.pass(1, &[&n[0]]);
         world.begin_due();
-        // The same pipeline over the same files: the first one has done it all.
+        // Same pipeline and files, so the first schedule left nothing to do.
         let record = world.schedule(&refine);
         assert_eq!(record.reason.is_some(), !fails, "{record:?}");
     }
 }
 
 #[test]
-fn schedules_that_would_begin_one_another_for_ever_are_refused() {
+fn schedule_cycles_are_detected() {
     let mut world = World::new();
     let to = |space: &str, key: &str| Some(Destination { space: space.to_owned(), key: key.to_owned() });
     let wanted =
@@ -260,9 +260,9 @@ fn schedules_that_would_begin_one_another_for_ever_are_refused() {
     assert_eq!(back(&world, &wanted("c", "", to("a", "{name}"))), Some(second));
 }
 
-/// A server with two disks runs two nodes: both copies on it would be lost with it.
+/// A server with two disks runs two nodes, and both replicas would be lost with it.
 #[test]
-fn copies_go_to_another_machine_where_no_zone_is_set() {
+fn replicas_go_to_different_machines_if_no_zone_is_set() {
     let mut world = World::new();
     let mut node = |name: &str, machine: &str| {
         let node = world.node(name, None);
@@ -277,7 +277,7 @@ fn copies_go_to_another_machine_where_no_zone_is_set() {
     for node in [&first, &second] {
         world.beat(node);
     }
-    // It has the least room, and is chosen all the same.
+    // It has the least free space but is chosen anyway.
     world.beat_as(&other, report(20 * GIB));
     let material = world.stored(5, 2, &[&first]);
     let copies = world.plan();
@@ -285,9 +285,9 @@ fn copies_go_to_another_machine_where_no_zone_is_set() {
     assert!(copies.contains(&expected), "{copies:?}");
 }
 
-/// Partners say what a file is; colleagues find it by that.
+/// Uploaders attach metadata, and colleagues search by it.
 #[test]
-fn materials_are_found_by_what_their_senders_said() {
+fn materials_are_found_by_metadata() {
     let mut world = World::new();
     let n = world.nodes(1);
     world.index_scopes(100);

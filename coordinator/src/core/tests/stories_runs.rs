@@ -1,4 +1,4 @@
-//! A run's life, one story a test.
+//! The life cycle of a run.
 
 use super::support::*;
 use crate::core::{
@@ -60,15 +60,15 @@ fn a_run_publishes_its_outputs_once() {
     let record = world.run(&run);
     assert_eq!((record.state, record.outputs.len(), record.bytes_moved), (RunState::Done, 1, 3));
     assert!(!world.material(&kept).is_deleted());
-    assert!(world.material(&scratch).is_deleted(), "what was not published goes");
+    assert!(world.material(&scratch).is_deleted(), "unpublished materials are deleted");
     assert_eq!(world.refused(create_output(&run, attempt, &n[0])), Code::StaleGeneration);
     assert_eq!(world.refused(failed(&run, attempt)), Code::StaleGeneration);
     assert_eq!(world.refused(Command::CancelRun { run }), Code::Conflict);
 }
 
 #[test]
-fn a_dead_nodes_attempt_is_fenced_and_what_it_made_is_deleted() {
-    // The node was cut off, not dead: it finishes and reports while another node works already.
+fn a_dead_nodes_attempt_is_fenced_and_its_materials_are_deleted() {
+    // The node was only partitioned. It finishes and reports after another node has taken over.
     let mut world = World::new();
     let (n, _, run, first) = begun(&mut world);
     world.accept(started(&run, first));
@@ -88,7 +88,7 @@ fn a_dead_nodes_attempt_is_fenced_and_what_it_made_is_deleted() {
 }
 
 #[test]
-fn transitions_that_make_no_sense_are_conflicts() {
+fn invalid_transitions_are_conflicts() {
     let mut world = World::new();
     let (n, m, run, attempt) = begun(&mut world);
     let assign = |node: &NodeId| Command::AssignRun { run: run.clone(), node: node.clone() };
@@ -110,7 +110,7 @@ fn transitions_that_make_no_sense_are_conflicts() {
 }
 
 #[test]
-fn a_run_that_kills_every_node_it_meets_is_given_up() {
+fn a_run_fails_after_too_many_attempts() {
     let mut world = World::new();
     let (n, _, run, mut attempt) = begun(&mut world);
     for _ in 1..10 {
@@ -145,7 +145,7 @@ fn a_run_goes_to_a_holder_and_to_another_one_when_that_dies() {
     assert_eq!(world.orders(&first), [order]);
     let beat = vec![run_beat(&run, attempt)];
     world.beat_with(&first, report(GIB), Vec::new(), beat.clone());
-    assert_eq!(world.orders(&first), [], "it is at it");
+    assert_eq!(world.orders(&first), [], "it is already running");
 
     let others: Vec<_> = n.iter().filter(|node| **node != first).collect();
     world.pass(10, &others);
@@ -156,14 +156,14 @@ fn a_run_goes_to_a_holder_and_to_another_one_when_that_dies() {
     }
     world.plan_and_apply();
     let second = world.run(&run).node.unwrap();
-    assert!(second != first && second != n[0], "the copy there is not whole yet");
-    // The first one was only cut off. It is told to stop.
+    assert!(second != first && second != n[0], "the clone there is incomplete");
+    // The first node was only partitioned and is ordered to stop.
     world.beat_with(&first, report(GIB), Vec::new(), beat);
     assert_eq!(world.orders(&first), [Order::Stop { run, attempt }]);
 }
 
 #[test]
-fn runs_wait_for_inputs_slots_and_better_luck() {
+fn runs_wait_for_inputs_for_slots_and_after_a_rejection() {
     let mut world = World::new();
     world.knobs.runs_per_node_max = 1;
     let n = world.nodes(2);
@@ -176,7 +176,7 @@ fn runs_wait_for_inputs_slots_and_better_luck() {
     let attempt = world.run(&first).attempt;
     world.accept(done(&first, attempt, &[]));
     assert_eq!(world.plan_and_apply(), [Command::AssignRun { run: second.clone(), node: node.clone() }]);
-    // The node says that it cannot: it is not asked again at once.
+    // A node that rejects the run is skipped for a while.
     let attempt = world.run(&second).attempt;
     world.observed.run_refused(&second, &node, world.now_ms);
     world.accept(requeue(&second, attempt));
@@ -185,9 +185,9 @@ fn runs_wait_for_inputs_slots_and_better_luck() {
     assert_eq!(world.plan_and_apply(), [Command::AssignRun { run: second, node }]);
 }
 
-/// Each round looked at all that waited, up to the first input that lacked.
+/// Regression test: each round examined every waiting run, up to its first missing input.
 #[test]
-fn runs_that_cannot_begin_hold_up_no_others() {
+fn blocked_runs_do_not_starve_others() {
     let mut world = World::new();
     world.knobs.waiting_runs_max = 4;
     let n = world.nodes(1);
@@ -195,7 +195,7 @@ fn runs_that_cannot_begin_hold_up_no_others() {
     let m = world.stored(5, 1, &[&n[0]]);
     let blocked: Vec<_> = (0..11).map(|_| world.submit(&[&coming])).collect();
     let last = world.submit(&[&m]);
-    // Two are the oldest in each round, two are others, of which there are ten.
+    // Each round examines the two oldest runs and two of the other ten.
     let rounds = (0..5).filter(|_| {
         world.pass(1, &[&n[0]]);
         !world.plan().is_empty()
@@ -205,7 +205,7 @@ fn runs_that_cannot_begin_hold_up_no_others() {
         world.pass(1, &[&n[0]]);
     }
     assert_eq!(world.plan(), [Command::AssignRun { run: last.clone(), node: n[0].clone() }]);
-    // Where all can begin the oldest do.
+    // Once none is blocked, the oldest are handled first.
     for command in [Command::CancelRun { run: last }, Command::DeleteMaterial { material: coming }] {
         world.accept(command);
     }
@@ -245,9 +245,9 @@ fn inputs_on_several_nodes_are_run_where_most_bytes_are() {
     assert_eq!(world.plan(), [Command::AssignRun { run, node: n[1].clone() }]);
 }
 
-/// A node's own number did nothing: each was given two runs at once, also one that was to have none.
+/// Regression test: a node's limit was ignored, and every node got two runs, even with a limit of 0.
 #[test]
-fn a_node_is_given_as_many_runs_at_once_as_it_takes() {
+fn a_nodes_run_limit_is_respected() {
     let mut world = World::new();
     let n = world.nodes(4);
     let takes = |runs_max| NodeReport { runs_max, ..report(GIB) };

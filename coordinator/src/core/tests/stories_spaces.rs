@@ -1,4 +1,4 @@
-//! Spaces: which file stands under which key, when that changes, and how much may lie there.
+//! Spaces: keys, overwriting, preconditions, quotas and listing.
 
 use super::support::*;
 use crate::core::{
@@ -35,7 +35,7 @@ impl World {
         }
     }
 
-    /// A file under a key, whole.
+    /// Completes an upload under a key.
     fn file(&mut self, key: &str, node: &NodeId) -> MaterialId {
         let (id, generation) = self.sent(under(SPACE, key, None, create(5, 1, node)));
         self.verify(&id, node, generation);
@@ -53,19 +53,19 @@ impl World {
 }
 
 #[test]
-fn a_key_leads_to_the_new_file_from_its_first_copy_on_and_the_old_one_stays_a_minute() {
+fn a_key_switches_with_the_first_replica_and_the_old_file_stays_for_a_minute() {
     let mut world = World::new();
     let n = world.nodes(2);
     assert_eq!(world.stands("a"), None);
     let old = world.file("a", &n[0]);
     let (new, generation) = world.sent(under(SPACE, "a", None, create(7, 2, &n[1])));
-    assert_eq!(world.stands("a"), Some(old.clone()), "while it arrives the old one stands there");
+    assert_eq!(world.stands("a"), Some(old.clone()), "the old file is served during the upload");
     world.verify(&new, &n[1], generation);
     assert_eq!(world.stands("a"), Some(new.clone()));
     let record = world.material(&old);
     let ends = record.terms.expires_at.unwrap();
     assert!(!record.is_deleted() && ends.millis_since(record.created_at) >= 60_000, "{record:?}");
-    // A second copy changes nothing, nor does the old one's end.
+    // Neither a second replica nor deleting the old file changes the key.
     world.copy(&new, &n[0]);
     world.accept(delete(&old));
     assert_eq!((world.stands("a"), world.material(&new).terms.expires_at), (Some(new.clone()), None));
@@ -73,9 +73,9 @@ fn a_key_leads_to_the_new_file_from_its_first_copy_on_and_the_old_one_stays_a_mi
     assert_eq!(world.stands("a"), None);
 }
 
-/// The sender's node reports while no coordinator leads, is started anew, and tells of the copy with all that it holds.
+/// The node's report is lost for lack of a leader. After a restart, its inventory lists the replica.
 #[test]
-fn a_copy_that_an_inventory_tells_of_stands_under_its_key_too() {
+fn an_upload_completed_by_an_inventory_gets_its_key() {
     let mut world = World::new();
     let n = world.nodes(1);
     let old = world.file("a", &n[0]);
@@ -88,7 +88,7 @@ fn a_copy_that_an_inventory_tells_of_stands_under_its_key_too() {
     tell(&mut world, &new, generation);
     tell(&mut world, &late, later);
     assert_eq!(world.stands("a"), Some(new.clone()));
-    assert!(world.material(&late).is_deleted(), "another stands there than was to be overwritten");
+    assert!(world.material(&late).is_deleted(), "its precondition no longer holds");
     let (newest, generation_newest) = world.sent(under(SPACE, "a", None, create(5, 1, &n[0])));
     tell(&mut world, &newest, generation_newest);
     assert_eq!(world.stands("a"), Some(newest));
@@ -96,7 +96,7 @@ fn a_copy_that_an_inventory_tells_of_stands_under_its_key_too() {
 }
 
 #[test]
-fn of_writers_who_race_for_one_condition_one_wins() {
+fn only_one_of_two_conditional_writes_wins() {
     let mut world = World::new();
     let n = world.nodes(2);
     let old = world.file("a", &n[0]);
@@ -109,8 +109,8 @@ fn of_writers_who_race_for_one_condition_one_wins() {
     assert_eq!(world.refused(late.clone()), Code::PreconditionFailed);
     assert_eq!((world.stands("a"), world.material(&one).is_deleted()), (Some(other.clone()), true));
     assert_eq!(world.replica(&one, &n[0]).unwrap().0, ReplicaState::Dropping);
-    assert_eq!(world.refused(late), Code::Gone, "told again it is told that it was deleted");
-    // What cannot hold any more is not begun; a wrong one says what is there.
+    assert_eq!(world.refused(late), Code::Gone, "a repeated report finds it deleted");
+    // A precondition that already fails is rejected at creation.
     assert_eq!(world.refused(under(SPACE, "a", on(&hash(&old)), create(5, 1, &n[0]))), Code::PreconditionFailed);
     let nothing = under(SPACE, "a", Some(Condition::Nothing), create(5, 1, &n[0]));
     assert_eq!(world.refused(nothing.clone()), Code::PreconditionFailed);
@@ -120,9 +120,9 @@ fn of_writers_who_race_for_one_condition_one_wins() {
     world.accept(nothing);
 }
 
-/// Who only drops files off overwrites what they name. The refusal must not tell them the name.
+/// An upload-only caller can overwrite a file by naming its hash, so the rejection must not reveal it.
 #[test]
-fn who_guesses_what_stands_under_a_key_is_not_told() {
+fn a_failed_precondition_does_not_reveal_the_hash() {
     let mut world = World::new();
     let n = world.nodes(1);
     let old = world.file("a", &n[0]);
@@ -133,7 +133,7 @@ fn who_guesses_what_stands_under_a_key_is_not_told() {
 }
 
 #[test]
-fn what_is_put_together_stands_under_its_key_when_it_is_whole_or_ends_with_its_parts() {
+fn a_concatenation_gets_its_key_or_is_deleted_with_its_parts() {
     let mut world = World::new();
     let n = world.nodes(1);
     let (one, other) = (world.part(2, &n[0]), world.part(3, &n[0]));
@@ -144,14 +144,14 @@ fn what_is_put_together_stands_under_its_key_when_it_is_whole_or_ends_with_its_p
     assert_eq!(world.stands("a"), Some(first.0));
     assert_eq!(world.refused(verified(&second.0, &n[0], second.1, 3)), Code::PreconditionFailed);
     assert!(world.material(&second.0).is_deleted() && world.material(&other).is_deleted());
-    // The parts lie in no space: what they make does.
+    // Parts are in no space, but their concatenation counts towards the quota.
     world.accept(quota(3, None));
     let third = world.part(2, &n[0]);
     assert_eq!(world.refused(under(SPACE, "b", None, join(&[third], &n[0]))), Code::QuotaExceeded);
 }
 
 #[test]
-fn a_file_is_removed_from_its_key_only_while_it_stands_there() {
+fn deleting_by_key_fails_if_the_file_was_replaced() {
     let mut world = World::new();
     let n = world.nodes(1);
     let remove = |material: &MaterialId| {
@@ -167,7 +167,7 @@ fn a_file_is_removed_from_its_key_only_while_it_stands_there() {
 }
 
 #[test]
-fn a_quota_counts_from_the_announcement_on_and_is_never_overrun() {
+fn a_quota_counts_uploads_from_creation_and_is_never_exceeded() {
     let mut world = World::new();
     let n = world.nodes(2);
     world.accept(quota(10, None));
@@ -178,7 +178,7 @@ fn a_quota_counts_from_the_announcement_on_and_is_never_overrun() {
     world.verify(&second, &n[0], generation);
     assert_eq!(world.refused(here(1)), Code::QuotaExceeded);
     world.accept(here(0));
-    // Copies cost nothing more, elsewhere is elsewhere, and what is deleted makes room.
+    // Further replicas and other spaces do not count, and deleting releases quota.
     world.copy(&second, &n[1]);
     world.accept(under("other", "", None, create(100, 1, &n[0])));
     world.accept(delete(&first));
@@ -187,7 +187,7 @@ fn a_quota_counts_from_the_announcement_on_and_is_never_overrun() {
 }
 
 #[test]
-fn a_length_that_is_told_last_is_held_against_the_quota_then() {
+fn a_deferred_size_is_checked_against_the_quota_on_completion() {
     let mut world = World::new();
     let n = world.nodes(1);
     world.accept(quota(10, None));
@@ -203,7 +203,7 @@ fn a_length_that_is_told_last_is_held_against_the_quota_then() {
 }
 
 #[test]
-fn owners_have_a_share_each() {
+fn each_owner_has_a_quota() {
     let mut world = World::new();
     let n = world.nodes(1);
     world.accept(quota(10, Some(6)));
@@ -216,7 +216,7 @@ fn owners_have_a_share_each() {
 }
 
 #[test]
-fn a_space_is_taken_away_when_nothing_lies_in_it() {
+fn only_an_empty_space_can_be_deleted() {
     let mut world = World::new();
     let n = world.nodes(1);
     let forget = Command::Space(SpaceCommand::Forget { space: SPACE.to_owned() });
@@ -270,7 +270,7 @@ fn files_are_listed_by_key_a_page_at_a_time_and_folded_at_slashes() {
 }
 
 #[test]
-fn who_lists_sees_what_they_may_read() {
+fn lists_show_only_what_the_caller_may_read() {
     let mut world = World::new();
     let n = world.nodes(1);
     let member = |space: &str| Principal::Member(Owner { space: space.to_owned(), name: "ada".to_owned() });
@@ -297,7 +297,7 @@ fn who_lists_sees_what_they_may_read() {
 }
 
 #[test]
-fn a_file_that_is_there_is_found_by_its_hash_where_it_is_to_be() {
+fn a_duplicate_is_found_by_hash_in_the_same_location() {
     let mut world = World::new();
     let n = world.nodes(1);
     let file = world.file("a", &n[0]);
@@ -313,7 +313,7 @@ fn a_file_that_is_there_is_found_by_its_hash_where_it_is_to_be() {
     assert_eq!(find(&world, &administrator, &keyless, 5, &hashed), None, "it may be overwritten under its key");
     let elsewhere = Terms { space: Some("other".to_owned()), ..lab_terms.clone() };
     assert_eq!(find(&world, &administrator, &elsewhere, 5, &hashed), None);
-    assert_eq!(find(&world, &Principal::Uploader(lab()), &lab_terms, 5, &hashed), None, "whose it is not");
+    assert_eq!(find(&world, &Principal::Uploader(lab()), &lab_terms, 5, &hashed), None, "not the owner");
     assert_eq!(find(&world, &Principal::Member(lab()), &lab_terms, 5, &hashed), Some(file));
     world.file("a", &n[0]);
     assert_eq!(find(&world, &administrator, &lab_terms, 5, &hashed), None, "it was overwritten");

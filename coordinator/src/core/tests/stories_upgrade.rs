@@ -1,4 +1,4 @@
-//! A cluster some of whose coordinators are of the version before.
+//! Clusters with coordinators of mixed versions.
 
 use super::support::*;
 use crate::core::{
@@ -9,7 +9,7 @@ use crate::core::{
 use microtome_proto::protocol::{FIRST, NEIGHBOURS, PIPELINES, PROTOCOL};
 
 #[test]
-fn what_not_all_coordinators_understand_is_not_planned() {
+fn commands_that_a_coordinator_does_not_support_are_not_planned() {
     let (mut world, n, m) = World::replicated(3);
     let generation = world.generation(&m, &n[0]);
     world.damaged.insert(n[0].clone(), vec![(m.clone(), generation)]);
@@ -35,7 +35,7 @@ fn the_protocol_only_rises() {
     }
 }
 
-/// Coordinators of the version before give out the old ids: all have to come to the same.
+/// Older coordinators issue ids in the old format, and all must reach the same state.
 #[test]
 fn ids_change_when_all_coordinators_know_the_new_ones() {
     let mut world = World::new();

@@ -1,4 +1,4 @@
-//! Halted and parted runs, pipelines, batches and schedules, one story a test.
+//! Paused and split runs, pipelines, batches and schedules.
 
 use super::{model::found, support::*};
 use crate::core::{
@@ -24,7 +24,7 @@ pub(super) fn work(command: Work) -> Command {
     Command::Work(command)
 }
 
-/// Of a node that carries out all that there is.
+/// Returns the report of a node with the current protocol version.
 fn able() -> NodeReport {
     NodeReport { protocol: PROTOCOL, ..report(100 * GIB) }
 }
@@ -78,7 +78,7 @@ impl World {
         self.view.get_record::<Pipelines>(id).unwrap().unwrap()
     }
 
-    /// Rounds of planning as a leader has them: what one has begun the next one hands out.
+    /// Fires due schedules and runs two planning rounds, so that the second assigns the runs created by the first.
     fn lead(&mut self) {
         for command in self.due() {
             self.apply(command);
@@ -90,7 +90,7 @@ impl World {
         }
     }
 
-    /// What a leader proposes for the schedules whose time has come.
+    /// Returns the commands that a leader proposes for due schedules.
     pub(super) fn due(&self) -> Vec<Command> {
         let at = self.at();
         let fire = |(due, schedule, record)| {
@@ -112,7 +112,7 @@ impl World {
         selection
     }
 
-    /// Ends a run that was planned, on whatever node it is.
+    /// Completes an assigned run.
     pub(super) fn finish(&mut self, run: &RunId) {
         let attempt = self.run(run).attempt;
         self.accept(done(run, attempt, &[]));
@@ -136,12 +136,12 @@ pub(super) fn over(inputs: &[&MaterialId]) -> NewBatch {
 }
 
 #[test]
-fn a_run_is_halted_and_goes_on_wherever_it_stands() {
+fn a_run_can_be_paused_and_resumed_until_it_finalizes() {
     let (mut world, n, m) = World::replicated(2);
     let run = world.submit(&[&m]);
     assert_eq!(world.refused(resume(&run)), Code::Conflict);
     world.accept(pause(&run));
-    assert_eq!(world.plan(), [], "what is halted is not handed out");
+    assert_eq!(world.plan(), [], "a paused run is not assigned");
     world.accept(resume(&run));
     let attempt = world.assign_run(&run, &n[0]);
     for state in [RunState::Initializing, RunState::Running] {
@@ -150,7 +150,7 @@ fn a_run_is_halted_and_goes_on_wherever_it_stands() {
         world.accept(pause(&run));
         assert_eq!(world.run(&run).state, RunState::Paused);
         world.accept(resume(&run));
-        assert_eq!(world.run(&run).state, state, "it goes on where it was");
+        assert_eq!(world.run(&run).state, state, "it resumes in the same state");
         world.accept(Command::RunStarted { run: run.clone(), attempt });
     }
     world.accept(work(Work::Finalizing { run: run.clone(), attempt }));
@@ -162,9 +162,9 @@ fn a_run_is_halted_and_goes_on_wherever_it_stands() {
     }
 }
 
-/// What halting is for: another one goes first. And what was done so far is kept.
+/// Pausing lets another run go first without losing progress.
 #[test]
-fn a_halted_run_keeps_its_node_and_gives_its_slot_away() {
+fn a_paused_run_keeps_its_node_and_releases_its_slot() {
     let mut world = World::new();
     world.knobs.runs_per_node_max = 1;
     let n = world.nodes(1);
@@ -179,12 +179,12 @@ fn a_halted_run_keeps_its_node_and_gives_its_slot_away() {
     let hold = |hold| Order::Hold { run: first.clone(), attempt, hold };
     assert_eq!(world.orders(&n[0]), [hold(true)]);
     world.beat_with(&n[0], able(), vec![], vec![beat(true)]);
-    assert_eq!(world.orders(&n[0]), [], "it stands still");
+    assert_eq!(world.orders(&n[0]), [], "it is paused");
     assert_eq!(world.plan_and_apply(), [Command::AssignRun { run: second, node: n[0].clone() }]);
     world.accept(resume(&first));
     assert!(world.orders(&n[0]).contains(&hold(false)));
     assert_eq!(world.run(&first).attempt, attempt);
-    // Its node dies while it is halted: it stays so, and begins anew when it is let go on.
+    // If its node dies it stays paused, and restarts when resumed.
     world.accept(pause(&first));
     world.accept(Command::RequeueRun { run: first.clone(), attempt, reason: "its node died".to_owned() });
     assert_eq!((world.run(&first).state, world.run(&first).node), (RunState::Paused, None));
@@ -193,7 +193,7 @@ fn a_halted_run_keeps_its_node_and_gives_its_slot_away() {
 }
 
 #[test]
-fn the_most_urgent_run_begins_first_and_nobody_takes_all_slots() {
+fn runs_start_by_priority_within_the_per_user_limit() {
     let mut world = World::new();
     world.knobs.runs_per_node_max = 3;
     world.knobs.runs_per_user_max = 1;
@@ -223,11 +223,11 @@ fn the_most_urgent_run_begins_first_and_nobody_takes_all_slots() {
         .collect();
     assert_eq!(begun.len(), 3);
     assert_eq!((&begun[0], &begun[2]), (&urgent, &patient));
-    assert_eq!(world.run(&second).state, RunState::Waiting, "its owner has one under way");
+    assert_eq!(world.run(&second).state, RunState::Waiting, "its owner has a run in progress");
 }
 
 #[test]
-fn inputs_follow_a_run_that_has_waited_long_for_their_holders() {
+fn a_long_waiting_run_goes_to_a_node_without_its_inputs() {
     let mut world = World::new();
     world.knobs.runs_per_node_max = 1;
     let n = world.nodes(2);
@@ -257,7 +257,7 @@ fn parted(world: &mut World) -> (Vec<microtome_proto::NodeId>, RunId, Vec<RunId>
 }
 
 #[test]
-fn a_run_is_parted_among_all_holders_and_joined_once() {
+fn a_run_is_split_across_all_holders_and_merged_once() {
     let mut world = World::new();
     let (n, run, parts) = parted(&mut world);
     let nodes: std::collections::BTreeSet<_> = parts.iter().map(|part| world.run(part).node).collect();
@@ -277,7 +277,7 @@ fn a_run_is_parted_among_all_holders_and_joined_once() {
         world.accept(done(part, record.attempt, &[&output]));
         made.push(output);
     }
-    assert_eq!(world.run(&run).state, RunState::Waiting, "to join them");
+    assert_eq!(world.run(&run).state, RunState::Waiting, "queued for merging");
     world.plan_and_apply();
     let record = world.run(&run);
     let orders = world.orders(record.node.as_ref().unwrap());
@@ -287,13 +287,13 @@ fn a_run_is_parted_among_all_holders_and_joined_once() {
     let joined: Vec<_> = particulars.parts.iter().flatten().map(|output| output.material.clone()).collect();
     assert_eq!(joined, made);
     world.finish(&run);
-    assert!(made.iter().all(|made| world.material(made).is_deleted()), "what the parts made is nobody's");
+    assert!(made.iter().all(|made| world.material(made).is_deleted()), "shard outputs are deleted");
     assert_eq!(world.run(&run).state, RunState::Done);
     assert_eq!(n.len(), 3);
 }
 
 #[test]
-fn a_part_that_fails_ends_the_whole_and_all_others() {
+fn a_failed_shard_fails_the_parent_and_cancels_the_others() {
     let mut world = World::new();
     let (_, run, parts) = parted(&mut world);
     let attempt = world.run(&parts[1]).attempt;
@@ -305,7 +305,7 @@ fn a_part_that_fails_ends_the_whole_and_all_others() {
 }
 
 #[test]
-fn a_parted_run_is_halted_and_cancelled_as_one() {
+fn a_split_run_is_paused_and_cancelled_with_its_shards() {
     let mut world = World::new();
     let (_, run, parts) = parted(&mut world);
     world.accept(pause(&run));
@@ -358,7 +358,7 @@ fn a_pipeline_is_ready_when_its_package_was_examined() {
     assert_eq!(world.refused(uninstall()), Code::NotFound);
 }
 
-/// 100 files of which 5 are bad: 95 results, 5 errors with reasons, one message; again: nothing to do; by force: all again.
+/// 100 files, 5 of them bad, give 95 results, 5 errors and one notification. A repeat does nothing unless it is forced.
 #[test]
 fn a_batch_does_nothing_twice_unless_it_is_forced() {
     let mut world = World::new();
@@ -393,7 +393,7 @@ fn a_batch_does_nothing_twice_unless_it_is_forced() {
 }
 
 #[test]
-fn what_was_made_and_is_there_no_more_is_made_again() {
+fn deleted_outputs_are_recomputed() {
     let (mut world, n, m) = World::replicated(2);
     world.begin_batch(over(&[&m]));
     let run = RunId::from_counter(1);
@@ -433,7 +433,7 @@ impl World {
 }
 
 #[test]
-fn a_time_comes_once_whoever_proposes_it() {
+fn an_occurrence_fires_only_once() {
     let (mut world, n, m) = World::replicated(2);
     let schedule =
         world.make_schedule(every_minute(Overlap::Replace, Missed::Skip, CreateBatch::of("tissue", vec![m])));
@@ -442,13 +442,13 @@ fn a_time_comes_once_whoever_proposes_it() {
     let fired = world.due();
     assert_eq!(fired.len(), 1);
     world.accept(fired[0].clone());
-    // The leader before had proposed the same, and it came through late.
+    // The previous leader's identical proposal arrives late.
     assert_eq!(world.refused(fired[0].clone()), Code::StaleGeneration);
     let record = world.schedule(&schedule);
     let first = record.last_batch.clone().unwrap();
     assert!(record.next_at.unwrap() > world.at());
     assert_eq!(world.batch(&first).schedule, Some(schedule.clone()));
-    // One minute on the first one is still under way: it gives way.
+    // A minute later the first batch is still running and is replaced.
     world.pass(60, &[&n[0], &n[1]]);
     world.lead();
     assert_eq!(world.batch(&first).state, BatchState::Canceled);
@@ -456,7 +456,7 @@ fn a_time_comes_once_whoever_proposes_it() {
 }
 
 #[test]
-fn a_schedule_waits_for_its_last_batch_or_leaves_a_time_out() {
+fn an_overlapping_occurrence_is_queued_or_skipped() {
     for overlap in [Overlap::Skip, Overlap::Queue] {
         let (mut world, n, m) = World::replicated(2);
         let other = world.stored(5, 2, &[&n[0], &n[1]]);
@@ -480,7 +480,7 @@ fn a_schedule_waits_for_its_last_batch_or_leaves_a_time_out() {
 }
 
 #[test]
-fn times_without_a_leader_are_left_out_or_made_up_for_once() {
+fn missed_occurrences_are_skipped_or_fired_once() {
     for missed in [Missed::Skip, Missed::Once] {
         let (mut world, n, m) = World::replicated(2);
         let schedule = world.make_schedule(every_minute(Overlap::Skip, missed, CreateBatch::of("tissue", vec![m])));
@@ -493,9 +493,9 @@ fn times_without_a_leader_are_left_out_or_made_up_for_once() {
     }
 }
 
-/// Older versions stored keys as their senders wrote them.
+/// Older versions stored keys without normalising them.
 #[test]
-fn a_prefix_of_a_batch_means_keys_in_both_forms_of_unicode() {
+fn a_batch_prefix_matches_both_unicode_forms() {
     let mut world = World::new();
     let n = world.nodes(1);
     let (composed, decomposed) = ("Caf\u{e9}/", "Cafe\u{301}/");
@@ -518,7 +518,7 @@ fn a_prefix_of_a_batch_means_keys_in_both_forms_of_unicode() {
 }
 
 #[test]
-fn a_batch_over_a_space_takes_what_is_new() {
+fn a_batch_over_a_space_selects_only_new_files() {
     let mut world = World::new();
     let n = world.nodes(1);
     let mut store = |key: &str| {
@@ -549,10 +549,10 @@ fn a_batch_over_a_space_takes_what_is_new() {
     world.accept(done(&run, attempt, &[]));
     assert_eq!(all(&world, Principal::Administrator, false), Ok(vec![new.clone()]));
     world.begin_batch(over(&[&new]));
-    assert!(all(&world, Principal::Administrator, false).unwrap_err().contains("nothing is left to do: 2"));
+    assert!(all(&world, Principal::Administrator, false).unwrap_err().contains("nothing to do: 2"));
     assert_eq!(all(&world, Principal::Administrator, true).unwrap().len(), 2);
     assert!(all(&world, Principal::Nobody, true).unwrap_err().contains("no material"));
-    // A run that a user ends has done nothing.
+    // A cancelled run is not a previous result.
     world.accept(Command::CancelRun { run: RunId::from_counter(2) });
     assert_eq!(all(&world, Principal::Administrator, false), Ok(vec![new]));
 }

@@ -1,4 +1,4 @@
-//! What the tests say to a [`World`], by name.
+//! Builders for the commands and reports that tests pass to a [`TestCluster`].
 
 use crate::core::{command::Command, tables::Manner};
 use microtome_proto::{
@@ -28,7 +28,7 @@ pub(super) fn register(name: &str, zone: Option<&str>) -> Command {
     }
 }
 
-/// Where a node of that name is reached.
+/// Returns the URL of a node.
 pub(super) fn url(name: &str) -> String {
     format!("http://{name}:7500")
 }
@@ -37,7 +37,7 @@ pub(super) fn add(material: &MaterialId, node: &NodeId) -> Command {
     Command::AddReplica { material: material.clone(), node: node.clone() }
 }
 
-/// How many copies these commands begin.
+/// Counts the clones that these commands start.
 pub(super) fn copies(planned: &[Command]) -> usize {
     planned.iter().filter(|command| matches!(command, Command::AddReplica { .. })).count()
 }
@@ -77,7 +77,7 @@ pub(super) fn create(size: u64, population: u32, node: &NodeId) -> Command {
     }
 }
 
-/// What the tests say of parts that are to be put together.
+/// The `Upload-Concat` header used in tests.
 pub(super) const GIVEN: &str = "final;/v1/uploads/m-1 /v1/uploads/m-2";
 
 pub(super) fn create_part(size: u64, node: &NodeId) -> Command {
@@ -105,12 +105,12 @@ pub(super) fn join(parts: &[MaterialId], node: &NodeId) -> Command {
     }
 }
 
-/// Somebody who sends files.
+/// An uploader.
 pub(super) fn lab() -> Owner {
     Owner { space: "lab".to_owned(), name: "ada".to_owned() }
 }
 
-/// The same as somebody's own.
+/// Sets the command's owner.
 pub(super) fn owned(whose: &Owner, mut command: Command) -> Command {
     if let Command::CreateMaterial { owner, .. } | Command::JoinParts { owner, .. } = &mut command {
         *owner = Some(whose.clone());
@@ -118,7 +118,7 @@ pub(super) fn owned(whose: &Owner, mut command: Command) -> Command {
     command
 }
 
-/// The same in a space, under a key of it.
+/// Sets the command's space, key and precondition.
 pub(super) fn under(space: &str, key: &str, condition: Option<Condition>, mut command: Command) -> Command {
     if let Command::CreateMaterial { terms, .. } | Command::JoinParts { terms, .. } = &mut command {
         let key = (!key.is_empty()).then(|| key.to_owned());
@@ -127,7 +127,7 @@ pub(super) fn under(space: &str, key: &str, condition: Option<Condition>, mut co
     command
 }
 
-/// The same under an `Idempotency-Key`.
+/// Sets the command's `Idempotency-Key`.
 pub(super) fn with_key(key: &str, mut command: Command) -> Command {
     if let Command::CreateMaterial { request, .. } | Command::JoinParts { request, .. } = &mut command {
         *request = Some(key.to_owned());
@@ -189,7 +189,7 @@ pub(super) fn gone(material: &MaterialId, node: &NodeId, generation: Generation)
     Command::ReplicaGone { material: material.clone(), node: node.clone(), generation }
 }
 
-/// A material as a copy of it alone tells.
+/// Builds a recovered material from an inventory entry.
 pub(super) fn found_material(held: &Held) -> FoundMaterial {
     let description = MaterialDescription {
         name: "slide.svs".to_owned(),
@@ -209,7 +209,7 @@ pub(super) fn held(material: &MaterialId, generation: Generation, size: u64) -> 
     Held { material: material.clone(), generation, size, blake3: hash(material), description: None }
 }
 
-/// All that a node holds, on one page.
+/// Builds a single-page inventory.
 pub(super) fn page(held: Vec<Held>) -> Inventory {
     Inventory { after: None, held, last: true, incoming: Vec::new(), count: None }
 }
@@ -223,7 +223,7 @@ pub(super) fn run_beat(run: &RunId, attempt: Generation) -> RunBeat {
     RunBeat { run: run.clone(), attempt, progress, bytes_moved: 0, held: false }
 }
 
-/// So many random histories, or as many as `PROPTEST_CASES` says.
+/// Configures `cases` random histories, unless `PROPTEST_CASES` overrides it.
 pub(super) fn histories(cases: u32) -> ProptestConfig {
     let asked = std::env::var("PROPTEST_CASES").ok().and_then(|cases| cases.parse().ok());
     ProptestConfig { cases: asked.unwrap_or(cases), failure_persistence: None, ..ProptestConfig::default() }

@@ -1,4 +1,4 @@
-//! A node in memory, whose disk is a map: what it does of its own, and what it does as it is told.
+//! An in-memory node whose disk is a map.
 
 use super::support::*;
 use crate::core::command::Command;
@@ -11,15 +11,15 @@ use microtome_proto::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Bytes that it pulls, or receives, in a second.
+/// Transfer rate of clones and uploads.
 const BYTES_PER_S: u64 = 10;
-/// Seconds until a changed byte is found.
+/// Seconds until damage is detected.
 const FOUND_AFTER_S: u64 = 4;
 /// Seconds that a run takes.
 const RUN_S: u32 = 5;
 pub(super) const DISK: u64 = 10_000;
 
-/// A copy or an upload under way.
+/// A clone or upload in progress.
 #[derive(Debug)]
 struct Pull {
     generation: Generation,
@@ -35,7 +35,7 @@ impl Pull {
     }
 }
 
-/// What each node that runs holds, by its address.
+/// The materials on each running node, by URL.
 pub(super) type Holders = BTreeMap<String, BTreeSet<MaterialId>>;
 
 pub(super) struct VirtualNode {
@@ -43,27 +43,27 @@ pub(super) struct VirtualNode {
     pub(super) id: NodeId,
     /// Whether the process runs.
     pub(super) is_alive: bool,
-    /// Whether coordinator and node hear each other.
+    /// Whether it is partitioned from the coordinator.
     pub(super) is_cut_off: bool,
-    /// Whether it has yet to register and settle.
+    /// Whether it still has to register and report its inventory.
     pub(super) is_new: bool,
     pub(super) disk: BTreeMap<MaterialId, Held>,
-    /// Of what is on the disk these have a changed byte, each since so many seconds: found after a while, and mended with
-    /// what another node has.
+    /// Damaged replicas with the age of the damage in seconds. They are detected after a delay and repaired from
+    /// another node.
     rotten: BTreeMap<MaterialId, u64>,
     incoming: BTreeMap<MaterialId, Pull>,
     /// Each with its attempt and the seconds that it has left.
     runs: BTreeMap<RunId, (Generation, u32)>,
-    /// What has to reach the coordinator before the next order is taken.
+    /// Reports to deliver before the next orders.
     reports: Vec<Command>,
     /// Seconds since it was started.
     up_s: u64,
-    /// What was read there and is to be told: how many seconds ago.
+    /// Uncommitted reads with their age in seconds.
     reads: BTreeMap<MaterialId, u64>,
 }
 
 impl VirtualNode {
-    /// One that has just started, with an empty disk.
+    /// Creates a newly started node with an empty disk.
     pub(super) fn new(name: String, id: NodeId) -> Self {
         Self {
             name,
@@ -85,7 +85,7 @@ impl VirtualNode {
         self.is_alive = false;
         self.runs.clear();
         self.reads.clear();
-        // Reports that were not sent die with the process; what they told is on the disk.
+        // Unsent reports are lost, but the data stays on disk.
         self.reports.clear();
     }
 
@@ -101,12 +101,12 @@ impl VirtualNode {
         self.is_alive && !self.is_cut_off
     }
 
-    /// An upload begins.
+    /// Starts an upload.
     pub(super) fn receive(&mut self, material: MaterialId, generation: Generation, size: u64) {
         self.incoming.insert(material, Pull::new(generation, size));
     }
 
-    /// A second of its own work, whether anyone hears of it or not.
+    /// Does one second of work, whether connected or not.
     pub(super) fn work(&mut self, holders: &Holders) {
         self.up_s += 1;
         self.reads.values_mut().for_each(|ago_s| *ago_s += 1);
@@ -135,22 +135,22 @@ impl VirtualNode {
         }
     }
 
-    /// A byte of a whole copy changes, and nobody notices yet.
+    /// Corrupts a replica silently.
     pub(super) fn rot(&mut self, material: &MaterialId) {
         self.rotten.insert(material.clone(), 0);
     }
 
-    /// Whole copies whose bytes are right.
+    /// Returns the complete, undamaged replicas.
     pub(super) fn sound(&self) -> impl Iterator<Item = &MaterialId> {
         self.disk.keys().filter(|material| !self.rotten.contains_key(*material))
     }
 
-    /// What it has to report: all of it is told now.
+    /// Takes the pending reports.
     pub(super) fn reports(&mut self) -> Vec<Command> {
         std::mem::take(&mut self.reports)
     }
 
-    /// Runs that have come to their end, each with its attempt: they are its no more.
+    /// Removes and returns the finished runs with their attempts.
     pub(super) fn finished_runs(&mut self) -> Vec<(RunId, Generation)> {
         let finished = self.runs.extract_if(.., |_, (_, left)| *left == 0);
         finished.map(|(run, (attempt, _))| (run, attempt)).collect()
@@ -187,7 +187,7 @@ impl VirtualNode {
         held.map(|held| (held.material.clone(), held.generation)).collect()
     }
 
-    /// Somebody reads a copy there; whether there is one.
+    /// Reads a replica. Returns whether it exists.
     pub(super) fn read(&mut self, material: &MaterialId) -> bool {
         let is_here = self.is_alive && self.disk.contains_key(material);
         if is_here {
@@ -196,7 +196,7 @@ impl VirtualNode {
         is_here
     }
 
-    /// A leader has heard what it told; of these it is to tell again.
+    /// Keeps only the reads that the leader wants reported again.
     pub(super) fn heard(&mut self, again: &BTreeSet<MaterialId>) {
         self.reads.retain(|material, _| again.contains(material));
     }
@@ -265,7 +265,7 @@ impl VirtualNode {
             Order::Run { run, attempt, .. } => {
                 self.runs.insert(run, (attempt, RUN_S));
             }
-            // Nobody halts any here.
+            // The simulation does not pause runs.
             Order::Hold { .. } => {}
             Order::Stop { run, .. } => {
                 self.runs.remove(&run);
@@ -273,14 +273,13 @@ impl VirtualNode {
         }
     }
 
-    /// Frees all that it has of a material.
+    /// Deletes the replica and any transfer of a material.
     pub(super) fn free(&mut self, material: &MaterialId) {
         self.disk.remove(material);
         self.incoming.remove(material);
     }
 
-    /// What it is at, if it is at anything but copies of materials that are lost: these wait for a source that will not
-    /// come back.
+    /// Describes the pending work, if any. Ignores clones of lost materials, whose source never returns.
     pub(super) fn unrest(&self, lost: &BTreeSet<MaterialId>) -> Option<String> {
         let pulls = self.incoming.keys().any(|material| !lost.contains(material));
         let works = pulls || !self.runs.is_empty() || !self.reports.is_empty();

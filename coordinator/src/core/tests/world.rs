@@ -1,4 +1,4 @@
-//! A cluster's books and its leader's eyes, handled as in life: commands are applied, heartbeats arrive.
+//! A test fixture with a cluster state and a leader's observations, driven by commands and heartbeats.
 
 use super::support::*;
 use crate::core::{
@@ -28,7 +28,7 @@ use std::{
 };
 
 thread_local! {
-    /// Numbers of ids that were drawn: the same in each run of a test.
+    /// Deterministic replacement for the random part of ids.
     static DRAWN: Cell<u128> = const { Cell::new(0) };
 }
 
@@ -38,15 +38,15 @@ fn draw() -> u128 {
 
 pub(super) struct World {
     pub(super) view: Memory,
-    /// What the planner remembers, and what was written since it planned.
+    /// The planner's cache and the changes since the last round.
     pub(super) agenda: RefCell<(Agenda, Touched)>,
     pub(super) observed: Observed,
     pub(super) now_ms: u64,
     pub(super) timing: Timing,
     pub(super) knobs: Knobs,
-    /// What nodes tell of damage in their next heartbeats.
+    /// Damage that nodes report in their next heartbeats.
     pub(super) damaged: BTreeMap<NodeId, Vec<(MaterialId, Generation)>>,
-    /// And of their readers.
+    /// Reads that nodes report in their next heartbeats.
     pub(super) uses: BTreeMap<NodeId, Uses>,
 }
 
@@ -68,14 +68,14 @@ impl World {
         world
     }
 
-    /// Builds the index of lists, so many records at a time.
+    /// Builds the listing index in steps of `records`.
     pub(super) fn index_scopes(&mut self, records: usize) {
         while self.view.get_record::<Meta>(&()).unwrap().unwrap().scopes_built != ScopesBuilt::Everything {
             self.accept(Command::IndexScopes { records });
         }
     }
 
-    /// So many nodes, and a material of 5 bytes with both the copies that are wanted, on the first two of them.
+    /// Creates a cluster with a 5-byte material that is fully replicated on the first two nodes.
     pub(super) fn replicated(nodes: usize) -> (Self, Vec<NodeId>, MaterialId) {
         let mut world = Self::new();
         let n = world.nodes(nodes);
@@ -83,7 +83,7 @@ impl World {
         (world, n, material)
     }
 
-    /// So many nodes, and a material of 5 bytes with one of the two copies that are wanted, on the first of them.
+    /// Creates a cluster with a 5-byte material that has one of its two replicas, on the first node.
     pub(super) fn lacking(nodes: usize) -> (Self, Vec<NodeId>, MaterialId) {
         let mut world = Self::new();
         let n = world.nodes(nodes);
@@ -101,7 +101,8 @@ impl World {
         outcome
     }
 
-    /// As a proposer does: new materials get an id, where all coordinators understand that.
+    /// Computes a command's changes without writing them. Like a proposer, assigns material ids if the protocol allows
+    /// it.
     pub(super) fn decide(&self, mut command: Command) -> (Vec<Change>, Outcome) {
         if let Command::CreateMaterial { id, .. } | Command::JoinParts { id, .. } = &mut command
             && self.view.get_record::<Meta>(&()).unwrap().unwrap().protocol() >= RECOVERY
@@ -121,7 +122,7 @@ impl World {
         }
     }
 
-    /// A record as no command would write it.
+    /// Writes a record directly, bypassing `apply`.
     pub(super) fn put<T: Table>(&mut self, key: &T::Key, record: &T::Record) {
         let key = stored_key::<T>(key);
         let record = stored_record::<T>(&key, record).unwrap();
@@ -130,7 +131,7 @@ impl World {
 
     pub(super) fn accept(&mut self, command: Command) -> Outcome {
         match self.apply(command.clone()) {
-            Outcome::Refused { code, detail } => panic!("{command:?} was refused: {code}: {detail}"),
+            Outcome::Refused { code, detail } => panic!("{command:?} was rejected: {code}: {detail}"),
             outcome => outcome,
         }
     }
@@ -142,7 +143,7 @@ impl World {
         }
     }
 
-    /// Registers a node of that name and lets it settle an empty inventory.
+    /// Registers a node with an empty inventory.
     pub(super) fn node(&mut self, name: &str, zone: Option<&str>) -> NodeId {
         let Outcome::Node { node } = self.accept(register(name, zone)) else { panic!() };
         self.observed.registered(&node, self.now_ms, self.at(), &report(100 * GIB), &self.timing);
@@ -154,7 +155,7 @@ impl World {
         (1..=count).map(|nth| self.node(&format!("node-{nth}"), None)).collect()
     }
 
-    /// The node starts again: it owes its inventory.
+    /// Restarts a node, leaving its inventory pending.
     pub(super) fn restart(&mut self, node: &NodeId) {
         self.observed.registered(node, self.now_ms, self.at(), &report(100 * GIB), &self.timing);
     }
@@ -163,12 +164,12 @@ impl World {
         self.beat_as(node, report(100 * GIB));
     }
 
-    /// The node beats with this report.
+    /// Sends a heartbeat with this report.
     pub(super) fn beat_as(&mut self, node: &NodeId, report: NodeReport) {
         self.beat_with(node, report, Vec::new(), Vec::new());
     }
 
-    /// The node beats while it has so many bytes of a copy or an upload.
+    /// Sends a heartbeat with a transfer at `offset`.
     pub(super) fn beat_receiving(&mut self, node: &NodeId, material: &MaterialId, generation: Generation, offset: u64) {
         let incoming = vec![Incoming { material: material.clone(), generation, offset, check: None }];
         self.beat_with(node, report(100 * GIB), incoming, Vec::new());
@@ -177,7 +178,7 @@ impl World {
     pub(super) fn beat_with(&mut self, node: &NodeId, report: NodeReport, incoming: Vec<Incoming>, runs: Vec<RunBeat>) {
         let damaged = self.damaged.get(node).cloned().unwrap_or_default();
         let mut uses = self.uses.get(node).cloned().unwrap_or_default();
-        // For as long as there is anything to be read, unless it is said.
+        // By default, the node has always tracked reads.
         if uses.known_for_ms == 0 {
             uses.known_for_ms = u64::MAX;
         }
@@ -185,7 +186,7 @@ impl World {
         self.hear(node, &beat);
     }
 
-    /// A heartbeat comes. Of what was read there it is to be told again of this.
+    /// Processes a heartbeat. Returns the reads that the node must report again.
     pub(super) fn hear(&mut self, node: &NodeId, beat: &Heartbeat) -> BTreeSet<MaterialId> {
         let due = due(&self.view, self.at(), &beat.uses).unwrap();
         let again = due.keys().cloned().collect();
@@ -194,7 +195,7 @@ impl World {
         again
     }
 
-    /// Seconds pass in which the nodes named beat and the others are silent.
+    /// Advances time while only the given nodes send heartbeats.
     pub(super) fn pass(&mut self, seconds: u64, beating: &[&NodeId]) {
         for _ in 0..seconds {
             self.now_ms += 1_000;
@@ -205,7 +206,7 @@ impl World {
         }
     }
 
-    /// Seconds pass in which these nodes answer and do at once what is planned: all that was planned.
+    /// Advances time while the given nodes execute all plans immediately. Returns the planned commands.
     pub(super) fn work(&mut self, seconds: u64, nodes: &[&NodeId]) -> Vec<Command> {
         let mut planned = Vec::new();
         for _ in 0..seconds {
@@ -215,7 +216,7 @@ impl World {
         planned
     }
 
-    /// Plans, and nodes do at once what was planned.
+    /// Plans one round and executes it immediately.
     pub(super) fn carry_out(&mut self) -> Vec<Command> {
         let planned = self.plan();
         for command in &planned {
@@ -233,7 +234,7 @@ impl World {
         planned
     }
 
-    /// Creates a material on a node, its upload under way.
+    /// Starts an upload to a node.
     pub(super) fn upload(&mut self, size: u64, population: u32, node: &NodeId) -> (MaterialId, Generation) {
         let Outcome::Material { material, generation, .. } = self.accept(create(size, population, node)) else {
             panic!()
@@ -241,7 +242,7 @@ impl World {
         (material, generation)
     }
 
-    /// A material with verified copies on all of these nodes; the first of them received it.
+    /// Creates a material with a verified replica on each node. The first receives the upload.
     pub(super) fn stored(&mut self, size: u64, population: u32, nodes: &[&NodeId]) -> MaterialId {
         let (material, generation) = self.upload(size, population, nodes[0]);
         self.verify(&material, nodes[0], generation);
@@ -251,14 +252,14 @@ impl World {
         material
     }
 
-    /// A part that is whole, on this node.
+    /// Creates a complete partial upload.
     pub(super) fn part(&mut self, size: u64, node: &NodeId) -> MaterialId {
         let Outcome::Material { material, generation, .. } = self.accept(create_part(size, node)) else { panic!() };
         self.verify(&material, node, generation);
         material
     }
 
-    /// Parts are to be put together on this node.
+    /// Creates a pending concatenation on a node.
     pub(super) fn join(&mut self, parts: &[&MaterialId], node: &NodeId) -> (MaterialId, Generation) {
         let parts: Vec<_> = parts.iter().map(|part| (*part).clone()).collect();
         match self.accept(join(&parts, node)) {
@@ -274,13 +275,13 @@ impl World {
         }
     }
 
-    /// Another copy, verified.
+    /// Adds a verified replica.
     pub(super) fn copy(&mut self, material: &MaterialId, node: &NodeId) {
         self.assign(material, node);
         self.arrive(material, node);
     }
 
-    /// The copy that is on its way to the node is there, and verified.
+    /// Completes and verifies an incoming replica.
     pub(super) fn arrive(&mut self, material: &MaterialId, node: &NodeId) {
         let generation = self.generation(material, node);
         self.verify(material, node, generation);
@@ -307,7 +308,6 @@ impl World {
         self.material(material).replica(node).map(|replica| (replica.state, replica.generation))
     }
 
-    /// The assignment of a copy.
     pub(super) fn generation(&self, material: &MaterialId, node: &NodeId) -> Generation {
         self.replica(material, node).unwrap().1
     }
@@ -316,34 +316,34 @@ impl World {
         self.observed.availability(node, self.now_ms, &self.timing)
     }
 
-    /// Where an upload of so many bytes may go, the best first.
+    /// Returns the candidates for an upload, best first.
     pub(super) fn candidates(&self, size: u64) -> Result<Vec<NodeId>, NoCandidate> {
         let found = candidates(&self.view, &self.observed, size, self.now_ms, &self.timing).unwrap();
         found.map(|found| found.into_iter().map(|candidate| candidate.node).collect())
     }
 
-    /// The node tells what it holds, and both sides settle the difference: what it is to drop.
+    /// Reconciles an inventory. Returns the replicas that the node must delete.
     pub(super) fn settle(&mut self, node: &NodeId, inventory: &Inventory) -> Vec<MaterialId> {
         self.settle_all(node, inventory).drop
     }
 
-    /// The same, with all that the node is answered.
+    /// Reconciles an inventory. Returns the full response.
     pub(super) fn settle_all(&mut self, node: &NodeId, inventory: &Inventory) -> Settled {
         let (commands, answer) = settle(&self.scene(), self.at(), node, inventory).unwrap();
         let parts = self.living_parts(inventory);
         for command in commands {
             self.accept(command);
         }
-        // What was found whole has ended its parts: these go, too, and nothing else has changed.
+        // A concatenation found complete deletes its parts. Nothing else may differ the second time.
         let ended = &parts - &self.living_parts(inventory);
         let drop = answer.drop.iter().cloned().chain(ended).collect::<BTreeSet<_>>().into_iter().collect();
         let (commands, again) = settle(&self.scene(), self.at(), node, inventory).unwrap();
         let settled = Settled { outdated_descriptions: again.outdated_descriptions.clone(), drop, ..answer.clone() };
-        assert_eq!((commands, again), (Vec::new(), settled), "settling again changes nothing");
+        assert_eq!((commands, again), (Vec::new(), settled), "reconciliation is idempotent");
         answer
     }
 
-    /// Parts of files that a node tells of and that are not deleted.
+    /// Returns the undeleted partial uploads in an inventory.
     fn living_parts(&self, inventory: &Inventory) -> BTreeSet<MaterialId> {
         let held = inventory.held.iter().map(|held| &held.material);
         let told = held.chain(inventory.incoming.iter().map(|(material, _)| material));
@@ -354,18 +354,18 @@ impl World {
         told.filter(is_living_part).cloned().collect()
     }
 
-    /// What is planned is the same with what is remembered from the last round and without it.
+    /// Plans one round and asserts that an empty cache gives the same plan.
     pub(super) fn plan(&self) -> Vec<Command> {
         let (agenda, touched) = &mut *self.agenda.borrow_mut();
         agenda.note(std::mem::take(touched));
         let planned = self.plan_with(&self.view, agenda);
         let mut anew = Agenda::default();
-        assert_eq!(planned, self.plan_with(&self.view, &mut anew), "the agenda has missed something");
-        assert_eq!(agenda.healing(), anew.healing(), "the agenda has not added up what lacks");
+        assert_eq!(planned, self.plan_with(&self.view, &mut anew), "the cache changed the plan");
+        assert_eq!(agenda.healing(), anew.healing(), "the cache has wrong repair totals");
         planned
     }
 
-    /// What the planner tells of what is being made whole.
+    /// Returns the planner's repair progress.
     pub(super) fn healing(&self) -> Healing {
         self.plan();
         self.agenda.borrow().0.healing()
@@ -375,7 +375,7 @@ impl World {
         plan(view, agenda, &self.observed, (self.now_ms, self.at()), &self.timing, &self.knobs).unwrap()
     }
 
-    /// Plans, applies what was planned, and sees that nothing is planned twice.
+    /// Plans, applies, and asserts that nothing is planned twice.
     pub(super) fn plan_and_apply(&mut self) -> Vec<Command> {
         let commands = self.plan();
         for command in &commands {
@@ -412,7 +412,7 @@ impl World {
         }
     }
 
-    /// A material that a run's attempt makes on its node, its bytes still arriving.
+    /// Starts the upload of a run output.
     pub(super) fn output(&mut self, run: &RunId, attempt: Generation, node: &NodeId) -> (MaterialId, Generation) {
         match self.accept(create_output(run, attempt, node)) {
             Outcome::Material { material, generation, .. } => (material, generation),

@@ -1,4 +1,4 @@
-//! Cases: made, described anew, deleted with all that belongs to them.
+//! Creates, updates and deletes cases.
 
 use super::{
     super::{Applied, Stop, earlier, key_reused, next, refuse},
@@ -16,7 +16,7 @@ use microtome_proto::{
     limits::{DESCRIPTION_LEN_MAX, LIFE_S_MAX},
 };
 
-/// After how many seconds materials are deleted: in any case, and without a reader.
+/// Default lifetime and idle timeout of materials, in seconds.
 type Lives = (Option<u64>, Option<u64>);
 
 pub(super) struct Wanted<'a> {
@@ -61,7 +61,7 @@ pub(super) fn create(draft: &mut Draft<'_>, at: Timestamp, wanted: &Wanted<'_>) 
     Ok(Outcome::Case { case })
 }
 
-/// 0 takes a time away.
+/// Updates a case. A duration of 0 clears the setting.
 pub(super) fn update(
     draft: &mut Draft<'_>,
     case: &CaseId,
@@ -99,7 +99,7 @@ pub(super) fn delete(draft: &mut Draft<'_>, at: Timestamp, case: &CaseId) -> App
     Ok(Outcome::Done)
 }
 
-/// A deleted case without materials is no more.
+/// Removes the record of a deleted case once it has no materials.
 pub(in super::super) fn empty(draft: &mut Draft<'_>, case: &CaseId) -> Result<(), ViewError> {
     if draft.get_record::<EndingCases>(case)?.is_some()
         && draft.scan_keys::<InCase>(&keys::numbered(case.as_str()), None).next().transpose()?.is_none()
@@ -110,7 +110,7 @@ pub(in super::super) fn empty(draft: &mut Draft<'_>, case: &CaseId) -> Result<()
     Ok(())
 }
 
-/// Refuses what is to belong to a case that is not there any more.
+/// Rejects the command if it names a missing or deleted case.
 pub(in super::super) fn must_live(draft: &Draft<'_>, case: Option<&CaseId>) -> Result<(), Stop> {
     case.map_or(Ok(()), |case| living(draft, case).map(|_| ()))
 }
@@ -125,7 +125,7 @@ fn living(draft: &Draft<'_>, case: &CaseId) -> Result<CaseRecord, Stop> {
 
 fn check_description(text: &str) -> Result<(), Stop> {
     match text.len() > DESCRIPTION_LEN_MAX {
-        true => refuse(Code::BadRequest, format!("a description has at most {DESCRIPTION_LEN_MAX} bytes")),
+        true => refuse(Code::BadRequest, format!("a description must not exceed {DESCRIPTION_LEN_MAX} bytes")),
         false => Ok(()),
     }
 }
@@ -133,7 +133,7 @@ fn check_description(text: &str) -> Result<(), Stop> {
 fn check_life(seconds: Option<u64>) -> Result<(), Stop> {
     match seconds {
         Some(seconds) if !(1..=LIFE_S_MAX).contains(&seconds) => {
-            refuse(Code::BadRequest, format!("{seconds} s: a material lives 1 to {LIFE_S_MAX} seconds"))
+            refuse(Code::BadRequest, format!("a lifetime of {seconds} s is out of range: it must be 1 to {LIFE_S_MAX} seconds"))
         }
         _ => Ok(()),
     }

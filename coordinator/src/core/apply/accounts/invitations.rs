@@ -1,4 +1,4 @@
-//! Invitations: made, taken back, accepted once, and forgotten when they end.
+//! Creates, revokes, accepts and expires single-use invitations.
 
 use super::{
     super::{Applied, Stop, refuse},
@@ -17,12 +17,12 @@ use microtome_proto::{
     account::{INVITATIONS_MAX, is_email},
 };
 
-/// Most invitations of one user that are open at once.
+/// Maximum number of open invitations per inviter.
 const INVITATIONS_OF_ONE_MAX: usize = 200;
 
 pub(super) fn invite(draft: &mut Draft<'_>, at: Timestamp, command: &PeopleCommand) -> Applied {
     let PeopleCommand::Invite { invitation, token, team, role, email, invited_by, ends_at } = command else {
-        return refuse(Code::Internal, "this is no invitation");
+        return refuse(Code::Internal, "expected an invite command");
     };
     if let Some(team) = team {
         teams::known(draft, team)?;
@@ -31,10 +31,10 @@ pub(super) fn invite(draft: &mut Draft<'_>, at: Timestamp, command: &PeopleComma
         return refuse(Code::BadRequest, "the e-mail address is not of the form ada@lab.example");
     }
     if draft.get_record::<Invitations>(invitation)?.is_some() {
-        return refuse(Code::Conflict, format!("there is an invitation {invitation} already"));
+        return refuse(Code::Conflict, format!("invitation {invitation} already exists"));
     }
     if draft.scan_keys::<Invitations>(&[], None).nth(INVITATIONS_MAX - 1).transpose()?.is_some() {
-        let detail = format!("there are {INVITATIONS_MAX} invitations already: take back those that are not needed");
+        let detail = format!("the limit of {INVITATIONS_MAX} open invitations is reached: revoke those that are not needed");
         return refuse(Code::Conflict, detail);
     }
     let mut own = 0;
@@ -42,7 +42,7 @@ pub(super) fn invite(draft: &mut Draft<'_>, at: Timestamp, command: &PeopleComma
         own += usize::from(entry?.1.invited_by == *invited_by);
     }
     if own >= INVITATIONS_OF_ONE_MAX && invited_by.is_some() {
-        let detail = format!("{own} of your invitations are open: take back those that are not needed");
+        let detail = format!("you have {own} open invitations: revoke those that are not needed");
         return refuse(Code::Conflict, detail);
     }
     let record = InvitationRecord {
@@ -68,20 +68,20 @@ pub(super) fn take_back(draft: &mut Draft<'_>, invitation: &InvitationId) -> App
     }
 }
 
-/// A user who has an account joins the team.
+/// Accepts a team invitation for an existing user.
 pub(super) fn accept(draft: &mut Draft<'_>, at: Timestamp, pass: &InvitationPass, user: &UserId) -> Applied {
     users::enabled(draft, user)?;
     if let Some(record) = draft.get_record::<Invitations>(&pass.invitation)?
         && record.token == pass.token
         && record.team.is_none()
     {
-        return refuse(Code::Conflict, "the invitation is for a new account, and names no team: you have an account");
+        return refuse(Code::Conflict, "this invitation only creates an account, and you already have one");
     }
     enter(draft, at, pass, user)?;
     Ok(Outcome::User { user: user.clone() })
 }
 
-/// Uses an invitation up: the user joins the team that it names.
+/// Consumes an invitation and adds the user to its team.
 pub(super) fn enter(draft: &mut Draft<'_>, at: Timestamp, pass: &InvitationPass, user: &UserId) -> Result<(), Stop> {
     let found = draft.get_record::<Invitations>(&pass.invitation)?;
     let Some(record) = found.filter(|record| record.token == pass.token && record.ends_at > at) else {
@@ -93,12 +93,12 @@ pub(super) fn enter(draft: &mut Draft<'_>, at: Timestamp, pass: &InvitationPass,
     draft.remove::<Invitations>(&pass.invitation);
     let Some(id) = &record.team else { return Ok(()) };
     let team = teams::known(draft, id)?;
-    // An invitation takes no rights away.
+    // Never demote an existing member.
     let role = team.members.get(user).copied().unwrap_or(TeamRole::Member).max(record.role);
     teams::join(draft, id, team, user, role)
 }
 
-/// An invitation ends with the rights of the user who made it.
+/// An invitation is valid only while the inviter has permission to invite.
 fn may_still_invite(draft: &Draft<'_>, record: &InvitationRecord) -> Result<bool, ViewError> {
     let Some(user) = &record.invited_by else { return Ok(true) };
     let inviter = Principal::User(user.clone());
@@ -109,10 +109,10 @@ fn may_still_invite(draft: &Draft<'_>, record: &InvitationRecord) -> Result<bool
 }
 
 fn ended<T>() -> Result<T, Stop> {
-    refuse(Code::NotFound, "the invitation has ended, was accepted or was taken back: ask for another one")
+    refuse(Code::NotFound, "the invitation has expired, was already accepted or was revoked: ask for a new one")
 }
 
-/// Forgets invitations that have ended.
+/// Removes expired invitations.
 pub(super) fn tidy(draft: &mut Draft<'_>, at: Timestamp) -> Result<(), Stop> {
     let mut ended = Vec::new();
     for entry in draft.scan_records::<Invitations>(&[], None) {

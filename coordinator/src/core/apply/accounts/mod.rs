@@ -1,4 +1,4 @@
-//! Users, sessions, teams and cases, and what is written of who did what.
+//! Applies commands for users, sessions, teams and cases, and writes the audit log.
 
 mod cases;
 mod invitations;
@@ -98,10 +98,10 @@ pub(super) fn dispatch(draft: &mut Draft<'_>, at: Timestamp, command: &AccountCo
     }
 }
 
-/// A name that people see: a team's, a case's, what a token is for.
+/// Validates the length of a team name, case name or token label.
 fn check_text(what: &str, text: &str) -> Result<(), Stop> {
     if text.is_empty() || text.len() > NAME_LEN_MAX {
-        return refuse(Code::BadRequest, format!("{what} has 1 to {NAME_LEN_MAX} bytes"));
+        return refuse(Code::BadRequest, format!("{what} must have 1 to {NAME_LEN_MAX} bytes"));
     }
     Ok(())
 }

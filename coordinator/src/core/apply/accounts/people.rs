@@ -1,4 +1,4 @@
-//! How people get accounts beside those that administrators make, and how accounts end with their files.
+//! Registration, identity provider accounts, password resets, and removal of accounts with their files.
 
 use super::{
     super::{Applied, Stop, meta, refuse},
@@ -60,7 +60,7 @@ fn add(draft: &mut Draft<'_>, at: Timestamp, wanted: &NewUser) -> Applied {
     if let Some(email) = wanted.email.as_deref().filter(|_| wanted.by_mail)
         && !with_email(draft, email)?.is_empty()
     {
-        let detail = format!("there is an account with the address {email} already: log in, or reset its password");
+        let detail = format!("an account with the address {email} already exists: log in or reset its password");
         return refuse(Code::Conflict, detail);
     }
     let basics = users::Wanted {
@@ -80,7 +80,7 @@ fn add(draft: &mut Draft<'_>, at: Timestamp, wanted: &NewUser) -> Applied {
     Ok(made)
 }
 
-/// Writes a user's record with other texts; an empty one takes a text away.
+/// Updates a user's display name and e-mail address. An empty string clears the field.
 fn describe(
     draft: &mut Draft<'_>,
     user: &UserId,
@@ -89,7 +89,7 @@ fn describe(
 ) -> Result<(), Stop> {
     if let Some(name) = display_name {
         if name.len() > NAME_LEN_MAX || name.chars().any(char::is_control) {
-            let detail = format!("a display name has at most {NAME_LEN_MAX} bytes, without control characters");
+            let detail = format!("a display name must not exceed {NAME_LEN_MAX} bytes or contain control characters");
             return refuse(Code::BadRequest, detail);
         }
         record.display_name = Some(name.to_owned()).filter(|name| !name.is_empty());
@@ -135,7 +135,7 @@ fn meet(draft: &mut Draft<'_>, at: Timestamp, person: &ProviderUser) -> Applied 
     let owner = match &person.owner {
         Some(owner) if known_owner.as_ref() != Some(owner) => {
             let key = owner_text(owner);
-            // Two providers may have the same subject in the same space: the first one is told as the owner.
+            // Two providers may use the same subject in the same space. The first account keeps the owner.
             match draft.get_record::<UsersByOwner>(&key)? {
                 Some(other) if other != *user => known_owner,
                 _ => {
@@ -157,7 +157,7 @@ fn meet(draft: &mut Draft<'_>, at: Timestamp, person: &ProviderUser) -> Applied 
     Ok(Outcome::User { user: user.clone() })
 }
 
-/// The wanted name, or one like it that nobody has.
+/// Returns the preferred name, or an unused variant of it.
 fn free_name(draft: &Draft<'_>, person: &ProviderUser) -> Result<String, Stop> {
     let id = person.user.as_str().trim_start_matches("u-");
     let numbered = (2..=NAMES_TRIED).map(|number| {
@@ -177,7 +177,7 @@ fn reset_password(draft: &mut Draft<'_>, at: Timestamp, user: &UserId, proven: &
     let before = users::enabled(draft, user)?;
     users::must_be_proven(&before, proven)?;
     draft.put::<Users>(user, &UserRecord { password: Some(password.clone()), ..before })?;
-    // Also at nodes: somebody else may have had the old password.
+    // Revoke tokens on nodes too, since the old password may have been compromised.
     sessions::shut_out(draft, at, user)?;
     Ok(Outcome::User { user: user.clone() })
 }
@@ -198,7 +198,7 @@ fn remove_with_materials(draft: &mut Draft<'_>, at: Timestamp, user: &UserId) ->
     Ok(Outcome::Done)
 }
 
-/// What belongs to a user who is deleted, besides their name and sessions.
+/// Updates the indexes and counters for a deleted user, except for the name and sessions.
 pub(super) fn forget(draft: &mut Draft<'_>, user: &UserId, record: &UserRecord) -> Result<(), ViewError> {
     forget_email(draft, user, record);
     if let Some(owner) = record.identity.as_ref().and_then(|identity| identity.owner.as_ref()) {

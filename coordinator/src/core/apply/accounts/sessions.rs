@@ -1,4 +1,4 @@
-//! Sessions: each is a login, or a service account's token, and an access token counts while its session is there.
+//! Sessions: logins and service account tokens. An access token is valid while its session exists.
 
 use super::{
     super::{Applied, Stop, meta, refuse},
@@ -18,9 +18,9 @@ use microtome_proto::{
     token::{ACCESS_TOKEN_S, LEEWAY_S},
 };
 
-/// A refresh token is taken once more for so long: whoever never got the answer to the first time has another try.
+/// Time within which a refresh token may be reused once, in case the client missed the response.
 const ONCE_MORE_WITHIN_MS: i64 = 30_000;
-/// Sessions, and tokens, that are forgotten at a time.
+/// Maximum number of sessions or tokens pruned per command.
 pub(super) const TIDIED_MAX: usize = 1_000;
 
 pub(super) struct Login<'a> {
@@ -40,7 +40,7 @@ pub(super) fn start(
     must_be_new(draft, session)?;
     let owner = users::enabled(draft, user)?;
     users::must_be_proven(&owner, login.proven)?;
-    // Older programs that read this entry write no time: it is written only where there are none.
+    // Older coordinators do not record the login time, so write it only once all are upgraded.
     let is_followed = meta(draft)?.protocol() >= protocol::RECOVERY;
     if is_followed || login.rehashed.is_some() {
         let mut after = owner;
@@ -77,11 +77,11 @@ pub(super) fn start_token(
     must_be_new(draft, session)?;
     check_text("label", label)?;
     if !users::enabled(draft, user)?.service {
-        let detail = format!("{user} is a person, who logs in: tokens are made for service accounts");
+        let detail = format!("{user} is not a service account: tokens can only be created for service accounts");
         return refuse(Code::Conflict, detail);
     }
     if of_user(draft, user)?.len() >= SESSIONS_MAX {
-        let detail = format!("{user} has {SESSIONS_MAX} tokens already: end some of them");
+        let detail = format!("{user} already has {SESSIONS_MAX} tokens: revoke some first");
         return refuse(Code::Conflict, detail);
     }
     let record = SessionRecord {
@@ -106,7 +106,7 @@ pub(super) fn refresh(
     new: &str,
     ends_at: Timestamp,
 ) -> Applied {
-    let ended = || refuse(Code::Unauthorized, "the refresh token counts no more: log in again");
+    let ended = || refuse(Code::Unauthorized, "the refresh token is no longer valid: log in again");
     let Some(before) = draft.get_record::<Sessions>(session)? else { return ended() };
     if before.ends_at <= at {
         return ended();
@@ -117,7 +117,7 @@ pub(super) fn refresh(
         after.refreshed_at = Some(at);
         after.overtaken = None;
     } else if before.overtaken.as_deref() == Some(old) {
-        // Two have brought the one before it, and both got an answer: one of them has a copy.
+        // Two parties used the previous token and both got a response, so it was stolen.
         store(draft, session, Some(&before), None)?;
         take_back(draft, at, session, &before)?;
         return Ok(Outcome::Stolen { user: before.user });
@@ -141,7 +141,7 @@ pub(super) fn end(draft: &mut Draft<'_>, at: Timestamp, user: &UserId, session: 
     match draft.get_record::<Sessions>(session)?.filter(|record| record.user == *user) {
         Some(record) => {
             store(draft, session, Some(&record), None)?;
-            // A login's ends within minutes; its own user has ended it.
+            // A logout needs no revocation: the access token expires within minutes.
             if record.label.is_some() {
                 take_back(draft, at, session, &record)?;
             }
@@ -151,7 +151,7 @@ pub(super) fn end(draft: &mut Draft<'_>, at: Timestamp, user: &UserId, session: 
     }
 }
 
-/// Ends all sessions of a user at once, also at nodes, which look at no session.
+/// Ends all sessions of a user and revokes their tokens, since nodes do not check sessions.
 pub(super) fn shut_out(draft: &mut Draft<'_>, at: Timestamp, user: &UserId) -> Result<(), Stop> {
     for (session, record) in of_user(draft, user)? {
         store(draft, &session, Some(&record), None)?;
@@ -160,7 +160,7 @@ pub(super) fn shut_out(draft: &mut Draft<'_>, at: Timestamp, user: &UserId) -> R
     Ok(())
 }
 
-/// Has nodes refuse what was made for a session, for as long as it may last.
+/// Revokes a session's tokens for their maximum remaining lifetime, so that nodes reject them.
 fn take_back(draft: &mut Draft<'_>, at: Timestamp, id: &SessionId, record: &SessionRecord) -> Result<(), Stop> {
     let until = match record.label {
         Some(_) => record.ends_at,
@@ -169,7 +169,7 @@ fn take_back(draft: &mut Draft<'_>, at: Timestamp, id: &SessionId, record: &Sess
     tokens::take_back_session(draft, at, id, until)
 }
 
-/// Ends all sessions of a user, but one.
+/// Ends all sessions of a user except `keep`.
 pub(super) fn end_others(draft: &mut Draft<'_>, user: &UserId, keep: Option<&SessionId>) -> Result<(), Stop> {
     for (session, record) in of_user(draft, user)? {
         if Some(&session) != keep {
@@ -179,7 +179,7 @@ pub(super) fn end_others(draft: &mut Draft<'_>, user: &UserId, keep: Option<&Ses
     Ok(())
 }
 
-/// Forgets sessions that have ended by themselves.
+/// Removes expired sessions.
 pub(super) fn tidy(draft: &mut Draft<'_>, at: Timestamp) -> Result<(), Stop> {
     let ended = draft.scan_keys::<SessionsByEnd>(&[], None).take(TIDIED_MAX);
     let ended: Vec<_> = ended.collect::<Result<_, ViewError>>()?;
@@ -191,7 +191,7 @@ pub(super) fn tidy(draft: &mut Draft<'_>, at: Timestamp) -> Result<(), Stop> {
     Ok(())
 }
 
-/// The oldest one goes where a user has as many as they may.
+/// Ends the oldest session if the user is at the limit.
 fn make_room(draft: &mut Draft<'_>, user: &UserId) -> Result<(), Stop> {
     let mut sessions = of_user(draft, user)?;
     if sessions.len() < SESSIONS_MAX {
@@ -204,10 +204,10 @@ fn make_room(draft: &mut Draft<'_>, user: &UserId) -> Result<(), Stop> {
     Ok(())
 }
 
-/// Ids are drawn: one that is there already was drawn twice, or its command came twice.
+/// Rejects an existing session id, which means a random collision or a duplicate command.
 fn must_be_new(draft: &Draft<'_>, session: &SessionId) -> Result<(), Stop> {
     match draft.get_record::<Sessions>(session)? {
-        Some(_) => refuse(Code::Conflict, format!("there is a session {session} already")),
+        Some(_) => refuse(Code::Conflict, format!("session {session} already exists")),
         None => Ok(()),
     }
 }

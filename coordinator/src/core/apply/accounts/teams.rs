@@ -1,4 +1,4 @@
-//! Teams: always with one administrator at least, so that there is somebody to ask.
+//! Teams and their members. A team always has at least one administrator.
 
 use super::{
     super::{Applied, Stop, earlier, key_reused, next, refuse},
@@ -93,7 +93,7 @@ pub(super) fn remove_member(draft: &mut Draft<'_>, team: &TeamId, user: &UserId)
     Ok(Outcome::Team { team: team.clone() })
 }
 
-/// Takes a user out of all teams.
+/// Removes a user from all teams.
 pub(super) fn leave_all(draft: &mut Draft<'_>, user: &UserId) -> Result<(), Stop> {
     let mut left = Vec::new();
     let mut headed = Vec::new();
@@ -136,10 +136,10 @@ pub(super) fn join(
     users::known(draft, user)?;
     if record.members.insert(user.clone(), role).is_none() {
         if record.members.len() > TEAM_MEMBERS_MAX {
-            return refuse(Code::Conflict, format!("{team} has {TEAM_MEMBERS_MAX} members already"));
+            return refuse(Code::Conflict, format!("{team} already has the maximum of {TEAM_MEMBERS_MAX} members"));
         }
         if of_user(draft, user)?.len() >= TEAMS_OF_USER_MAX {
-            return refuse(Code::Conflict, format!("{user} belongs to {TEAMS_OF_USER_MAX} teams already"));
+            return refuse(Code::Conflict, format!("{user} already belongs to the maximum of {TEAMS_OF_USER_MAX} teams"));
         }
     }
     draft.put::<Teams>(team, &record)?;

@@ -1,4 +1,4 @@
-//! Tokens that were taken back, each until it ends by itself.
+//! The revocation list. A token stays on it until it expires.
 
 use super::{
     super::{Applied, Stop, meta, refuse},
@@ -22,8 +22,8 @@ pub(super) fn revoke(draft: &mut Draft<'_>, at: Timestamp, token: &str, until: T
     }
     if is_full(draft) {
         let detail = format!(
-            "{REVOKED_MAX} tokens are taken back already, and none of them has ended by itself: change the secret or the key \
-             instead, with which all tokens end"
+            "the revocation list is full ({REVOKED_MAX} unexpired tokens): change the secret or key instead, which \
+             invalidates all tokens"
         );
         return refuse(Code::Conflict, detail);
     }
@@ -32,7 +32,7 @@ pub(super) fn revoke(draft: &mut Draft<'_>, at: Timestamp, token: &str, until: T
     Ok(Outcome::Done)
 }
 
-/// The same of all that was made for a session, by its id. Where there is no room nodes take them until they end.
+/// Revokes all tokens of a session. If the list is full, nodes accept them until they expire.
 pub(super) fn take_back_session(
     draft: &mut Draft<'_>,
     at: Timestamp,
@@ -50,7 +50,7 @@ fn is_full(draft: &Draft<'_>) -> bool {
     draft.scan_keys::<Revoked>(&[], None).nth(REVOKED_MAX - 1).is_some()
 }
 
-/// Forgets those that have ended by themselves.
+/// Removes expired tokens.
 pub(super) fn tidy(draft: &mut Draft<'_>, at: Timestamp) -> Applied {
     let mut ended = Vec::new();
     for entry in draft.scan_records::<Revoked>(&[], None) {

@@ -1,4 +1,4 @@
-//! Who did what: an entry for each command that was carried out for somebody. What the cluster does by itself is not in it.
+//! Writes an audit log entry for each command with an actor. Automatic commands are not logged.
 
 use super::super::next;
 use crate::core::{
@@ -10,7 +10,7 @@ use crate::core::{
 };
 use microtome_proto::limits::AUDIT_MAX;
 
-/// Notes what was carried out, and forgets the oldest entry where there are as many as are kept.
+/// Appends an entry and removes the oldest one if the log is full.
 pub(in super::super) fn note(draft: &mut Draft<'_>, proposal: &Proposal, outcome: &Outcome) -> Result<(), ViewError> {
     let Some(by) = &proposal.by else { return Ok(()) };
     let Some(deed) = describe(&proposal.command, outcome) else { return Ok(()) };

@@ -1,5 +1,4 @@
-//! Users: made known, changed, shut out, gone. One who can log in and administers the cluster there always is, once there
-//! was any user.
+//! Creates, updates, disables and deletes users. After the first user, there is always an administrator who can log in.
 
 use super::{
     super::{Applied, Stop, earlier, key_reused, next, refuse, schedules},
@@ -31,7 +30,7 @@ pub(super) struct Changes<'a> {
 
 pub(super) fn first(draft: &mut Draft<'_>, at: Timestamp, name: &str, password: &Hidden) -> Applied {
     if had_users(draft)? {
-        return refuse(Code::Conflict, "there is a user already");
+        return refuse(Code::Conflict, "the first user has already been created");
     }
     let wanted = Wanted { request: None, name, service: false, administrator: true, password: Some(password) };
     create(draft, at, &wanted)
@@ -48,7 +47,7 @@ pub(super) fn create(draft: &mut Draft<'_>, at: Timestamp, wanted: &Wanted<'_>) 
     }
     check_name(wanted.name)?;
     if wanted.service == wanted.password.is_some() {
-        return refuse(Code::BadRequest, "a service account has tokens, everybody else has a password");
+        return refuse(Code::BadRequest, "a password is required for a user and not allowed for a service account");
     }
     let user = UserId::from_counter(next(draft, |meta| &mut meta.user_last)?);
     take_name(draft, &user, wanted.name)?;
@@ -92,7 +91,7 @@ pub(super) fn update(draft: &mut Draft<'_>, at: Timestamp, user: &UserId, change
         after.password = Some(password.clone());
     }
     if before.removing_since.is_some() && !after.disabled {
-        return refuse(Code::Conflict, format!("{user} is being removed with all files, and cannot be let in again"));
+        return refuse(Code::Conflict, format!("{user} is being removed with all files and cannot be enabled again"));
     }
     if heads(&before) && !heads(&after) {
         another_heads(draft, user)?;
@@ -133,7 +132,7 @@ pub(super) fn delete(draft: &mut Draft<'_>, at: Timestamp, user: &UserId) -> App
     Ok(Outcome::Done)
 }
 
-/// A user who is there.
+/// Loads a user, or rejects the command.
 pub(super) fn known(draft: &Draft<'_>, user: &UserId) -> Result<UserRecord, Stop> {
     match draft.get_record::<Users>(user)? {
         Some(record) => Ok(record),
@@ -141,16 +140,16 @@ pub(super) fn known(draft: &Draft<'_>, user: &UserId) -> Result<UserRecord, Stop
     }
 }
 
-/// A user who is not shut out.
+/// Loads a user, or rejects the command if the user is missing or disabled.
 pub(super) fn enabled(draft: &Draft<'_>, user: &UserId) -> Result<UserRecord, Stop> {
     let record = known(draft, user)?;
     match record.disabled {
-        true => refuse(Code::Conflict, format!("{user} is shut out: let them in first")),
+        true => refuse(Code::Conflict, format!("{user} is disabled: enable the user first")),
         false => Ok(record),
     }
 }
 
-/// Refuses where the password has changed since it was held against this hash.
+/// Rejects the command if the password has changed since it was checked.
 pub(super) fn must_be_proven(record: &UserRecord, proven: &Hidden) -> Result<(), Stop> {
     let present = record.password.as_ref().map(|hash| blake3::hash(hash.0.as_bytes()).to_hex());
     match present.is_some_and(|present| *present == *proven.0) {
@@ -159,12 +158,12 @@ pub(super) fn must_be_proven(record: &UserRecord, proven: &Hidden) -> Result<(),
     }
 }
 
-/// Refuses where nobody else can log in and administer the cluster.
+/// Rejects the command if this is the last administrator who can log in.
 pub(super) fn must_not_be_last(draft: &Draft<'_>, user: &UserId, record: &UserRecord) -> Result<(), Stop> {
     if heads(record) { another_heads(draft, user) } else { Ok(()) }
 }
 
-/// Whether somebody can log in and do everything. An identity provider may be away.
+/// Returns whether the user is an administrator with a local login. An identity provider could be unavailable.
 fn heads(record: &UserRecord) -> bool {
     record.administrator && !record.disabled && !record.service && record.identity.is_none()
 }
@@ -180,7 +179,7 @@ fn another_heads(draft: &Draft<'_>, user: &UserId) -> Result<(), Stop> {
         None => refuse(
             Code::Conflict,
             format!(
-                "{user} is the last one who can log in and administer the cluster: make another administrator first"
+                "{user} is the last administrator who can log in: add another administrator first"
             ),
         ),
     }
@@ -197,7 +196,7 @@ fn take_name(draft: &mut Draft<'_>, user: &UserId, name: &str) -> Result<(), Sto
 pub(super) fn check_name(name: &str) -> Result<(), Stop> {
     let fits = (1..=USER_NAME_CHARS_MAX).contains(&name.chars().count());
     if !fits || name.chars().any(char::is_control) || name.trim() != name || name.parse::<UserId>().is_ok() {
-        let detail = format!("a user's name has 1 to {USER_NAME_CHARS_MAX} characters, and is not of an id's form");
+        let detail = format!("a user name must have 1 to {USER_NAME_CHARS_MAX} characters and must not look like a user id");
         return refuse(Code::BadRequest, detail);
     }
     Ok(())

@@ -1,4 +1,4 @@
-//! Keeps [`InScope`]: by it people find what is theirs without a look at what is not.
+//! Maintains the [`InScope`] index, which lists a caller's records without scanning others.
 
 use crate::core::{
     apply::{Applied, meta},
@@ -16,14 +16,14 @@ use microtome_proto::{BatchId, CaseId, MaterialId, RunId, TeamId, material::Owne
 /// A key of [`InScope`].
 type ScopeEntry = <InScope as Table>::Key;
 
-/// A material is written.
+/// Updates the index for a changed material.
 pub(super) fn index_material(
     draft: &mut Draft<'_>,
     id: &MaterialId,
     before: Option<&MaterialRecord>,
     after: Option<&MaterialRecord>,
 ) -> Result<(), ViewError> {
-    // Most writes change replicas alone.
+    // Most writes only change replicas.
     if before.map(belonging) == after.map(belonging) || !is_kept(draft)? {
         return Ok(());
     }
@@ -42,14 +42,15 @@ pub(super) fn index_material(
     Ok(())
 }
 
-/// All that decides where a material and the runs on it are found.
+/// Returns the fields that determine the scopes of a material and its runs.
 fn belonging(record: &MaterialRecord) -> (bool, bool, Option<&CaseId>, Option<&Owner>, Option<&str>) {
     let terms = &record.terms;
     (record.is_partial(), record.is_deleted(), terms.case.as_ref(), record.owner.as_ref(), terms.space.as_deref())
 }
 
-/// Where a material is found. One of a case is its team's alone, see [`crate::core::access`]; a deleted one is left out there,
-/// since the case may be gone before it. Parts of files are listed nowhere.
+/// Returns a material's index entries. A material in a case is listed for the team and not the owner (see
+/// [`crate::core::access`]), and only until it is deleted, since the case may be removed first. Partial uploads are not
+/// listed.
 fn entries_of_material(draft: &Draft<'_>, record: &MaterialRecord) -> Result<Vec<ScopeEntry>, ViewError> {
     if record.is_partial() {
         return Ok(Vec::new());
@@ -68,12 +69,12 @@ fn team_of(draft: &Draft<'_>, case: &CaseId) -> Result<Option<TeamId>, ViewError
     Ok(draft.get_record::<Cases>(case)?.map(|case| case.team))
 }
 
-/// A run was submitted.
+/// Indexes a new run.
 pub(super) fn index_new_run(draft: &mut Draft<'_>, id: &RunId, record: &RunRecord) -> Result<(), ViewError> {
     if is_kept(draft)? { add_run(draft, id, record) } else { Ok(()) }
 }
 
-/// Who may read all inputs of a run may read the first one: so it is found by where that belongs.
+/// Indexes a run by its first input. That suffices, because seeing another user's run requires access to all inputs.
 fn add_run(draft: &mut Draft<'_>, id: &RunId, record: &RunRecord) -> Result<(), ViewError> {
     if record.part_of().is_some() {
         return Ok(());
@@ -90,7 +91,7 @@ fn add_run(draft: &mut Draft<'_>, id: &RunId, record: &RunRecord) -> Result<(), 
     Ok(())
 }
 
-/// Where the runs on an input are found by others than their submitters; nowhere when it is deleted.
+/// Returns the scopes in which other users find the runs on an input. Empty if the input is deleted.
 fn scopes_of_runs_on(draft: &Draft<'_>, input: Option<&MaterialRecord>) -> Result<Vec<String>, ViewError> {
     let Some(input) = input else { return Ok(Vec::new()) };
     if let Some(case) = &input.terms.case {
@@ -100,7 +101,7 @@ fn scopes_of_runs_on(draft: &Draft<'_>, input: Option<&MaterialRecord>) -> Resul
     Ok(of_owner.chain(input.terms.space.iter().map(|space| Scope::RunsInSpace(space).text())).collect())
 }
 
-/// An input is deleted, comes back from a node, or belongs elsewhere now: so do its runs.
+/// Reindexes the runs on an input that was deleted, recovered or moved.
 fn move_runs_on(
     draft: &mut Draft<'_>,
     id: &MaterialId,
@@ -125,7 +126,7 @@ fn move_runs_on(
     Ok(())
 }
 
-/// A batch was submitted.
+/// Indexes a new batch.
 pub(in crate::core::apply) fn index_new_batch(
     draft: &mut Draft<'_>,
     id: &BatchId,
@@ -139,7 +140,7 @@ fn add_batch(draft: &mut Draft<'_>, id: &BatchId, record: &BatchRecord) -> Resul
     draft.put::<InScope>(&(Scope::BatchesOf(owner).text(), keys::newest_numbered(id.as_str())), &id.to_string())
 }
 
-/// A space is described, or forgotten.
+/// Updates the index for a configured or deleted space.
 pub(in crate::core::apply) fn index_space(
     draft: &mut Draft<'_>,
     name: &String,
@@ -164,7 +165,7 @@ fn scopes_of_space(record: &SpaceRecord) -> Vec<String> {
     record.members.keys().map(|member| Scope::SpacesOf(member).text()).chain(of_all).collect()
 }
 
-/// Adds the next records of those that are older than the index. What is written meanwhile is added when it is written.
+/// Backfills the next records that predate the index. Records written meanwhile are indexed on write.
 pub(in crate::core::apply) fn index_more(draft: &mut Draft<'_>, records: usize) -> Applied {
     let mut meta = meta(draft)?;
     let after = match &meta.scopes_built {

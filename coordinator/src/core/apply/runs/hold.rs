@@ -1,5 +1,5 @@
-//! Halting runs, and letting them go on. Until its program has ended a run may stand still: while it waits, and on its node,
-//! where what it has done so far is kept.
+//! Pauses and resumes runs. A run can be paused while it waits or while its program runs, in which case the node keeps
+//! its progress.
 
 use super::{Applied, known, parts, refuse, store_run};
 use crate::core::{
@@ -11,7 +11,7 @@ use crate::core::{
 };
 use microtome_proto::{Code, RunId, run::RunState};
 
-/// Runs that stand still on one node, at most: each keeps its memory.
+/// Maximum number of paused runs per node. Each keeps its memory.
 const HALTED_MAX: usize = 32;
 
 pub(in super::super) fn pause(draft: &mut Draft<'_>, run: &RunId) -> Applied {
@@ -19,9 +19,9 @@ pub(in super::super) fn pause(draft: &mut Draft<'_>, run: &RunId) -> Applied {
     match before.state {
         RunState::Paused => return Ok(Outcome::Done),
         RunState::Waiting | RunState::Initializing | RunState::Running => {}
-        RunState::Finalizing => return refuse(Code::Conflict, format!("run {run} publishes its outputs already")),
+        RunState::Finalizing => return refuse(Code::Conflict, format!("run {run} is already publishing its outputs")),
         RunState::Done | RunState::Error | RunState::Canceled => {
-            return refuse(Code::Conflict, format!("run {run} has ended already"));
+            return refuse(Code::Conflict, format!("run {run} has already finished"));
         }
     }
     if let Some(node) = &before.node {
@@ -30,7 +30,7 @@ pub(in super::super) fn pause(draft: &mut Draft<'_>, run: &RunId) -> Applied {
             halted += usize::from(known(draft, &entry.1)?.state == RunState::Paused);
         }
         if halted >= HALTED_MAX {
-            let detail = format!("{halted} runs stand still on {node} already, with what they have in memory");
+            let detail = format!("{halted} runs are already paused on {node} and hold its memory: resume or cancel one first");
             return refuse(Code::TooManyRequests, detail);
         }
     }
@@ -49,7 +49,7 @@ pub(in super::super) fn pause(draft: &mut Draft<'_>, run: &RunId) -> Applied {
 pub(in super::super) fn resume(draft: &mut Draft<'_>, run: &RunId) -> Applied {
     let before = known(draft, run)?;
     if before.state != RunState::Paused {
-        return refuse(Code::Conflict, format!("run {run} is not halted"));
+        return refuse(Code::Conflict, format!("run {run} is not paused"));
     }
     for part in before.parts() {
         if known(draft, part)?.state == RunState::Paused {

@@ -1,6 +1,8 @@
-//! Runs: waiting → initializing → running → finalizing → done or error; back to waiting when an attempt ends early; halted
-//! ([`hold`]) before its program has ended, and cancelled from any state that is not final. What an attempt made is published
-//! once or deleted. A run over a slide may be parted among nodes ([`parts`]).
+//! The run state machine: waiting → initializing → running → finalizing → done or error.
+//!
+//! A run returns to waiting if an attempt is interrupted. It can be paused ([`pausing`]) until its program exits and
+//! cancelled in any non-final state. An attempt's materials are either published once or deleted. A run on a slide can
+//! be split across nodes ([`shards`]).
 
 mod hold;
 mod parts;
@@ -27,10 +29,9 @@ use microtome_proto::{
 };
 use std::collections::BTreeMap;
 
-/// Attempts after which a run that is taken back each time fails: it may well be what kills its nodes.
+/// Number of interrupted attempts after which a run fails, since it may be what crashes its nodes.
 pub(crate) const ATTEMPTS_MAX: u32 = 10;
 
-/// What is asked for.
 pub(super) struct Wanted<'a> {
     pub(super) request: Option<&'a str>,
     pub(super) pipeline: &'a str,
@@ -41,7 +42,7 @@ pub(super) struct Wanted<'a> {
     pub(super) manner: &'a Manner,
 }
 
-/// What an attempt that is done reports.
+/// The report of a successful attempt.
 pub(super) struct Published<'a> {
     pub(super) outputs: &'a [Output],
     pub(super) result: &'a serde_json::Value,
@@ -61,7 +62,7 @@ pub(super) fn create(draft: &mut Draft<'_>, at: Timestamp, wanted: &Wanted<'_>) 
         return if is_same { Ok(Outcome::Run { run }) } else { key_reused() };
     }
     if wanted.inputs.len() > RUN_INPUTS_MAX {
-        return refuse(Code::BadRun, format!("{} inputs: a run has at most {RUN_INPUTS_MAX}", wanted.inputs.len()));
+        return refuse(Code::BadRun, format!("{} inputs exceed the limit of {RUN_INPUTS_MAX} per run", wanted.inputs.len()));
     }
     for input in wanted.inputs {
         if materials::living(draft, input)?.is_partial() {
@@ -116,7 +117,7 @@ pub(super) fn requeue(draft: &mut Draft<'_>, at: Timestamp, run: &RunId, attempt
     }
     discard_made(draft, at, &before, &[])?;
     let after = RunRecord {
-        // One that was halted begins anew when it is let go on.
+        // A paused run restarts when it is resumed.
         state: if before.state == RunState::Paused { RunState::Paused } else { RunState::Waiting },
         held_running: false,
         node: None,
@@ -141,7 +142,7 @@ pub(super) fn started(draft: &mut Draft<'_>, run: &RunId, attempt: Generation) -
     Ok(Outcome::Done)
 }
 
-/// There is nothing left to be halted.
+/// Records that the program has exited. This also ends a pause.
 pub(super) fn finalizing(draft: &mut Draft<'_>, run: &RunId, attempt: Generation) -> Applied {
     let before = under_way(draft, run, attempt)?;
     let after = RunRecord { state: RunState::Finalizing, held_running: false, ..before.clone() };
@@ -167,14 +168,14 @@ pub(super) fn done(
             Some(_) if !before.made.contains(&output.material) => {
                 return refuse(
                     Code::BadRun,
-                    format!("{} was not made by attempt {attempt} of run {run}", output.material),
+                    format!("{} was not created by attempt {attempt} of run {run}", output.material),
                 );
             }
             Some(record) if record.blake3.is_none() => {
-                return refuse(Code::NotReady, format!("no copy of output {} is verified yet", output.material));
+                return refuse(Code::NotReady, format!("output {} has no verified replica yet", output.material));
             }
             Some(_) => {}
-            None => return refuse(Code::BadRun, format!("output {} does not exist any more", output.material)),
+            None => return refuse(Code::BadRun, format!("output {} no longer exists", output.material)),
         }
     }
     if before.pipeline == INSTALL
@@ -201,7 +202,7 @@ pub(super) fn done(
     finish(draft, at, run, &before, &after)
 }
 
-/// Puts what a run has made under the keys that were asked for; or tells why that cannot be, and changes nothing.
+/// Publishes outputs under their keys. If two have the same key, changes nothing and returns the reason.
 fn publish_outputs(draft: &mut Draft<'_>, at: Timestamp, outputs: &[Output]) -> Result<Result<(), String>, Stop> {
     let mut placed = BTreeMap::new();
     for output in outputs {
@@ -239,16 +240,16 @@ pub(super) fn cancel(draft: &mut Draft<'_>, at: Timestamp, run: &RunId) -> Appli
     let before = known(draft, run)?;
     match before.state {
         RunState::Canceled => Ok(Outcome::Done),
-        RunState::Done | RunState::Error => refuse(Code::Conflict, format!("run {run} has ended already")),
+        RunState::Done | RunState::Error => refuse(Code::Conflict, format!("run {run} has already finished")),
         _ => end(draft, at, run, &before, RunRecord { reason: None, ..before.clone() }, RunState::Canceled),
     }
 }
 
-/// Binds a material to the attempt that makes it: only the present one may make any.
+/// Records a material as created by an attempt, which must be the current one.
 pub(super) fn remember(draft: &mut Draft<'_>, origin: &Origin, material: &MaterialId) -> Result<(), Stop> {
     let before = under_way(draft, &origin.run, origin.attempt)?;
     if before.made.len() >= RUN_OUTPUTS_MAX {
-        return refuse(Code::TooLarge, format!("a run makes at most {RUN_OUTPUTS_MAX} materials"));
+        return refuse(Code::TooLarge, format!("a run can create at most {RUN_OUTPUTS_MAX} materials"));
     }
     let mut after = before.clone();
     after.made.push(material.clone());
@@ -273,7 +274,7 @@ fn end(
     finish(draft, at, run, before, &after)
 }
 
-/// Writes a run that has ended, and what follows for others from that.
+/// Writes a finished run, updates its shards or parent and its batch, and queues notifications.
 fn finish(draft: &mut Draft<'_>, at: Timestamp, run: &RunId, before: &RunRecord, after: &RunRecord) -> Applied {
     store_run(draft, run, Some(before), after)?;
     parts::ended(draft, at, after)?;
@@ -298,7 +299,7 @@ fn known(draft: &Draft<'_>, run: &RunId) -> Result<RunRecord, Stop> {
     }
 }
 
-/// A run whose present attempt is `attempt`.
+/// Loads a run, or rejects the command if `attempt` is not in progress.
 fn under_way(draft: &Draft<'_>, run: &RunId, attempt: Generation) -> Result<RunRecord, Stop> {
     let record = known(draft, run)?;
     if record.attempt != attempt || record.node.is_none() || record.state.is_final() {

@@ -1,5 +1,5 @@
-//! A run over a slide that is parted among the nodes that hold it: a run for each share, and at the end the whole, which joins
-//! what they have made. What the parts made is nobody else's, and goes with the whole.
+//! Splits a run across the nodes that hold its slide. Each shard is a separate run, and the parent merges their
+//! outputs. Shard outputs are intermediate and are deleted when the parent ends.
 
 use super::{Applied, Stop, cancel, fail, known, refuse, store_run, submit};
 use crate::core::{
@@ -18,10 +18,10 @@ use microtome_proto::{
 pub(in super::super) fn part(draft: &mut Draft<'_>, at: Timestamp, run: &RunId, count: u32) -> Applied {
     let before = known(draft, run)?;
     if before.state != RunState::Waiting || before.parting.is_some() {
-        return refuse(Code::Conflict, format!("run {run} is {:?}, or was parted already", before.state));
+        return refuse(Code::Conflict, format!("run {run} is {:?} or already split", before.state));
     }
     if !(2..=before.manner.parts_max.min(RUN_PARTS_MAX)).contains(&count) {
-        return refuse(Code::BadRequest, format!("run {run} cannot be parted into {count}"));
+        return refuse(Code::BadRequest, format!("run {run} cannot be split into {count} shards"));
     }
     let mut parts = Vec::new();
     for index in 0..count {
@@ -44,7 +44,7 @@ pub(in super::super) fn part(draft: &mut Draft<'_>, at: Timestamp, run: &RunId, 
     Ok(Outcome::Done)
 }
 
-/// Whether parts of a run have still to come to their ends.
+/// Returns whether any shard is not done yet.
 pub(super) fn are_under_way(draft: &Draft<'_>, whole: &RunRecord) -> Result<bool, Stop> {
     for part in whole.parts() {
         if known(draft, part)?.state != RunState::Done {
@@ -54,7 +54,9 @@ pub(super) fn are_under_way(draft: &Draft<'_>, whole: &RunRecord) -> Result<bool
     Ok(false)
 }
 
-/// What follows from the end of a whole for its parts, and from that of a part for its whole.
+/// Propagates the end of a run. When a parent ends, cancels its unfinished shards and deletes the outputs of the
+/// others. When the last shard succeeds, queues the parent for merging. When a shard fails or is cancelled, so does the
+/// parent.
 pub(super) fn ended(draft: &mut Draft<'_>, at: Timestamp, after: &RunRecord) -> Result<(), Stop> {
     match &after.parting {
         None => Ok(()),
@@ -76,7 +78,7 @@ pub(super) fn ended(draft: &mut Draft<'_>, at: Timestamp, after: &RunRecord) -> 
             }
             match after.state {
                 RunState::Done if are_under_way(draft, &whole)? => Ok(()),
-                // One that is halted waits when it is let go on.
+                // A paused parent is queued when it is resumed.
                 RunState::Done if whole.state == RunState::Paused => Ok(()),
                 RunState::Done => {
                     let joins = RunRecord { state: RunState::Waiting, started_at: None, ..whole.clone() };

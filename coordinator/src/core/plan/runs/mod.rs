@@ -1,4 +1,4 @@
-//! Runs: to the nodes that hold their inputs, parted among them where that can be, and away from nodes that died.
+//! Assigns runs to nodes that hold their inputs, splits them where possible, and requeues runs from dead nodes.
 
 mod slots;
 
@@ -20,7 +20,7 @@ pub(super) fn plan(scene: &Scene<'_>) -> Result<Vec<Command>, ViewError> {
     }
     let mut slots = Slots::count(scene)?;
     let waiting = if slots.are_gone() { Vec::new() } else { in_turn(scene)? };
-    // They get what those leave whose inputs are where there is room.
+    // Runs that must fetch their inputs get the slots left over by those that need not.
     let mut elsewhere = Vec::new();
     for run in waiting {
         if slots.are_gone() || commands.len() >= scene.knobs.commands_max {
@@ -31,7 +31,7 @@ pub(super) fn plan(scene: &Scene<'_>) -> Result<Vec<Command>, ViewError> {
             Inputs::Gone(input) => commands.push(Command::RunFailed {
                 run,
                 attempt: NO_ATTEMPT,
-                reason: format!("{input}, which it needs, was deleted before it could start"),
+                reason: format!("the required material {input} was deleted before the run could start"),
                 logs: Tails::default(),
             }),
             Inputs::Held(_) if slots.is_at_limit(&record) => {}
@@ -67,8 +67,8 @@ pub(super) fn plan(scene: &Scene<'_>) -> Result<Vec<Command>, ViewError> {
     Ok(commands)
 }
 
-/// The waiting runs that this round looks at. Where there are too many these are the first ones and, by turns, some of the
-/// others: those that wait for an input or for a node keep none from starting.
+/// Returns the waiting runs for this round. If there are too many, takes the first ones and a rotating share of the
+/// rest, so that blocked runs cannot starve others.
 fn in_turn(scene: &Scene<'_>) -> Result<Vec<RunId>, ViewError> {
     let waiting = scene.view.scan_keys::<WaitingRuns>(&[], None);
     let mut waiting = waiting.map(|key| key.map(|(_, run)| run)).collect::<Result<Vec<_>, _>>()?;
@@ -82,11 +82,11 @@ fn in_turn(scene: &Scene<'_>) -> Result<Vec<RunId>, ViewError> {
     Ok(waiting)
 }
 
-/// Attempts on nodes that are down or removed end.
+/// Ends attempts on nodes that are down or removed.
 fn requeue(scene: &Scene<'_>) -> Result<Vec<Command>, ViewError> {
     let mut commands = Vec::new();
     for (node, peer) in scene.roster.iter().filter(|(_, peer)| !peer.counts()) {
-        let why = if peer.is_member() { "does not answer" } else { "was removed" };
+        let why = if peer.is_member() { "is not responding" } else { "was removed" };
         for entry in scene.view.scan_records::<RunsOnNode>(&keys::node(node), None) {
             let ((_, run), attempt) = entry?;
             commands.push(Command::RequeueRun { run, attempt, reason: format!("node {node} {why}") });
@@ -96,7 +96,7 @@ fn requeue(scene: &Scene<'_>) -> Result<Vec<Command>, ViewError> {
     Ok(commands)
 }
 
-/// What a node has of a run's inputs.
+/// The inputs of a run that one node holds.
 #[derive(Default)]
 struct Holding {
     inputs: usize,
@@ -104,11 +104,11 @@ struct Holding {
 }
 
 enum Inputs {
-    /// One was deleted: the run can never start.
+    /// An input was deleted, so the run can never start.
     Gone(MaterialId),
-    /// One has not arrived, or no node that answers has it.
+    /// An input is incomplete or has no reachable replica.
     Missing,
-    /// All can be read; by node, what it has of them.
+    /// All inputs are readable, on these nodes.
     Held(BTreeMap<NodeId, Holding>),
 }
 
@@ -125,7 +125,7 @@ fn inputs(scene: &Scene<'_>, run: &RunRecord) -> Result<Inputs, ViewError> {
             holding.bytes += size;
         }
     }
-    // What else it reads is small, or will be fetched: it must be there, wherever that is.
+    // Databases and shard outputs are small or fetched, so they only need to be readable somewhere.
     let mut others: Vec<_> = run.manner.databases.iter().map(|file| file.material.clone()).collect();
     for part in run.parts() {
         let part = scene.view.get_record::<Runs>(part)?;
@@ -139,7 +139,7 @@ fn inputs(scene: &Scene<'_>, run: &RunRecord) -> Result<Inputs, ViewError> {
     Ok(Inputs::Held(holders))
 }
 
-/// The nodes that answer and have a material, with its size; or why it cannot be read.
+/// Returns the reachable nodes that hold a material, with its size, or why it is unreadable.
 fn holders_of(scene: &Scene<'_>, material: &MaterialId) -> Result<Result<Vec<(NodeId, u64)>, Inputs>, ViewError> {
     let record = scene.view.get_record::<Materials>(material)?;
     let Some(record) = record.filter(|record| !record.is_deleted()) else {
@@ -150,7 +150,7 @@ fn holders_of(scene: &Scene<'_>, material: &MaterialId) -> Result<Result<Vec<(No
     Ok(if held.is_empty() { Err(Inputs::Missing) } else { Ok(held) })
 }
 
-/// The nodes among which a run is parted now: those that hold its slide and could begin at once.
+/// Returns the nodes to split a run across: those that hold its slide and have a free slot.
 fn among(record: &RunRecord, holders: &BTreeMap<NodeId, Holding>, slots: &Slots) -> Vec<NodeId> {
     if record.parting.is_some() || record.manner.parts_max < 2 {
         return Vec::new();
@@ -159,8 +159,8 @@ fn among(record: &RunRecord, holders: &BTreeMap<NodeId, Holding>, slots: &Slots)
     free.take(record.manner.parts_max as usize).cloned().collect()
 }
 
-/// The least busy of the nodes that hold all inputs; where none does, the one that holds the most bytes. None while they have
-/// no free slot.
+/// Chooses the least busy node that holds all inputs, or else the one with the most input bytes. `None` if they have no
+/// free slot.
 fn here(
     scene: &Scene<'_>,
     run: &RunId,

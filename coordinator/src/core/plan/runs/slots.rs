@@ -1,4 +1,4 @@
-//! How many runs could still begin: on each node, and for each user.
+//! Counts free run slots per node and per user.
 
 use super::super::Scene;
 use crate::core::{
@@ -10,9 +10,9 @@ use crate::core::{
 use microtome_proto::{NodeId, material::Owner, protocol, run::RunState};
 use std::collections::BTreeMap;
 
-/// What is left. Halted runs take nothing: that is what halting is for.
+/// Free run slots. Paused runs occupy none.
 pub(super) struct Slots {
-    /// One that takes no runs is left out: none waits for it.
+    /// Omits nodes that accept no runs, so that no run waits for them.
     free: BTreeMap<NodeId, Slot>,
     by_owner: BTreeMap<Owner, usize>,
     per_owner_max: usize,
@@ -20,7 +20,7 @@ pub(super) struct Slots {
 
 struct Slot {
     free: usize,
-    /// Whether it carries out what there is since [`protocol::PIPELINES`].
+    /// Whether the node supports [`protocol::PIPELINES`].
     is_able: bool,
 }
 
@@ -50,23 +50,23 @@ impl Slots {
         self.free.values().all(|slot| slot.free == 0)
     }
 
-    /// Whether a run's owner has as many as they may have.
+    /// Returns whether the run's owner has reached the per-user limit.
     pub(super) fn is_at_limit(&self, run: &RunRecord) -> bool {
         let own = run.owner.as_ref().and_then(|owner| self.by_owner.get(owner));
         self.per_owner_max > 0 && own.is_some_and(|&count| count >= self.per_owner_max)
     }
 
-    /// Whether a node takes runs such as this one at all.
+    /// Returns whether a node can execute this kind of run.
     pub(super) fn takes(&self, node: &NodeId, run: &RunRecord) -> bool {
         self.free.get(node).is_some_and(|slot| slot.is_able || !run.is_particular())
     }
 
-    /// How many it could begin now.
+    /// Returns the number of free slots on a node.
     pub(super) fn free(&self, node: &NodeId) -> usize {
         self.free.get(node).map_or(0, |slot| slot.free)
     }
 
-    /// The nodes that could begin a run that has nothing there, and fetch what it needs.
+    /// Returns the nodes that have a free slot and can fetch remote inputs.
     pub(super) fn able(&self) -> impl Iterator<Item = &NodeId> {
         self.free.iter().filter(|(_, slot)| slot.free > 0 && slot.is_able).map(|(node, _)| node)
     }
@@ -85,7 +85,7 @@ impl Slots {
     }
 }
 
-/// How many runs a node takes at once; none for one that takes none.
+/// Returns a node's limit on concurrent runs, or `None` if it accepts none.
 fn most(scene: &Scene<'_>, peer: &Peer<'_>) -> Option<usize> {
     let told = peer.seen.and_then(|seen| seen.report.runs_max);
     Some(told.map_or(scene.knobs.runs_per_node_max, |most| most as usize)).filter(|&most| most > 0)

@@ -1,4 +1,4 @@
-//! The index of what belongs to whom.
+//! Invariants of the listing index.
 
 use crate::core::{
     apply::apply,
@@ -10,7 +10,8 @@ use crate::core::{
 use microtome_proto::Timestamp;
 use std::collections::BTreeMap;
 
-/// Once the index is whole each material is found by its case's team, or else by its owner, and nothing else is.
+/// Once complete, the index lists each material under its team or else its owner, and under its metadata, and has no
+/// other material entries.
 pub(super) fn check(view: &Memory) {
     let meta = view.get_record::<Meta>(&()).unwrap().unwrap_or_default();
     if meta.scopes_built != ScopesBuilt::Everything {
@@ -37,14 +38,14 @@ pub(super) fn check(view: &Memory) {
     let mut kept = entries(view);
     kept.retain(|(scope, _), _| scope.starts_with("materials "));
     assert_eq!(kept, expected);
-    assert_eq!(entries(view), entries(&built_anew(view, meta)), "it is another one when it is built anew");
+    assert_eq!(entries(view), entries(&built_anew(view, meta)), "a rebuilt index differs");
 }
 
 fn entries(view: &Memory) -> BTreeMap<(String, Vec<u8>), String> {
     view.scan_records::<InScope>(&[], None).map(Result::unwrap).collect()
 }
 
-/// The same state with an index that is built from all other records.
+/// Returns the state with its index rebuilt from scratch.
 fn built_anew(view: &Memory, meta: MetaRecord) -> Memory {
     let mut anew = view.clone();
     anew.retain(|key, _| key[0] != InScope::TAG);

@@ -1,4 +1,4 @@
-//! What must hold of the books after every command, worked out anew from the facts alone.
+//! Invariants of the cluster state. Recomputes all indexes and totals from the primary tables.
 
 mod listing;
 mod work;
@@ -28,7 +28,7 @@ impl Expected {
     }
 }
 
-/// Panics where an invariant does not hold.
+/// Panics if an invariant is violated.
 pub(super) fn check(view: &Memory) {
     let meta = view.get_record::<Meta>(&()).unwrap().unwrap_or_default();
     let nodes: HashSet<_> = view.scan_keys::<Nodes>(&[], None).map(Result::unwrap).collect();
@@ -64,7 +64,7 @@ pub(super) fn check(view: &Memory) {
         }
         let deleted = material.deleted_at.is_some();
         if deleted {
-            assert!(!material.replicas.is_empty(), "{id} is deleted and freed, and still there");
+            assert!(!material.replicas.is_empty(), "{id} is deleted and has no replicas, but still has a record");
         } else if !material.is_partial() {
             materials += 1;
             bytes += material.size;
@@ -96,8 +96,8 @@ pub(super) fn check(view: &Memory) {
         }
         for replica in &material.replicas {
             let place = (replica.node.clone(), id.clone());
-            assert!(nodes.contains(&replica.node), "{id} lies on an unknown node");
-            assert!(replica.generation.0 <= meta.generation_last, "{id} has a generation that nobody gave");
+            assert!(nodes.contains(&replica.node), "{id} is on an unknown node");
+            assert!(replica.generation.0 <= meta.generation_last, "{id} has a generation that was never assigned");
             assert!(generations.insert(replica.generation), "generation {} twice", replica.generation);
             let replaces = replica.replaces.as_ref();
             assert!(replaces.is_none_or(|from| *from != replica.node && material.replica(from).is_some()), "{id}");
@@ -126,7 +126,7 @@ pub(super) fn check(view: &Memory) {
     for entry in view.scan_records::<DeletedMaterials>(&[], None) {
         let (id, deleted) = entry.unwrap();
         let record = view.get_record::<Materials>(&id).unwrap();
-        assert!(record.is_none_or(|record| record.is_deleted()), "{id} is remembered as deleted");
+        assert!(record.is_none_or(|record| record.is_deleted()), "{id} has a tombstone");
         expected.add::<DeletedByAge>(&(deleted.deleted_at, id), &());
     }
     for entry in view.scan_records::<Runs>(&[], None) {
@@ -195,11 +195,11 @@ pub(super) fn check(view: &Memory) {
     ];
     let kept: Memory =
         view.iter().filter(|(key, _)| derived.contains(&key[0])).map(|(k, r)| (k.clone(), r.clone())).collect();
-    assert!(kept == expected.0, "indexes or sums differ from the facts:\nkept {kept:?}\nfrom facts {:?}", expected.0);
+    assert!(kept == expected.0, "indexes or totals are wrong:\nstored {kept:?}\nexpected {:?}", expected.0);
 }
 
-/// Under a key stands a material that has arrived and is not deleted, and that was made for it; and where one that was made
-/// for a key has arrived, the key leads to it or to a later one.
+/// Every key maps to a complete, undeleted material created for it. Every complete material with a key has that key
+/// unless it was overwritten.
 fn keys_lead_to_what_is_there(view: &Memory) {
     for entry in view.scan_records::<Keys>(&[], None) {
         let ((space, key), id) = entry.unwrap();
@@ -210,7 +210,7 @@ fn keys_lead_to_what_is_there(view: &Memory) {
     for entry in view.scan_records::<Materials>(&[], None) {
         let (id, material) = entry.unwrap();
         let (Some(space), Some(key)) = (material.terms.space.clone(), material.terms.key.clone()) else { continue };
-        // What a run makes takes its key when the run is done.
+        // A run output gets its key when the run finishes.
         let is_output = material.origin.is_some();
         if material.blake3.is_some() && !material.is_deleted() && material.terms.expires_at.is_none() && !is_output {
             assert_eq!(view.get_record::<Keys>(&(space, key)).unwrap(), Some(id.clone()), "{id}: {material:?}");
@@ -218,7 +218,7 @@ fn keys_lead_to_what_is_there(view: &Memory) {
     }
 }
 
-/// Who belongs to a team is a user, and one of them administers it; sessions are of users who are there.
+/// Team members and session owners exist, and every team has an administrator.
 fn accounts(view: &Memory, expected: &mut Expected) {
     let (mut users, mut heads) = (0, 0);
     for entry in view.scan_records::<Users>(&[], None) {
@@ -230,7 +230,7 @@ fn accounts(view: &Memory, expected: &mut Expected) {
         users += 1;
         heads += usize::from(user.administrator && !user.disabled && !user.service);
     }
-    assert!(heads > 0 || users == 0, "nobody administers the cluster");
+    assert!(heads > 0 || users == 0, "the cluster has no administrator");
     for entry in view.scan_records::<Sessions>(&[], None) {
         let (id, session) = entry.unwrap();
         let user = view.get_record::<Users>(&session.user).unwrap();
@@ -240,7 +240,7 @@ fn accounts(view: &Memory, expected: &mut Expected) {
     }
     for entry in view.scan_records::<Teams>(&[], None) {
         let (id, team) = entry.unwrap();
-        assert!(team.members.values().any(|role| *role == TeamRole::Administrator), "{id} is headless: {team:?}");
+        assert!(team.members.values().any(|role| *role == TeamRole::Administrator), "{id} has no administrator: {team:?}");
         for (user, role) in team.members {
             assert!(view.get_record::<Users>(&user).unwrap().is_some(), "{user} of {id} is not there");
             expected.add::<TeamsOfUser>(&(user, id.clone()), &role);
@@ -268,7 +268,8 @@ fn accounts(view: &Memory, expected: &mut Expected) {
     }
 }
 
-/// A pipeline's package ends with that. When it is to be looked whether another ends: at its age, or so long behind its last use that no read is forgotten.
+/// Recomputes the time of the expiry check: the expiry date, or the idle deadline including the read resolution.
+/// Packages never expire.
 fn ends_at(material: &MaterialRecord) -> Option<Timestamp> {
     let idle = material.terms.idle_s.zip(material.used_at).map(|(idle_s, used_at)| {
         let tenth_ms = (idle_s * 100).clamp(1_000, 3_600_000);
@@ -278,13 +279,13 @@ fn ends_at(material: &MaterialRecord) -> Option<Timestamp> {
     ends.min().filter(|_| material.deleted_at.is_none() && material.package_of.is_none())
 }
 
-/// What is to be put together has all its parts, and they are whole and its alone; what has taken up a part is to be put
-/// together from it.
+/// A pending concatenation has an exclusive claim on all its parts, which are complete. Every claim belongs to a
+/// pending concatenation.
 fn parts_belong_to_one(view: &Memory, id: &MaterialId, material: &MaterialRecord) {
     let record = |id: &MaterialId| view.get_record::<Materials>(id).unwrap();
     if let Some(taker) = material.taken_by() {
         let taker = record(taker).unwrap_or_else(|| panic!("{id} is a part of {taker}, which is not there"));
-        assert!(taker.joining().is_some_and(|parts| parts.contains(id)), "{id} is no part of {taker:?}");
+        assert!(taker.joining().is_some_and(|parts| parts.contains(id)), "{id} is not a part of {taker:?}");
         assert!(material.blake3.is_some() && !material.is_deleted(), "{id} is taken up: {material:?}");
     }
     let size = |part: &MaterialId| {

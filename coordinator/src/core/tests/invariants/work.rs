@@ -1,4 +1,4 @@
-//! The same of parted runs, pipelines, batches and schedules.
+//! Invariants of split runs, pipelines, batches and schedules.
 
 use super::Expected;
 use crate::core::{
@@ -19,7 +19,8 @@ fn run(view: &Memory, id: &RunId) -> RunRecord {
     view.get_record::<Runs>(id).unwrap().unwrap_or_else(|| panic!("there is no {id}"))
 }
 
-/// A parted run waits for its parts, or joins what they made; when it ends they have, and what they made is gone.
+/// A split run is either waiting for its shards or merging. Once it has ended, so have they, and their outputs are
+/// deleted.
 pub(super) fn parts_fit_together(view: &Memory, id: &RunId, record: &RunRecord) {
     match &record.parting {
         None => assert!(record.node.is_some() || record.state != RunState::Running, "{id} runs nowhere: {record:?}"),
@@ -40,7 +41,7 @@ pub(super) fn parts_fit_together(view: &Memory, id: &RunId, record: &RunRecord) 
             } else if record.node.is_none() && record.state == RunState::Running {
                 assert!(!all_done, "{id} waits for nothing: {record:?}");
             } else if record.state != RunState::Paused {
-                assert!(all_done, "{id} joins too early: {parts:?}");
+                assert!(all_done, "{id} merges too early: {parts:?}");
             }
         }
     }

@@ -1,4 +1,4 @@
-//! What is done next: mostly about something that exists.
+//! Generates random commands, mostly for existing objects.
 
 use super::{Model, Step};
 use crate::core::{
@@ -15,7 +15,7 @@ use microtome_proto::{
     space::PatchSpace,
 };
 
-/// Mostly nowhere, often in one of two spaces, sometimes under one of three keys, and then sometimes on a condition.
+/// Generates storage options: no space or one of two, sometimes one of three keys, sometimes a precondition.
 fn terms(b: u8, c: u8) -> Terms {
     let space = c.is_multiple_of(2).then(|| format!("space {}", b % 2));
     let key = space.as_ref().filter(|_| c.is_multiple_of(4)).map(|_| format!("a/{}", b % 3));
@@ -30,12 +30,12 @@ fn terms(b: u8, c: u8) -> Terms {
 }
 
 impl Model {
-    /// A command that is mostly about something that exists, with a generation that is mostly right.
+    /// Generates a command, usually with an existing id and the current generation.
     pub(super) fn command(&self, step: Step) -> Command {
         let [kind, a, b, c] = step.to_le_bytes();
         let pick = |n: u8, len: usize| usize::from(n) % len.max(1);
         let node = self.nodes[pick(b, self.nodes.len())].clone();
-        // Mostly one of the latest: the old ones are settled or gone.
+        // Prefer recent materials, since old ones are fully replicated or gone.
         let recent = self.materials.len().saturating_sub(12);
         let material = self.materials.get(recent + pick(a, self.materials.len() - recent)).cloned();
         let material = material.unwrap_or_else(|| "m-none".parse().unwrap());
@@ -161,7 +161,7 @@ impl Model {
                 notify: None,
                 node,
             },
-            // Mostly of parts that are whole, and then sometimes of what is none.
+            // Mostly complete parts, sometimes with a material that is not a part.
             44..=45 => Command::JoinParts {
                 id: None,
                 request,
@@ -211,7 +211,7 @@ impl Model {
         }
     }
 
-    /// A file is removed from its key; sometimes one that stands there no more.
+    /// Deletes a file by key, sometimes one that was already overwritten.
     fn file_removed(&self, c: u8) -> Option<Command> {
         let (material, record) = self.one_of(c, |record| record.terms.key.is_some())?;
         let (space, key) = (record.terms.space?, record.terms.key?);
@@ -225,7 +225,7 @@ impl Model {
         Some(verified(&material, &place.node, place.generation, record.size))
     }
 
-    /// A time around this one: a step takes a hundredth of a second.
+    /// Returns a time near the current one. A step takes 10 ms.
     fn later(&self, tens: u8) -> Timestamp {
         self.at().plus_millis(u64::from(tens) * 100).minus_millis(500)
     }
@@ -239,7 +239,7 @@ impl Model {
         Terms { expires_at, idle_s: c.is_multiple_of(4).then_some(1), ..terms(b, c) }
     }
 
-    /// What is due by now, and something that is not.
+    /// Returns due materials, and sometimes ones that are not due.
     fn due(&self, c: u8) -> Vec<(MaterialId, Timestamp)> {
         let mut due: Vec<_> = self.view.scan_keys::<Ends>(&[], None).map(|key| key.unwrap()).collect();
         due.retain(|(ends_at, _)| c.is_multiple_of(4) || *ends_at <= self.at());
@@ -249,7 +249,7 @@ impl Model {
             .collect()
     }
 
-    /// A command about users, teams and cases, mostly such as exist.
+    /// Generates an account command, mostly for existing objects.
     fn account(&self, kind: u8, a: u8, b: u8, c: u8, request: Option<String>) -> Command {
         fn pick<T: Clone>(all: &[T], n: u8) -> Option<T> {
             all.get(usize::from(n) % all.len().max(1)).cloned()
@@ -309,7 +309,7 @@ impl Model {
         })
     }
 
-    /// So many parts that could be put together, the latest first, and another material besides.
+    /// Returns the latest `count` unclaimed parts, followed by `other`.
     fn parts(&self, count: usize, other: Option<MaterialId>) -> Vec<MaterialId> {
         let is_free = |id: &&MaterialId| {
             let record = self.record(id).filter(|record| record.is_partial() && !record.is_deleted());
@@ -318,14 +318,14 @@ impl Model {
         self.materials.iter().rev().filter(is_free).take(count).cloned().chain(other).collect()
     }
 
-    /// A material of a kind: else hardly any would be met before it is deleted.
+    /// Picks a material that matches `kind`. A random pick would rarely hit one before it is deleted.
     fn one_of(&self, c: u8, kind: impl Fn(&MaterialRecord) -> bool) -> Option<(MaterialId, MaterialRecord)> {
         let all = self.view.scan_records::<Materials>(&[], None).map(Result::unwrap);
         let all: Vec<_> = all.filter(|(_, record)| !record.is_deleted() && kind(record)).collect();
         all.get(usize::from(c) % all.len().max(1)).cloned()
     }
 
-    /// A part arrives, or what is put together is so.
+    /// Completes a partial upload or a concatenation.
     fn arrives(&self, c: u8, is_part: bool) -> Option<Command> {
         let is_wanted = |record: &MaterialRecord| match is_part {
             true => record.is_partial() && record.receiving().is_some(),
@@ -338,7 +338,7 @@ impl Model {
         })
     }
 
-    /// What may happen to a part that was taken up, and what must not.
+    /// Generates a valid or invalid command for a claimed part.
     fn meets_a_taken_part(&self, c: u8, node: NodeId) -> Option<Command> {
         let (material, record) = self.one_of(c, |record| record.taken_by().is_some())?;
         let replica = record.replicas.get(usize::from(c) % record.replicas.len().max(1));

@@ -1,4 +1,4 @@
-//! Random commands, sensible and not, in any order: the invariants hold after each.
+//! Applies random valid and invalid commands and checks the invariants.
 
 mod commands;
 mod recovery;
@@ -20,7 +20,7 @@ use microtome_proto::{
 use proptest::prelude::*;
 use std::collections::{BTreeMap, HashSet};
 
-/// What to do, and three numbers that choose with what, a byte each.
+/// One byte for the kind of command and three for its arguments.
 type Step = u32;
 
 struct Model {
@@ -35,7 +35,7 @@ struct Model {
     removed: HashSet<NodeId>,
     ids: HashSet<String>,
     generations: HashSet<Generation>,
-    /// The assignments that each node has had: what it may hold was made under one of them.
+    /// All past assignments, which are the generations that a node may report.
     assigned: BTreeMap<(MaterialId, NodeId), Vec<Generation>>,
     steps: i64,
     /// Bytes in each space before the last step.
@@ -75,7 +75,7 @@ impl Model {
 
     fn step(&mut self, mut command: Command) {
         self.steps += 1;
-        // Proposers draw ids; a coordinator of the version before does not.
+        // Older coordinators propose no ids.
         if let Command::CreateMaterial { id, .. } | Command::JoinParts { id, .. } = &mut command
             && self.steps % 4 != 0
         {
@@ -117,7 +117,7 @@ impl Model {
         self.remember(&proposal.command, &outcome);
     }
 
-    /// The materials that changes are about, as they were.
+    /// Returns the previous records of the changed materials.
     fn touched(&self, changes: &[Change]) -> BTreeMap<MaterialId, MaterialRecord> {
         use crate::core::view::Table;
         changes
@@ -128,13 +128,13 @@ impl Model {
             .collect()
     }
 
-    /// The parts that changes are about, of those that were taken up, each with what took it.
+    /// Returns the changed parts that were claimed, each with its concatenation.
     fn parts_taken_up(&self, changes: &[Change]) -> Vec<(MaterialId, MaterialId)> {
         let touched = self.touched(changes).into_iter();
         touched.filter_map(|(id, part)| Some((id, part.taken_by()?.clone()))).collect()
     }
 
-    /// From when it was acknowledged until it is whole, what is put together keeps its parts: they end with it alone.
+    /// A pending concatenation keeps its parts until it is complete or deleted.
     fn no_part_is_taken_away(&self, command: &Command, taken_before: &[(MaterialId, MaterialId)]) {
         for (part, taker) in taken_before {
             let after = self.record(part).filter(|record| !record.is_deleted());
@@ -149,10 +149,10 @@ impl Model {
                 | Command::ReleaseParts { material, .. }
                 | Command::Life(Life::Refuse { material, .. }) => material == taker,
                 Command::Life(Life::End { due }) => due.iter().any(|(material, _)| material == taker),
-                // Other bytes than were announced.
+                // A hash mismatch.
                 Command::ReplicaVerified { material, .. } => material == taker,
                 Command::SettleNode { .. } => is_whole,
-                // Its package, before it was whole.
+                // The pending concatenation was the pipeline's package.
                 Command::Work(Work::Uninstall { .. }) => is_deleted,
                 _ => false,
             };
@@ -180,7 +180,7 @@ impl Model {
         }
     }
 
-    /// What a node is to free does not count again: it stays to be freed until its node says that it is gone.
+    /// A replica marked for deletion stays marked until its node reports it gone.
     fn what_is_to_be_freed_ends_freed(&self, command: &Command, before: &BTreeMap<MaterialId, MaterialRecord>) {
         for (id, before) in before {
             let after = self.record(id);
@@ -196,8 +196,8 @@ impl Model {
         }
     }
 
-    /// Only the truth about disks, or a deletion, may take the last verified copy, or the last one that can be read; a hash
-    /// is for life.
+    /// Only a report of loss or damage, or a deletion, may remove the last verified or readable replica. A hash never
+    /// changes.
     fn no_bytes_are_given_away(&self, command: &Command, before: BTreeMap<MaterialId, MaterialRecord>) {
         let is_loss = matches!(command, Command::ReplicaGone { .. } | Command::SettleNode { .. });
         let is_truth = is_loss || matches!(command, Command::ReplicaDamaged { .. });
@@ -236,7 +236,7 @@ impl Model {
         }
     }
 
-    /// What is made, or tells its length, fits into its space. A quota that is lowered below what is there takes nothing away.
+    /// A new material never exceeds the quota. Lowering a quota deletes nothing.
     fn quotas_are_kept(&self, command: &Command) {
         let space = match command {
             Command::CreateMaterial { terms, .. } | Command::JoinParts { terms, .. } => terms.space.clone(),
@@ -249,7 +249,7 @@ impl Model {
         assert!(quota.is_none_or(|quota| held <= quota) || held <= before, "{command:?}: {held} of {quota:?}");
     }
 
-    /// Unless it is meant, no node goes with the only copy of anything.
+    /// A node with a sole replica is only removed by force.
     fn no_node_takes_bytes_along(&self, command: &Command, outcome: &Outcome) {
         let (Command::RemoveNode { node, force: false }, Outcome::Done) = (command, outcome) else { return };
         for entry in self.view.scan_records::<Materials>(&[], None) {
@@ -276,9 +276,9 @@ impl Model {
             )
             | Command::Work(Work::Batch { request, .. } | Work::Schedule { request, .. }) => request.is_some(),
             Command::Work(Work::Fire { due, .. }) => due.is_some(),
-            // Each try counts.
+            // Each attempt is counted.
             Command::Work(Work::NotTold { .. }) => false,
-            // Its parts are taken up by now: the same again gives the same, others are refused.
+            // Its parts are now claimed, so a repeat returns the same material.
             Command::JoinParts { .. } => true,
             _ => true,
         };
@@ -328,7 +328,7 @@ impl Model {
             Outcome::Case { case } if !self.cases.contains(case) => self.cases.push(case.clone()),
             _ => {}
         }
-        // Also those that batches and parted runs have made.
+        // Include the runs created by batches and splits.
         while (self.runs.len() as u64) < self.meta.run_last {
             let run = RunId::from_counter(self.runs.len() as u64 + 1);
             assert!(self.ids.insert(run.to_string()));
@@ -342,11 +342,11 @@ proptest! {
 
     /// Histories of up to 400 commands; with `PROPTEST_CASES=512` more than 100,000 commands in all.
     #[test]
-    fn the_books_are_right_after_any_history(steps in proptest::collection::vec(any::<Step>(), 0..=400)) {
+    fn invariants_hold_after_any_history(steps in proptest::collection::vec(any::<Step>(), 0..=400)) {
         let mut model = Model::new();
         for (nth, step) in steps.iter().enumerate() {
             model.step(model.command(*step));
-            // Working everything out anew costs more than the commands themselves.
+            // The full check costs more than the commands.
             if nth % 32 == 0 {
                 invariants::check(&model.view);
             }

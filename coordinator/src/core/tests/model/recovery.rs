@@ -1,4 +1,4 @@
-//! Nodes hold what the cluster state does not know.
+//! Generates random recovery commands.
 
 use super::Model;
 use crate::core::{
@@ -11,8 +11,7 @@ use microtome_proto::{Generation, MaterialId, NodeId, Timestamp};
 use std::collections::BTreeSet;
 
 impl Model {
-    /// An unknown material is adopted, or a known one that was to be; or one is deleted; or a node has newer copies than were
-    /// ever made.
+    /// Adopts an unknown or known material, deletes one, or raises the counters.
     pub(super) fn recovery(&self, node: NodeId, known: MaterialId, b: u8, c: u8) -> Command {
         let generation = self.unused_generation();
         Command::Recovery(match (c % 8, generation) {
@@ -32,8 +31,8 @@ impl Model {
         })
     }
 
-    /// A generation that was skipped when the counters were raised. One that was given away may come back, with a copy that
-    /// its node still holds.
+    /// Returns a generation that was skipped when the counters were raised. An assigned one could reappear in an
+    /// inventory.
     fn unused_generation(&self) -> Option<Generation> {
         let materials = self.view.scan_records::<Materials>(&[], None).map(|entry| entry.unwrap().1);
         let mut used: BTreeSet<_> =

@@ -1,4 +1,4 @@
-//! The same about pipelines, halted and parted runs, batches and schedules.
+//! Generates random commands for pipelines, paused and split runs, batches and schedules.
 
 use super::Model;
 use crate::core::{
@@ -14,7 +14,7 @@ use microtome_proto::{
 };
 use serde_json::json;
 
-/// What a run finds in a package.
+/// Returns the result of an installation run.
 pub(in crate::core::tests) fn found(name: &str, version: &str) -> serde_json::Value {
     let manifest = json!({ "name": name, "version": version, "description": "x", "kind": "process", "command": ["x"] });
     let manifest: Manifest = serde_json::from_value(manifest).unwrap();
@@ -30,7 +30,7 @@ impl Model {
         c: u8,
         request: Option<String>,
     ) -> Command {
-        // Mostly one that was made, the latest before others.
+        // Prefer existing, recent objects.
         let one_of = |last: u64| last.saturating_sub(u64::from(b % 4)).max(1);
         let pipeline = PipelineId::from_counter(one_of(self.meta.pipeline_last));
         let batch = BatchId::from_counter(one_of(self.meta.batch_last));
@@ -94,7 +94,7 @@ impl Model {
         })
     }
 
-    /// Over the latest materials, and one that may be gone.
+    /// Builds a batch over the latest materials and one that may be deleted.
     fn batch(&self, material: MaterialId, b: u8, c: u8) -> NewBatch {
         let latest = self.materials.iter().rev().take(usize::from(c % 4)).filter(|id| **id != material).cloned();
         NewBatch {

@@ -1,4 +1,4 @@
-//! How people get accounts: by registering, by invitation and from identity providers; and how unused ones end.
+//! Registration, invitations, identity provider accounts and removal of unused accounts.
 
 use super::*;
 use crate::core::{
@@ -33,7 +33,7 @@ fn accept(nth: u64, user: &UserId) -> Command {
     people(PeopleCommand::Accept { pass: pass(nth), user: user.clone() })
 }
 
-/// Somebody whom an identity provider vouches for.
+/// Returns a user of an identity provider.
 fn from_provider(name: &str, space: Option<&str>) -> ProviderUser {
     ProviderUser {
         user: format!("u-{name}000").parse().unwrap(),
@@ -57,7 +57,7 @@ fn of_user(world: &World, user: &UserId) -> crate::core::tables::UserRecord {
 }
 
 #[test]
-fn a_link_to_an_address_makes_one_account() {
+fn a_registration_link_creates_only_one_account() {
     let mut world = World::new();
     let by_mail =
         |name: &str, email: &str| add(NewUser { email: Some(email.to_owned()), by_mail: true, ..registers(name) });
@@ -65,7 +65,7 @@ fn a_link_to_an_address_makes_one_account() {
     assert_eq!(world.refused(by_mail("eve", "ada@LAB.example")), Code::Conflict);
     assert_eq!(world.refused(by_mail("ada", "bob@lab.example")), Code::Conflict, "the name is taken");
     assert_eq!(world.scene().users_called("ADA@lab.example").unwrap()[0].0, ada);
-    // Nothing is left of what was refused, and the address is free again when the account ends.
+    // Rejected attempts leave nothing behind, and deleting the account releases the address.
     assert_eq!(world.view.scan_keys::<UsersByEmail>(&[], None).count(), 1);
     world.accept(create_user("root", true));
     world.accept(account(AccountCommand::DeleteUser { user: ada }));
@@ -82,7 +82,7 @@ fn a_forgotten_password_is_reset_once_and_all_sessions_end() {
     };
     world.accept(reset("ada", "new"));
     assert_eq!(world.view.scan_keys::<Sessions>(&[], None).count(), 0);
-    assert_eq!(world.view.scan_keys::<Revoked>(&[], None).count(), 1, "nodes are told, too");
+    assert_eq!(world.view.scan_keys::<Revoked>(&[], None).count(), 1, "the token is revoked on nodes too");
     assert_eq!(world.refused(reset("ada", "once more")), Code::WrongLogin);
     world.accept(login(&ada, "new", 2, far()));
     world.accept(create_user("root", true));
@@ -103,7 +103,7 @@ fn an_invitation_is_accepted_once_by_a_new_person_or_by_a_user() {
     world.accept(accept(1, &bob));
     assert_eq!(role(&world, &bob), Some(TeamRole::Administrator));
     assert_eq!(world.refused(accept(1, &bob)), Code::NotFound);
-    // It takes no rights away.
+    // An invitation never demotes a member.
     world.accept(invite(2, Some(&team), TeamRole::Member, Some(&ada)));
     world.accept(accept(2, &bob));
     assert_eq!(role(&world, &bob), Some(TeamRole::Administrator));
@@ -118,7 +118,7 @@ fn an_invitation_is_accepted_once_by_a_new_person_or_by_a_user() {
 }
 
 #[test]
-fn an_invitation_ends_with_its_time_with_its_team_and_with_the_rights_of_who_made_it() {
+fn an_invitation_is_invalid_after_expiry_or_when_the_inviter_loses_permission() {
     let mut world = World::new();
     let [ada, bob, eve] = ["ada", "bob", "eve"].map(|name| user(&mut world, name));
     let team = team(&mut world, &ada);
@@ -145,7 +145,7 @@ fn an_invitation_ends_with_its_time_with_its_team_and_with_the_rights_of_who_mad
     world.accept(account(AccountCommand::Tidy));
     assert_eq!(world.view.scan_keys::<Invitations>(&[], None).count(), 0);
 
-    // One without a team makes an account, and is nothing for who has one.
+    // An invitation without a team only creates an account.
     world.accept(invite(3, None, TeamRole::Member, None));
     assert_eq!(world.refused(accept(3, &eve)), Code::Conflict);
     world.accept(add(NewUser { invitation: Some(pass(3)), ..registers("new") }));
@@ -165,7 +165,7 @@ fn an_invitation_ends_with_its_time_with_its_team_and_with_the_rights_of_who_mad
 }
 
 #[test]
-fn people_are_found_by_a_part_of_their_name_by_who_may_invite() {
+fn inviters_can_search_users_by_part_of_a_name() {
     let mut world = World::new();
     let ada = user(&mut world, "ada");
     for name in ["Adele", "bernadette", "carl"] {
@@ -181,7 +181,7 @@ fn people_are_found_by_a_part_of_their_name_by_who_may_invite() {
         let found = world.scene().find_people(text).unwrap();
         found.into_iter().map(|user| user.name).collect::<Vec<_>>()
     };
-    assert_eq!(found(&world, "AD"), ["ada", "Adele", "bernadette", "carl"], "beginnings first, no programs");
+    assert_eq!(found(&world, "AD"), ["ada", "Adele", "bernadette", "carl"], "prefix matches first, no service accounts");
     assert_eq!(found(&world, "dr. a"), ["carl"]);
     assert!(found(&world, "zz").is_empty());
     for text in ["a", " a ", "", &"a".repeat(65)] {
@@ -198,12 +198,12 @@ fn people_are_found_by_a_part_of_their_name_by_who_may_invite() {
 }
 
 #[test]
-fn people_of_identity_providers_have_teams_cases_and_spaces_and_keep_what_they_sent_before() {
+fn provider_users_have_teams_cases_and_spaces_and_keep_earlier_uploads() {
     let mut world = World::new();
     let nodes = world.nodes(1);
     let ada = user(&mut world, "ada");
     let (bob, eve) = (from_provider("bob", Some("lab")), from_provider("eve", None));
-    // Sent by version 0.6: the owner is known by space and subject.
+    // Uploaded under version 0.6, which identified the owner by space and subject.
     let mut sent = create(5, 1, &nodes[0]);
     if let Command::CreateMaterial { owner, .. } = &mut sent {
         owner.clone_from(&bob.owner);
@@ -228,13 +228,13 @@ fn people_of_identity_providers_have_teams_cases_and_spaces_and_keep_what_they_s
     let write = |person: &Principal, space: &str| person.rights_in(&world.view, space).unwrap().write;
     assert!(write(&persons[0], "lab") && write(&persons[0], PUBLIC) && !write(&persons[0], "other"));
     assert!(!write(&persons[1], "lab"), "without a claim no space");
-    // What is done later for the owner is done with their account.
+    // Background work for the owner uses their account.
     assert_eq!(Principal::of_owner(&world.view, bob.owner.as_ref()).unwrap(), persons[0]);
     assert_eq!(world.view.get_record::<UsersByOwner>(&owner_text(&bob.owner.clone().unwrap())).unwrap(), Some(bob_id));
 }
 
 #[test]
-fn an_account_of_an_identity_provider_gets_a_free_name_and_is_brought_up_to_date() {
+fn a_provider_account_gets_an_unused_name_and_is_kept_up_to_date() {
     let mut world = World::new();
     let ada = user(&mut world, "Ada");
     let person = from_provider("ada", None);
@@ -248,7 +248,7 @@ fn an_account_of_an_identity_provider_gets_a_free_name_and_is_brought_up_to_date
     let record = of_user(&world, &id);
     assert_eq!((record.email.as_deref(), record.name.as_str()), (Some("ada@lab.example"), "ada-2"));
     assert_eq!(record.last_login_at, Some(world.at()));
-    // There is no password to set, and nobody who logs in where the provider is away administers the cluster alone.
+    // It has no password, and cannot be the only administrator because the provider may be unavailable.
     let password = Some(password("x"));
     let set =
         AccountCommand::UpdateUser { user: id.clone(), name: None, password, administrator: None, disabled: None };
@@ -256,7 +256,7 @@ fn an_account_of_an_identity_provider_gets_a_free_name_and_is_brought_up_to_date
     let Outcome::User { user: root } = world.accept(create_user("root", true)) else { panic!() };
     world.accept(change(&id, Some(true), None));
     assert_eq!(world.refused(change(&root, Some(false), None)), Code::Conflict);
-    // The same subject and space at another provider are somebody else.
+    // The same subject and space at another provider is a different user.
     let (one, other) = (from_provider("bob", Some("lab")), from_provider("mallory", Some("lab")));
     let other = ProviderUser { owner: one.owner.clone(), ..other };
     let bob = meet(&mut world, &one);
@@ -265,7 +265,7 @@ fn an_account_of_an_identity_provider_gets_a_free_name_and_is_brought_up_to_date
 }
 
 #[test]
-fn a_member_takes_back_and_renames_what_they_sent_into_a_case_and_nothing_else() {
+fn a_member_can_delete_and_rename_only_their_own_uploads_in_a_case() {
     let mut world = World::new();
     let nodes = world.nodes(1);
     let [ada, bob, eve] = ["ada", "bob", "eve"].map(|name| user(&mut world, name));
@@ -287,7 +287,7 @@ fn a_member_takes_back_and_renames_what_they_sent_into_a_case_and_nothing_else()
     assert_eq!(rights(&world, &ada), (true, true, true));
     assert_eq!(rights(&world, &bob), (true, true, true));
     assert_eq!(rights(&world, &eve), (true, false, false));
-    // It stays the team's when they leave.
+    // The material stays with the team when the uploader leaves.
     world.accept(leave(&team, &bob));
     assert_eq!(rights(&world, &bob), (false, false, false));
 }
@@ -322,11 +322,11 @@ fn unused_accounts_are_reported_once_and_removed_a_week_later_unless_they_are_us
     world.accept(people(PeopleCommand::Active { user: ada }));
     assert_eq!(unused(&world), (vec![], vec![]));
     world.now_ms += 90 * DAY_MS;
-    assert_eq!(unused(&world).0, ["ada", "bob"], "a new time without activity is a new report");
+    assert_eq!(unused(&world).0, ["ada", "bob"], "a new period of inactivity is reported again");
 }
 
 #[test]
-fn who_is_removed_with_their_files_is_shut_out_until_the_last_one_is_gone() {
+fn a_user_being_removed_stays_disabled_until_deleted() {
     let mut world = World::new();
     let [ada, bob] = ["ada", "bob"].map(|name| user(&mut world, name));
     let Outcome::User { user: root } = world.accept(create_user("root", true)) else { panic!() };
@@ -347,7 +347,7 @@ fn who_is_removed_with_their_files_is_shut_out_until_the_last_one_is_gone() {
 }
 
 #[test]
-fn the_log_has_no_token_and_older_versions_none_of_these_commands() {
+fn lifecycle_commands_round_trip_and_need_the_recovery_protocol() {
     let command = invite(7, None, TeamRole::Member, None);
     assert_eq!(command.protocol(), protocol::RECOVERY);
     let text = serde_json::to_string(&command).unwrap();
@@ -361,7 +361,7 @@ fn the_log_has_no_token_and_older_versions_none_of_these_commands() {
         let text = serde_json::to_string(&command).unwrap();
         assert_eq!(serde_json::from_str::<Command>(&text).unwrap(), command, "{text}");
     }
-    // A login is written by the state that it finds, whatever the program's version.
+    // The cluster's protocol version, not the program's, decides whether a login time is recorded.
     let mut world = World::new();
     let ada = user(&mut world, "ada");
     let mut meta = world.view.get_record::<Meta>(&()).unwrap().unwrap();
