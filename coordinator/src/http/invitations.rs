@@ -124,8 +124,9 @@ async fn create(
         Some(address) => {
             let team = invitation.team_name.as_ref().map(|name| format!("the team '{name}' in ")).unwrap_or_default();
             let text = format!(
-                "You are invited to {team}{}. Open this link:\n\n{url}\n\nor run the first command to create an account, or the second if you have \
-                 one:\n\n    microtome register NAME --with {token}\n    microtome teams accept {token}\n",
+                "You are invited to {team}{}. Open this link:\n\n{url}\n\nor run the first command to create an \
+                 account, or the second if you have one:\n\n    microtome register NAME --with {token}\n    \
+                 microtome teams accept {token}\n",
                 app.config.cluster_name,
                 token = drawn.text.0,
             );
