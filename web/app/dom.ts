@@ -25,18 +25,18 @@ export function setText(element: Element, text: string): void {
   if (element.textContent !== text) element.textContent = text;
 }
 
-const shownData = new WeakMap<Element, string>();
+const renderedData = new WeakMap<Element, string>();
 
 /** Rebuilds the children only if `data` has changed, which preserves focus and selections. */
-export function refill(element: Element, data: unknown, build: () => Child[]): void {
+export function renderIfChanged(element: Element, data: unknown, build: () => Child[]): void {
   const key = JSON.stringify(data);
-  if (shownData.get(element) === key) return;
-  shownData.set(element, key);
+  if (renderedData.get(element) === key) return;
+  renderedData.set(element, key);
   element.replaceChildren(...build().filter((child): child is Node | string => child !== false && child != null));
 }
 
-export function setShown(element: HTMLElement, shown: boolean): void {
-  if (element.hidden === shown) element.hidden = !shown;
+export function setVisible(element: HTMLElement, visible: boolean): void {
+  if (element.hidden === visible) element.hidden = !visible;
 }
 
 /** A list whose rows keep their elements while the data behind them changes. */
@@ -51,14 +51,14 @@ export class KeyedList<T, R extends { element: HTMLElement; update(item: T): voi
 
   show(items: readonly T[]): void {
     const rows = new Map<string, R>();
-    let place: Element | null = this.parent.firstElementChild;
+    let cursor: Element | null = this.parent.firstElementChild;
     for (const item of items) {
       const key = this.key(item);
       const row = this.rows.get(key) ?? this.create(item);
       row.update(item);
       rows.set(key, row);
-      if (row.element === place) place = place.nextElementSibling;
-      else this.parent.insertBefore(row.element, place);
+      if (row.element === cursor) cursor = cursor.nextElementSibling;
+      else this.parent.insertBefore(row.element, cursor);
     }
     for (const [key, row] of this.rows) {
       if (!rows.has(key)) row.element.remove();

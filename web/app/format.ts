@@ -58,7 +58,7 @@ export function age(then: string, now: number): string {
 }
 
 /** A material's expiry: expires in 3 min, expires when unread for 2 h. Empty if it never expires. */
-export function ending(material: { expires_at?: string; idle_s?: number }, now: number): string {
+export function expiry(material: { expires_at?: string; idle_s?: number }, now: number): string {
   const parts: string[] = [];
   if (material.expires_at) parts.push(`in ${duration((Date.parse(material.expires_at) - now) / 1000)}`);
   if (material.idle_s) parts.push(`when unread for ${duration(material.idle_s)}`);

@@ -40,22 +40,22 @@ export function createFrame(parts: FrameParts): Frame {
     list: button("list", "List of slides (L)", () => toggle("list")),
     side: button("panel", "Details, analysis and nodes (I)", () => toggle("side")),
   };
-  const folded = { list: false, side: false };
+  const collapsed = { list: false, side: false };
   const show = (): void => {
     for (const side of ["list", "side"] as const) {
-      element.classList.toggle(`no-${side}`, folded[side]);
-      buttons[side].setAttribute("aria-pressed", String(!folded[side]));
+      element.classList.toggle(`no-${side}`, collapsed[side]);
+      buttons[side].setAttribute("aria-pressed", String(!collapsed[side]));
     }
   };
   const toggle = (side: Side): void => {
-    folded[side] = !folded[side];
+    collapsed[side] = !collapsed[side];
     show();
   };
 
   const narrow = window.matchMedia(NARROW);
   const fit = (): void => {
-    folded.list = narrow.matches;
-    folded.side = narrow.matches;
+    collapsed.list = narrow.matches;
+    collapsed.side = narrow.matches;
     show();
   };
   narrow.addEventListener("change", fit);

@@ -12,19 +12,19 @@ import "./style/card.css";
 import "./style/details.css";
 import "./style/form.css";
 import "./style/account.css";
-import { type Place, followAddress, placeInAddress } from "./address.ts";
+import { type Route, startRouter, parseRoute } from "./router.ts";
 import { Api } from "./api/api.ts";
-import { keepLoggedIn, takeLinkFromAddress } from "./api/login.ts";
-import { Tickets } from "./api/tickets.ts";
-import { takeTokenFromAddress } from "./api/token.ts";
+import { keepLoggedIn, takeLinkFromUrl } from "./api/login.ts";
+import { MaterialTokens } from "./api/material_tokens.ts";
+import { takeTokenFromUrl } from "./api/token.ts";
 import { Boards } from "./boards/boards.ts";
 import { type Preset, SubmitDialog } from "./forms/submit_dialog.ts";
 import { createFrame } from "./frame.ts";
 import { Batches } from "./live/batches.ts";
 import { Downloads } from "./live/downloads.ts";
 import { startFeeds } from "./live/feeds.ts";
-import { Leaflets } from "./live/leaflets.ts";
-import { Names } from "./live/names.ts";
+import { PackageAssets } from "./live/package_assets.ts";
+import { MaterialNames } from "./live/material_names.ts";
 import { OpenMaterial } from "./live/open_material.ts";
 import { Pipelines } from "./live/pipelines.ts";
 import { Runs } from "./live/runs.ts";
@@ -44,55 +44,55 @@ import { Thumbnails } from "./panels/thumbnails.ts";
 import { createUploadsPanel } from "./panels/uploads_panel.ts";
 import { NodeHealth } from "./pixels/replicas.ts";
 import { createShortcuts } from "./shortcuts.ts";
-import { createChooser, takeDroppedFiles } from "./upload/drop.ts";
+import { createChooser, createDropZone } from "./upload/drop.ts";
 import { Uploads } from "./upload/uploads.ts";
 import { listenForShortcuts } from "./viewer/keyboard.ts";
-import { Stage } from "./viewer/stage.ts";
-import { connectViewer } from "./viewing.ts";
+import { ViewerLayout } from "./viewer/viewer_layout.ts";
+import { connectViewer } from "./viewer_controller.ts";
 
-takeTokenFromAddress();
-const link = takeLinkFromAddress();
+takeTokenFromUrl();
+const link = takeLinkFromUrl();
 await keepLoggedIn();
 const store = new Store({ ...EMPTY });
 const api = new Api(location.origin);
 const health = new NodeHealth();
 const notices = new Notices();
-const tickets = new Tickets(api);
-const thumbnails = new Thumbnails(health, tickets);
-const open = new OpenMaterial(api, store, health, tickets);
+const tokens = new MaterialTokens(api);
+const thumbnails = new Thumbnails(health, tokens);
+const open = new OpenMaterial(api, store, health, tokens);
 const runs = new Runs(api, store);
 const batches = new Batches(api, store);
 const pipelines = new Pipelines(api, store);
-const names = new Names(api, store);
-const downloads = new Downloads(api, tickets, health);
-const leaflets = new Leaflets(api);
+const names = new MaterialNames(api, store);
+const downloads = new Downloads(api, tokens, health);
+const packageAssets = new PackageAssets(api);
 
-const show = (place: Place): void => {
-  store.patch({ place });
-  if (place.material === store.state.openId) return; // Only the position changed.
-  if (place.material === undefined) open.close();
-  else open.open(place.material);
+const show = (route: Route): void => {
+  store.patch({ route });
+  if (route.material === store.state.openId) return; // Only the position changed.
+  if (route.material === undefined) open.close();
+  else open.open(route.material);
 };
-const { go } = followAddress(show);
+const { navigate } = startRouter(show);
 
 const copyLink = async (): Promise<void> => {
   try {
     await navigator.clipboard.writeText(location.href);
-    notices.tell("Link copied.");
+    notices.show("Link copied.");
   } catch {
-    notices.tell("Could not copy the link. Copy it from the address bar instead.");
+    notices.show("Could not copy the link. Copy it from the address bar instead.");
   }
 };
 
 const uploads = new Uploads(api, store, {
   // A finished upload does not navigate away from another slide or a board.
   show: (material, arrived) => {
-    const { openId, place } = store.state;
-    if (!arrived || (openId === undefined && place.board === undefined)) go(`/view/${material}`);
+    const { openId, route } = store.state;
+    if (!arrived || (openId === undefined && route.board === undefined)) navigate(`/view/${material}`);
   },
-  tell: (text) => notices.tell(text),
+  notify: (text) => notices.show(text),
 });
-const isInstalling = (): boolean => store.state.place.board === "pipelines";
+const isInstalling = (): boolean => store.state.route.board === "pipelines";
 const send = (files: File[]): void => (isInstalling() ? pipelines.install(files) : uploads.add(files));
 const chooser = createChooser((files) => uploads.add(files));
 const choose = (): void => chooser.click();
@@ -104,9 +104,9 @@ const dialog = new SubmitDialog({
   batches,
   pipelines,
   // Stay on the slide, where the results will appear.
-  begun: (text, address) => {
-    if (store.state.place.board !== undefined) go(address);
-    else notices.tell(text, "plain", address, { label: "View", run: () => go(address) });
+  onSubmitted: (text, address) => {
+    if (store.state.route.board !== undefined) navigate(address);
+    else notices.show(text, "plain", address, { label: "View", run: () => navigate(address) });
   },
 });
 /** The input defaults to the open slide. */
@@ -123,13 +123,13 @@ const boards = new Boards({
   pipelines,
   names,
   downloads,
-  leaflets,
+  packageAssets,
   notices,
-  go,
+  navigate,
   submit,
   showOnSlide: (run) => {
     overlays.showOnceOpen(run);
-    go(`/view/${run.inputs[0]}`);
+    navigate(`/view/${run.inputs[0]}`);
   },
 });
 const list = new MaterialList(store, thumbnails, createUploadsPanel(store, uploads, choose));
@@ -140,8 +140,8 @@ const frame = createFrame({
   boards: boards.element,
   help: () => help.showModal(),
 });
-const stage = new Stage(frame.stage, () => void copyLink());
-const overlays = new Overlays({ store, viewer: stage.viewer, downloads, notices });
+const layout = new ViewerLayout(frame.stage, () => void copyLink());
+const overlays = new Overlays({ store, viewer: layout.viewer, downloads, notices });
 frame.stage.append(overlays.element, createGallery(store, thumbnails, notices, choose), createProblemCard(store, open));
 frame.side.append(
   createSlidePanel(store, open),
@@ -149,17 +149,17 @@ frame.side.append(
   createNodesPanel(store, health),
 );
 // Move the notices to the visible area.
-store.watch(["place"], ({ place }) =>
-  (place.board === undefined ? frame.stage : boards.element).append(notices.element),
+store.watch(["route"], ({ route }) =>
+  (route.board === undefined ? frame.stage : boards.element).append(notices.element),
 );
 
-connectViewer({ store, api, health, open, stage, notices });
+connectViewer({ store, api, health, open, layout, notices });
 const shortcuts = createShortcuts({
   store,
-  stage,
+  layout,
   list,
   overlays,
-  go,
+  navigate,
   submit: () => submit(),
   searchBoard: () => boards.focusSearch(),
   choose,
@@ -168,15 +168,15 @@ const shortcuts = createShortcuts({
   help: () => help.showModal(),
 });
 const help = createHelp(shortcuts);
-const aim = (): string => (isInstalling() ? "Drop to install" : "Drop to upload");
+const dropLabel = (): string => (isInstalling() ? "Drop to install" : "Drop to upload");
 document.body.append(
   help,
   dialog.element,
   chooser,
-  takeDroppedFiles(send, (text) => notices.tell(text, "warn"), aim),
+  createDropZone(send, (text) => notices.show(text, "warn"), dropLabel),
 );
 listenForShortcuts(shortcuts);
 
 startFeeds(api, store, runs, batches);
-show(placeInAddress(location.pathname) ?? {});
+show(parseRoute(location.pathname) ?? {});
 followLinks(link);

@@ -1,16 +1,16 @@
 // Keyboard shortcut definitions.
 
-import { BOARDS } from "./address.ts";
+import { BOARDS } from "./router.ts";
 import type { State, Store } from "./live/store.ts";
-import { runsOnOpen } from "./live/runs.ts";
+import { runsOnOpenMaterial } from "./live/runs.ts";
 import type { MaterialList } from "./panels/material_list.ts";
 import type { Overlays } from "./panels/overlays.ts";
 import { type Shortcut, onKey } from "./viewer/keyboard.ts";
 import { stepZoom } from "./viewer/magnifier.ts";
-import type { Stage } from "./viewer/stage.ts";
+import type { ViewerLayout } from "./viewer/viewer_layout.ts";
 import { ZOOM_STEP } from "./viewer/toolbar.ts";
 
-const PAN_SHARE = 0.2;
+const PAN_FRACTION = 0.2;
 
 const PANS: Record<string, [number, number]> = {
   ArrowLeft: [-1, 0],
@@ -19,12 +19,12 @@ const PANS: Record<string, [number, number]> = {
   ArrowDown: [0, 1],
 };
 
-export interface ShortcutParts {
+export interface ShortcutDeps {
   store: Store<State>;
-  stage: Stage;
+  layout: ViewerLayout;
   list: MaterialList;
   overlays: Overlays;
-  go: (path: string) => void;
+  navigate: (path: string) => void;
   /** Opens the submit dialog for the open slide. */
   submit: () => void;
   /** Focuses the current board's search. Returns false if no board is open. */
@@ -35,17 +35,17 @@ export interface ShortcutParts {
   help: () => void;
 }
 
-export function createShortcuts(parts: ShortcutParts): Shortcut[] {
-  const { viewer } = parts.stage;
+export function createShortcuts(deps: ShortcutDeps): Shortcut[] {
+  const { viewer } = deps.layout;
   const neighbour = (step: 1 | -1): void => {
-    const id = parts.list.neighbour(step);
-    if (id !== undefined) parts.go(`/view/${id}`);
+    const id = deps.list.neighbour(step);
+    if (id !== undefined) deps.navigate(`/view/${id}`);
   };
   const nextBoard = (step: 1 | -1): void => {
-    const places = ["/", ...BOARDS.map((board) => `/${board}`)];
-    const { board } = parts.store.state.place;
+    const paths = ["/", ...BOARDS.map((board) => `/${board}`)];
+    const { board } = deps.store.state.route;
     const at = board === undefined ? 0 : BOARDS.indexOf(board) + 1;
-    parts.go(places.at((at + step) % places.length) ?? "/");
+    deps.navigate(paths.at((at + step) % paths.length) ?? "/");
   };
   return [
     {
@@ -54,7 +54,7 @@ export function createShortcuts(parts: ShortcutParts): Shortcut[] {
       matches: (event) => event.key in PANS && viewer.slide !== undefined,
       run: (event) => {
         const [across, down] = PANS[event.key] ?? [0, 0];
-        viewer.panBy(across * PAN_SHARE, down * PAN_SHARE);
+        viewer.panBy(across * PAN_FRACTION, down * PAN_FRACTION);
       },
     },
     onKey("+", "Zoom in", ["+", "="], () => viewer.zoomBy(ZOOM_STEP)),
@@ -71,18 +71,18 @@ export function createShortcuts(parts: ShortcutParts): Shortcut[] {
     },
     onKey("R", "Rotate right", ["r"], () => viewer.rotateBy(90)),
     onKey("Shift R", "Rotate left", ["R"], () => viewer.rotateBy(-90)),
-    onKey("A", "Start an analysis", ["a", "A"], parts.submit),
-    onKey("M", "Show or hide analysis results", ["m", "M"], () => viewer.slide && parts.overlays.toggle(runsOnOpen(parts.store.state))),
-    onKey("C", "Copy a link to this view", ["c", "C"], parts.copyLink),
-    onKey("F", "Full screen", ["f", "F"], () => viewer.slide && parts.stage.toggleFullscreen()),
+    onKey("A", "Start an analysis", ["a", "A"], deps.submit),
+    onKey("M", "Show or hide analysis results", ["m", "M"], () => viewer.slide && deps.overlays.toggle(runsOnOpenMaterial(deps.store.state))),
+    onKey("C", "Copy a link to this view", ["c", "C"], deps.copyLink),
+    onKey("F", "Full screen", ["f", "F"], () => viewer.slide && deps.layout.toggleFullscreen()),
     onKey("[", "Previous slide in the list", ["["], () => neighbour(-1)),
     onKey("]", "Next slide in the list", ["]"], () => neighbour(1)),
-    onKey("U", "Upload files", ["u", "U"], parts.choose),
-    onKey("/", "Search", ["/"], () => parts.searchBoard() || parts.list.focusSearch()),
+    onKey("U", "Upload files", ["u", "U"], deps.choose),
+    onKey("/", "Search", ["/"], () => deps.searchBoard() || deps.list.focusSearch()),
     onKey("B", "Next section", ["b"], () => nextBoard(1)),
     onKey("Shift B", "Previous section", ["B"], () => nextBoard(-1)),
-    onKey("L", "List of slides", ["l", "L"], () => parts.toggle("list")),
-    onKey("I", "Details, analysis and nodes", ["i", "I"], () => parts.toggle("side")),
-    onKey("?", "This help", ["?"], parts.help),
+    onKey("L", "List of slides", ["l", "L"], () => deps.toggle("list")),
+    onKey("I", "Details, analysis and nodes", ["i", "I"], () => deps.toggle("side")),
+    onKey("?", "This help", ["?"], deps.help),
   ];
 }

@@ -4,31 +4,31 @@ import { Problem, asProblem, problemFrom } from "./problem.ts";
 import { authorization } from "./token.ts";
 
 /** Timeout per request and coordinator. */
-const ANSWER_WITHIN_MS = 8_000;
+const RESPONSE_TIMEOUT_MS = 8_000;
 /** Number of responses cached so that unchanged ones keep their object identity. */
-const REMEMBERED_MAX = 64;
+const CACHED_MAX = 64;
 
 /** How a call failed: with no response, or with an error response. */
 type Failure = "silent" | "refused";
 
-interface More {
+interface CallOptions {
   body?: unknown;
   /** Idempotency key, shared by all retries of a write. */
   key?: string;
   signal?: AbortSignal;
 }
 
-const asText = (answer: Response): Promise<string> => answer.text();
+const asText = (response: Response): Promise<string> => response.text();
 
 export class Api {
   /** Called after failing over from an unresponsive coordinator. */
-  onMoved: (from: string, to: string) => void = () => {};
+  onFailover: (from: string, to: string) => void = () => {};
   private servers: string[];
   /** Logical clock that orders responses relative to calls. */
-  private turn = 0;
+  private sequence = 0;
   /** Sequence number of each server's last response, including error responses. */
-  private readonly heard = new Map<string, number>();
-  private readonly remembered = new Map<string, { text: string; value: unknown }>();
+  private readonly lastResponse = new Map<string, number>();
+  private readonly cache = new Map<string, { text: string; value: unknown }>();
 
   constructor(first: string, private readonly send: typeof fetch = (...request) => fetch(...request)) {
     this.servers = [first];
@@ -40,23 +40,23 @@ export class Api {
   }
 
   /** Replaces the list of coordinators, keeping the current one first. */
-  learn(urls: string[]): void {
+  setCoordinators(urls: string[]): void {
     const others = urls.map((url) => url.replace(/\/+$/, "")).filter((url) => url !== this.server);
     this.servers = [this.server, ...new Set(others)];
-    for (const url of this.heard.keys()) if (!this.servers.includes(url)) this.heard.delete(url);
+    for (const url of this.lastResponse.keys()) if (!this.servers.includes(url)) this.lastResponse.delete(url);
   }
 
   /** Returns the same object as the previous call if the response is unchanged. */
   async get<T>(path: string): Promise<T> {
     const text = await this.call("GET", path, asText);
-    const known = this.remembered.get(path);
-    if (known?.text === text) return known.value as T;
+    const cached = this.cache.get(path);
+    if (cached?.text === text) return cached.value as T;
     const value = JSON.parse(text) as T;
-    this.remembered.delete(path);
-    this.remembered.set(path, { text, value });
-    if (this.remembered.size > REMEMBERED_MAX) {
-      for (const oldest of this.remembered.keys()) {
-        this.remembered.delete(oldest);
+    this.cache.delete(path);
+    this.cache.set(path, { text, value });
+    if (this.cache.size > CACHED_MAX) {
+      for (const oldest of this.cache.keys()) {
+        this.cache.delete(oldest);
         break;
       }
     }
@@ -82,51 +82,51 @@ export class Api {
     return this.call("GET", path, async ({ body }) => body ?? new Blob().stream(), { signal });
   }
 
-  private async call<T>(method: string, path: string, take: (answer: Response) => Promise<T>, more: More = {}): Promise<T> {
-    const { body, key, signal } = more;
+  private async call<T>(method: string, path: string, readBody: (response: Response) => Promise<T>, options: CallOptions = {}): Promise<T> {
+    const { body, key, signal } = options;
     const headers: Record<string, string> = { Accept: "application/json, */*;q=0.5", ...authorization() };
     if (body !== undefined) headers["Content-Type"] = "application/json";
     if (key !== undefined) headers["Idempotency-Key"] = key;
-    let last = new Problem(0, "unreachable", "No server available", "no coordinator is known", "Reload the page.");
-    const began = this.turn;
+    let lastProblem = new Problem(0, "unreachable", "No server available", "no coordinator is known", "Reload the page.");
+    const startSequence = this.sequence;
     const failed = new Map<string, Failure>();
     for (const server of [...this.servers]) {
       signal?.throwIfAborted();
       failed.set(server, "silent");
-      const late = new AbortController();
-      const timer = setTimeout(() => late.abort(new DOMException("", "TimeoutError")), ANSWER_WITHIN_MS);
+      const timeout = new AbortController();
+      const timer = setTimeout(() => timeout.abort(new DOMException("", "TimeoutError")), RESPONSE_TIMEOUT_MS);
       try {
         const response = await this.send(server + path, {
           method,
           headers,
           body: body === undefined ? null : JSON.stringify(body),
-          signal: signal ? AbortSignal.any([signal, late.signal]) : late.signal,
+          signal: signal ? AbortSignal.any([signal, timeout.signal]) : timeout.signal,
         });
         failed.set(server, "refused");
-        this.heard.set(server, (this.turn += 1));
+        this.lastResponse.set(server, (this.sequence += 1));
         if (!response.ok) throw await problemFrom(response);
-        const taken = await take(response);
-        this.prefer(server, failed, began);
-        return taken;
+        const result = await readBody(response);
+        this.prefer(server, failed, startSequence);
+        return result;
       } catch (thrown) {
-        last = asProblem(thrown, server);
-        if (!last.retryable) throw last;
+        lastProblem = asProblem(thrown, server);
+        if (!lastProblem.retryable) throw lastProblem;
       } finally {
         clearTimeout(timer);
       }
     }
-    throw last;
+    throw lastProblem;
   }
 
   /** Makes `server` the preferred coordinator if the current one failed the same call. */
-  private prefer(server: string, failed: ReadonlyMap<string, Failure>, began: number): void {
+  private prefer(server: string, failed: ReadonlyMap<string, Failure>, startSequence: number): void {
     const before = this.server;
     const failure = failed.get(before);
     if (server === before || failure === undefined) return;
     // It has responded to another call since, so it is still up.
-    if (failure === "silent" && (this.heard.get(before) ?? 0) > began) return;
+    if (failure === "silent" && (this.lastResponse.get(before) ?? 0) > startSequence) return;
     this.servers = [server, ...this.servers.filter((other) => other !== server)];
-    if (failure === "silent") this.onMoved(before, server);
+    if (failure === "silent") this.onFailover(before, server);
   }
 }
 

@@ -12,15 +12,15 @@ export class EventParser {
   private data: string[] = [];
 
   /** Returns the events that this chunk completes. */
-  feed(piece: string): ServerEvent[] {
-    const text = this.rest + piece;
+  feed(chunk: string): ServerEvent[] {
+    const text = this.rest + chunk;
     // A "\r\n" may be split across two chunks.
     const lines = text.split(/\r\n|\n|\r(?!$)/);
     this.rest = lines.pop() ?? "";
-    return lines.flatMap((line) => this.take(line) ?? []);
+    return lines.flatMap((line) => this.parseLine(line) ?? []);
   }
 
-  private take(line: string): ServerEvent | undefined {
+  private parseLine(line: string): ServerEvent | undefined {
     if (line === "") {
       const { kind, data } = this;
       this.kind = "";

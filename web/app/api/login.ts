@@ -1,22 +1,22 @@
 // Password login. The session's access token is the page's token, and is refreshed while the page is open.
 
 import { problemFrom } from "./problem.ts";
-import { LOGIN_KEY as KEY, authorization, forgetToken, keepToken } from "./token.ts";
+import { LOGIN_KEY as KEY, authorization, clearToken, saveToken } from "./token.ts";
 
-const ANSWER_WITHIN_MS = 8_000;
+const RESPONSE_TIMEOUT_MS = 8_000;
 /** An access token is refreshed this long before it expires. */
 const MARGIN_MS = 120_000;
 /** Delay before retrying a failed refresh. */
-const AGAIN_AFTER_MS = 5_000;
+const RETRY_DELAY_MS = 5_000;
 
 /** Session data, stored per tab. */
-interface Kept {
+interface StoredSession {
   name: string;
   refresh: string;
   endsAtMs: number;
 }
 
-interface Answer {
+interface LoginResponse {
   access_token: string;
   expires_in_s: number;
   refresh_token: string;
@@ -24,9 +24,9 @@ interface Answer {
 }
 
 /** Broadcast after a refresh, because duplicated tabs share a session. */
-interface News {
+interface RefreshMessage {
   old: string;
-  answer: Answer;
+  answer: LoginResponse;
 }
 
 const LINK_KINDS = ["register", "invitation", "reset"] as const;
@@ -53,7 +53,7 @@ export interface NewAccount {
   token?: string;
 }
 
-export function linkIn(hash: string): Link | undefined {
+export function parseLink(hash: string): Link | undefined {
   const values = new URLSearchParams(hash.replace(/^#/, ""));
   for (const kind of LINK_KINDS) {
     const token = values.get(kind)?.trim();
@@ -63,125 +63,125 @@ export function linkIn(hash: string): Link | undefined {
 }
 
 /** Parses a link and removes its token from the URL, to keep it out of the history and of copied URLs. */
-export function takeLinkFromAddress(): Link | undefined {
-  const link = linkIn(location.hash);
+export function takeLinkFromUrl(): Link | undefined {
+  const link = parseLink(location.hash);
   if (link) history.replaceState(history.state, "", location.pathname + location.search);
   return link;
 }
 
 /** Throws a `Problem` if the server rejects the login. */
 export async function logIn(name: string, password: string): Promise<void> {
-  keep(await ask("/v1/login", { name, password }));
+  saveSession(await request("/v1/login", { name, password }));
 }
 
 export function getRegistration(): Promise<Registration> {
-  return ask("/v1/register");
+  return request("/v1/register");
 }
 
 /**
  * Returns the new account's e-mail address. Without a token, the server does not reveal whether it created an account.
  */
 export async function register(account: NewAccount): Promise<string | undefined> {
-  return (await ask<{ email?: string } | undefined>("/v1/register", account))?.email;
+  return (await request<{ email?: string } | undefined>("/v1/register", account))?.email;
 }
 
 export function registerByMail(email: string): Promise<void> {
-  return ask("/v1/register/mail", { email });
+  return request("/v1/register/mail", { email });
 }
 
 /** Requests a password reset link for the user with this name or e-mail address. */
 export function forgotPassword(user: string): Promise<void> {
-  return ask("/v1/login/forgotten", { user });
+  return request("/v1/login/forgotten", { user });
 }
 
 export function resetPassword(token: string, password: string): Promise<void> {
-  return ask("/v1/login/reset", { token, password });
+  return request("/v1/login/reset", { token, password });
 }
 
 /** Joins the team that the invitation names, and returns the team's name. */
 export async function acceptInvitation(token: string): Promise<string> {
-  return (await ask<{ name: string }>("/v1/invitations/accept", { token }, authorization())).name;
+  return (await request<{ name: string }>("/v1/invitations/accept", { token }, authorization())).name;
 }
 
 /** Names of the teams of the user who is logged in. */
 export async function ownTeams(): Promise<string[]> {
-  const { teams } = await ask<{ teams?: { name: string }[] }>("/v1/me", undefined, authorization());
+  const { teams } = await request<{ teams?: { name: string }[] }>("/v1/me", undefined, authorization());
   return (teams ?? []).map((team) => team.name);
 }
 
 /** Returns the user's name, or undefined if the token is not from a password login. */
 export function loggedInAs(): string | undefined {
-  return kept()?.name;
+  return loadSession()?.name;
 }
 
 /** Ends the session locally and on the cluster. */
 export async function logOut(authorization: Record<string, string>): Promise<void> {
-  forget();
+  clearSession();
   // If the request fails, the session eventually expires.
   await fetch("/v1/logout", { method: "POST", headers: authorization }).catch(() => undefined);
 }
 
 /** Refreshes the session while the page is open. An expired token is refreshed before this resolves. */
 export async function keepLoggedIn(): Promise<void> {
-  const others = new BroadcastChannel(KEY);
-  others.onmessage = ({ data }: MessageEvent<News>) => {
-    if (kept()?.refresh === data.old) keep(data.answer);
+  const channel = new BroadcastChannel(KEY);
+  channel.onmessage = ({ data }: MessageEvent<RefreshMessage>) => {
+    if (loadSession()?.refresh === data.old) saveSession(data.answer);
   };
-  const look = async (): Promise<void> => {
-    const wait = await refreshWhereDue(others);
-    setTimeout(() => void look(), wait);
+  const tick = async (): Promise<void> => {
+    const wait = await refreshIfDue(channel);
+    setTimeout(() => void tick(), wait);
   };
-  await look();
+  await tick();
 }
 
 /** Returns the delay until the next check, in milliseconds. */
-async function refreshWhereDue(others: BroadcastChannel): Promise<number> {
-  const login = kept();
+async function refreshIfDue(channel: BroadcastChannel): Promise<number> {
+  const login = loadSession();
   const left = (login?.endsAtMs ?? Infinity) - MARGIN_MS - Date.now();
   // Check often, because timers fire late after the machine has been suspended.
   if (login === undefined || left > 0) return Math.min(Math.max(left, 1_000), 30_000);
   try {
-    const answer = await ask<Answer>("/v1/login/refresh", { refresh_token: login.refresh });
+    const response = await request<LoginResponse>("/v1/login/refresh", { refresh_token: login.refresh });
     // Another tab may have been faster.
-    if (kept()?.refresh === login.refresh) keep(answer);
-    others.postMessage({ old: login.refresh, answer } satisfies News);
+    if (loadSession()?.refresh === login.refresh) saveSession(response);
+    channel.postMessage({ old: login.refresh, answer: response } satisfies RefreshMessage);
     return 1_000;
   } catch (thrown) {
     const status = thrown instanceof Error && "status" in thrown ? thrown.status : 0;
-    if (status !== 401 && status !== 403) return AGAIN_AFTER_MS;
-    if (kept()?.refresh === login.refresh) forget();
-    return AGAIN_AFTER_MS;
+    if (status !== 401 && status !== 403) return RETRY_DELAY_MS;
+    if (loadSession()?.refresh === login.refresh) clearSession();
+    return RETRY_DELAY_MS;
   }
 }
 
 /** Sends a POST if there is a body, and a GET otherwise. */
-async function ask<T>(path: string, body?: unknown, headers: Record<string, string> = {}): Promise<T> {
+async function request<T>(path: string, body?: unknown, headers: Record<string, string> = {}): Promise<T> {
   const response = await fetch(path, {
     ...(body !== undefined && { method: "POST", body: JSON.stringify(body) }),
     headers: { "Content-Type": "application/json", Accept: "application/json", ...headers },
-    signal: AbortSignal.timeout(ANSWER_WITHIN_MS),
+    signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS),
   });
   if (!response.ok) throw await problemFrom(response);
   const text = await response.text();
   return (text === "" ? undefined : JSON.parse(text)) as T;
 }
 
-function keep(answer: Answer): void {
-  const login: Kept = {
-    name: answer.user.name,
-    refresh: answer.refresh_token,
-    endsAtMs: Date.now() + answer.expires_in_s * 1000,
+function saveSession(response: LoginResponse): void {
+  const login: StoredSession = {
+    name: response.user.name,
+    refresh: response.refresh_token,
+    endsAtMs: Date.now() + response.expires_in_s * 1000,
   };
   sessionStorage.setItem(KEY, JSON.stringify(login));
-  keepToken(answer.access_token);
+  saveToken(response.access_token);
 }
 
-function kept(): Kept | undefined {
+function loadSession(): StoredSession | undefined {
   const text = sessionStorage.getItem(KEY);
-  return text === null ? undefined : (JSON.parse(text) as Kept);
+  return text === null ? undefined : (JSON.parse(text) as StoredSession);
 }
 
-function forget(): void {
+function clearSession(): void {
   sessionStorage.removeItem(KEY);
-  forgetToken();
+  clearToken();
 }

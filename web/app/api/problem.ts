@@ -6,7 +6,7 @@ export class Problem extends Error {
     readonly code: string,
     readonly title: string,
     readonly detail: string,
-    readonly wayOut: string,
+    readonly remedy: string,
   ) {
     super(`${title}: ${detail}`);
     this.name = "Problem";
@@ -21,9 +21,9 @@ export class Problem extends Error {
 /** Converts an error response to a `Problem`. */
 export async function problemFrom(response: Response): Promise<Problem> {
   const body = await readJson(response);
-  const text = (key: string, otherwise: string): string => {
+  const text = (key: string, fallback: string): string => {
     const value = body[key];
-    return typeof value === "string" && value !== "" ? value : otherwise;
+    return typeof value === "string" && value !== "" ? value : fallback;
   };
   return new Problem(
     response.status,
@@ -44,14 +44,14 @@ async function readJson(response: Response): Promise<Record<string, unknown>> {
 }
 
 /** Converts a thrown value to a `Problem`. `server` is named in the message. */
-export function asProblem(thrown: unknown, who: string): Problem {
+export function asProblem(thrown: unknown, server: string): Problem {
   if (thrown instanceof Problem) return thrown;
-  const late = thrown instanceof DOMException && thrown.name === "TimeoutError";
+  const timedOut = thrown instanceof DOMException && thrown.name === "TimeoutError";
   return new Problem(
     0,
-    late ? "timeout" : "unreachable",
-    late ? "The request timed out" : "The server is not responding",
-    late ? `${who} did not respond in time` : `${who} cannot be reached`,
+    timedOut ? "timeout" : "unreachable",
+    timedOut ? "The request timed out" : "The server is not responding",
+    timedOut ? `${server} did not respond in time` : `${server} cannot be reached`,
     "Retrying automatically. Check that the server is running and reachable.",
   );
 }

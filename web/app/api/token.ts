@@ -6,22 +6,22 @@ const KEY = "microtome.token";
 export const LOGIN_KEY = "microtome.login";
 
 /** Moves a token from the URL into this tab's storage. */
-export function takeTokenFromAddress(): void {
+export function takeTokenFromUrl(): void {
   const address = new URL(location.href);
   const given = address.searchParams.get("token");
   if (given === null) return;
   // The token may belong to another user, so drop any earlier session.
   sessionStorage.removeItem(LOGIN_KEY);
-  keepToken(given);
+  saveToken(given);
   address.searchParams.delete("token");
   history.replaceState(history.state, "", address);
 }
 
-export function keepToken(token: string): void {
+export function saveToken(token: string): void {
   sessionStorage.setItem(KEY, token);
 }
 
-export function forgetToken(): void {
+export function clearToken(): void {
   sessionStorage.removeItem(KEY);
 }
 
@@ -36,6 +36,6 @@ export function withToken(url: string, given: string | undefined): string {
 }
 
 export function authorization(): Record<string, string> {
-  const kept = token();
-  return kept === undefined ? {} : { Authorization: `Bearer ${kept}` };
+  const stored = token();
+  return stored === undefined ? {} : { Authorization: `Bearer ${stored}` };
 }

@@ -1,15 +1,15 @@
 // Lists batches with their progress and failures.
 
-import type { Batch, BatchFailure } from "../api/work.ts";
-import { KeyedList, h, refill, setShown, setText } from "../dom.ts";
+import type { Batch, BatchFailure } from "../api/analysis_types.ts";
+import { KeyedList, h, renderIfChanged, setVisible, setText } from "../dom.ts";
 import { age, count } from "../format.ts";
 import { icon } from "../icons.ts";
-import { failureWords, pipelineTitle } from "../panels/run_words.ts";
+import { failureText, pipelineTitle } from "../panels/run_format.ts";
 import type { Tone } from "../panels/material_state.ts";
-import type { BoardParts } from "./boards.ts";
+import type { BoardDeps } from "./boards.ts";
 import { confirmButton } from "./confirm.ts";
 import { FilterBar } from "./filter_bar.ts";
-import { type TallyShare, tallyShares, tallyWords } from "./tally.ts";
+import { type ProgressSegment, progressSegments, progressSummary } from "./batch_progress.ts";
 
 const KINDS: [string, string][] = [
   ["running", "In progress"],
@@ -33,18 +33,18 @@ export class BatchesBoard {
   private readonly note = h("p", { class: "muted board-note" });
 
   constructor(
-    private readonly parts: BoardParts,
+    private readonly deps: BoardDeps,
     showRuns: (text: string) => void,
   ) {
     this.list = new KeyedList(
       this.rows,
       (batch) => batch.id,
-      (batch) => new BatchCard(batch, parts, showRuns),
+      (batch) => new BatchCard(batch, deps, showRuns),
     );
     this.filter.onChange = () => this.show();
     const start = h(
       "button",
-      { type: "button", class: "button primary", onclick: () => parts.submit({}) },
+      { type: "button", class: "button primary", onclick: () => deps.submit({}) },
       icon("plus"),
       "Start",
     );
@@ -56,24 +56,24 @@ export class BatchesBoard {
       this.rows,
       this.note,
     );
-    parts.store.watch(["batches", "runs", "place", "materials"], () => this.show());
+    deps.store.watch(["batches", "runs", "route", "materials"], () => this.show());
   }
 
   private show(): void {
-    const { batches, place } = this.parts.store.state;
-    if (place.board !== "batches") return;
-    const picked = this.filter.pick(batches ?? [], kindOf, ({ id, name, pipeline, schedule }) =>
+    const { batches, route } = this.deps.store.state;
+    if (route.board !== "batches") return;
+    const matching = this.filter.apply(batches ?? [], kindOf, ({ id, name, pipeline, schedule }) =>
       [id, name, pipeline, schedule].join(" "),
     );
     // The batch named in the URL comes first.
-    const sorted = picked.toSorted((a, b) => Number(b.id === place.item) - Number(a.id === place.item));
+    const sorted = matching.toSorted((a, b) => Number(b.id === route.item) - Number(a.id === route.item));
     this.list.show(sorted.slice(0, SHOWN_MAX));
-    const cut = picked.length > SHOWN_MAX ? `The newest ${SHOWN_MAX} of ${count(picked.length)} are listed.` : "";
+    const truncationNote = matching.length > SHOWN_MAX ? `The newest ${SHOWN_MAX} of ${count(matching.length)} are listed.` : "";
     const none =
       batches?.length === 0
         ? "No batches yet. Start an analysis on several slides to create one."
         : "No matching batches.";
-    setText(this.note, batches === undefined ? "" : picked.length === 0 ? none : cut);
+    setText(this.note, batches === undefined ? "" : matching.length === 0 ? none : truncationNote);
   }
 }
 
@@ -87,28 +87,28 @@ class BatchCard {
   private readonly chip = h("span", { class: "chip" });
   private readonly about = h("p", { class: "muted" });
   private readonly bar = h("div", { class: "tally", role: "img" });
-  private readonly words = h("p", { class: "tally-words" });
+  private readonly summary = h("p", { class: "tally-words" });
   private readonly cancel: HTMLButtonElement;
-  private readonly again = h(
+  private readonly retry = h(
     "button",
-    { type: "button", class: "button", onclick: () => void this.startAgain() },
+    { type: "button", class: "button", onclick: () => void this.retryFailed() },
     icon("again"),
     "Retry failed runs",
   );
   private readonly failures = h("ul", { class: "failures" });
   private batch: Batch;
   /** The last version of the batch that included its failures, which list responses omit. */
-  private told: Batch | undefined;
-  private looking = false;
+  private detailed: Batch | undefined;
+  private loading = false;
 
   constructor(
     batch: Batch,
-    private readonly parts: BoardParts,
+    private readonly deps: BoardDeps,
     showRuns: (text: string) => void,
   ) {
     this.batch = batch;
-    const refuse = (thrown: unknown): void => parts.notices.refuse(thrown);
-    this.cancel = confirmButton("Cancel", "Cancel all its runs?", () => void parts.batches.cancel(batch.id).catch(refuse));
+    const showError = (thrown: unknown): void => deps.notices.showError(thrown);
+    this.cancel = confirmButton("Cancel", "Cancel all its runs?", () => void deps.batches.cancel(batch.id).catch(showError));
     const runs = h("button", { type: "button", class: "button", onclick: () => showRuns(batch.id) }, "View runs");
     const head = h("div", { class: "row-head" }, this.name, this.chip);
     this.element = h(
@@ -117,18 +117,18 @@ class BatchCard {
       head,
       this.about,
       this.bar,
-      this.words,
+      this.summary,
       this.failures,
-      h("div", { class: "acts" }, this.again, runs, this.cancel),
+      h("div", { class: "acts" }, this.retry, runs, this.cancel),
     );
   }
 
   update(batch: Batch): void {
     this.batch = batch;
-    const { place, schedules, runs } = this.parts.store.state;
+    const { route, schedules, runs } = this.deps.store.state;
     const [tone, text] = CHIPS[kindOf(batch)] ?? ["quiet", batch.state];
     this.element.dataset["state"] = batch.state;
-    this.element.toggleAttribute("data-current", place.item === batch.id);
+    this.element.toggleAttribute("data-current", route.item === batch.id);
     setText(this.name, batch.name === batch.pipeline ? pipelineTitle(batch.pipeline) : batch.name);
     setText(this.chip, text);
     this.chip.className = `chip ${tone}`;
@@ -141,14 +141,14 @@ class BatchCard {
       age(batch.created_at, Date.now()),
     ];
     setText(this.about, about.filter(Boolean).join(" · "));
-    this.showTally(tallyShares(batch, runs ?? []));
-    setShown(this.cancel, batch.state === "running");
-    setShown(this.again, batch.state !== "running" && batch.runs.failed > 0);
-    if (batch.failures) this.told = batch;
-    else if (batch.runs.failed > (this.told?.runs.failed ?? 0)) this.look();
-    const failures = this.told?.failures ?? [];
-    setShown(this.failures, failures.length > 0);
-    refill(this.failures, [failures, batch.runs.failed], () => {
+    this.showProgress(progressSegments(batch, runs ?? []));
+    setVisible(this.cancel, batch.state === "running");
+    setVisible(this.retry, batch.state !== "running" && batch.runs.failed > 0);
+    if (batch.failures) this.detailed = batch;
+    else if (batch.runs.failed > (this.detailed?.runs.failed ?? 0)) this.loadFailures();
+    const failures = this.detailed?.failures ?? [];
+    setVisible(this.failures, failures.length > 0);
+    renderIfChanged(this.failures, [failures, batch.runs.failed], () => {
       const left = batch.runs.failed - failures.length;
       return [
         ...failures.map((failure) => this.failure(failure)),
@@ -157,12 +157,12 @@ class BatchCard {
     });
   }
 
-  private showTally(shares: TallyShare[]): void {
-    const words = tallyWords(shares, this.batch.runs.earlier);
-    setText(this.words, words);
-    this.bar.setAttribute("aria-label", words);
-    refill(this.bar, shares, () =>
-      shares.map(({ kind, share }) => {
+  private showProgress(segments: ProgressSegment[]): void {
+    const summary = progressSummary(segments, this.batch.runs.earlier);
+    setText(this.summary, summary);
+    this.bar.setAttribute("aria-label", summary);
+    renderIfChanged(this.bar, segments, () =>
+      segments.map(({ kind, share }) => {
         const part = h("span", { class: kind });
         part.style.flexGrow = String(share);
         return part;
@@ -170,48 +170,48 @@ class BatchCard {
     );
   }
 
-  private look(): void {
-    if (this.looking) return;
-    this.looking = true;
-    const end = (told: Batch | undefined): void => {
-      this.looking = false;
-      if (!told) return; // Retried on the next update.
-      this.told = told;
+  private loadFailures(): void {
+    if (this.loading) return;
+    this.loading = true;
+    const end = (detailed: Batch | undefined): void => {
+      this.loading = false;
+      if (!detailed) return; // Retried on the next update.
+      this.detailed = detailed;
       this.update(this.batch);
     };
-    this.parts.batches.find(this.batch.id).then(end, () => end(undefined));
+    this.deps.batches.find(this.batch.id).then(end, () => end(undefined));
   }
 
   private failure({ run, input, name, reason }: BatchFailure): HTMLElement {
     const label = `Run again: ${name || input}`;
     const { pipeline, parameters } = this.batch;
-    const again = (): void => {
-      this.parts.runs.start({ pipeline, parameters, inputs: [input] }).then(
-        (begun) => this.parts.go(`/runs/${begun.id}`),
-        (thrown: unknown) => this.parts.notices.refuse(thrown),
+    const retry = (): void => {
+      this.deps.runs.start({ pipeline, parameters, inputs: [input] }).then(
+        (started) => this.deps.navigate(`/runs/${started.id}`),
+        (thrown: unknown) => this.deps.notices.showError(thrown),
       );
     };
     return h(
       "li",
       {},
       h("a", { href: `/runs/${run}` }, name || input),
-      h("span", { class: "reason" }, failureWords(reason)),
+      h("span", { class: "reason" }, failureText(reason)),
       h(
         "button",
-        { type: "button", class: "tool", title: "Run again", "aria-label": label, onclick: again },
+        { type: "button", class: "tool", title: "Run again", "aria-label": label, onclick: retry },
         icon("again"),
       ),
     );
   }
 
-  private async startAgain(): Promise<void> {
-    this.again.disabled = true;
+  private async retryFailed(): Promise<void> {
+    this.retry.disabled = true;
     try {
-      const batch = await this.parts.batches.againWhatFailed({ ...this.batch, failures: this.told?.failures ?? [] });
-      this.parts.go(`/batches/${batch.id}`);
+      const batch = await this.deps.batches.retryFailed({ ...this.batch, failures: this.detailed?.failures ?? [] });
+      this.deps.navigate(`/batches/${batch.id}`);
     } catch (thrown) {
-      this.parts.notices.refuse(thrown);
+      this.deps.notices.showError(thrown);
     }
-    this.again.disabled = false;
+    this.retry.disabled = false;
   }
 }

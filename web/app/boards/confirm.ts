@@ -2,12 +2,12 @@
 
 import { h, setText } from "../dom.ts";
 
-const ASKS_FOR_MS = 5_000;
+const CONFIRM_TIMEOUT_MS = 5_000;
 
-export function confirmButton(label: string, question: string, act: () => void): HTMLButtonElement {
+export function confirmButton(label: string, question: string, action: () => void): HTMLButtonElement {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const button = h("button", { type: "button", class: "button" }, label);
-  const rest = (): void => {
+  const reset = (): void => {
     clearTimeout(timer);
     timer = undefined;
     setText(button, label);
@@ -15,14 +15,14 @@ export function confirmButton(label: string, question: string, act: () => void):
   };
   button.addEventListener("click", () => {
     if (timer !== undefined) {
-      rest();
-      act();
+      reset();
+      action();
       return;
     }
     setText(button, question);
     button.classList.add("danger");
-    timer = setTimeout(rest, ASKS_FOR_MS);
+    timer = setTimeout(reset, CONFIRM_TIMEOUT_MS);
   });
-  button.addEventListener("blur", rest);
+  button.addEventListener("blur", reset);
   return button;
 }

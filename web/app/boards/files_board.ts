@@ -5,7 +5,7 @@ import { asProblem } from "../api/problem.ts";
 import { h, setText } from "../dom.ts";
 import { bytes, plural } from "../format.ts";
 import { icon } from "../icons.ts";
-import type { BoardParts } from "./boards.ts";
+import type { BoardDeps } from "./boards.ts";
 import { FilterBar } from "./filter_bar.ts";
 
 interface Space {
@@ -29,18 +29,18 @@ interface SpaceFiles extends Page<SpaceFile> {
 interface Entry {
   name: string;
   address: string;
-  about: string;
+  description: string;
   /** Set only for files. */
   material?: string;
 }
 
 /** Parses the part after `/spaces/` in a path such as `/spaces/lab/2026/`. */
-export function folderInAddress(item: string): { space: string; prefix: string } | undefined {
+export function parseFolderPath(item: string): { space: string; prefix: string } | undefined {
   const [space = "", ...folders] = item.split("/").map((part) => decodeURIComponent(part));
   return space === "" ? undefined : { space, prefix: folders.join("/") };
 }
 
-export function addressOf(space: string, prefix = ""): string {
+export function folderPath(space: string, prefix = ""): string {
   return `/spaces/${[space, ...prefix.split("/")].map(encodeURIComponent).join("/")}`;
 }
 
@@ -51,9 +51,9 @@ export class FilesBoard {
   private readonly rows = h("div", { class: "cards" });
   private readonly note = h("p", { class: "muted board-note" });
   private entries: Entry[] = [];
-  private shown: string | undefined;
+  private currentItem: string | undefined;
 
-  constructor(private readonly parts: BoardParts) {
+  constructor(private readonly deps: BoardDeps) {
     this.element = h(
       "section",
       { class: "board", "aria-label": "Files" },
@@ -63,73 +63,73 @@ export class FilesBoard {
       this.note,
     );
     this.filter.onChange = () => this.show();
-    parts.store.watch(["place"], ({ place }) => {
-      if (place.board !== "spaces") this.shown = undefined;
-      else if (this.shown !== (place.item ?? "")) void this.look(place.item ?? "");
+    deps.store.watch(["route"], ({ route }) => {
+      if (route.board !== "spaces") this.currentItem = undefined;
+      else if (this.currentItem !== (route.item ?? "")) void this.load(route.item ?? "");
     });
   }
 
-  private async look(item: string): Promise<void> {
-    this.shown = item;
+  private async load(item: string): Promise<void> {
+    this.currentItem = item;
     this.entries = [];
-    const folder = folderInAddress(item);
-    this.path.replaceChildren(...trail(folder?.space, folder?.prefix ?? ""));
+    const folder = parseFolderPath(item);
+    this.path.replaceChildren(...breadcrumbs(folder?.space, folder?.prefix ?? ""));
     this.rows.replaceChildren();
     setText(this.note, "Loading …");
     try {
       const found = folder === undefined ? await this.spaces() : await this.files(folder.space, folder.prefix);
-      if (this.shown !== item) return;
+      if (this.currentItem !== item) return;
       this.entries = found;
       this.show();
     } catch (thrown) {
-      const { title, detail } = asProblem(thrown, this.parts.api.server);
-      if (this.shown === item) setText(this.note, `${title}: ${detail}`);
+      const { title, detail } = asProblem(thrown, this.deps.api.server);
+      if (this.currentItem === item) setText(this.note, `${title}: ${detail}`);
     }
   }
 
   private async spaces(): Promise<Entry[]> {
-    const spaces = await every<Page<Space>>((query) => this.parts.api.get(`/v1/spaces?${query}`));
+    const spaces = await fetchAllPages<Page<Space>>((query) => this.deps.api.get(`/v1/spaces?${query}`));
     return spaces.flatMap(({ items }) => items).map((space) => ({
       name: space.name,
-      address: addressOf(space.name),
-      about: `${plural(space.materials, "file")}, ${bytes(space.bytes)}`,
+      address: folderPath(space.name),
+      description: `${plural(space.materials, "file")}, ${bytes(space.bytes)}`,
     }));
   }
 
   private async files(space: string, prefix: string): Promise<Entry[]> {
     const path = `/v1/spaces/${encodeURIComponent(space)}/files`;
-    const wanted = `prefix=${encodeURIComponent(prefix)}&delimiter=%2F`;
-    const pages = await every<SpaceFiles>((query) => this.parts.api.get(`${path}?${wanted}&${query}`));
+    const folderQuery = `prefix=${encodeURIComponent(prefix)}&delimiter=%2F`;
+    const pages = await fetchAllPages<SpaceFiles>((query) => this.deps.api.get(`${path}?${folderQuery}&${query}`));
     const folders = new Set(pages.flatMap(({ prefixes }) => prefixes ?? []));
     const nameOf = (key: string): string => key.slice(prefix.lastIndexOf("/") + 1);
     return [
-      ...[...folders].map((key) => ({ name: nameOf(key), address: addressOf(space, key), about: "folder" })),
+      ...[...folders].map((key) => ({ name: nameOf(key), address: folderPath(space, key), description: "folder" })),
       ...pages.flatMap(({ items }) => items).map(({ key, material, size }) => ({
         name: nameOf(key),
         address: `/view/${material}`,
-        about: bytes(size),
+        description: bytes(size),
         material,
       })),
     ];
   }
 
   private show(): void {
-    const picked = this.filter.pick(this.entries, () => "", ({ name }) => name);
-    this.rows.replaceChildren(...picked.map((entry) => this.row(entry)));
-    setText(this.note, picked.length > 0 ? "" : this.entries.length > 0 ? "No matches." : "No files.");
+    const matching = this.filter.apply(this.entries, () => "", ({ name }) => name);
+    this.rows.replaceChildren(...matching.map((entry) => this.row(entry)));
+    setText(this.note, matching.length > 0 ? "" : this.entries.length > 0 ? "No matches." : "No files.");
   }
 
-  private row({ name, address, about, material }: Entry): HTMLElement {
+  private row({ name, address, description, material }: Entry): HTMLElement {
     const save = (id: string): void => {
-      this.parts.downloads.save(id).catch((thrown: unknown) => {
-        this.parts.notices.tell(asProblem(thrown, this.parts.api.server).detail, "warn");
+      this.deps.downloads.save(id).catch((thrown: unknown) => {
+        this.deps.notices.show(asProblem(thrown, this.deps.api.server).detail, "warn");
       });
     };
     const link = h(
       "a",
       { class: "row-link", href: address },
       h("span", { class: "row-head" }, h("span", { class: "row-name" }, name)),
-      h("span", { class: "muted" }, about),
+      h("span", { class: "muted" }, description),
     );
     const button =
       material !== undefined &&
@@ -142,7 +142,7 @@ export class FilesBoard {
   }
 }
 
-async function every<T extends Page<unknown>>(page: (query: string) => Promise<T>): Promise<T[]> {
+async function fetchAllPages<T extends Page<unknown>>(page: (query: string) => Promise<T>): Promise<T[]> {
   const pages: T[] = [];
   let cursor: string | undefined;
   do {
@@ -153,12 +153,12 @@ async function every<T extends Page<unknown>>(page: (query: string) => Promise<T
   return pages;
 }
 
-function trail(space: string | undefined, prefix: string): (Node | string)[] {
+function breadcrumbs(space: string | undefined, prefix: string): (Node | string)[] {
   const all = h("a", { href: "/spaces" }, "Files");
   if (space === undefined) return [all];
   const folders = prefix.split("/").slice(0, -1);
   const links = folders.map((name, index) =>
-    h("a", { href: addressOf(space, `${folders.slice(0, index + 1).join("/")}/`) }, name),
+    h("a", { href: folderPath(space, `${folders.slice(0, index + 1).join("/")}/`) }, name),
   );
-  return [all, h("a", { href: addressOf(space) }, space), ...links].flatMap((link, index) => (index === 0 ? [link] : [" / ", link]));
+  return [all, h("a", { href: folderPath(space) }, space), ...links].flatMap((link, index) => (index === 0 ? [link] : [" / ", link]));
 }

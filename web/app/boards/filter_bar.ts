@@ -1,6 +1,6 @@
 // Filters a board by text and kind, and shows a count for each kind.
 
-import { h, setShown, setText } from "../dom.ts";
+import { h, setVisible, setText } from "../dom.ts";
 import { icon } from "../icons.ts";
 
 export class FilterBar {
@@ -23,7 +23,7 @@ export class FilterBar {
       const count = h("span", { class: "count" });
       const button = h(
         "button",
-        { type: "button", "aria-pressed": String(key === ""), onclick: () => this.turn(key) },
+        { type: "button", "aria-pressed": String(key === ""), onclick: () => this.selectKind(key) },
         label,
         count,
       );
@@ -44,26 +44,26 @@ export class FilterBar {
   }
 
   /** Sets the search text and clears the kind filter. */
-  look(text: string): void {
+  searchFor(text: string): void {
     this.search.value = text;
-    this.turn("");
+    this.selectKind("");
   }
 
   /** Returns the items of the selected kind that contain all search words, and updates the counts. */
-  pick<T>(items: readonly T[], kindOf: (item: T) => string, textOf: (item: T) => string): T[] {
+  apply<T>(items: readonly T[], kindOf: (item: T) => string, textOf: (item: T) => string): T[] {
     const words = this.search.value.toLowerCase().split(/\s+/).filter(Boolean);
-    const named = words.length === 0 ? items : items.filter((item) => hasAll(textOf(item).toLowerCase(), words));
-    const counts = new Map([["", named.length]]);
-    for (const item of named) counts.set(kindOf(item), (counts.get(kindOf(item)) ?? 0) + 1);
+    const matching = words.length === 0 ? items : items.filter((item) => hasAll(textOf(item).toLowerCase(), words));
+    const counts = new Map([["", matching.length]]);
+    for (const item of matching) counts.set(kindOf(item), (counts.get(kindOf(item)) ?? 0) + 1);
     for (const [key, { button, count }] of this.buttons) {
       setText(count, String(counts.get(key) ?? 0));
       // Hide empty kinds.
-      setShown(button, key === "" || key === this.kind || counts.has(key));
+      setVisible(button, key === "" || key === this.kind || counts.has(key));
     }
-    return this.kind === "" ? [...named] : named.filter((item) => kindOf(item) === this.kind);
+    return this.kind === "" ? [...matching] : matching.filter((item) => kindOf(item) === this.kind);
   }
 
-  private turn(kind: string): void {
+  private selectKind(kind: string): void {
     this.kind = kind;
     for (const [key, { button }] of this.buttons) button.setAttribute("aria-pressed", String(key === kind));
     this.onChange();

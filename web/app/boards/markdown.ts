@@ -14,10 +14,10 @@ export interface Block {
 const ENTRY = /^\s*(?:[-*+]|\d+[.)])\s+/;
 const HEADING = /^(#{1,6})\s+(.*?)\s*#*$/;
 
-export function blocksOf(text: string): Block[] {
+export function parseBlocks(text: string): Block[] {
   const blocks: Block[] = [];
   let open: Block | undefined;
-  const begin = (block: Block): void => {
+  const startBlock = (block: Block): void => {
     blocks.push(block);
     open = block;
   };
@@ -27,7 +27,7 @@ export function blocksOf(text: string): Block[] {
     const row = /^\s*\|(.*)\|\s*$/.exec(line)?.[1];
     if (line.startsWith("```")) {
       fenced = !fenced;
-      if (fenced) begin({ kind: "code", lines: [] });
+      if (fenced) startBlock({ kind: "code", lines: [] });
       else open = undefined;
     } else if (fenced) open?.lines.push(line);
     else if (line.trim() === "") open = undefined;
@@ -35,19 +35,19 @@ export function blocksOf(text: string): Block[] {
       blocks.push({ kind: "heading", level: heading[1]?.length ?? 1, lines: [heading[2] ?? ""] });
       open = undefined;
     } else if (row !== undefined) {
-      if (open?.kind !== "table") begin({ kind: "table", lines: [] });
+      if (open?.kind !== "table") startBlock({ kind: "table", lines: [] });
       if (!/^[\s|:-]+$/.test(row)) open?.lines.push(row);
     } else if (ENTRY.test(line)) {
-      if (open?.kind !== "list") begin({ kind: "list", lines: [] });
+      if (open?.kind !== "list") startBlock({ kind: "list", lines: [] });
       open?.lines.push(line.replace(ENTRY, ""));
     } else if (open && open.kind !== "table") open.lines[open.lines.length - 1] += ` ${line.trim()}`;
-    else begin({ kind: "paragraph", lines: [line.trim()] });
+    else startBlock({ kind: "paragraph", lines: [line.trim()] });
   }
   return blocks;
 }
 
 export function fromMarkdown(text: string): HTMLElement {
-  return h("div", { class: "leaflet" }, ...blocksOf(text).map(element));
+  return h("div", { class: "leaflet" }, ...parseBlocks(text).map(element));
 }
 
 function element({ kind, level = 1, lines }: Block): HTMLElement {

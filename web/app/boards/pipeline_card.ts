@@ -1,55 +1,55 @@
 // A pipeline's card: description, contacts, licence and documents.
 
-import type { Pipeline } from "../api/work.ts";
-import { type Child, h, refill, setShown, setText } from "../dom.ts";
+import type { Pipeline } from "../api/analysis_types.ts";
+import { type Child, h, renderIfChanged, setVisible, setText } from "../dom.ts";
 import { percent } from "../format.ts";
 import { icon } from "../icons.ts";
-import { isOnItsWay } from "../live/pipelines.ts";
+import { isInstalling } from "../live/pipelines.ts";
 import { showBar } from "../panels/material_card.ts";
 import type { Tone } from "../panels/material_state.ts";
-import { failureWords, pipelineTitle } from "../panels/run_words.ts";
-import type { BoardParts } from "./boards.ts";
+import { failureText, pipelineTitle } from "../panels/run_format.ts";
+import type { BoardDeps } from "./boards.ts";
 import { confirmButton } from "./confirm.ts";
 import { fromMarkdown } from "./markdown.ts";
 
 const KINDS = { process: "Program", wasm: "WebAssembly", container: "Container" };
 /** Documents that are displayed in the page. Others are downloaded. */
 const TEXTS = /(^|\/)[^./]+(\.(md|txt))?$/i;
-const SAVED_WITHIN_MS = 120_000;
+const REVOKE_AFTER_MS = 120_000;
 
 export class PipelineCard {
   readonly element: HTMLElement;
-  private readonly picture = h("span", { class: "emblem small" }, icon("chart"));
+  private readonly emblem = h("span", { class: "emblem small" }, icon("chart"));
   private readonly name = h("h2", { class: "row-name" });
   private readonly chip = h("span", { class: "chip" });
-  private readonly does = h("p");
+  private readonly description = h("p");
   private readonly bar = h("span", { class: "bar" }, h("span"));
   private readonly about = h("p", { class: "muted links" });
   private readonly start: HTMLButtonElement;
   private readonly remove: HTMLButtonElement;
   private pipeline: Pipeline;
-  private looked = false;
+  private iconRequested = false;
 
   constructor(
     pipeline: Pipeline,
-    private readonly parts: BoardParts,
+    private readonly deps: BoardDeps,
   ) {
     this.start = h(
       "button",
-      { type: "button", class: "button", onclick: () => parts.submit({ pipeline: this.pipeline.name }) },
+      { type: "button", class: "button", onclick: () => deps.submit({ pipeline: this.pipeline.name }) },
       icon("play"),
       "Start",
     );
-    const act = (): void =>
-      void parts.pipelines.remove(pipeline.id).catch((thrown: unknown) => parts.notices.refuse(thrown));
-    this.remove = confirmButton("Remove", "Remove it with its package?", act);
+    const action = (): void =>
+      void deps.pipelines.remove(pipeline.id).catch((thrown: unknown) => deps.notices.showError(thrown));
+    this.remove = confirmButton("Remove", "Remove it with its package?", action);
     this.pipeline = pipeline;
-    const head = h("div", { class: "row-head" }, this.picture, this.name, this.chip);
+    const head = h("div", { class: "row-head" }, this.emblem, this.name, this.chip);
     this.element = h(
       "article",
       { class: "row tall", "data-id": pipeline.id },
       head,
-      this.does,
+      this.description,
       this.bar,
       this.about,
       h("div", { class: "acts" }, this.start, this.remove),
@@ -62,53 +62,53 @@ export class PipelineCard {
     this.element.dataset["state"] = state;
     this.element.dataset["pipeline"] = name;
     setText(this.name, name ? pipelineTitle(name) : this.fileName());
-    const [tone, text] = stateWords(pipeline);
+    const [tone, text] = stateLabel(pipeline);
     setText(this.chip, text);
     this.chip.className = `chip ${tone}`;
     setText(
-      this.does,
-      state === "error" ? failureWords(reason) : description || failureWords(reason ?? "Checking the package"),
+      this.description,
+      state === "error" ? failureText(reason) : description || failureText(reason ?? "Checking the package"),
     );
-    this.does.classList.toggle("bad", state === "error");
-    showBar(this.bar, isOnItsWay(pipeline) ? (state === "initializing" ? "unknown" : progress) : undefined);
+    this.description.classList.toggle("bad", state === "error");
+    showBar(this.bar, isInstalling(pipeline) ? (state === "initializing" ? "unknown" : progress) : undefined);
     this.showAbout();
     if (state === "ready") this.showIcon();
-    setShown(this.start, state === "ready");
-    setShown(this.remove, !builtIn);
+    setVisible(this.start, state === "ready");
+    setVisible(this.remove, !builtIn);
   }
 
   private showAbout(): void {
     const { manifest, version, package: file } = this.pipeline;
-    refill(this.about, [manifest, version, file], () => this.facts(this.pipeline));
+    renderIfChanged(this.about, [manifest, version, file], () => this.facts(this.pipeline));
   }
 
   /** Loads the icon once. Packages without one keep the default. */
   private showIcon(): void {
-    if (this.looked) return;
-    this.looked = true;
-    this.parts.leaflets.icon(this.pipeline).then(
+    if (this.iconRequested) return;
+    this.iconRequested = true;
+    this.deps.packageAssets.icon(this.pipeline).then(
       (icon) => {
-        if (icon !== undefined) this.picture.replaceChildren(h("img", { src: icon, alt: "" }));
+        if (icon !== undefined) this.emblem.replaceChildren(h("img", { src: icon, alt: "" }));
       },
-      () => (this.looked = false),
+      () => (this.iconRequested = false),
     );
   }
 
   /** Displays a text document, or downloads any other kind. */
   private async openDocument(path: string): Promise<void> {
-    const document = await this.parts.leaflets.read(this.pipeline.id, path);
+    const document = await this.deps.packageAssets.read(this.pipeline.id, path);
     if (TEXTS.test(path)) {
       showText(pipelineTitle(this.pipeline.name), await document.text());
       return;
     }
     const url = URL.createObjectURL(new Blob([document], { type: "application/octet-stream" }));
     h("a", { href: url, download: nameOf(path) }).click();
-    setTimeout(() => URL.revokeObjectURL(url), SAVED_WITHIN_MS);
+    setTimeout(() => URL.revokeObjectURL(url), REVOKE_AFTER_MS);
   }
 
   private fileName(): string {
     const { package: file, id } = this.pipeline;
-    return file === undefined ? id : this.parts.names.of(file);
+    return file === undefined ? id : this.deps.names.of(file);
   }
 
   /** Program · MIT · ada@lab.example · Documentation · Package */
@@ -121,13 +121,13 @@ export class PipelineCard {
     facts.push(...contacts.map(contactLink));
     for (const path of documents) {
       const read = (): void =>
-        void this.openDocument(path).catch((thrown: unknown) => this.parts.notices.refuse(thrown));
+        void this.openDocument(path).catch((thrown: unknown) => this.deps.notices.showError(thrown));
       const name = /^(readme|documentation)\b/i.test(nameOf(path)) ? "Documentation" : nameOf(path);
       facts.push(h("button", { type: "button", class: "as-link", title: path, onclick: read }, name));
     }
     if (file !== undefined) {
       const save = (): void =>
-        void this.parts.downloads.save(file).catch((thrown: unknown) => this.parts.notices.refuse(thrown));
+        void this.deps.downloads.save(file).catch((thrown: unknown) => this.deps.notices.showError(thrown));
       facts.push(h("button", { type: "button", class: "as-link", onclick: save }, "Package"));
     }
     return facts.filter(Boolean).flatMap((fact, index) => (index === 0 ? [fact] : [" · ", fact]));
@@ -155,7 +155,7 @@ function showText(title: string, text: string): void {
   dialog.showModal();
 }
 
-function stateWords({ state, built_in: builtIn, progress }: Pipeline): [Tone, string] {
+function stateLabel({ state, built_in: builtIn, progress }: Pipeline): [Tone, string] {
   switch (state) {
     case "initializing":
       return ["quiet", "Waiting for a node"];

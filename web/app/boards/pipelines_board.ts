@@ -1,14 +1,14 @@
 // Lists built-in and installed pipelines, and packages being installed.
 
-import type { Pipeline } from "../api/work.ts";
-import { KeyedList, h, setShown, setText } from "../dom.ts";
+import type { Pipeline } from "../api/analysis_types.ts";
+import { KeyedList, h, setVisible, setText } from "../dom.ts";
 import { icon } from "../icons.ts";
-import { isOnItsWay } from "../live/pipelines.ts";
+import { isInstalling } from "../live/pipelines.ts";
 import { showBar } from "../panels/material_card.ts";
 import { describe } from "../panels/uploads_panel.ts";
 import { createChooser } from "../upload/drop.ts";
-import type { Progress } from "../upload/sending.ts";
-import type { BoardParts } from "./boards.ts";
+import type { Progress } from "../upload/file_upload.ts";
+import type { BoardDeps } from "./boards.ts";
 import { FilterBar } from "./filter_bar.ts";
 import { PipelineCard } from "./pipeline_card.ts";
 
@@ -26,8 +26,8 @@ export class PipelinesBoard {
   private readonly packages: KeyedList<Progress, PackageRow>;
   private readonly note = h("p", { class: "muted board-note" });
 
-  constructor(private readonly parts: BoardParts) {
-    const chooser = createChooser((files) => parts.pipelines.install(files));
+  constructor(private readonly deps: BoardDeps) {
+    const chooser = createChooser((files) => deps.pipelines.install(files));
     const install = h(
       "button",
       { type: "button", class: "button primary", onclick: () => chooser.click() },
@@ -38,12 +38,12 @@ export class PipelinesBoard {
     this.packages = new KeyedList(
       arriving,
       (progress) => progress.key,
-      (progress) => new PackageRow(progress, parts),
+      (progress) => new PackageRow(progress, deps),
     );
     this.list = new KeyedList(
       rows,
       (pipeline) => pipeline.id,
-      (pipeline) => new PipelineCard(pipeline, parts),
+      (pipeline) => new PipelineCard(pipeline, deps),
     );
     this.filter.onChange = () => this.show();
     const hint = h(
@@ -63,27 +63,27 @@ export class PipelinesBoard {
       rows,
       this.note,
     );
-    parts.store.watch(["packages"], ({ packages }) => {
-      setShown(arriving, packages.length > 0);
+    deps.store.watch(["packages"], ({ packages }) => {
+      setVisible(arriving, packages.length > 0);
       this.packages.show(packages);
     });
-    parts.store.watch(["pipelines", "place", "materials", "names"], () => this.show());
+    deps.store.watch(["pipelines", "route", "materials", "names"], () => this.show());
   }
 
   private show(): void {
-    const { pipelines, place } = this.parts.store.state;
-    if (place.board !== "pipelines") return;
-    const picked = this.filter.pick(pipelines ?? [], kindOf, ({ id, name, description, reason }) =>
+    const { pipelines, route } = this.deps.store.state;
+    if (route.board !== "pipelines") return;
+    const matching = this.filter.apply(pipelines ?? [], kindOf, ({ id, name, description, reason }) =>
       [id, name, description, reason].join(" "),
     );
-    this.list.show(picked.toSorted(byNameNewestFirst));
-    setText(this.note, pipelines !== undefined && picked.length === 0 ? "No matching pipelines." : "");
+    this.list.show(matching.toSorted(byNameNewestFirst));
+    setText(this.note, pipelines !== undefined && matching.length === 0 ? "No matching pipelines." : "");
   }
 }
 
 function kindOf(pipeline: Pipeline): string {
   if (pipeline.built_in) return "own";
-  if (isOnItsWay(pipeline)) return "arriving";
+  if (isInstalling(pipeline)) return "arriving";
   return pipeline.state === "ready" ? "installed" : "refused";
 }
 
@@ -104,7 +104,7 @@ class PackageRow {
   private readonly line = h("p", { class: "muted" });
   private readonly bar = h("span", { class: "bar" }, h("span"));
 
-  constructor({ key, name }: Progress, parts: BoardParts) {
+  constructor({ key, name }: Progress, deps: BoardDeps) {
     const dismiss = h(
       "button",
       {
@@ -112,7 +112,7 @@ class PackageRow {
         class: "tool",
         title: "Dismiss",
         "aria-label": `Dismiss ${name}`,
-        onclick: () => parts.pipelines.dismiss(key),
+        onclick: () => deps.pipelines.dismiss(key),
       },
       icon("close"),
     );
@@ -123,8 +123,8 @@ class PackageRow {
   update(progress: Progress): void {
     const { state, problem, sent, size } = progress;
     this.element.dataset["state"] = state;
-    const wayOut = problem?.wayOut ?? "";
-    setText(this.line, `${describe(progress)}${problem ? `. ${wayOut}` : ""}`);
+    const remedy = problem?.remedy ?? "";
+    setText(this.line, `${describe(progress)}${problem ? `. ${remedy}` : ""}`);
     this.line.classList.toggle("bad", problem !== undefined);
     showBar(this.bar, state === "sending" ? (sent === undefined ? "unknown" : sent / Math.max(1, size)) : undefined);
   }

@@ -1,10 +1,10 @@
 // A run's live log. Scrolls automatically unless the user has scrolled up.
 
 import { asProblem } from "../api/problem.ts";
-import { type Run, isFinal } from "../api/work.ts";
-import { h, refill, setShown, setText } from "../dom.ts";
+import { type Run, isFinal } from "../api/analysis_types.ts";
+import { h, renderIfChanged, setVisible, setText } from "../dom.ts";
 import { type LogStream, Tail, followLog } from "../live/log.ts";
-import type { BoardParts } from "./boards.ts";
+import type { BoardDeps } from "./boards.ts";
 import { nodeName } from "./run_row.ts";
 
 /** Characters that are kept on the page. */
@@ -23,92 +23,92 @@ export class RunLog {
   });
   private readonly note = h("p", { class: "muted" });
   private readonly tabs: HTMLButtonElement[];
-  private readonly of = h("select", { "aria-label": "Log source", onchange: () => this.restart() });
-  private readonly down = h(
+  private readonly shardSelect = h("select", { "aria-label": "Log source", onchange: () => this.restart() });
+  private readonly endButton = h(
     "button",
     { type: "button", class: "button to-end", onclick: () => this.toEnd() },
     "Jump to end",
   );
-  private which: LogStream = "stdout";
+  private stream: LogStream = "stdout";
   private run: Run | undefined;
-  private shares: readonly Run[] = [];
-  private shown = "";
+  private shards: readonly Run[] = [];
+  private currentKey = "";
   private abort = new AbortController();
   private follows = true;
 
-  constructor(private readonly parts: BoardParts) {
-    const tab = (which: LogStream, title: string): HTMLButtonElement =>
+  constructor(private readonly deps: BoardDeps) {
+    const tab = (stream: LogStream, title: string): HTMLButtonElement =>
       h(
         "button",
-        { type: "button", title, "aria-pressed": String(which === this.which), onclick: () => this.turn(which) },
-        which,
+        { type: "button", title, "aria-pressed": String(stream === this.stream), onclick: () => this.selectStream(stream) },
+        stream,
       );
     this.tabs = [tab("stdout", "Standard output"), tab("stderr", "Standard error")];
     const head = h(
       "div",
       { class: "log-head" },
       h("h3", {}, "Log"),
-      this.of,
+      this.shardSelect,
       h("div", { class: "tabs", role: "group", "aria-label": "Log stream" }, ...this.tabs),
     );
     this.element = h(
       "div",
       { class: "section" },
       head,
-      h("div", { class: "log-frame" }, this.text, this.down),
+      h("div", { class: "log-frame" }, this.text, this.endButton),
       this.note,
     );
-    setShown(this.of, false);
-    setShown(this.down, false);
+    setVisible(this.shardSelect, false);
+    setVisible(this.endButton, false);
   }
 
   show(run: Run | undefined): void {
-    setShown(this.element, writes(run));
-    if (run?.id !== this.run?.id) this.offer([]);
+    setVisible(this.element, hasLog(run));
+    if (run?.id !== this.run?.id) this.setShards([]);
     this.run = run;
-    this.begin();
+    this.startFollowing();
   }
 
   /** Sets the run's shards, each of which has a separate log. */
-  offer(shares: readonly Run[]): void {
-    this.shares = shares;
-    setShown(this.of, shares.length > 0);
-    refill(
-      this.of,
-      shares.map((share) => [share.id, share.node]),
+  setShards(shards: readonly Run[]): void {
+    this.shards = shards;
+    setVisible(this.shardSelect, shards.length > 0);
+    renderIfChanged(
+      this.shardSelect,
+      shards.map((shard) => [shard.id, shard.node]),
       () => {
-        const parts = shares.map((share, index) =>
-          h("option", { value: share.id }, `Shard ${index + 1}, ${nodeName(this.parts, share.node) ?? "waiting"}`),
+        const parts = shards.map((shard, index) =>
+          h("option", { value: shard.id }, `Shard ${index + 1}, ${nodeName(this.deps, shard.node) ?? "waiting"}`),
         );
         return [...parts, h("option", { value: "" }, "Merge step")];
       },
     );
-    this.begin();
+    this.startFollowing();
   }
 
-  private turn(which: LogStream): void {
-    this.which = which;
-    this.tabs.forEach((tab) => tab.setAttribute("aria-pressed", String(tab.textContent === which)));
+  private selectStream(stream: LogStream): void {
+    this.stream = stream;
+    this.tabs.forEach((tab) => tab.setAttribute("aria-pressed", String(tab.textContent === stream)));
     this.restart();
   }
 
   private restart(): void {
-    this.shown = "";
-    this.begin();
+    this.currentKey = "";
+    this.startFollowing();
   }
 
-  private get read(): Run | undefined {
-    if (!writes(this.run)) return undefined;
-    return this.shares.find((share) => share.id === this.of.value) ?? this.run;
+  private get selectedRun(): Run | undefined {
+    if (!hasLog(this.run)) return undefined;
+    return this.shards.find((shard) => shard.id === this.shardSelect.value) ?? this.run;
   }
 
   /** Starts following the selected log, unless it is already shown. Each attempt has a separate log. */
-  private begin(): void {
-    const run = this.read;
-    const key = run && (run.node !== undefined || isFinal(run.state)) ? `${run.id} ${run.attempt} ${this.which}` : "";
+  private startFollowing(): void {
+    const run = this.selectedRun;
+    const key = run && (run.node !== undefined || isFinal(run.state)) ? `${run.id} ${run.attempt} ${this.stream}` : "";
     if (key === "" && run && !isFinal(run.state)) setText(this.note, "The run has not started yet.");
-    if (key === this.shown) return;
-    this.shown = key;
+    if (key === this.currentKey) return;
+    this.currentKey = key;
     this.abort.abort();
     this.abort = new AbortController();
     this.text.textContent = "";
@@ -117,24 +117,24 @@ export class RunLog {
     if (key !== "" && run) void this.follow(run, this.abort.signal);
   }
 
-  private async follow(begun: Run, signal: AbortSignal): Promise<void> {
+  private async follow(initial: Run, signal: AbortSignal): Promise<void> {
     const tail = new Tail(SHOWN_MAX);
-    const now = (): Run => (this.read?.id === begun.id ? this.read : begun);
-    const silent = (): void =>
+    const current = (): Run => (this.selectedRun?.id === initial.id ? this.selectedRun : initial);
+    const showEmptyNote = (): void =>
       setText(
         this.note,
-        tail.text !== "" ? "" : isFinal(now().state) ? "No output." : "No output yet.",
+        tail.text !== "" ? "" : isFinal(current().state) ? "No output." : "No output yet.",
       );
-    silent();
+    showEmptyNote();
     try {
-      await followLog(this.parts.api, now, this.which, signal, (text) => {
+      await followLog(this.deps.api, current, this.stream, signal, (text) => {
         if (signal.aborted) return;
         if (tail.add(text)) this.text.append(text);
         else this.text.textContent = tail.text;
         if (this.follows) this.text.scrollTop = this.text.scrollHeight;
-        setText(this.note, tail.cut ? "Earlier output is hidden. Use 'microtome logs' to see it." : "");
+        setText(this.note, tail.truncated ? "Earlier output is hidden. Use 'microtome logs' to see it." : "");
       });
-      if (!signal.aborted && tail.text === "") silent();
+      if (!signal.aborted && tail.text === "") showEmptyNote();
     } catch (thrown) {
       if (!signal.aborted) setText(this.note, asProblem(thrown, "the node").detail);
     }
@@ -143,7 +143,7 @@ export class RunLog {
   private scrolled(): void {
     const { scrollTop, scrollHeight, clientHeight } = this.text;
     this.follows = scrollHeight - scrollTop - clientHeight < NEAR_PX;
-    setShown(this.down, !this.follows);
+    setVisible(this.endButton, !this.follows);
   }
 
   private toEnd(): void {
@@ -153,6 +153,6 @@ export class RunLog {
 }
 
 /** Built-in analyses, whose names have no version, write no log. */
-function writes(run: Run | undefined): boolean {
+function hasLog(run: Run | undefined): boolean {
   return run?.pipeline.includes("@") === true;
 }

@@ -1,11 +1,11 @@
 // The filterable run list, next to the selected run's details.
 
 import { asProblem } from "../api/problem.ts";
-import { type Run, type RunState } from "../api/work.ts";
-import { KeyedList, h, setShown, setText } from "../dom.ts";
+import { type Run, type RunState } from "../api/analysis_types.ts";
+import { KeyedList, h, setVisible, setText } from "../dom.ts";
 import { plural } from "../format.ts";
 import { icon } from "../icons.ts";
-import type { BoardParts } from "./boards.ts";
+import type { BoardDeps } from "./boards.ts";
 import { FilterBar } from "./filter_bar.ts";
 import { RunDetails } from "./run_details.ts";
 import { RunRow } from "./run_row.ts";
@@ -49,21 +49,21 @@ export class RunsBoard {
   private readonly missing = h("p", { class: "muted board-note" });
   private shownMax = SHOWN_STEP;
   /** Keeps the selection stable as new runs arrive, if the URL names no run. */
-  private standing: string | undefined;
+  private selectedId: string | undefined;
   /** The unlisted run that was last requested, so that an old or invalid link is fetched only once. */
-  private sought: string | undefined;
+  private requestedId: string | undefined;
 
-  constructor(private readonly parts: BoardParts) {
-    this.details = new RunDetails(parts);
+  constructor(private readonly deps: BoardDeps) {
+    this.details = new RunDetails(deps);
     this.list = new KeyedList(
       this.rows,
       (run) => run.id,
-      (run) => new RunRow(run, parts),
+      (run) => new RunRow(run, deps),
     );
     this.filter.onChange = () => this.show();
     const start = h(
       "button",
-      { type: "button", class: "button primary", onclick: () => parts.submit({}) },
+      { type: "button", class: "button primary", onclick: () => deps.submit({}) },
       icon("plus"),
       "Start",
     );
@@ -82,57 +82,57 @@ export class RunsBoard {
       side,
       h("div", { class: "board-details" }, this.missing, this.details.element),
     );
-    parts.store.watch(["runs", "runsCut", "place", "nodes", "names", "materials"], () => this.show());
+    deps.store.watch(["runs", "runsTruncated", "route", "nodes", "names", "materials"], () => this.show());
     setInterval(() => this.show(), AGES_EVERY_MS);
   }
 
   private show(): void {
-    const { runs, runsCut, place } = this.parts.store.state;
-    if (place.board !== "runs") return;
+    const { runs, runsTruncated, route } = this.deps.store.state;
+    if (route.board !== "runs") return;
     const listed = (runs ?? []).filter((run) => run.part_of === undefined);
-    const picked = this.filter.pick(
+    const matching = this.filter.apply(
       listed,
       (run) => KINDS[run.state],
       (run) => this.textOf(run),
     );
-    this.list.show(picked.slice(0, this.shownMax));
+    this.list.show(matching.slice(0, this.shownMax));
     const none = listed.length === 0 ? "No runs yet: start one here, or from a slide." : "No matching runs.";
-    const cut = runsCut ? `Only searching the newest ${plural(listed.length, "run")}.` : "";
-    setText(this.note, runs === undefined ? "" : picked.length === 0 ? `${none} ${cut}`.trim() : cut);
-    setShown(this.more, picked.length > this.shownMax || runsCut);
-    const stands = picked.some((run) => run.id === this.standing);
-    this.standing = place.item ?? (stands ? this.standing : picked[0]?.id);
+    const truncationNote = runsTruncated ? `Only searching the newest ${plural(listed.length, "run")}.` : "";
+    setText(this.note, runs === undefined ? "" : matching.length === 0 ? `${none} ${truncationNote}`.trim() : truncationNote);
+    setVisible(this.more, matching.length > this.shownMax || runsTruncated);
+    const stillListed = matching.some((run) => run.id === this.selectedId);
+    this.selectedId = route.item ?? (stillListed ? this.selectedId : matching[0]?.id);
     for (const row of this.rows.children)
-      row.toggleAttribute("data-current", (row as HTMLElement).dataset["id"] === this.standing);
-    this.showOne(this.standing, runs);
+      row.toggleAttribute("data-current", (row as HTMLElement).dataset["id"] === this.selectedId);
+    this.showOne(this.selectedId, runs);
     // On narrow screens, the URL decides whether the list or the details are shown.
-    this.element.classList.toggle("one", place.item !== undefined);
+    this.element.classList.toggle("one", route.item !== undefined);
   }
 
   private showOne(id: string | undefined, runs: readonly Run[] | undefined): void {
     const run = runs?.find((candidate) => candidate.id === id);
     if (run) setText(this.missing, "");
-    else if (id !== undefined && runs && this.sought !== id) {
-      this.sought = id;
-      this.parts.runs
+    else if (id !== undefined && runs && this.requestedId !== id) {
+      this.requestedId = id;
+      this.deps.runs
         .find(id)
         .catch((thrown: unknown) => setText(this.missing, asProblem(thrown, "the cluster").detail));
     }
-    setShown(this.missing, run === undefined && this.missing.textContent !== "");
+    setVisible(this.missing, run === undefined && this.missing.textContent !== "");
     this.details.show(run);
   }
 
   private textOf(run: Run): string {
     // Use only cached names, because there may be thousands to fetch.
     const [first = ""] = run.inputs;
-    return [run.id, run.name, run.pipeline, run.batch, this.parts.names.known(first), ...run.inputs].join(" ");
+    return [run.id, run.name, run.pipeline, run.batch, this.deps.names.cached(first), ...run.inputs].join(" ");
   }
 
   private async showMore(): Promise<void> {
     this.shownMax += SHOWN_STEP;
-    const { runs = [], runsCut } = this.parts.store.state;
-    if (runsCut && runs.length < this.shownMax + SHOWN_STEP)
-      await this.parts.runs.loadOlder().catch((thrown: unknown) => this.parts.notices.refuse(thrown));
+    const { runs = [], runsTruncated } = this.deps.store.state;
+    if (runsTruncated && runs.length < this.shownMax + SHOWN_STEP)
+      await this.deps.runs.loadOlder().catch((thrown: unknown) => this.deps.notices.showError(thrown));
     this.show();
   }
 }

@@ -1,15 +1,15 @@
 // Lists schedules with their trigger, inputs and enabled state.
 
-import type { NewBatch, Schedule } from "../api/work.ts";
-import { KeyedList, h, refill, setShown, setText } from "../dom.ts";
+import type { NewBatch, Schedule } from "../api/analysis_types.ts";
+import { KeyedList, h, renderIfChanged, setVisible, setText } from "../dom.ts";
 import { duration, plural } from "../format.ts";
 import { icon } from "../icons.ts";
-import { cronWords } from "../forms/schedule_fields.ts";
-import { failureWords, pipelineTitle } from "../panels/run_words.ts";
-import type { BoardParts } from "./boards.ts";
+import { describeCron } from "../forms/schedule_fields.ts";
+import { failureText, pipelineTitle } from "../panels/run_format.ts";
+import type { BoardDeps } from "./boards.ts";
 import { confirmButton } from "./confirm.ts";
 import { FilterBar } from "./filter_bar.ts";
-import { clock } from "./run_details.ts";
+import { formatLocalTime } from "./run_details.ts";
 
 const KINDS: [string, string][] = [
   ["on", "On"],
@@ -22,45 +22,45 @@ export class SchedulesBoard {
   private readonly list: KeyedList<Schedule, ScheduleCard>;
   private readonly note = h("p", { class: "muted board-note" });
 
-  constructor(private readonly parts: BoardParts) {
+  constructor(private readonly deps: BoardDeps) {
     const rows = h("div", { class: "cards" });
     this.list = new KeyedList(
       rows,
       (schedule) => schedule.id,
-      (schedule) => new ScheduleCard(schedule, parts),
+      (schedule) => new ScheduleCard(schedule, deps),
     );
     this.filter.onChange = () => this.show();
-    const make = h(
+    const create = h(
       "button",
-      { type: "button", class: "button primary", onclick: () => parts.submit({ scheduled: true }) },
+      { type: "button", class: "button primary", onclick: () => deps.submit({ scheduled: true }) },
       icon("plus"),
       "New schedule",
     );
     this.element = h(
       "section",
       { class: "board", "aria-label": "Schedules" },
-      h("header", { class: "board-head" }, h("h1", {}, "Schedules"), make),
+      h("header", { class: "board-head" }, h("h1", {}, "Schedules"), create),
       this.filter.element,
       rows,
       this.note,
     );
-    parts.store.watch(["schedules", "place"], () => this.show());
+    deps.store.watch(["schedules", "route"], () => this.show());
   }
 
   private show(): void {
-    const { schedules, place } = this.parts.store.state;
-    if (place.board !== "schedules") return;
-    const picked = this.filter.pick(
+    const { schedules, route } = this.deps.store.state;
+    if (route.board !== "schedules") return;
+    const matching = this.filter.apply(
       schedules ?? [],
       ({ enabled }) => (enabled ? "on" : "off"),
       ({ name, cron, batch }) => [name, cron, batch.pipeline, batch.space].join(" "),
     );
-    this.list.show(picked);
+    this.list.show(matching);
     const none =
       schedules?.length === 0
         ? "No schedules yet. A schedule can analyse new slides every night."
         : "No matching schedules.";
-    setText(this.note, schedules !== undefined && picked.length === 0 ? none : "");
+    setText(this.note, schedules !== undefined && matching.length === 0 ? none : "");
   }
 }
 
@@ -69,30 +69,30 @@ class ScheduleCard {
   private readonly name = h("h2", { class: "row-name" });
   private readonly toggle = h(
     "button",
-    { type: "button", class: "switch", role: "switch", onclick: () => void this.turn() },
+    { type: "button", class: "switch", role: "switch", onclick: () => void this.toggleEnabled() },
     h("span"),
   );
   private readonly when = h("p", { class: "when" });
   private readonly next = h("p");
-  private readonly on = h("p", { class: "muted" });
+  private readonly target = h("p", { class: "muted" });
   private readonly last = h("p", { class: "muted" });
   private schedule: Schedule;
 
   constructor(
     schedule: Schedule,
-    private readonly parts: BoardParts,
+    private readonly deps: BoardDeps,
   ) {
     this.schedule = schedule;
     const now = h(
       "button",
-      { type: "button", class: "button", onclick: () => void this.fire() },
+      { type: "button", class: "button", onclick: () => void this.runNow() },
       icon("play"),
       "Run now",
     );
     const remove = confirmButton(
       "Delete",
       "Delete it?",
-      () => void parts.batches.unschedule(schedule.id).catch((thrown: unknown) => parts.notices.refuse(thrown)),
+      () => void deps.batches.unschedule(schedule.id).catch((thrown: unknown) => deps.notices.showError(thrown)),
     );
     const head = h("div", { class: "row-head" }, this.name, this.toggle);
     this.element = h(
@@ -101,7 +101,7 @@ class ScheduleCard {
       head,
       this.when,
       this.next,
-      this.on,
+      this.target,
       this.last,
       h("div", { class: "acts" }, now, remove),
     );
@@ -114,44 +114,44 @@ class ScheduleCard {
     this.toggle.setAttribute("aria-checked", String(enabled));
     this.toggle.setAttribute("aria-label", `${name} is ${enabled ? "on" : "off"}`);
     this.toggle.title = enabled ? "On" : "Off";
-    refill(this.when, [cron, after], () => {
+    renderIfChanged(this.when, [cron, after], () => {
       if (after !== undefined) return ["After ", h("code", {}, after)];
-      return cron === "" ? ["When files arrive"] : [h("code", {}, cron), ` ${cronWords(cron) ?? ""} UTC`];
+      return cron === "" ? ["When files arrive"] : [h("code", {}, cron), ` ${describeCron(cron) ?? ""} UTC`];
     });
     setText(
       this.next,
       enabled && nextAt
-        ? `Next ${clock(nextAt)}, in ${duration((Date.parse(nextAt) - Date.now()) / 1000)}`
+        ? `Next ${formatLocalTime(nextAt)}, in ${duration((Date.parse(nextAt) - Date.now()) / 1000)}`
         : enabled && cron === ""
           ? "Starts automatically"
           : "Does not start automatically",
     );
     this.next.classList.toggle("muted", !enabled);
-    setText(this.on, `${pipelineTitle(batch.pipeline)} on ${targetWords(batch)}`);
-    setShown(this.last, last !== undefined || reason !== undefined);
-    refill(this.last, [last, reason], () => [
-      reason !== undefined && `No batch was started last time: ${failureWords(reason)} `,
+    setText(this.target, `${pipelineTitle(batch.pipeline)} on ${describeTarget(batch)}`);
+    setVisible(this.last, last !== undefined || reason !== undefined);
+    renderIfChanged(this.last, [last, reason], () => [
+      reason !== undefined && `No batch was started last time: ${failureText(reason)} `,
       last !== undefined && h("a", { href: `/batches/${last}` }, "Last batch"),
     ]);
   }
 
-  private async turn(): Promise<void> {
+  private async toggleEnabled(): Promise<void> {
     const { id, enabled } = this.schedule;
-    await this.parts.batches.turn(id, !enabled).catch((thrown: unknown) => this.parts.notices.refuse(thrown));
+    await this.deps.batches.setScheduleEnabled(id, !enabled).catch((thrown: unknown) => this.deps.notices.showError(thrown));
   }
 
-  private async fire(): Promise<void> {
+  private async runNow(): Promise<void> {
     try {
-      const { last_batch: begun, reason } = await this.parts.batches.fire(this.schedule.id);
-      if (reason !== undefined) this.parts.notices.tell(`No batch was started: ${failureWords(reason)}`, "warn");
-      else if (begun !== undefined) this.parts.go(`/batches/${begun}`);
+      const { last_batch: batchId, reason } = await this.deps.batches.runSchedule(this.schedule.id);
+      if (reason !== undefined) this.deps.notices.show(`No batch was started: ${failureText(reason)}`, "warn");
+      else if (batchId !== undefined) this.deps.navigate(`/batches/${batchId}`);
     } catch (thrown) {
-      this.parts.notices.refuse(thrown);
+      this.deps.notices.showError(thrown);
     }
   }
 }
 
-function targetWords({ space, prefix, inputs = [] }: NewBatch): string {
+function describeTarget({ space, prefix, inputs = [] }: NewBatch): string {
   if (space === undefined) return plural(inputs.length, "slide");
   return prefix ? `the files of '${space}' whose names begin with '${prefix}'` : `all files of '${space}'`;
 }

@@ -1,6 +1,6 @@
 // Form fields with labels, hints and validation errors.
 
-import { h, setShown, setText } from "../dom.ts";
+import { h, setVisible, setText } from "../dom.ts";
 import { type Field, valueOf } from "./schema.ts";
 
 let count = 0;
@@ -10,7 +10,7 @@ export type Control = HTMLInputElement | HTMLSelectElement | HTMLTextAreaElement
 /** A control with a label, a hint and an error message. */
 export class LabelledControl {
   readonly element: HTMLElement;
-  private readonly fault = h("p", { class: "fault" });
+  private readonly error = h("p", { class: "fault" });
 
   constructor(
     readonly control: Control,
@@ -19,24 +19,24 @@ export class LabelledControl {
   ) {
     const id = `field-${(count += 1)}`;
     control.id = id;
-    this.fault.id = `${id}-fault`;
-    this.fault.setAttribute("role", "alert");
+    this.error.id = `${id}-fault`;
+    this.error.setAttribute("role", "alert");
     control.setAttribute("aria-describedby", `${id}-hint ${id}-fault`);
-    control.addEventListener("input", () => this.tell(undefined));
-    const isTick = control instanceof HTMLInputElement && control.type === "checkbox";
+    control.addEventListener("input", () => this.setError(undefined));
+    const isCheckbox = control instanceof HTMLInputElement && control.type === "checkbox";
     const label = h("label", { for: id }, title);
     const below = h("p", { class: "muted", id: `${id}-hint` }, hint);
-    setShown(below, hint !== "");
-    setShown(this.fault, false);
-    const parts = isTick ? [h("div", { class: "tick" }, control, label)] : [label, control];
-    this.element = h("div", { class: "field" }, ...parts, below, this.fault);
+    setVisible(below, hint !== "");
+    setVisible(this.error, false);
+    const parts = isCheckbox ? [h("div", { class: "tick" }, control, label)] : [label, control];
+    this.element = h("div", { class: "field" }, ...parts, below, this.error);
   }
 
   /** Shows an error, or clears it if undefined. */
-  tell(fault: string | undefined): void {
-    setText(this.fault, fault ?? "");
-    setShown(this.fault, fault !== undefined);
-    if (fault === undefined) this.control.removeAttribute("aria-invalid");
+  setError(error: string | undefined): void {
+    setText(this.error, error ?? "");
+    setVisible(this.error, error !== undefined);
+    if (error === undefined) this.control.removeAttribute("aria-invalid");
     else this.control.setAttribute("aria-invalid", "true");
   }
 }

@@ -1,11 +1,11 @@
 // Fields for a schedule's times, and its policies for overlapping and missed batches.
 
-import type { NewSchedule } from "../api/work.ts";
+import type { NewSchedule } from "../api/analysis_types.ts";
 import { h } from "../dom.ts";
 import { LabelledControl } from "./field.ts";
 
 /** Common cron expressions, in UTC. */
-const OFTEN: [string, string][] = [
+const PRESETS: [string, string][] = [
   ["30 2 * * *", "Every night at 2:30"],
   ["30 2 * * 1-5", "Every weekday at 2:30"],
   ["0 * * * *", "Every hour"],
@@ -15,8 +15,8 @@ const OFTEN: [string, string][] = [
 ];
 
 /** Returns the label of a preset expression. */
-export function cronWords(cron: string): string | undefined {
-  return OFTEN.find(([text]) => text === cron)?.[1];
+export function describeCron(cron: string): string | undefined {
+  return PRESETS.find(([text]) => text === cron)?.[1];
 }
 
 export class ScheduleFields {
@@ -42,30 +42,30 @@ export class ScheduleFields {
   constructor() {
     const text = h("input", {
       type: "text",
-      value: OFTEN[0]?.[0],
+      value: PRESETS[0]?.[0],
       autocomplete: "off",
       spellcheck: "false",
       class: "cron",
     });
     this.cron = new LabelledControl(text, "When, in UTC *", "Minute, hour, day of the month, month, day of the week");
-    const often = select([...OFTEN, ["", "Other times"]]);
-    often.addEventListener("change", () => {
-      if (often.value !== "") text.value = often.value;
-      this.cron.tell(undefined);
-      if (often.value === "") text.focus();
+    const preset = select([...PRESETS, ["", "Other times"]]);
+    preset.addEventListener("change", () => {
+      if (preset.value !== "") text.value = preset.value;
+      this.cron.setError(undefined);
+      if (preset.value === "") text.focus();
     });
     text.addEventListener(
       "input",
-      () => (often.value = cronWords(text.value.trim()) === undefined ? "" : text.value.trim()),
+      () => (preset.value = describeCron(text.value.trim()) === undefined ? "" : text.value.trim()),
     );
-    const offered = new LabelledControl(often, "How often");
+    const presetField = new LabelledControl(preset, "How often");
     const pair = (...fields: LabelledControl[]): HTMLElement =>
       h("div", { class: "pair" }, ...fields.map(({ element }) => element));
     this.element = h(
       "div",
       { class: "fields" },
       this.name.element,
-      pair(offered, this.cron),
+      pair(presetField, this.cron),
       pair(this.overlap, this.missed),
     );
   }
@@ -77,9 +77,9 @@ export class ScheduleFields {
   }
 
   /** Shows a server error at the field it refers to. Returns false if it refers to none. */
-  tell(fault: string): boolean {
-    const field = /\bcron\b/.test(fault) ? this.cron : /^name\b/.test(fault) ? this.name : undefined;
-    field?.tell(fault);
+  showError(error: string): boolean {
+    const field = /\bcron\b/.test(error) ? this.cron : /^name\b/.test(error) ? this.name : undefined;
+    field?.setError(error);
     return field !== undefined;
   }
 }

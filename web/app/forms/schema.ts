@@ -1,7 +1,7 @@
 // Converts a pipeline's parameter schema to form fields, and their text back to values. Validation is left to the
 // server, which implements all of JSON Schema.
 
-import type { FormSchema, ParameterSchema, Values } from "../api/work.ts";
+import type { FormSchema, ParameterSchema, Values } from "../api/analysis_types.ts";
 
 export type FieldKind = "text" | "number" | "boolean" | "choice" | "json";
 
@@ -51,15 +51,15 @@ function fieldOf(
   const choices = choicesOf(schema, inputs);
   const kind = kindOf(schema, choices !== undefined);
   const { minimum, maximum, description = "" } = schema;
-  const hint = [description.replace(/\.$/, ""), rangeWords(schema)].filter(Boolean).join(". ");
+  const hint = [description.replace(/\.$/, ""), describeRange(schema)].filter(Boolean).join(". ");
   const given = value === undefined ? schema.default : value;
   const field: Field = {
     name,
     kind,
-    title: schema.title ?? words(name),
+    title: schema.title ?? titleFromName(name),
     hint: choices?.length === 0 ? [hint, "No options available yet"].filter(Boolean).join(". ") : hint,
     required,
-    initial: written(kind, given, choices ?? []),
+    initial: formatValue(kind, given, choices ?? []),
     choices: choices ?? [],
   };
   if (kind === "number") field.step = typeOf(schema) === "integer" ? "1" : "any";
@@ -85,7 +85,7 @@ export function valueOf({ kind, choices }: Field, text: string): unknown {
   }
 }
 
-export interface Faults {
+export interface ValidationErrors {
   /** By the parameter's name. */
   fields: Map<string, string>;
   /** Errors that belong to no field. */
@@ -93,17 +93,17 @@ export interface Faults {
 }
 
 /** Parses the server's validation errors: `parameters/threshold: 7 is greater than …; parameters: "who" is …`. */
-export function faultsOf(detail: string, fields: readonly Field[]): Faults {
-  const faults: Faults = { fields: new Map(), others: [] };
-  for (const fault of detail.split(/; (?=parameters(?:\/|: ))/)) {
-    const [, path = "", said = fault] = /^parameters(?:\/([^:]+))?: (.*)$/s.exec(fault) ?? [];
-    const missing = /^"(.+)" is a required property$/.exec(said)?.[1];
+export function parseValidationErrors(detail: string, fields: readonly Field[]): ValidationErrors {
+  const errors: ValidationErrors = { fields: new Map(), others: [] };
+  for (const error of detail.split(/; (?=parameters(?:\/|: ))/)) {
+    const [, path = "", message = error] = /^parameters(?:\/([^:]+))?: (.*)$/s.exec(error) ?? [];
+    const missing = /^"(.+)" is a required property$/.exec(message)?.[1];
     const name = missing ?? (path.split("/")[0] ?? "").replaceAll("~1", "/").replaceAll("~0", "~");
     if (fields.some((field) => field.name === name))
-      faults.fields.set(name, missing === undefined ? said : "This field is required");
-    else faults.others.push(fault);
+      errors.fields.set(name, missing === undefined ? message : "This field is required");
+    else errors.others.push(error);
   }
-  return faults;
+  return errors;
 }
 
 function choicesOf({ enum: values, enumFrom }: ParameterSchema, inputs: readonly Input[]): Choice[] | undefined {
@@ -125,7 +125,7 @@ function typeOf({ type }: ParameterSchema): string | undefined {
   return Array.isArray(type) ? type.find((one) => one !== "null") : type;
 }
 
-function written(kind: FieldKind, value: unknown, choices: readonly Choice[]): string {
+function formatValue(kind: FieldKind, value: unknown, choices: readonly Choice[]): string {
   if (kind === "boolean") return String(value === true);
   if (value === undefined) return "";
   if (kind === "choice") {
@@ -135,7 +135,7 @@ function written(kind: FieldKind, value: unknown, choices: readonly Choice[]): s
   return typeof value === "string" ? value : JSON.stringify(value);
 }
 
-function rangeWords({
+function describeRange({
   minimum,
   maximum,
   exclusiveMinimum: above,
@@ -155,7 +155,7 @@ function rangeWords({
 }
 
 /** `min_size` is "Min size". */
-function words(name: string): string {
+function titleFromName(name: string): string {
   const text = name.replace(/[_-]+/g, " ").trim();
   return text.charAt(0).toUpperCase() + text.slice(1);
 }

@@ -2,28 +2,28 @@
 
 import type { Api } from "../api/api.ts";
 import { Problem, asProblem } from "../api/problem.ts";
-import type { NewBatch, Pipeline, Values } from "../api/work.ts";
-import { h, setShown, setText } from "../dom.ts";
+import type { NewBatch, Pipeline, Values } from "../api/analysis_types.ts";
+import { h, setVisible, setText } from "../dom.ts";
 import { plural } from "../format.ts";
 import { icon } from "../icons.ts";
 import type { Batches } from "../live/batches.ts";
 import type { Pipelines } from "../live/pipelines.ts";
 import type { Runs } from "../live/runs.ts";
 import type { State, Store } from "../live/store.ts";
-import { pipelineTitle } from "../panels/run_words.ts";
+import { pipelineTitle } from "../panels/run_format.ts";
 import { LabelledControl, ParameterField } from "./field.ts";
 import { ScheduleFields } from "./schedule_fields.ts";
-import { faultsOf, fieldsOf } from "./schema.ts";
+import { parseValidationErrors, fieldsOf } from "./schema.ts";
 import { TargetPicker } from "./target_picker.ts";
 
-export interface SubmitParts {
+export interface SubmitDeps {
   api: Api;
   store: Store<State>;
   runs: Runs;
   batches: Batches;
   pipelines: Pipelines;
   /** Called with a confirmation message and the path of the new item. */
-  begun: (text: string, address: string) => void;
+  onSubmitted: (text: string, address: string) => void;
 }
 
 /** Initial values of the form. */
@@ -41,8 +41,8 @@ export class SubmitDialog {
   private scheduled = false;
   private parameters: ParameterField[] = [];
   private readonly title = h("h1");
-  private readonly pipeline = h("select", { "aria-label": "Pipeline", onchange: () => this.choose({}) });
-  private readonly does = h("p", { class: "muted" });
+  private readonly pipeline = h("select", { "aria-label": "Pipeline", onchange: () => this.renderParameters({}) });
+  private readonly description = h("p", { class: "muted" });
   private readonly heading = h("h2", {}, "Parameters");
   private readonly fields = h("div", { class: "fields" });
   private readonly target: TargetPicker;
@@ -63,15 +63,15 @@ export class SubmitDialog {
     "E-mail addresses or webhooks that the operator allows, separated by spaces",
   );
   private readonly force = new LabelledControl(h("input", { type: "checkbox" }), "Include files that were already analysed");
-  private readonly refusal = h("p", { class: "fault", role: "alert" });
+  private readonly error = h("p", { class: "fault", role: "alert" });
   private readonly start = h("button", { class: "button primary" });
 
-  constructor(private readonly parts: SubmitParts) {
-    this.target = new TargetPicker(parts.api, parts.store);
+  constructor(private readonly deps: SubmitDeps) {
+    this.target = new TargetPicker(deps.api, deps.store);
     this.target.onChange = () => {
       // Some parameters name one of the inputs.
       const byInputs = Object.values(this.chosen?.form.properties ?? {}).some(({ enumFrom }) => enumFrom === "inputs");
-      if (byInputs) this.choose(this.values());
+      if (byInputs) this.renderParameters(this.values());
       else this.showKind();
     };
     const close = h(
@@ -97,50 +97,50 @@ export class SubmitDialog {
         { class: "sheet-body" },
         this.schedule.element,
         h("h2", {}, "Pipeline"),
-        h("div", { class: "field" }, this.pipeline, this.does),
+        h("div", { class: "field" }, this.pipeline, this.description),
         h("h2", {}, "Inputs"),
         this.target.element,
         this.heading,
         this.fields,
         more,
       ),
-      h("footer", {}, this.refusal, this.start),
+      h("footer", {}, this.error, this.start),
     );
     this.element = h("dialog", { class: "sheet" }, form);
-    parts.store.watch(["pipelines"], () => this.listPipelines());
+    deps.store.watch(["pipelines"], () => this.listPipelines());
   }
 
   open(preset: Preset = {}): void {
     this.scheduled = preset.scheduled === true;
-    this.parts.pipelines.refreshNow();
+    this.deps.pipelines.refreshNow();
     setText(this.title, this.scheduled ? "New schedule" : "Start an analysis");
     this.element.setAttribute("aria-label", this.title.textContent ?? "");
-    setShown(this.schedule.element, this.scheduled);
-    setShown(this.name.element, !this.scheduled);
+    setVisible(this.schedule.element, this.scheduled);
+    setVisible(this.name.element, !this.scheduled);
     this.listPipelines(preset.pipeline);
     this.priority.control.value = String(preset.priority ?? 0);
     for (const { control } of [this.name, this.notify]) control.value = "";
     (this.force.control as HTMLInputElement).checked = false;
     this.target.open(preset.inputs ?? [], this.scheduled && preset.inputs === undefined);
-    this.refuse(undefined);
-    this.choose(preset.parameters ?? {});
+    this.showErrors(undefined);
+    this.renderParameters(preset.parameters ?? {});
     this.element.showModal();
     this.element.querySelector<HTMLElement>(".sheet-body :is(input, select):not([hidden] *)")?.focus();
     this.element.querySelector(".sheet-body")?.scrollTo(0, 0);
   }
 
   private get chosen(): Pipeline | undefined {
-    return this.parts.store.state.pipelines?.find((pipeline) => pipeline.name === this.pipeline.value);
+    return this.deps.store.state.pipelines?.find((pipeline) => pipeline.name === this.pipeline.value);
   }
 
   /** Lists the ready pipelines, built-in ones first, and keeps the selection. */
-  private listPipelines(wanted = this.pipeline.value): void {
-    const ready = (this.parts.store.state.pipelines ?? []).filter((pipeline) => pipeline.state === "ready");
+  private listPipelines(selectedName = this.pipeline.value): void {
+    const ready = (this.deps.store.state.pipelines ?? []).filter((pipeline) => pipeline.state === "ready");
     const group = (label: string, isBuiltIn: boolean): HTMLElement | false => {
       const options = ready
         .filter((pipeline) => pipeline.built_in === isBuiltIn)
         .map(({ name }) => {
-          return h("option", { value: name, selected: name === wanted }, pipelineTitle(name));
+          return h("option", { value: name, selected: name === selectedName }, pipelineTitle(name));
         });
       return options.length > 0 && h("optgroup", { label }, ...options);
     };
@@ -148,14 +148,14 @@ export class SubmitDialog {
     this.pipeline.replaceChildren(...groups.filter((one) => one !== false));
   }
 
-  private choose(values: Values): void {
+  private renderParameters(values: Values): void {
     const { chosen } = this;
-    setText(this.does, chosen?.description ?? "");
+    setText(this.description, chosen?.description ?? "");
     this.parameters = fieldsOf(chosen?.form ?? {}, this.target.inputs, values).map(
       (field) => new ParameterField(field),
     );
     this.fields.replaceChildren(...this.parameters.map((field) => field.element));
-    setShown(this.heading, this.parameters.length > 0);
+    setVisible(this.heading, this.parameters.length > 0);
     this.showKind();
   }
 
@@ -172,19 +172,19 @@ export class SubmitDialog {
     const runs = count === undefined ? "Start the batch" : `Start ${plural(count, "run")}`;
     setText(this.start, this.scheduled ? "Create schedule" : this.isBatch() ? runs : "Start");
     this.start.disabled = count === 0 || this.chosen === undefined;
-    setShown(this.force.element, this.isBatch() || this.scheduled);
+    setVisible(this.force.element, this.isBatch() || this.scheduled);
   }
 
   private async submit(event: SubmitEvent): Promise<void> {
     event.preventDefault();
-    this.refuse(undefined);
+    this.showErrors(undefined);
     this.start.disabled = true;
     try {
-      const [text, address] = await this.begin(this.wanted());
+      const [text, address] = await this.send(this.buildRequest());
       this.element.close();
-      this.parts.begun(text, address);
+      this.deps.onSubmitted(text, address);
     } catch (thrown) {
-      this.refuse(asProblem(thrown, "the cluster"));
+      this.showErrors(asProblem(thrown, "the cluster"));
     }
     this.showKind();
   }
@@ -194,7 +194,7 @@ export class SubmitDialog {
     return Object.fromEntries(values.filter(([, value]) => value !== undefined));
   }
 
-  private wanted(): NewBatch {
+  private buildRequest(): NewBatch {
     const name = this.scheduled ? "" : this.name.control.value.trim();
     const notify = this.notify.control.value.split(/[\s,]+/).filter(Boolean);
     return {
@@ -207,37 +207,37 @@ export class SubmitDialog {
     };
   }
 
-  private async begin(wanted: NewBatch): Promise<[text: string, address: string]> {
-    const { runs, batches } = this.parts;
+  private async send(request: NewBatch): Promise<[text: string, address: string]> {
+    const { runs, batches } = this.deps;
     const force = (this.force.control as HTMLInputElement).checked;
     if (this.scheduled) {
-      await batches.schedule({ ...this.schedule.values, batch: { ...wanted, force } });
+      await batches.schedule({ ...this.schedule.values, batch: { ...request, force } });
       return ["Schedule created.", "/schedules"];
     }
     if (this.isBatch()) {
-      const batch = await batches.start({ ...wanted, force });
+      const batch = await batches.start({ ...request, force });
       return [`${plural(batch.runs.total, "run")} of ${pipelineTitle(batch.pipeline)} submitted.`, `/batches/${batch.id}`];
     }
-    const { inputs = [], parameters = {}, ...rest } = wanted;
+    const { inputs = [], parameters = {}, ...rest } = request;
     const run = await runs.start({ ...rest, inputs, parameters });
     return [`${pipelineTitle(run.pipeline)} submitted.`, `/runs/${run.id}`];
   }
 
   /** Shows each error at its field, and the rest at the bottom of the form. */
-  private refuse(problem: Problem | undefined): void {
-    for (const field of this.parameters) field.tell(undefined);
+  private showErrors(problem: Problem | undefined): void {
+    for (const field of this.parameters) field.setError(undefined);
     const others: string[] = [];
     if (problem) {
-      const faults = faultsOf(
+      const errors = parseValidationErrors(
         problem.detail,
         this.parameters.map(({ field }) => field),
       );
-      for (const field of this.parameters) field.tell(faults.fields.get(field.field.name));
-      const isOwn = faults.others.filter((fault) => !this.schedule.tell(fault));
-      if (isOwn.length > 0) others.push(`${problem.title}: ${isOwn.join("; ")}`);
+      for (const field of this.parameters) field.setError(errors.fields.get(field.field.name));
+      const unassigned = errors.others.filter((message) => !this.schedule.showError(message));
+      if (unassigned.length > 0) others.push(`${problem.title}: ${unassigned.join("; ")}`);
     }
-    setText(this.refusal, others.join(" "));
-    setShown(this.refusal, others.length > 0);
+    setText(this.error, others.join(" "));
+    setVisible(this.error, others.length > 0);
     this.element.querySelector<HTMLElement>("[aria-invalid]")?.focus();
   }
 }

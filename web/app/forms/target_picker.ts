@@ -2,7 +2,7 @@
 
 import type { Api } from "../api/api.ts";
 import type { Material, Page } from "../api/types.ts";
-import { h, setShown, setText } from "../dom.ts";
+import { h, setVisible, setText } from "../dom.ts";
 import { fileSize, plural } from "../format.ts";
 import { icon } from "../icons.ts";
 import { packageIds } from "../live/pipelines.ts";
@@ -19,7 +19,7 @@ export type Target = { inputs: string[] } | { space: string; prefix: string };
 export class TargetPicker {
   readonly element: HTMLElement;
   onChange: () => void = () => {};
-  private readonly chosen = new Set<string>();
+  private readonly selected = new Set<string>();
   private bySpace = false;
   private readonly search = h("input", {
     type: "search",
@@ -28,7 +28,7 @@ export class TargetPicker {
     autocomplete: "off",
     oninput: () => this.show(),
   });
-  private readonly all = h("button", { type: "button", class: "button", onclick: () => this.turnAll() });
+  private readonly all = h("button", { type: "button", class: "button", onclick: () => this.toggleAll() });
   private readonly rows = h("div", { class: "picker-rows" });
   private readonly note = h("p", { class: "muted", "aria-live": "polite" });
   private readonly tabs: HTMLButtonElement[];
@@ -55,7 +55,7 @@ export class TargetPicker {
     private readonly store: Store<State>,
   ) {
     const tab = (label: string, bySpace: boolean): HTMLButtonElement =>
-      h("button", { type: "button", onclick: () => this.turn(bySpace) }, label);
+      h("button", { type: "button", onclick: () => this.selectTab(bySpace) }, label);
     this.tabs = [tab("Slides", false), tab("Files in a space", true)];
     this.slides = h(
       "div",
@@ -84,29 +84,29 @@ export class TargetPicker {
 
   /** Resets the picker with these inputs selected. */
   open(inputs: readonly string[], bySpace: boolean): void {
-    this.chosen.clear();
-    for (const input of inputs) this.chosen.add(input);
+    this.selected.clear();
+    for (const input of inputs) this.selected.add(input);
     this.search.value = "";
-    this.turn(bySpace);
-    void this.learnSpaces();
+    this.selectTab(bySpace);
+    void this.loadSpaces();
   }
 
   get target(): Target {
     if (this.bySpace) return { space: this.space.value.trim(), prefix: this.prefix.value.trim() };
-    return { inputs: [...this.chosen] };
+    return { inputs: [...this.selected] };
   }
 
   /** The selected inputs with their names. */
   get inputs(): Input[] {
     const names = new Map(this.store.state.materials?.map(({ id, name }) => [id, name]));
-    return [...this.chosen].map((id) => ({ id, name: names.get(id) ?? id }));
+    return [...this.selected].map((id) => ({ id, name: names.get(id) ?? id }));
   }
 
-  private turn(bySpace: boolean): void {
+  private selectTab(bySpace: boolean): void {
     this.bySpace = bySpace;
     this.tabs.forEach((tab, index) => tab.setAttribute("aria-pressed", String((index === 1) === bySpace)));
-    setShown(this.slides, !bySpace);
-    setShown(this.files, bySpace);
+    setVisible(this.slides, !bySpace);
+    setVisible(this.files, bySpace);
     this.show();
   }
 
@@ -115,27 +115,27 @@ export class TargetPicker {
     const words = this.search.value.toLowerCase().split(/\s+/).filter(Boolean);
     const packages = packageIds(this.store.state);
     const matching = (this.store.state.materials ?? []).filter(({ id, name, origin, state }) => {
-      if (this.chosen.has(id) && words.length === 0) return true;
+      if (this.selected.has(id) && words.length === 0) return true;
       const isUploaded = origin === undefined && state !== "deleting" && !packages.has(id);
       return isUploaded && words.every((word) => name.toLowerCase().includes(word));
     });
-    return matching.sort((a, b) => Number(this.chosen.has(b.id)) - Number(this.chosen.has(a.id)));
+    return matching.sort((a, b) => Number(this.selected.has(b.id)) - Number(this.selected.has(a.id)));
   }
 
-  private turnAll(): void {
+  private toggleAll(): void {
     const matching = this.matching();
-    const isWhole = matching.every(({ id }) => this.chosen.has(id));
+    const allSelected = matching.every(({ id }) => this.selected.has(id));
     for (const { id } of matching)
-      if (isWhole) this.chosen.delete(id);
-      else this.chosen.add(id);
+      if (allSelected) this.selected.delete(id);
+      else this.selected.add(id);
     this.show();
   }
 
   private show(): void {
     const matching = this.matching();
-    const isWhole = matching.length > 0 && matching.every(({ id }) => this.chosen.has(id));
+    const allSelected = matching.length > 0 && matching.every(({ id }) => this.selected.has(id));
     const named = this.search.value.trim() === "" ? "" : ` ${matching.length} with this name`;
-    setText(this.all, isWhole ? "Deselect these" : `All${named}`);
+    setText(this.all, allSelected ? "Deselect these" : `All${named}`);
     this.all.disabled = matching.length === 0;
     this.rows.replaceChildren(...matching.slice(0, LISTED_MAX).map((material) => this.row(material)));
     this.count(matching.length);
@@ -143,10 +143,10 @@ export class TargetPicker {
   }
 
   private row(material: Material): HTMLElement {
-    const box = h("input", { type: "checkbox", value: material.id, checked: this.chosen.has(material.id) });
+    const box = h("input", { type: "checkbox", value: material.id, checked: this.selected.has(material.id) });
     box.addEventListener("change", () => {
-      if (box.checked) this.chosen.add(material.id);
-      else this.chosen.delete(material.id);
+      if (box.checked) this.selected.add(material.id);
+      else this.selected.delete(material.id);
       this.count(this.matching().length);
       this.onChange();
     });
@@ -160,12 +160,12 @@ export class TargetPicker {
   }
 
   private count(matching: number): void {
-    const cut = matching > LISTED_MAX ? ` · the first ${LISTED_MAX} of ${matching} are listed` : "";
+    const truncationNote = matching > LISTED_MAX ? ` · the first ${LISTED_MAX} of ${matching} are listed` : "";
     const none = matching === 0 ? "No matches · " : "";
-    setText(this.note, `${none}${plural(this.chosen.size, "slide")} selected${cut}`);
+    setText(this.note, `${none}${plural(this.selected.size, "slide")} selected${truncationNote}`);
   }
 
-  private async learnSpaces(): Promise<void> {
+  private async loadSpaces(): Promise<void> {
     const known = await this.api.get<Page<{ name: string }>>("/v1/spaces").catch(() => ({ items: [] }));
     const names = new Set([PUBLIC, ...known.items.map((space) => space.name)]);
     this.spaces.replaceChildren(...[...names].map((value) => h("option", { value })));

@@ -2,53 +2,53 @@
 
 import type { Api } from "../api/api.ts";
 import type { Page } from "../api/types.ts";
-import type { Batch, NewBatch, NewSchedule, Run, Schedule } from "../api/work.ts";
+import type { Batch, NewBatch, NewSchedule, Run, Schedule } from "../api/analysis_types.ts";
 import { type Poll, poll } from "./poll.ts";
-import { Shelf } from "./shelf.ts";
+import { SyncedList } from "./synced_list.ts";
 import type { State, Store } from "./store.ts";
 
 const LIVE_EVERY_MS = 30_000;
-const SEEN_EVERY_MS = 2_000;
-const UNSEEN_EVERY_MS = 60_000;
+const VISIBLE_EVERY_MS = 2_000;
+const HIDDEN_EVERY_MS = 60_000;
 const PAGE = 1_000;
 
 export class Batches {
-  private readonly shelf: Shelf<Batch>;
+  private readonly synced: SyncedList<Batch>;
   private readonly polls: Poll[];
 
   constructor(
     private readonly api: Api,
     private readonly store: Store<State>,
   ) {
-    this.shelf = new Shelf((batches) => store.patch({ batches }));
-    const seenEveryMs = (): number => {
-      const { live, place } = store.state;
-      if (place.board !== "batches" && place.board !== "schedules") return UNSEEN_EVERY_MS;
-      return live ? LIVE_EVERY_MS : SEEN_EVERY_MS;
+    this.synced = new SyncedList((batches) => store.patch({ batches }));
+    const intervalMs = (): number => {
+      const { live, route } = store.state;
+      if (route.board !== "batches" && route.board !== "schedules") return HIDDEN_EVERY_MS;
+      return live ? LIVE_EVERY_MS : VISIBLE_EVERY_MS;
     };
     this.polls = [
-      poll(() => this.refresh(), seenEveryMs),
+      poll(() => this.refresh(), intervalMs),
       // Schedules have no events, apart from those of their batches.
       poll(
         () => this.refreshSchedules(),
-        () => Math.min(seenEveryMs(), 10_000),
+        () => Math.min(intervalMs(), 10_000),
       ),
     ];
-    store.watch(["place"], () => this.refreshNow());
+    store.watch(["route"], () => this.refreshNow());
   }
 
   refreshNow(): void {
     for (const poll of this.polls) poll.now();
   }
 
-  told(batch: Batch): void {
-    this.shelf.put(batch);
+  applyEvent(batch: Batch): void {
+    this.synced.put(batch);
     if (batch.schedule !== undefined) this.polls[1]?.now();
   }
 
-  async start(wanted: NewBatch): Promise<Batch> {
-    const batch = await this.api.post<Batch>("/v1/batches", wanted);
-    this.shelf.put(batch);
+  async start(request: NewBatch): Promise<Batch> {
+    const batch = await this.api.post<Batch>("/v1/batches", request);
+    this.synced.put(batch);
     return batch;
   }
 
@@ -58,27 +58,27 @@ export class Batches {
   }
 
   async cancel(id: string): Promise<void> {
-    this.shelf.put(await this.api.post<Batch>(`/v1/batches/${id}/cancel`));
+    this.synced.put(await this.api.post<Batch>(`/v1/batches/${id}/cancel`));
   }
 
   /** Starts a new batch on the inputs that failed. */
-  async againWhatFailed(batch: Batch): Promise<Batch> {
+  async retryFailed(batch: Batch): Promise<Batch> {
     const { name, pipeline, parameters } = batch;
     return this.start({ name, pipeline, parameters, inputs: await this.failedInputs(batch), force: true });
   }
 
-  async schedule(wanted: NewSchedule): Promise<void> {
-    await this.api.post("/v1/schedules", wanted);
+  async schedule(request: NewSchedule): Promise<void> {
+    await this.api.post("/v1/schedules", request);
     await this.refreshSchedules();
   }
 
-  async turn(id: string, enabled: boolean): Promise<void> {
+  async setScheduleEnabled(id: string, enabled: boolean): Promise<void> {
     await this.api.patch(`/v1/schedules/${id}`, { enabled });
     await this.refreshSchedules();
   }
 
   /** Starts a schedule's batch now. */
-  async fire(id: string): Promise<Schedule> {
+  async runSchedule(id: string): Promise<Schedule> {
     const schedule = await this.api.post<Schedule>(`/v1/schedules/${id}/run`);
     this.refreshNow();
     return schedule;
@@ -105,7 +105,7 @@ export class Batches {
 
   private async refresh(): Promise<void> {
     try {
-      await this.shelf.take(async () => {
+      await this.synced.refresh(async () => {
         const page = await this.api.get<Page<Batch>>(`/v1/batches?limit=${PAGE}`);
         return { items: page.items, whole: page.next_cursor === undefined };
       });

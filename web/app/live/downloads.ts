@@ -2,35 +2,35 @@
 // set.
 
 import type { Api } from "../api/api.ts";
-import type { Tickets } from "../api/tickets.ts";
+import type { MaterialTokens } from "../api/material_tokens.ts";
 import type { Material } from "../api/types.ts";
 import { h } from "../dom.ts";
 import type { NodeHealth } from "../pixels/replicas.ts";
 import { MaterialSource } from "../pixels/source.ts";
 
 /** Larger files are downloaded directly. */
-const HELD_MAX = 200e6;
-const WITHIN_MS = 120_000;
+const BUFFERED_BYTES_MAX = 200e6;
+const TIMEOUT_MS = 120_000;
 
 export class Downloads {
   constructor(
     private readonly api: Api,
-    private readonly tickets: Tickets,
+    private readonly tokens: MaterialTokens,
     private readonly health: NodeHealth,
   ) {}
 
   async save(id: string): Promise<void> {
     const { material, source } = await this.find(id);
-    const blob = await this.blob(material, source, HELD_MAX);
+    const blob = await this.blob(material, source, BUFFERED_BYTES_MAX);
     if (!blob) {
-      await this.tickets.of(id).carried();
-      h("a", { href: source.address(`${pathOf(id)}?download=true`), target: "_blank", rel: "noopener" }).click();
+      await this.tokens.of(id).credentials();
+      h("a", { href: source.url(`${pathOf(id)}?download=true`), target: "_blank", rel: "noopener" }).click();
       return;
     }
     const url = URL.createObjectURL(blob);
     h("a", { href: url, download: material.name }).click();
     // The browser will have started the download by then.
-    setTimeout(() => URL.revokeObjectURL(url), WITHIN_MS);
+    setTimeout(() => URL.revokeObjectURL(url), TIMEOUT_MS);
   }
 
   /** Returns the contents, or undefined if they exceed `lenMax` bytes. */
@@ -41,13 +41,13 @@ export class Downloads {
 
   private async find(id: string): Promise<{ material: Material; source: MaterialSource }> {
     const material = await this.api.get<Material>(`/v1/materials/${id}`);
-    const source = new MaterialSource(this.health, this.tickets.of(id));
+    const source = new MaterialSource(this.health, this.tokens.of(id));
     source.update(material.replicas);
     return { material, source };
   }
 
   private async blob({ id, size }: Material, source: MaterialSource, lenMax: number): Promise<Blob | undefined> {
-    return size > lenMax ? undefined : source.blob(pathOf(id), AbortSignal.timeout(WITHIN_MS));
+    return size > lenMax ? undefined : source.blob(pathOf(id), AbortSignal.timeout(TIMEOUT_MS));
   }
 }
 

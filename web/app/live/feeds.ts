@@ -4,10 +4,10 @@ import type { Api } from "../api/api.ts";
 import { asProblem } from "../api/problem.ts";
 import type { Cluster, Material, Page, StorageNode } from "../api/types.ts";
 import type { Batches } from "./batches.ts";
-import { type News, listenForNews } from "./news.ts";
+import { type ClusterEvent, subscribeToEvents } from "./events.ts";
 import { poll } from "./poll.ts";
 import type { Runs } from "./runs.ts";
-import { Shelf } from "./shelf.ts";
+import { SyncedList } from "./synced_list.ts";
 import type { State, Store } from "./store.ts";
 
 const CLUSTER_EVERY_MS = 1_500;
@@ -21,23 +21,23 @@ const LONG_LIST = 200;
 const LISTED_MAX = 1_000;
 
 export function startFeeds(api: Api, store: Store<State>, runs: Runs, batches: Batches): void {
-  const tell = (thrown: unknown): void => {
+  const reportError = (thrown: unknown): void => {
     const problem = asProblem(thrown, api.server);
     // A 403 is expected with a token for a single material.
     if (problem.status !== 403 || problem.code === "token_revoked") store.patch({ offline: problem });
   };
 
-  const materials = new Shelf<Material>((items) => store.patch({ materials: items }));
+  const materials = new SyncedList<Material>((items) => store.patch({ materials: items }));
   const list = poll(
     async () => {
       try {
-        await materials.take(async () => {
+        await materials.refresh(async () => {
           const page = await api.get<Page<Material>>(`/v1/materials?limit=${LISTED_MAX}`);
-          store.patch({ materialsCut: page.next_cursor !== undefined });
+          store.patch({ materialsTruncated: page.next_cursor !== undefined });
           return { items: page.items, whole: true };
         });
       } catch (thrown) {
-        tell(thrown);
+        reportError(thrown);
       }
     },
     () => {
@@ -53,34 +53,34 @@ export function startFeeds(api: Api, store: Store<State>, runs: Runs, batches: B
           api.get<Cluster>("/v1/cluster"),
           api.get<Page<StorageNode>>("/v1/nodes?limit=1000"),
         ]);
-        api.learn(cluster.coordinators.map((coordinator) => coordinator.url));
+        api.setCoordinators(cluster.coordinators.map((coordinator) => coordinator.url));
         // Replica liveness follows the nodes. It is not part of the cluster state, so it has no events.
         if (cluster.nodes_up !== store.state.cluster?.nodes_up) list.now();
         store.patch({ cluster, nodes: nodes.items, offline: undefined });
       } catch (thrown) {
-        tell(thrown);
+        reportError(thrown);
       }
     },
     () => CLUSTER_EVERY_MS,
   );
 
-  const lookAtAll = (): void => {
+  const refreshAll = (): void => {
     list.now();
     runs.refreshNow();
     batches.refreshNow();
   };
-  const hear = (news: News): void => {
-    if (news.kind === "run") runs.told(news.data);
-    else if (news.kind === "batch") batches.told(news.data);
-    else if (news.kind === "material") materials.put(news.data);
-    else if (news.kind === "material_deleted") materials.drop(news.data);
-    else lookAtAll();
+  const onEvent = (event: ClusterEvent): void => {
+    if (event.kind === "run") runs.applyEvent(event.data);
+    else if (event.kind === "batch") batches.applyEvent(event.data);
+    else if (event.kind === "material") materials.put(event.data);
+    else if (event.kind === "material_deleted") materials.drop(event.data);
+    else refreshAll();
   };
   // Refresh to catch changes from before the stream opened or after it closed.
-  const turn = (live: boolean): void => {
+  const onLiveChange = (live: boolean): void => {
     if (live === store.state.live) return;
     store.patch({ live });
-    lookAtAll();
+    refreshAll();
   };
-  listenForNews(api, { hear, turn });
+  subscribeToEvents(api, { onEvent, onLiveChange });
 }

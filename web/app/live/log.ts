@@ -2,9 +2,9 @@
 
 import type { Api } from "../api/api.ts";
 import { asProblem } from "../api/problem.ts";
-import { type Run, isFinal } from "../api/work.ts";
+import { type Run, isFinal } from "../api/analysis_types.ts";
 
-const AGAIN_AFTER_MS = 1_000;
+const RETRY_DELAY_MS = 1_000;
 
 export type LogStream = "stdout" | "stderr";
 
@@ -14,18 +14,18 @@ export type LogStream = "stdout" | "stderr";
 export async function followLog(
   api: Api,
   run: () => Run,
-  which: LogStream,
+  stream: LogStream,
   signal: AbortSignal,
   write: (text: string) => void,
-  againAfterMs = AGAIN_AFTER_MS,
+  retryDelayMs = RETRY_DELAY_MS,
 ): Promise<void> {
   const decoder = new TextDecoder();
   let offset = 0;
   while (!signal.aborted) {
     // A request made after the run has ended returns all the remaining output.
-    const isWhole = isFinal(run().state);
+    const isComplete = isFinal(run().state);
     try {
-      const path = `/v1/runs/${run().id}/logs/${which}?offset=${offset}&follow=${!isWhole}`;
+      const path = `/v1/runs/${run().id}/logs/${stream}?offset=${offset}&follow=${!isComplete}`;
       const reader = (await api.stream(path, signal)).getReader();
       for (;;) {
         const { done, value } = await reader.read();
@@ -33,14 +33,14 @@ export async function followLog(
         offset += value.length;
         write(decoder.decode(value, { stream: true }));
       }
-      if (isWhole) return;
+      if (isComplete) return;
     } catch (thrown) {
       const problem = asProblem(thrown, api.server);
       if (signal.aborted) return;
       if (!problem.retryable) throw problem;
     }
     // The stream also ends on an idle program, a node failure or a leader change. Resume from the offset.
-    await new Promise((resolve) => setTimeout(resolve, againAfterMs));
+    await new Promise((resolve) => setTimeout(resolve, retryDelayMs));
   }
 }
 
@@ -48,7 +48,7 @@ export async function followLog(
 export class Tail {
   text = "";
   /** Whether the start has been dropped. */
-  cut = false;
+  truncated = false;
 
   constructor(private readonly max: number) {}
 
@@ -59,7 +59,7 @@ export class Tail {
     // Drop half, at a line break, so that this does not happen for every chunk.
     const from = this.text.length - this.max / 2;
     this.text = this.text.slice(this.text.indexOf("\n", from) + 1 || from);
-    this.cut = true;
+    this.truncated = true;
     return false;
   }
 }

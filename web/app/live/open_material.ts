@@ -2,10 +2,10 @@
 
 import type { Api } from "../api/api.ts";
 import { asProblem } from "../api/problem.ts";
-import { type Ticket, Tickets } from "../api/tickets.ts";
+import { type TokenProvider, MaterialTokens } from "../api/material_tokens.ts";
 import type { Material, SlideInfo } from "../api/types.ts";
 import type { NodeHealth } from "../pixels/replicas.ts";
-import { tooFlat } from "../pixels/pyramid.ts";
+import { checkPyramid } from "../pixels/pyramid.ts";
 import { MaterialSource } from "../pixels/source.ts";
 import { type Poll, poll } from "./poll.ts";
 import type { State, Store } from "./store.ts";
@@ -22,7 +22,7 @@ export class OpenMaterial {
     private readonly api: Api,
     private readonly store: Store<State>,
     private readonly health: NodeHealth,
-    private readonly tickets = new Tickets(api),
+    private readonly tokens = new MaterialTokens(api),
   ) {
     this.source = new MaterialSource(health);
   }
@@ -31,11 +31,11 @@ export class OpenMaterial {
     this.close();
     const { abort } = this;
     const known = this.store.state.materials?.find((material) => material.id === id);
-    const ticket = this.tickets.of(id);
-    this.source = new MaterialSource(this.health, ticket);
+    const tokenProvider = this.tokens.of(id);
+    this.source = new MaterialSource(this.health, tokenProvider);
     this.store.patch({ openId: id, material: known });
     const everyMs = (): number => (this.store.state.slide ? OPEN_EVERY_MS : OPENING_EVERY_MS);
-    this.poll = poll(() => this.refresh(id, ticket, abort.signal), everyMs);
+    this.poll = poll(() => this.refresh(id, tokenProvider, abort.signal), everyMs);
   }
 
   close(): void {
@@ -50,7 +50,7 @@ export class OpenMaterial {
     this.poll?.now();
   }
 
-  private async refresh(id: string, ticket: Ticket, signal: AbortSignal): Promise<void> {
+  private async refresh(id: string, tokenProvider: TokenProvider, signal: AbortSignal): Promise<void> {
     let material: Material;
     try {
       material = await this.api.get<Material>(`/v1/materials/${id}`);
@@ -60,7 +60,7 @@ export class OpenMaterial {
       if (!signal.aborted && !(problem.retryable && this.store.state.slide)) this.store.patch({ problem });
       return;
     }
-    await ticket.carried(); // Links need the token to be cached.
+    await tokenProvider.credentials(); // Links need the token to be cached.
     if (signal.aborted) return;
     this.source.update(material.replicas);
     this.store.patch({ material });
@@ -74,7 +74,7 @@ export class OpenMaterial {
   private async load(id: string, signal: AbortSignal): Promise<void> {
     try {
       const slide = await this.source.json<SlideInfo>(`/v1/materials/${id}/slide`, signal);
-      const problem = tooFlat(slide);
+      const problem = checkPyramid(slide);
       if (!signal.aborted) this.store.patch(problem ? { problem } : { slide, problem: undefined });
     } catch (thrown) {
       if (!signal.aborted) this.store.patch({ problem: asProblem(thrown, "the node") });

@@ -3,18 +3,18 @@
 import type { Api } from "../api/api.ts";
 import { asProblem } from "../api/problem.ts";
 import type { Page } from "../api/types.ts";
-import type { Pipeline } from "../api/work.ts";
-import { type Progress, Sending, keyOf } from "../upload/sending.ts";
+import type { Pipeline } from "../api/analysis_types.ts";
+import { type Progress, FileUpload, keyOf } from "../upload/file_upload.ts";
 import { type Poll, poll } from "./poll.ts";
 import type { State, Store } from "./store.ts";
 
 const INSTALLING_EVERY_MS = 500;
-const SEEN_EVERY_MS = 5_000;
-const UNSEEN_EVERY_MS = 60_000;
+const VISIBLE_EVERY_MS = 5_000;
+const HIDDEN_EVERY_MS = 60_000;
 
 export class Pipelines {
-  private readonly sendings = new Map<string, Sending>();
-  private readonly refused = new Map<string, Progress>();
+  private readonly uploads = new Map<string, FileUpload>();
+  private readonly rejected = new Map<string, Progress>();
   private readonly list: Poll;
 
   constructor(
@@ -22,12 +22,12 @@ export class Pipelines {
     private readonly store: Store<State>,
   ) {
     const everyMs = (): number => {
-      const { pipelines, place } = store.state;
-      if (pipelines?.some(isOnItsWay)) return INSTALLING_EVERY_MS;
-      return place.board === "pipelines" ? SEEN_EVERY_MS : UNSEEN_EVERY_MS;
+      const { pipelines, route } = store.state;
+      if (pipelines?.some(isInstalling)) return INSTALLING_EVERY_MS;
+      return route.board === "pipelines" ? VISIBLE_EVERY_MS : HIDDEN_EVERY_MS;
     };
     this.list = poll(() => this.refresh(), everyMs);
-    store.watch(["place"], () => this.refreshNow());
+    store.watch(["route"], () => this.refreshNow());
   }
 
   refreshNow(): void {
@@ -38,27 +38,27 @@ export class Pipelines {
   install(files: readonly File[]): void {
     for (const file of files) {
       const key = keyOf(file);
-      if (this.sendings.has(key)) continue;
-      const sending: Sending = new Sending(file, this.api, {
-        changed: () => this.show(),
-        begun: () => {},
-        done: (material) => void this.take(sending, material),
+      if (this.uploads.has(key)) continue;
+      const upload: FileUpload = new FileUpload(file, this.api, {
+        changed: () => this.publish(),
+        created: () => {},
+        done: (material) => void this.installUploaded(upload, material),
       });
-      this.refused.delete(key);
-      this.sendings.set(key, sending);
-      sending.start();
+      this.rejected.delete(key);
+      this.uploads.set(key, upload);
+      upload.start();
     }
   }
 
   /** Cancels a package's upload, or dismisses its error. */
   dismiss(key: string): void {
-    void this.sendings
+    void this.uploads
       .get(key)
       ?.discard()
       .catch(() => {});
-    this.sendings.delete(key);
-    this.refused.delete(key);
-    this.show();
+    this.uploads.delete(key);
+    this.rejected.delete(key);
+    this.publish();
   }
 
   async remove(id: string): Promise<void> {
@@ -66,23 +66,23 @@ export class Pipelines {
     await this.refresh();
   }
 
-  private async take(sending: Sending, material: string): Promise<void> {
-    const { progress } = sending;
+  private async installUploaded(upload: FileUpload, material: string): Promise<void> {
+    const { progress } = upload;
     try {
       await this.api.post("/v1/pipelines", { package: material });
       await this.refresh();
     } catch (thrown) {
-      this.refused.set(progress.key, { ...progress, state: "failed", problem: asProblem(thrown, this.api.server) });
+      this.rejected.set(progress.key, { ...progress, state: "failed", problem: asProblem(thrown, this.api.server) });
       // Delete the rejected package.
       await this.api.delete(`/v1/materials/${material}`).catch(() => {});
     }
-    this.sendings.delete(progress.key);
-    this.show();
+    this.uploads.delete(progress.key);
+    this.publish();
   }
 
-  private show(): void {
-    const under_way = [...this.sendings.values()].map((sending) => sending.progress);
-    this.store.patch({ packages: [...under_way, ...this.refused.values()] });
+  private publish(): void {
+    const inProgress = [...this.uploads.values()].map((upload) => upload.progress);
+    this.store.patch({ packages: [...inProgress, ...this.rejected.values()] });
   }
 
   private async refresh(): Promise<void> {
@@ -99,6 +99,6 @@ export function packageIds({ pipelines }: Readonly<State>): Set<string | undefin
   return new Set(pipelines?.map((pipeline) => pipeline.package));
 }
 
-export function isOnItsWay({ state }: Pipeline): boolean {
+export function isInstalling({ state }: Pipeline): boolean {
   return state === "initializing" || state === "installing";
 }

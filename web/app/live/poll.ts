@@ -13,7 +13,7 @@ export function poll(task: () => Promise<void>, intervalMs: () => number): Poll 
   let again = false;
   let stopped = false;
 
-  const turn = async (): Promise<void> => {
+  const tick = async (): Promise<void> => {
     clearTimeout(timer);
     if (running) {
       again = true;
@@ -24,22 +24,22 @@ export function poll(task: () => Promise<void>, intervalMs: () => number): Poll 
     await task().catch((error: unknown) => console.error("microtome:", error));
     running = false;
     if (stopped) return;
-    if (again) void turn();
-    else if (!document.hidden) timer = setTimeout(() => void turn(), intervalMs());
+    if (again) void tick();
+    else if (!document.hidden) timer = setTimeout(() => void tick(), intervalMs());
   };
-  const shown = (): void => {
+  const onVisibilityChange = (): void => {
     if (document.hidden) clearTimeout(timer);
-    else void turn();
+    else void tick();
   };
 
-  document.addEventListener("visibilitychange", shown);
-  void turn();
+  document.addEventListener("visibilitychange", onVisibilityChange);
+  void tick();
   return {
-    now: () => void turn(),
+    now: () => void tick(),
     stop: () => {
       stopped = true;
       clearTimeout(timer);
-      document.removeEventListener("visibilitychange", shown);
+      document.removeEventListener("visibilitychange", onVisibilityChange);
     },
   };
 }

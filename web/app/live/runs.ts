@@ -2,10 +2,10 @@
 
 import type { Api } from "../api/api.ts";
 import type { Page } from "../api/types.ts";
-import { type NewRun, type Run, isFinal } from "../api/work.ts";
-import { Pace } from "./pace.ts";
+import { type NewRun, type Run, isFinal } from "../api/analysis_types.ts";
+import { TimeEstimator } from "./time_estimator.ts";
 import { type Poll, poll } from "./poll.ts";
-import { Shelf } from "./shelf.ts";
+import { SyncedList } from "./synced_list.ts";
 import type { State, Store } from "./store.ts";
 
 /** While events are streaming, polling only catches missed changes. */
@@ -13,20 +13,20 @@ const LIVE_EVERY_MS = 30_000;
 const ACTIVE_EVERY_MS = 700;
 const QUIET_EVERY_MS = 5_000;
 /** The progress of split runs has no events and must be polled. */
-const PARTED_EVERY_MS = 1_000;
-const PARTED_MAX = 8;
+const SPLIT_EVERY_MS = 1_000;
+const SPLIT_MAX = 8;
 /** Installation runs are hidden, because their pipelines show the progress. */
 const INSTALL = "install";
 const FIRST_PAGE = 1_000;
 const PAGE = 200;
 
-export type RunAct = "pause" | "resume" | "cancel";
+export type RunAction = "pause" | "resume" | "cancel";
 
 export class Runs {
   /** Ids of the runs submitted from this page. */
-  readonly own = new Set<string>();
-  readonly pace = new Pace();
-  private readonly shelf: Shelf<Run>;
+  readonly submittedHere = new Set<string>();
+  readonly estimator = new TimeEstimator();
+  private readonly synced: SyncedList<Run>;
   private readonly list: Poll;
   /** Cursor of the next page of older runs. */
   private cursor: string | undefined;
@@ -35,13 +35,13 @@ export class Runs {
     private readonly api: Api,
     private readonly store: Store<State>,
   ) {
-    this.shelf = new Shelf((runs) => store.patch({ runs: runs.filter((run) => run.pipeline !== INSTALL) }));
+    this.synced = new SyncedList((runs) => store.patch({ runs: runs.filter((run) => run.pipeline !== INSTALL) }));
     const active = (): boolean => store.state.runs?.some((run) => !isFinal(run.state)) === true;
     const everyMs = (): number => (store.state.live ? LIVE_EVERY_MS : active() ? ACTIVE_EVERY_MS : QUIET_EVERY_MS);
     this.list = poll(() => this.refresh(), everyMs);
     poll(
-      () => this.lookAtParted(),
-      () => PARTED_EVERY_MS,
+      () => this.refreshSplitRuns(),
+      () => SPLIT_EVERY_MS,
     );
   }
 
@@ -49,45 +49,45 @@ export class Runs {
     this.list.now();
   }
 
-  told(run: Run): void {
-    this.shelf.put(run);
+  applyEvent(run: Run): void {
+    this.synced.put(run);
   }
 
-  async start(wanted: NewRun): Promise<Run> {
-    const run = await this.api.post<Run>("/v1/runs", wanted);
-    this.own.add(run.id);
-    this.shelf.put(run);
+  async start(request: NewRun): Promise<Run> {
+    const run = await this.api.post<Run>("/v1/runs", request);
+    this.submittedHere.add(run.id);
+    this.synced.put(run);
     return run;
   }
 
   /** Submits a new run with the same settings. */
-  again({ pipeline, name, inputs, parameters, priority }: Run): Promise<Run> {
+  rerun({ pipeline, name, inputs, parameters, priority }: Run): Promise<Run> {
     return this.start({ pipeline, name, inputs, parameters, priority });
   }
 
-  async act(id: string, act: RunAct): Promise<void> {
-    this.shelf.put(await this.api.post<Run>(`/v1/runs/${id}/${act}`));
+  async perform(id: string, action: RunAction): Promise<void> {
+    this.synced.put(await this.api.post<Run>(`/v1/runs/${id}/${action}`));
   }
 
   /** Fetches a run that is not listed. Throws if it does not exist. */
   async find(id: string): Promise<void> {
-    if (!this.shelf.get(id)) this.shelf.put(await this.api.get<Run>(`/v1/runs/${id}`));
+    if (!this.synced.get(id)) this.synced.put(await this.api.get<Run>(`/v1/runs/${id}`));
   }
 
   async loadOlder(): Promise<void> {
     const page = await this.api.get<Page<Run>>(
       `/v1/runs?limit=${PAGE}&cursor=${encodeURIComponent(this.cursor ?? "")}`,
     );
-    this.turnTo(page);
-    this.shelf.add(page.items);
+    this.setCursor(page);
+    this.synced.add(page.items);
   }
 
   private async refresh(): Promise<void> {
     const isFirst = this.store.state.runs === undefined;
     try {
-      await this.shelf.take(async () => {
+      await this.synced.refresh(async () => {
         const page = await this.api.get<Page<Run>>(`/v1/runs?limit=${isFirst ? FIRST_PAGE : PAGE}`);
-        if (isFirst) this.turnTo(page);
+        if (isFirst) this.setCursor(page);
         return { items: page.items, whole: page.next_cursor === undefined };
       });
     } catch {
@@ -95,18 +95,18 @@ export class Runs {
     }
   }
 
-  private async lookAtParted(): Promise<void> {
-    const parted = this.store.state.runs?.filter((run) => !isFinal(run.state) && run.parts?.length) ?? [];
-    const asked = parted.slice(0, PARTED_MAX).map((run) => this.api.get<Run>(`/v1/runs/${run.id}`));
-    for (const run of await Promise.allSettled(asked)) if (run.status === "fulfilled") this.shelf.put(run.value);
+  private async refreshSplitRuns(): Promise<void> {
+    const split = this.store.state.runs?.filter((run) => !isFinal(run.state) && run.parts?.length) ?? [];
+    const requests = split.slice(0, SPLIT_MAX).map((run) => this.api.get<Run>(`/v1/runs/${run.id}`));
+    for (const run of await Promise.allSettled(requests)) if (run.status === "fulfilled") this.synced.put(run.value);
   }
 
-  private turnTo(page: Page<Run>): void {
+  private setCursor(page: Page<Run>): void {
     this.cursor = page.next_cursor;
-    this.store.patch({ runsCut: page.next_cursor !== undefined });
+    this.store.patch({ runsTruncated: page.next_cursor !== undefined });
   }
 }
 
-export function runsOnOpen({ runs, openId }: Readonly<State>): Run[] {
+export function runsOnOpenMaterial({ runs, openId }: Readonly<State>): Run[] {
   return openId === undefined ? [] : (runs ?? []).filter((run) => run.inputs.includes(openId));
 }

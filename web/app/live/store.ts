@@ -1,13 +1,13 @@
 // The page's state. Feeds write it, and components watch the keys that they display.
 
-import type { Place } from "../address.ts";
+import type { Route } from "../router.ts";
 import type { Problem } from "../api/problem.ts";
-import type { Progress } from "../upload/sending.ts";
+import type { Progress } from "../upload/file_upload.ts";
 import type { Cluster, Material, SlideInfo, StorageNode } from "../api/types.ts";
-import type { Batch, Pipeline, Run, Schedule } from "../api/work.ts";
+import type { Batch, Pipeline, Run, Schedule } from "../api/analysis_types.ts";
 
 export interface State {
-  place: Place;
+  route: Route;
   /** Whether the event stream is connected. Otherwise the page polls. */
   live: boolean;
   /** Undefined until loaded. */
@@ -16,7 +16,7 @@ export interface State {
   /** Undefined until loaded. */
   materials: Material[] | undefined;
   /** Whether there are more materials than are listed. */
-  materialsCut: boolean;
+  materialsTruncated: boolean;
   /** The error, while requests to the coordinators fail. */
   offline: Problem | undefined;
   /** Id of the open material. */
@@ -28,7 +28,7 @@ export interface State {
   /** Newest first; undefined until loaded. */
   runs: Run[] | undefined;
   /** Whether there are older runs. */
-  runsCut: boolean;
+  runsTruncated: boolean;
   batches: Batch[] | undefined;
   schedules: Schedule[] | undefined;
   pipelines: Pipeline[] | undefined;
@@ -41,19 +41,19 @@ export interface State {
 }
 
 export const EMPTY: State = {
-  place: {},
+  route: {},
   live: false,
   cluster: undefined,
   nodes: [],
   materials: undefined,
-  materialsCut: false,
+  materialsTruncated: false,
   offline: undefined,
   openId: undefined,
   material: undefined,
   slide: undefined,
   problem: undefined,
   runs: undefined,
-  runsCut: false,
+  runsTruncated: false,
   batches: undefined,
   schedules: undefined,
   pipelines: undefined,
@@ -79,20 +79,20 @@ export class Store<T extends object> {
     this.value = { ...this.value, ...changes };
     if (this.pending === undefined) {
       this.pending = new Set();
-      queueMicrotask(() => this.tell());
+      queueMicrotask(() => this.notify());
     }
     for (const key of changed) this.pending.add(key);
   }
 
   /** Calls `listener` now and whenever one of the keys changes. */
-  watch(keys: (keyof T)[], show: (state: Readonly<T>) => void): void {
+  watch(keys: (keyof T)[], listener: (state: Readonly<T>) => void): void {
     this.watchers.add((changed) => {
-      if (keys.some((key) => changed.has(key))) show(this.value);
+      if (keys.some((key) => changed.has(key))) listener(this.value);
     });
-    show(this.value);
+    listener(this.value);
   }
 
-  private tell(): void {
+  private notify(): void {
     const changed = this.pending ?? new Set();
     this.pending = undefined;
     for (const watcher of this.watchers) watcher(changed);

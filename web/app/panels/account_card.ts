@@ -1,7 +1,7 @@
 // The dialog for registering, resetting a password or accepting an invitation.
 
-import { type Link, takeLinkFromAddress } from "../api/login.ts";
-import { h, setShown, setText } from "../dom.ts";
+import { type Link, takeLinkFromUrl } from "../api/login.ts";
+import { h, setVisible, setText } from "../dom.ts";
 import { LabelledControl } from "../forms/field.ts";
 import { icon } from "../icons.ts";
 import { type FieldName, type Step, type Values, problemText, stepOfLink } from "./account_steps.ts";
@@ -19,7 +19,7 @@ export function followLinks(first: Link | undefined): void {
   const open = (link: Link | undefined): void => {
     if (link) void openLink(link);
   };
-  window.addEventListener("hashchange", () => open(takeLinkFromAddress()));
+  window.addEventListener("hashchange", () => open(takeLinkFromUrl()));
   open(first);
 }
 
@@ -27,8 +27,8 @@ async function openLink(link: Link): Promise<void> {
   try {
     openAccountCard(await stepOfLink(link));
   } catch (thrown) {
-    const again = (): Promise<Step> => stepOfLink(link);
-    openAccountCard({ title: "The link cannot be opened", text: problemText(thrown), action: "Try again", run: again });
+    const retry = (): Promise<Step> => stepOfLink(link);
+    openAccountCard({ title: "The link cannot be opened", text: problemText(thrown), action: "Try again", run: retry });
   }
 }
 
@@ -66,16 +66,16 @@ export function openAccountCard(first: Step): void {
       const input = h("input", { name, type, autocomplete, value: values[name], placeholder: " ", required: !optional });
       return { name, input, element: new LabelledControl(input, optional ? `${title} (optional)` : title, hint).element };
     });
-    const refused = h("p", { class: "fault", role: "alert" });
+    const errorText = h("p", { class: "fault", role: "alert" });
     const submit = h("button", { class: "button primary" }, action);
     form.onsubmit = (event) => {
       event.preventDefault();
       if (!run) return dialog.close();
       const typed = inputs.map(({ name, input }) => [name, name.endsWith("assword") ? input.value : input.value.trim()]);
       submit.disabled = true;
-      setText(refused, "");
+      setText(errorText, "");
       run(Object.fromEntries(typed) as Values).then(show, (thrown) => {
-        setText(refused, problemText(thrown));
+        setText(errorText, problemText(thrown));
         submit.disabled = false;
         submit.focus(); // A disabled button loses the focus.
       });
@@ -84,9 +84,9 @@ export function openAccountCard(first: Step): void {
     const reveal = h("input", { type: "checkbox", id: "account-reveal" });
     reveal.onchange = () => passwords.forEach((input) => (input.type = reveal.checked ? "text" : "password"));
     const revealing = h("div", { class: "tick" }, reveal, h("label", { for: reveal.id }, "Show the password"));
-    setShown(revealing, passwords.length > 0);
+    setVisible(revealing, passwords.length > 0);
     const others = other && h("button", { type: "button", class: "as-link", onclick: () => show(other.open()) }, other.label);
-    return [...inputs.map(({ element }) => element), revealing, refused, submit, ...(others ? [others] : [])];
+    return [...inputs.map(({ element }) => element), revealing, errorText, submit, ...(others ? [others] : [])];
   };
 
   document.body.append(dialog);

@@ -201,7 +201,7 @@ function joined(team: string): Step {
 
 /** Formats an error for display. */
 export function problemText(thrown: unknown): string {
-  const { status, title, detail, wayOut } = asProblem(thrown, "the cluster");
+  const { status, title, detail, remedy } = asProblem(thrown, "the cluster");
   // Forms are not retried automatically.
-  return `${title}: ${detail}. ${status === 0 ? "Try again in a moment." : wayOut}`;
+  return `${title}: ${detail}. ${status === 0 ? "Try again in a moment." : remedy}`;
 }

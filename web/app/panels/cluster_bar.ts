@@ -4,7 +4,7 @@ import { loggedInAs, logOut } from "../api/login.ts";
 import type { Problem } from "../api/problem.ts";
 import { authorization } from "../api/token.ts";
 import type { Cluster } from "../api/types.ts";
-import { h, setShown, setText } from "../dom.ts";
+import { h, setVisible, setText } from "../dom.ts";
 import { bytes, duration, plural } from "../format.ts";
 import type { State, Store } from "../live/store.ts";
 import type { Tone } from "./material_state.ts";
@@ -16,11 +16,11 @@ export function createClusterBar(store: Store<State>): HTMLElement {
   const facts = h("div", { class: "health-facts" });
   const name = h("span", { class: "cluster-name" });
   store.watch(["cluster", "offline"], ({ cluster, offline }) => {
-    const verdict = offline ? offlineVerdict(offline, cluster !== undefined) : cluster ? clusterVerdict(cluster) : undefined;
-    setText(text, verdict?.text ?? "Connecting …");
-    dot.className = `dot ${verdict?.tone ?? "quiet"}`;
+    const summary = offline ? offlineSummary(offline, cluster !== undefined) : cluster ? healthSummary(cluster) : undefined;
+    setText(text, summary?.text ?? "Connecting …");
+    dot.className = `dot ${summary?.tone ?? "quiet"}`;
     health.title = offline ? `${offline.title}: ${offline.detail}` : "";
-    setShown(facts, cluster !== undefined && !offline);
+    setVisible(facts, cluster !== undefined && !offline);
     if (!cluster) return;
     setText(name, cluster.name);
     const live = cluster.coordinators.filter((coordinator) => coordinator.live).length;
@@ -32,11 +32,11 @@ export function createClusterBar(store: Store<State>): HTMLElement {
     if (cluster.auth === "off") parts.push("no login required: anyone can access everything");
     setText(facts, parts.join(" · "));
   });
-  return h("div", { class: "cluster" }, name, health, facts, ownName());
+  return h("div", { class: "cluster" }, name, health, facts, userMenu());
 }
 
 /** The user's name and the logout button. */
-function ownName(): HTMLElement | undefined {
+function userMenu(): HTMLElement | undefined {
   const name = loggedInAs();
   if (name === undefined) return undefined;
   const leave = async (): Promise<void> => {
@@ -51,20 +51,20 @@ function ownName(): HTMLElement | undefined {
   );
 }
 
-interface Verdict {
+interface HealthSummary {
   tone: Tone;
   text: string;
 }
 
-function offlineVerdict(offline: Problem, known: boolean): Verdict {
+function offlineSummary(offline: Problem, known: boolean): HealthSummary {
   if (offline.status === 401 || offline.code === "token_revoked") return { tone: "quiet", text: "Not logged in" };
   return { tone: "bad", text: known ? "Cluster unreachable; you can keep viewing the open slide" : "Cluster unreachable" };
 }
 
 /** Reports the most severe condition. */
-export function clusterVerdict(cluster: Cluster): Verdict {
+export function healthSummary(cluster: Cluster): HealthSummary {
   const { coordinators, healing } = cluster;
-  const silent = cluster.nodes - cluster.nodes_up;
+  const nodesOffline = cluster.nodes - cluster.nodes_up;
   const live = coordinators.filter((coordinator) => coordinator.live).length;
   if (!coordinators.some((coordinator) => coordinator.leader && coordinator.live)) {
     return { tone: "bad", text: "No leader: changes are temporarily unavailable" };
@@ -72,11 +72,11 @@ export function clusterVerdict(cluster: Cluster): Verdict {
   if (healing.materials > 0) {
     const left = healing.seconds_left === undefined ? "" : `, ${duration(healing.seconds_left)}`;
     const bytesLeft = healing.bytes_left > 0 ? `: ${bytes(healing.bytes_left)} to copy${left}` : "";
-    const away = silent > 0 ? `${plural(silent, "node")} offline, ` : "";
+    const away = nodesOffline > 0 ? `${plural(nodesOffline, "node")} offline, ` : "";
     const verb = healing.copies > 0 ? "repairing" : "waiting to repair";
-    return { tone: healing.copies > 0 ? "busy" : "warn", text: capital(`${away}${verb} ${plural(healing.materials, "file")}${bytesLeft}`) };
+    return { tone: healing.copies > 0 ? "busy" : "warn", text: capitalise(`${away}${verb} ${plural(healing.materials, "file")}${bytesLeft}`) };
   }
-  if (silent > 0) return { tone: "warn", text: `${plural(silent, "node")} of ${cluster.nodes} ${silent === 1 ? "is" : "are"} not responding` };
+  if (nodesOffline > 0) return { tone: "warn", text: `${plural(nodesOffline, "node")} of ${cluster.nodes} ${nodesOffline === 1 ? "is" : "are"} not responding` };
   if (live < coordinators.length) {
     const away = coordinators.length - live;
     return { tone: "warn", text: `${plural(away, "coordinator")} ${away === 1 ? "is" : "are"} not responding` };
@@ -90,6 +90,6 @@ export function clusterVerdict(cluster: Cluster): Verdict {
   return { tone: "good", text: "Healthy" };
 }
 
-function capital(text: string): string {
+function capitalise(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }

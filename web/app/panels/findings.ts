@@ -1,6 +1,6 @@
 // Formats the results of built-in and installed pipelines for display.
 
-import type { Values } from "../api/work.ts";
+import type { Values } from "../api/analysis_types.ts";
 import { area, count, percent } from "../format.ts";
 
 export interface Finding {
@@ -17,7 +17,7 @@ export interface LegendClass {
 
 const SHOWN_MAX = 8;
 /** Keys that describe the method or the overlay rather than a result. */
-const ASIDE = new Set(["width", "height", "level", "threshold", "blurred_below", "mask", "overlay", "legend"]);
+const HIDDEN_KEYS = new Set(["width", "height", "level", "threshold", "blurred_below", "mask", "overlay", "legend"]);
 
 /** Labels for the built-in pipelines' keys that are not self-explanatory. */
 const NAMES: Record<string, string> = {
@@ -33,9 +33,9 @@ const FIRST = ["fraction", "tissue_fraction", "nuclei", "nuclei_per_mm2", "sharp
 /** Returns a result's displayable values, most important first. */
 export function findings(result: Values | undefined): Finding[] {
   const rank = (key: string): number => (FIRST.includes(key) ? FIRST.indexOf(key) : FIRST.length);
-  const entries = Object.entries(result ?? {}).filter(([key]) => !ASIDE.has(key));
+  const entries = Object.entries(result ?? {}).filter(([key]) => !HIDDEN_KEYS.has(key));
   const sorted = entries.sort(([a], [b]) => rank(a) - rank(b));
-  return sorted.flatMap(([key, value]) => tell(key, value)).slice(0, SHOWN_MAX);
+  return sorted.flatMap(([key, value]) => toFindings(key, value)).slice(0, SHOWN_MAX);
 }
 
 /** The first two findings on one line: 34.2 % tissue · 12.3 mm² */
@@ -60,7 +60,7 @@ export function legendOf(result: Values | undefined): LegendClass[] {
   });
 }
 
-function tell(key: string, value: unknown): Finding[] {
+function toFindings(key: string, value: unknown): Finding[] {
   const label = NAMES[key] ?? key.replaceAll("_", " ");
   if (typeof value === "string" && value.length <= 80) return [{ label, value }];
   if (typeof value === "boolean") return [{ label, value: value ? "yes" : "no" }];
@@ -70,13 +70,13 @@ function tell(key: string, value: unknown): Finding[] {
     return typeof share === "number" ? [{ label, value: percent(share, 1) }] : [];
   }
   if (typeof value !== "number" || !Number.isFinite(value)) return [];
-  return [{ label, value: figure(key, value) }];
+  return [{ label, value: formatNumber(key, value) }];
 }
 
-function figure(key: string, value: number): string {
+function formatNumber(key: string, value: number): string {
   if (key.endsWith("_per_mm2")) return count(value);
   if (key.endsWith("_mm2")) return area(value);
-  const isShare = /(^|_)(fraction|share|sharp|blurred|ratio)$/.test(key) && value >= 0 && value <= 1;
-  if (isShare) return percent(value, 1);
+  const isFraction = /(^|_)(fraction|share|sharp|blurred|ratio)$/.test(key) && value >= 0 && value <= 1;
+  if (isFraction) return percent(value, 1);
   return Number.isInteger(value) ? count(value) : String(Number(value.toPrecision(4)));
 }

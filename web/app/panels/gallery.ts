@@ -1,7 +1,7 @@
 // The thumbnail gallery, shown while no slide is open. An empty cluster shows upload instructions.
 
 import type { Material } from "../api/types.ts";
-import { KeyedList, h, setShown } from "../dom.ts";
+import { KeyedList, h, setVisible } from "../dom.ts";
 import { icon } from "../icons.ts";
 import { packageIds } from "../live/pipelines.ts";
 import type { State, Store } from "../live/store.ts";
@@ -22,14 +22,14 @@ export function createGallery(store: Store<State>, thumbnails: Thumbnails, notic
   });
   store.watch(["materials", "openId", "pipelines"], (state) => {
     const { materials, openId } = state;
-    setShown(element, openId === undefined);
+    setVisible(element, openId === undefined);
     if (openId !== undefined) return;
     const packages = packageIds(state);
     const slides = (materials ?? []).filter(({ id, origin }) => origin === undefined && !packages.has(id));
     slides.sort((a, b) => b.created_at.localeCompare(a.created_at));
     cards.show(slides.slice(0, SHOWN_MAX));
-    setShown(filled, slides.length > 0);
-    setShown(empty, materials !== undefined && slides.length === 0);
+    setVisible(filled, slides.length > 0);
+    setVisible(empty, materials !== undefined && slides.length === 0);
   });
   return element;
 }
@@ -38,7 +38,7 @@ function createEmptyState(notices: Notices, choose: () => void): HTMLElement {
   const command = `microtome put FILE --server ${location.origin}`;
   const copy = async (): Promise<void> => {
     await navigator.clipboard.writeText(command);
-    notices.tell("Command copied.");
+    notices.show("Command copied.");
   };
   return h(
     "div",

@@ -1,10 +1,10 @@
 // The legend of one overlay: results, colours and opacity.
 
-import type { Output, Run } from "../api/work.ts";
+import type { Output, Run } from "../api/analysis_types.ts";
 import { h } from "../dom.ts";
 import { icon } from "../icons.ts";
 import { findings, legendOf } from "./findings.ts";
-import { pipelineTitle } from "./run_words.ts";
+import { pipelineTitle } from "./run_format.ts";
 
 /** Mask colours that contrast with pink and violet. */
 const COLOURS: [string, string][] = [
@@ -16,16 +16,16 @@ const COLOURS: [string, string][] = [
 /** On a small screen the legend would hide the slide. */
 const NARROW = "(max-width: 700px)";
 
-export interface Look {
+export interface OverlayStyle {
   /** 0 to 1 */
   opacity: number;
   /** Mask colour, as `#rrggbb`. */
   colour: string | undefined;
 }
 
-export interface LookChanges {
-  fade: (opacity: number) => void;
-  tint: (colour: string) => void;
+export interface LegendHandlers {
+  setOpacity: (opacity: number) => void;
+  setColour: (colour: string) => void;
   hide: () => void;
 }
 
@@ -33,20 +33,20 @@ export class LegendCard {
   static readonly colours = COLOURS.map(([, colour]) => colour);
   readonly element: HTMLElement;
 
-  constructor(run: Run, output: Output, look: Look, changes: LookChanges) {
+  constructor(run: Run, output: Output, style: OverlayStyle, handlers: LegendHandlers) {
     const title = pipelineTitle(run.pipeline);
     const opacity = h("input", {
       type: "range",
       min: 5,
       max: 100,
-      value: Math.round(look.opacity * 100),
+      value: Math.round(style.opacity * 100),
       "aria-label": `Opacity: ${title} ${output.name}`,
-      oninput: () => changes.fade(Number(opacity.value) / 100),
+      oninput: () => handlers.setOpacity(Number(opacity.value) / 100),
     });
     const label = `Hide ${title}`;
     const hide = h(
       "button",
-      { type: "button", class: "tool", title: label, "aria-label": label, onclick: changes.hide },
+      { type: "button", class: "tool", title: label, "aria-label": label, onclick: handlers.hide },
       icon("close"),
     );
     const found = findings(run.result).flatMap(({ label: term, value }) => [h("dt", {}, term), h("dd", {}, value)]);
@@ -65,18 +65,18 @@ export class LegendCard {
         { open: isOpen },
         h("summary", {}, title),
         h("dl", {}, ...found),
-        look.colour === undefined ? h("ul", {}, ...classes) : swatches(look.colour, changes.tint),
+        style.colour === undefined ? h("ul", {}, ...classes) : swatches(style.colour, handlers.setColour),
       ),
       opacity,
     );
   }
 }
 
-function swatches(chosen: string, tint: (colour: string) => void): HTMLElement {
+function swatches(chosen: string, setColour: (colour: string) => void): HTMLElement {
   const buttons = COLOURS.map(([name, colour]) => {
     const pick = (): void => {
       for (const button of buttons) button.setAttribute("aria-pressed", String(button === swatch));
-      tint(colour);
+      setColour(colour);
     };
     const label = `${name} mask`;
     const pressed = String(colour === chosen);

@@ -2,8 +2,8 @@
 
 import { getRegistration, logIn } from "../api/login.ts";
 import { Problem, asProblem } from "../api/problem.ts";
-import { keepToken } from "../api/token.ts";
-import { h, setShown, setText } from "../dom.ts";
+import { saveToken } from "../api/token.ts";
+import { h, setVisible, setText } from "../dom.ts";
 import { icon } from "../icons.ts";
 import { openAccountCard } from "./account_card.ts";
 import { type Step, createStep, forgottenStep } from "./account_steps.ts";
@@ -19,8 +19,8 @@ export function loginCard(problem: Problem): HTMLElement {
     required: true,
   });
   const enter = h("button", { class: "button primary" }, "Log in");
-  const refused = h("p", { class: "way-out refused", role: "alert" });
-  setShown(refused, false);
+  const errorText = h("p", { class: "way-out refused", role: "alert" });
+  setVisible(errorText, false);
   const submit = async (event: SubmitEvent): Promise<void> => {
     event.preventDefault();
     enter.disabled = true;
@@ -28,9 +28,9 @@ export function loginCard(problem: Problem): HTMLElement {
       await logIn(name.value, password.value);
       location.reload();
     } catch (thrown) {
-      const { title, wayOut } = asProblem(thrown, location.origin);
-      setText(refused, `${title}. ${wayOut}`);
-      setShown(refused, true);
+      const { title, remedy } = asProblem(thrown, location.origin);
+      setText(errorText, `${title}. ${remedy}`);
+      setVisible(errorText, true);
       enter.disabled = false;
       password.select();
     }
@@ -39,7 +39,7 @@ export function loginCard(problem: Problem): HTMLElement {
   const token = h("input", { type: "password", "aria-label": "Token", autocomplete: "off", placeholder: "Token", required: true });
   const use = (event: SubmitEvent): void => {
     event.preventDefault();
-    keepToken(token.value.trim());
+    saveToken(token.value.trim());
     location.reload();
   };
   // Show the error for an expired session or token, but not on a first visit.
@@ -51,8 +51,8 @@ export function loginCard(problem: Problem): HTMLElement {
     h("h1", {}, "Log in"),
     !isNew && h("p", {}, `${problem.title}: ${problem.detail}`),
     h("form", { class: "login", onsubmit: (event: SubmitEvent) => void submit(event) }, name, password, enter),
-    refused,
-    otherWays(),
+    errorText,
+    accountLinks(),
     h(
       "details",
       { class: "with-token" },
@@ -63,7 +63,7 @@ export function loginCard(problem: Problem): HTMLElement {
 }
 
 /** Links for registration and password reset, if the cluster offers them. */
-function otherWays(): HTMLElement {
+function accountLinks(): HTMLElement {
   const element = h("div", { class: "login-more" });
   const add = (label: string, step: Step): void =>
     element.append(h("button", { type: "button", class: "as-link", onclick: () => openAccountCard(step) }, label));

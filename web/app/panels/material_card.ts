@@ -1,8 +1,8 @@
 // A card that links to a material, with its thumbnail, name, size, age and state.
 
 import type { Material } from "../api/types.ts";
-import { h, setShown, setText } from "../dom.ts";
-import { age, ending, fileSize } from "../format.ts";
+import { h, setVisible, setText } from "../dom.ts";
+import { age, expiry, fileSize } from "../format.ts";
 import { materialState } from "./material_state.ts";
 import type { Thumbnails } from "./thumbnails.ts";
 
@@ -24,7 +24,7 @@ export class MaterialCard {
     setText(this.name, material.name);
     this.name.title = material.name;
     const now = Date.now();
-    const facts = [fileSize(material), age(material.created_at, now), ending(material, now)];
+    const facts = [fileSize(material), age(material.created_at, now), expiry(material, now)];
     setText(this.meta, facts.filter((fact) => fact !== "").join(" · "));
     const { tone, text, progress } = materialState(material);
     setText(this.state, text);
@@ -36,7 +36,7 @@ export class MaterialCard {
 
 /** Updates a progress bar. "unknown" makes it indeterminate, and undefined hides it. */
 export function showBar(bar: HTMLElement, progress: number | "unknown" | undefined): void {
-  setShown(bar, progress !== undefined);
+  setVisible(bar, progress !== undefined);
   bar.classList.toggle("unknown", progress === "unknown");
   const fill = bar.firstElementChild as HTMLElement | null;
   if (fill) fill.style.width = typeof progress === "number" ? `${progress * 100}%` : "";

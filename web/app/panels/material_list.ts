@@ -1,7 +1,7 @@
 // The list on the left: search, slides or results, cards.
 
 import type { Material } from "../api/types.ts";
-import { KeyedList, h, setShown, setText } from "../dom.ts";
+import { KeyedList, h, setVisible, setText } from "../dom.ts";
 import { plural } from "../format.ts";
 import { icon } from "../icons.ts";
 import { packageIds } from "../live/pipelines.ts";
@@ -33,7 +33,7 @@ export class MaterialList {
       return new MaterialCard(material, thumbnails);
     });
     const tab = (label: string, results: boolean): HTMLButtonElement =>
-      h("button", { type: "button", "aria-pressed": String(results === this.results), onclick: () => this.turn(results) }, label);
+      h("button", { type: "button", "aria-pressed": String(results === this.results), onclick: () => this.selectTab(results) }, label);
     this.tabs = [tab("Slides", false), tab("Results", true)];
     this.element = h(
       "nav",
@@ -55,46 +55,46 @@ export class MaterialList {
 
   /** Returns the id of the next or previous material in the filtered list. */
   neighbour(step: 1 | -1): string | undefined {
-    const ids = this.shown().map((material) => material.id);
+    const ids = this.visibleMaterials().map((material) => material.id);
     const at = ids.indexOf(this.store.state.openId ?? "");
     return at < 0 ? ids[0] : ids[at + step];
   }
 
-  private turn(results: boolean): void {
+  private selectTab(results: boolean): void {
     this.results = results;
     this.tabs.forEach((tab, index) => tab.setAttribute("aria-pressed", String((index === 1) === results)));
     this.show();
   }
 
-  private shown(): Material[] {
+  private visibleMaterials(): Material[] {
     const words = this.search.value.toLowerCase().split(/\s+/).filter(Boolean);
     const materials = this.store.state.materials ?? [];
     const packages = packageIds(this.store.state);
-    const wanted = materials.filter((material) => {
+    const matching = materials.filter((material) => {
       if (packages.has(material.id)) return false;
       const name = material.name.toLowerCase();
       return (material.origin !== undefined) === this.results && words.every((word) => name.includes(word));
     });
-    return wanted.sort((a, b) => b.created_at.localeCompare(a.created_at) || a.id.localeCompare(b.id));
+    return matching.sort((a, b) => b.created_at.localeCompare(a.created_at) || a.id.localeCompare(b.id));
   }
 
   private show(): void {
-    const { materials, materialsCut, openId } = this.store.state;
+    const { materials, materialsTruncated, openId } = this.store.state;
     if (openId !== this.selected) {
       this.selected = openId;
       const open = materials?.find((material) => material.id === openId);
-      if (open && (open.origin !== undefined) !== this.results) this.turn(open.origin !== undefined);
+      if (open && (open.origin !== undefined) !== this.results) this.selectTab(open.origin !== undefined);
     }
-    const shown = this.shown();
-    this.cards.show(shown);
+    const visibleMaterials = this.visibleMaterials();
+    this.cards.show(visibleMaterials);
     for (const card of this.scroller.children) {
       const current = (card as HTMLElement).dataset["open"] === openId;
       if (current) card.setAttribute("aria-current", "page");
       else card.removeAttribute("aria-current");
     }
     const empty = this.search.value ? "No matches." : this.results ? "No results yet." : "No slides yet.";
-    const cut = materialsCut ? `The first ${plural(materials?.length ?? 0, "file")} are listed.` : "";
-    setText(this.note, materials && shown.length === 0 ? empty : cut);
-    setShown(this.note, this.note.textContent !== "");
+    const truncationNote = materialsTruncated ? `The first ${plural(materials?.length ?? 0, "file")} are listed.` : "";
+    setText(this.note, materials && visibleMaterials.length === 0 ? empty : truncationNote);
+    setVisible(this.note, this.note.textContent !== "");
   }
 }

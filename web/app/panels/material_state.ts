@@ -20,12 +20,12 @@ export function materialState(material: Material): StateLine {
     case "degraded": {
       const copying = material.replicas.some((replica) => replica.state === "copying" && replica.live);
       const text = `${copying ? "Copying" : "Degraded"} · ${live} of ${plural(population, "copy", "copies")}`;
-      return copying ? { tone: "busy", text, progress: share(material, "copying") } : { tone: "warn", text };
+      return copying ? { tone: "busy", text, progress: transferProgress(material, "copying") } : { tone: "warn", text };
     }
     case "receiving": {
       const check = material.replicas.find((replica) => replica.check)?.check;
       if (check) return { tone: check.startsWith("cannot") ? "warn" : "busy", text: `Uploaded · ${check}` };
-      return { tone: "busy", text: "Uploading", progress: share(material, "receiving") };
+      return { tone: "busy", text: "Uploading", progress: transferProgress(material, "receiving") };
     }
     case "unavailable":
       return { tone: "bad", text: "File unavailable" };
@@ -36,7 +36,7 @@ export function materialState(material: Material): StateLine {
   }
 }
 
-function share(material: Material, state: "copying" | "receiving"): number | "unknown" {
+function transferProgress(material: Material, state: "copying" | "receiving"): number | "unknown" {
   const offsets = material.replicas.filter((replica) => replica.state === state).map((replica) => replica.offset);
   const known = offsets.filter((offset) => offset !== undefined);
   if (known.length === 0 || material.size === 0) return "unknown";

@@ -1,11 +1,11 @@
 // The storage nodes: availability, disk usage, load, and replicas of the open slide.
 
 import type { Replica, StorageNode } from "../api/types.ts";
-import { KeyedList, h, setShown, setText } from "../dom.ts";
+import { KeyedList, h, setVisible, setText } from "../dom.ts";
 import { bytes, percent, plural } from "../format.ts";
 import type { State, Store } from "../live/store.ts";
 import type { NodeHealth } from "../pixels/replicas.ts";
-import { nodeCare } from "./node_care.ts";
+import { nodeStatus } from "./node_status.ts";
 
 /** A node counts as serving the view if it responded within this time. */
 const SERVES_MS = 10_000;
@@ -18,7 +18,7 @@ export function createNodesPanel(store: Store<State>, health: NodeHealth): HTMLE
     const members = nodes.filter((node) => node.lifecycle === "member");
     members.sort((a, b) => a.name.localeCompare(b.name, undefined, { numeric: true }));
     list.show(members);
-    setShown(note, cluster !== undefined && members.length === 0);
+    setVisible(note, cluster !== undefined && members.length === 0);
   });
   return h("section", { class: "panel", "aria-label": "Storage nodes" }, h("h2", {}, "Storage nodes"), rows, note);
 }
@@ -33,31 +33,31 @@ class NodeRow {
   private readonly disk = h("div", { class: "meter", role: "img" }, this.diskFill);
   private readonly diskText = h("span", { class: "node-figures" });
   private readonly figures = h("span", { class: "node-figures" });
-  private readonly care = h("div", { class: "node-care" });
+  private readonly status = h("div", { class: "node-care" });
 
   constructor(private readonly store: Store<State>, private readonly health: NodeHealth) {
     const head = h("div", { class: "node-head" }, this.dot, this.name, this.zone, this.holds);
-    this.element = h("div", { class: "node" }, head, this.disk, this.diskText, this.figures, this.care);
+    this.element = h("div", { class: "node" }, head, this.disk, this.diskText, this.figures, this.status);
   }
 
   update(node: StorageNode): void {
     const { report, availability } = node;
-    const words = { up: "up", unreachable: "unreachable", down: "down" }[availability];
+    const label = { up: "up", unreachable: "unreachable", down: "down" }[availability];
     this.dot.className = `dot ${{ up: "good", unreachable: "warn", down: "bad" }[availability]}`;
-    this.dot.title = words;
+    this.dot.title = label;
     this.element.classList.toggle("away", availability !== "up");
     setText(this.name, node.name);
     this.name.title = `${node.id} · ${node.url}`;
     const scheduling = node.scheduling === "active" ? undefined : node.scheduling;
-    setText(this.zone, [node.zone, scheduling, availability === "up" ? undefined : words].filter(Boolean).join(" · "));
+    setText(this.zone, [node.zone, scheduling, availability === "up" ? undefined : label].filter(Boolean).join(" · "));
     this.showReplica(this.store.state.material?.replicas.find((replica) => replica.node === node.id));
 
-    const lines = nodeCare(node, Date.now());
-    this.care.replaceChildren(...lines.map(({ tone, text }) => h("span", {}, h("span", { class: `dot ${tone}` }), text)));
-    setShown(this.care, lines.length > 0);
+    const lines = nodeStatus(node, Date.now());
+    this.status.replaceChildren(...lines.map(({ tone, text }) => h("span", {}, h("span", { class: `dot ${tone}` }), text)));
+    setVisible(this.status, lines.length > 0);
 
-    setShown(this.disk, report !== undefined);
-    setShown(this.diskText, report !== undefined);
+    setVisible(this.disk, report !== undefined);
+    setVisible(this.diskText, report !== undefined);
     if (!report) {
       setText(this.figures, `${plural(node.replicas, "replica")} · no report yet`);
       return;
@@ -74,12 +74,12 @@ class NodeRow {
   }
 
   private showReplica(replica: Replica | undefined): void {
-    setShown(this.holds, replica !== undefined);
+    setVisible(this.holds, replica !== undefined);
     if (!replica) return;
-    const whole = replica.state === "verified";
-    const serves = Date.now() - (this.health.answeredAtMs(replica.url) ?? -Infinity) < SERVES_MS;
-    const text = whole ? (serves && replica.live ? "serves this view" : "holds this slide") : replica.state;
+    const verified = replica.state === "verified";
+    const serves = Date.now() - (this.health.lastSuccessMs(replica.url) ?? -Infinity) < SERVES_MS;
+    const text = verified ? (serves && replica.live ? "serves this view" : "holds this slide") : replica.state;
     setText(this.holds, text);
-    this.holds.className = `chip ${!replica.live ? "bad" : whole ? "good" : "busy"}`;
+    this.holds.className = `chip ${!replica.live ? "bad" : verified ? "good" : "busy"}`;
   }
 }

@@ -1,32 +1,32 @@
 // Manages the analysis overlays on the slide, and their legends.
 
 import { Problem, asProblem } from "../api/problem.ts";
-import type { Output, Run } from "../api/work.ts";
-import { h, setShown } from "../dom.ts";
+import type { Output, Run } from "../api/analysis_types.ts";
+import { h, setVisible } from "../dom.ts";
 import type { Downloads } from "../live/downloads.ts";
 import type { State, Store } from "../live/store.ts";
 import { downsampleOf, drawOverlay, isMask, isOverlay } from "../pixels/overlay.ts";
-import type { Laid, SlideViewer } from "../viewer/slide_viewer.ts";
+import type { OverlayHandle, SlideViewer } from "../viewer/slide_viewer.ts";
 import { LegendCard } from "./legend_card.ts";
 import type { Notices } from "./notices.ts";
 
-const PICTURE_MAX = 100e6;
+const IMAGE_BYTES_MAX = 100e6;
 const OPACITY = { mask: 0.4, overlay: 0.8 };
 
-interface Shown {
+interface ActiveOverlay {
   run: Run;
   output: Output;
   card: LegendCard;
   opacity: number;
   colour: string | undefined;
-  picture?: ImageBitmap;
-  laid?: Laid;
+  image?: ImageBitmap;
+  handle?: OverlayHandle;
   url?: string;
   /** Incremented on each redraw, so that stale results are discarded. */
-  turn: number;
+  generation: number;
 }
 
-export interface OverlayParts {
+export interface OverlayDeps {
   store: Store<State>;
   viewer: SlideViewer;
   downloads: Downloads;
@@ -36,20 +36,20 @@ export interface OverlayParts {
 export class Overlays {
   /** The legend. It is inside the viewer area, so that it stays visible in full screen. */
   readonly element = h("section", { class: "legend glass", "aria-label": "Overlays", hidden: true });
-  private readonly shown = new Map<string, Shown>();
+  private readonly active = new Map<string, ActiveOverlay>();
   /** The most recently hidden overlays, which `toggle` restores. */
   private last: { run: Run; output: Output }[] = [];
-  private wanted: Run | undefined;
+  private pendingRun: Run | undefined;
   private readonly listeners = new Set<() => void>();
 
-  constructor(private readonly parts: OverlayParts) {
-    parts.store.watch(["slide"], ({ slide }) => {
+  constructor(private readonly deps: OverlayDeps) {
+    deps.store.watch(["slide"], ({ slide }) => {
       this.hideAll();
       this.last = [];
-      const { wanted } = this;
-      if (slide === undefined || wanted === undefined) return;
-      this.wanted = undefined;
-      if (wanted.inputs.includes(slide.id)) this.showAlone(wanted);
+      const { pendingRun } = this;
+      if (slide === undefined || pendingRun === undefined) return;
+      this.pendingRun = undefined;
+      if (pendingRun.inputs.includes(slide.id)) this.showOnly(pendingRun);
     });
   }
 
@@ -58,11 +58,11 @@ export class Overlays {
   }
 
   isShown(run: Run, output: Output): boolean {
-    return this.shown.has(keyOf(run, output));
+    return this.active.has(keyOf(run, output));
   }
 
   /** Shows a run's overlays and hides all others. */
-  showAlone(run: Run): void {
+  showOnly(run: Run): void {
     const outputs = run.outputs.filter(isOverlay);
     if (outputs.length === 0) return;
     this.hideAll();
@@ -71,13 +71,13 @@ export class Overlays {
 
   /** Like `showOnly`, but waits until the run's slide is open. */
   showOnceOpen(run: Run): void {
-    this.wanted = run;
+    this.pendingRun = run;
   }
 
   async show(run: Run, output: Output): Promise<void> {
     const key = keyOf(run, output);
-    const { slide } = this.parts.store.state;
-    if (this.shown.has(key) || !slide) return;
+    const { slide } = this.deps.store.state;
+    if (this.active.has(key) || !slide) return;
     const colour = isMask(output) ? LegendCard.colours[0] : undefined;
     const opacity = colour === undefined ? OPACITY.overlay : OPACITY.mask;
     const card = new LegendCard(
@@ -85,56 +85,56 @@ export class Overlays {
       output,
       { opacity, colour },
       {
-        fade: (to) => this.fade(key, to),
-        tint: (to) => this.tint(key, to),
+        setOpacity: (to) => this.setOpacity(key, to),
+        setColour: (to) => this.setColour(key, to),
         hide: () => this.hide(run, output),
       },
     );
-    const shown: Shown = { run, output, card, opacity, colour, turn: 0 };
-    this.shown.set(key, shown);
+    const overlay: ActiveOverlay = { run, output, card, opacity, colour, generation: 0 };
+    this.active.set(key, overlay);
     this.element.append(card.element);
-    this.tell();
+    this.notify();
     try {
-      const picture = await this.load(output.material);
-      if (this.shown.get(key) !== shown) return;
-      shown.picture = picture;
-      await this.draw(shown);
+      const image = await this.load(output.material);
+      if (this.active.get(key) !== overlay) return;
+      overlay.image = image;
+      await this.draw(overlay);
     } catch (thrown) {
-      if (this.shown.get(key) !== shown) return;
+      if (this.active.get(key) !== overlay) return;
       this.hide(run, output);
       const problem = asProblem(thrown, "the node");
-      this.parts.notices.tell(`The overlay cannot be shown: ${problem.detail}`, "warn");
+      this.deps.notices.show(`The overlay cannot be shown: ${problem.detail}`, "warn");
     }
   }
 
   hide(run: Run, output: Output): void {
     const key = keyOf(run, output);
-    const shown = this.shown.get(key);
-    if (!shown) return;
-    this.shown.delete(key);
-    shown.card.element.remove();
+    const overlay = this.active.get(key);
+    if (!overlay) return;
+    this.active.delete(key);
+    overlay.card.element.remove();
     this.last = [{ run, output }];
-    lift(shown);
-    this.tell();
+    removeImage(overlay);
+    this.notify();
   }
 
   /** Hides all overlays. If none is visible, restores the last ones or shows those of the newest run. */
   toggle(runs: readonly Run[]): void {
-    if (this.shown.size > 0) return this.hideAll();
+    if (this.active.size > 0) return this.hideAll();
     const newest = runs.find((run) => run.outputs.some(isOverlay));
     if (this.last.length > 0) for (const { run, output } of this.last) void this.show(run, output);
-    else if (newest) this.showAlone(newest);
-    else this.parts.notices.tell("No results to show yet. Start an analysis first.");
+    else if (newest) this.showOnly(newest);
+    else this.deps.notices.show("No results to show yet. Start an analysis first.");
   }
 
   private hideAll(): void {
-    const all = [...this.shown.values()];
+    const all = [...this.active.values()];
     for (const { run, output } of all) this.hide(run, output);
     if (all.length > 0) this.last = all;
   }
 
   private async load(id: string): Promise<ImageBitmap> {
-    const file = await this.parts.downloads.read(id, PICTURE_MAX);
+    const file = await this.deps.downloads.read(id, IMAGE_BYTES_MAX);
     if (file) return createImageBitmap(file);
     throw new Problem(
       413,
@@ -145,34 +145,34 @@ export class Overlays {
     );
   }
 
-  private async draw(shown: Shown): Promise<void> {
-    const { run, output, card, picture, colour } = shown;
-    const { slide } = this.parts.store.state;
-    if (!picture || !slide) return;
-    const turn = (shown.turn += 1);
-    const blob = await drawOverlay(slide, picture, downsampleOf(run.result, output, picture), colour);
-    if (turn !== shown.turn || this.shown.get(keyOf(run, output)) !== shown) return;
-    lift(shown);
-    shown.url = URL.createObjectURL(blob);
-    shown.laid = this.parts.viewer.lay(shown.url, shown.opacity, () => card.element.removeAttribute("aria-busy"));
+  private async draw(overlay: ActiveOverlay): Promise<void> {
+    const { run, output, card, image, colour } = overlay;
+    const { slide } = this.deps.store.state;
+    if (!image || !slide) return;
+    const generation = (overlay.generation += 1);
+    const blob = await drawOverlay(slide, image, downsampleOf(run.result, output, image), colour);
+    if (generation !== overlay.generation || this.active.get(keyOf(run, output)) !== overlay) return;
+    removeImage(overlay);
+    overlay.url = URL.createObjectURL(blob);
+    overlay.handle = this.deps.viewer.addOverlay(overlay.url, overlay.opacity, () => card.element.removeAttribute("aria-busy"));
   }
 
-  private fade(key: string, opacity: number): void {
-    const shown = this.shown.get(key);
-    if (!shown) return;
-    shown.opacity = opacity;
-    shown.laid?.fade(opacity);
+  private setOpacity(key: string, opacity: number): void {
+    const overlay = this.active.get(key);
+    if (!overlay) return;
+    overlay.opacity = opacity;
+    overlay.handle?.setOpacity(opacity);
   }
 
-  private tint(key: string, colour: string): void {
-    const shown = this.shown.get(key);
-    if (!shown) return;
-    shown.colour = colour;
-    void this.draw(shown);
+  private setColour(key: string, colour: string): void {
+    const overlay = this.active.get(key);
+    if (!overlay) return;
+    overlay.colour = colour;
+    void this.draw(overlay);
   }
 
-  private tell(): void {
-    setShown(this.element, this.shown.size > 0);
+  private notify(): void {
+    setVisible(this.element, this.active.size > 0);
     for (const listener of this.listeners) listener();
   }
 }
@@ -181,7 +181,7 @@ function keyOf(run: Run, output: Output): string {
   return `${run.id}/${output.name}`;
 }
 
-function lift(shown: Shown): void {
-  shown.laid?.remove();
-  if (shown.url !== undefined) URL.revokeObjectURL(shown.url);
+function removeImage(overlay: ActiveOverlay): void {
+  overlay.handle?.remove();
+  if (overlay.url !== undefined) URL.revokeObjectURL(overlay.url);
 }

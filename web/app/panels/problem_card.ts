@@ -2,7 +2,7 @@
 
 import { Problem } from "../api/problem.ts";
 import type { Material } from "../api/types.ts";
-import { h, setShown } from "../dom.ts";
+import { h, setVisible } from "../dom.ts";
 import { fileSize } from "../format.ts";
 import { icon } from "../icons.ts";
 import type { OpenMaterial } from "../live/open_material.ts";
@@ -11,23 +11,23 @@ import { NO_SMALL_LEVELS } from "../pixels/pyramid.ts";
 import { loginCard } from "./login_card.ts";
 import { showBar } from "./material_card.ts";
 import { materialState } from "./material_state.ts";
-import { factRows, link } from "./slide_panel.ts";
+import { factRows, bindHref } from "./slide_panel.ts";
 
 export function createProblemCard(store: Store<State>, open: OpenMaterial): HTMLElement {
   const element = h("div", { class: "stage-message", "aria-live": "polite" });
-  let shown = "";
+  let currentKey = "";
   store.watch(["openId", "material", "slide", "problem", "offline"], (state) => {
     const card = chooseCard(state);
-    setShown(element, card !== undefined);
+    setVisible(element, card !== undefined);
     const key = card?.key ?? "";
-    if (key === shown) return;
-    shown = key;
+    if (key === currentKey) return;
+    currentKey = key;
     element.replaceChildren(...(card ? [card.build(open)] : []));
   });
   return element;
 }
 
-export function wantsLogin(problem: Problem | undefined): boolean {
+export function requiresLogin(problem: Problem | undefined): boolean {
   return problem?.status === 401 || problem?.code === "token_revoked";
 }
 
@@ -38,7 +38,7 @@ interface Card {
 }
 
 function chooseCard({ openId, material, slide, problem, offline }: Readonly<State>): Card | undefined {
-  const unauthorized = [problem, offline].find(wantsLogin);
+  const unauthorized = [problem, offline].find(requiresLogin);
   if (unauthorized) return { key: `login ${unauthorized.code}`, build: () => loginCard(unauthorized) };
   if (openId === undefined || slide) return undefined;
   if (problem) {
@@ -47,31 +47,31 @@ function chooseCard({ openId, material, slide, problem, offline }: Readonly<Stat
   }
   if (material?.state === "receiving") {
     const line = materialState(material);
-    return { key: `receiving ${String(line.progress)}`, build: () => arrivingCard(material) };
+    return { key: `receiving ${String(line.progress)}`, build: () => uploadingCard(material) };
   }
   return { key: "opening", build: () => h("p", { class: "opening" }, h("span", { class: "spinner" }), "Opening …") };
 }
 
 function problemCard(problem: Problem, material: Material | undefined, open: OpenMaterial): HTMLElement {
   // Let the browser preview ordinary images, but not a slide without a pyramid, which is far too large.
-  const isPicture = material?.media_type.startsWith("image/") === true && problem.code !== NO_SMALL_LEVELS;
+  const isImage = material?.media_type.startsWith("image/") === true && problem.code !== NO_SMALL_LEVELS;
   const children: (HTMLElement | SVGSVGElement)[] = [
     h("div", { class: "emblem" }, icon(problem.retryable ? "warning" : material ? "file" : "search")),
-    h("h1", {}, isPicture ? "This image cannot be opened as a slide" : problem.title),
+    h("h1", {}, isImage ? "This image cannot be opened as a slide" : problem.title),
     h("p", {}, problem.detail),
-    h("p", { class: "way-out" }, problem.wayOut),
+    h("p", { class: "way-out" }, problem.remedy),
   ];
   if (problem.retryable) children.push(h("p", { class: "opening" }, h("span", { class: "spinner" }), "Trying again …"));
   if (material && !problem.retryable) {
     children.push(h("dl", { class: "facts" }, ...factRows(fileFacts(material))));
     const { source } = open;
-    const address = source.address(`/v1/materials/${material.id}/file?download=true`);
-    if (isPicture && address) {
+    const address = source.url(`/v1/materials/${material.id}/file?download=true`);
+    if (isImage && address) {
       children.push(h("img", { class: "preview", src: address, alt: material.name }));
     }
     if (address) {
       const download = h("a", { class: "button primary", download: material.name }, icon("download"), "Download the file");
-      link(download, () => source.address(`/v1/materials/${material.id}/file?download=true`));
+      bindHref(download, () => source.url(`/v1/materials/${material.id}/file?download=true`));
       children.push(download);
     }
   }
@@ -90,7 +90,7 @@ function fileFacts(material: Material): [string, string][] {
   return facts;
 }
 
-function arrivingCard(material: Material): HTMLElement {
+function uploadingCard(material: Material): HTMLElement {
   const bar = h("span", { class: "bar" }, h("span"));
   const { progress } = materialState(material);
   showBar(bar, progress ?? "unknown");

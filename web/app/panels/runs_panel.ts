@@ -1,25 +1,25 @@
 // Starts analyses of the open slide, and shows their progress and overlays.
 
-import { type Output, type Run, isFinal } from "../api/work.ts";
-import { KeyedList, h, refill, setShown, setText } from "../dom.ts";
+import { type Output, type Run, isFinal } from "../api/analysis_types.ts";
+import { KeyedList, h, renderIfChanged, setVisible, setText } from "../dom.ts";
 import { duration } from "../format.ts";
 import { icon } from "../icons.ts";
 import type { Runs } from "../live/runs.ts";
-import { runsOnOpen } from "../live/runs.ts";
+import { runsOnOpenMaterial } from "../live/runs.ts";
 import type { State, Store } from "../live/store.ts";
 import { isOverlay } from "../pixels/overlay.ts";
 import { headline } from "./findings.ts";
 import { showBar } from "./material_card.ts";
 import type { Notices } from "./notices.ts";
 import type { Overlays } from "./overlays.ts";
-import { endWords, pipelineTitle, runProgress, stateWords } from "./run_words.ts";
+import { outcomeText, pipelineTitle, runProgress, stateLabel } from "./run_format.ts";
 
 /** Used until the pipeline list has loaded. */
-const OWN = ["tissue", "stain", "focus", "nuclei"];
+const BUILT_IN = ["tissue", "stain", "focus", "nuclei"];
 /** Older runs are on the runs board. */
 const SHOWN_MAX = 20;
 
-export interface RunsPanelParts {
+export interface RunsPanelDeps {
   store: Store<State>;
   runs: Runs;
   overlays: Overlays;
@@ -28,8 +28,8 @@ export interface RunsPanelParts {
   startOther: () => void;
 }
 
-export function createRunsPanel(parts: RunsPanelParts): HTMLElement {
-  const { store, runs, overlays, notices } = parts;
+export function createRunsPanel(deps: RunsPanelDeps): HTMLElement {
+  const { store, runs, overlays, notices } = deps;
   const starts = h("div", { class: "starts" });
   const other = h(
     "button",
@@ -37,7 +37,7 @@ export function createRunsPanel(parts: RunsPanelParts): HTMLElement {
       type: "button",
       class: "button",
       title: "Other pipelines, parameters, several slides (A)",
-      onclick: parts.startOther,
+      onclick: deps.startOther,
     },
     "Other …",
   );
@@ -45,7 +45,7 @@ export function createRunsPanel(parts: RunsPanelParts): HTMLElement {
   const list = new KeyedList<Run, RunRow>(
     rows,
     (run) => run.id,
-    (run) => new RunRow(run, parts),
+    (run) => new RunRow(run, deps),
   );
   const element = h("section", { class: "panel", "aria-label": "Analysis" }, h("h2", {}, "Analysis"), starts, rows);
 
@@ -53,16 +53,16 @@ export function createRunsPanel(parts: RunsPanelParts): HTMLElement {
     const { openId } = store.state;
     if (openId === undefined) return;
     button.disabled = true;
-    await runs.start({ pipeline, inputs: [openId], parameters: {} }).catch((thrown: unknown) => notices.refuse(thrown));
+    await runs.start({ pipeline, inputs: [openId], parameters: {} }).catch((thrown: unknown) => notices.showError(thrown));
     button.disabled = false;
   };
   store.watch(["pipelines"], ({ pipelines }) => {
-    const own = pipelines?.filter((pipeline) => pipeline.built_in) ?? OWN.map((name) => ({ name, description: "" }));
-    refill(
+    const builtIn = pipelines?.filter((pipeline) => pipeline.built_in) ?? BUILT_IN.map((name) => ({ name, description: "" }));
+    renderIfChanged(
       starts,
-      own.map(({ name }) => name),
+      builtIn.map(({ name }) => name),
       () => {
-        const buttons = own.map(({ name, description }) => {
+        const buttons = builtIn.map(({ name, description }) => {
           const button: HTMLButtonElement = h(
             "button",
             {
@@ -81,16 +81,16 @@ export function createRunsPanel(parts: RunsPanelParts): HTMLElement {
     );
   });
 
-  const show = (): void => list.show(runsOnOpen(store.state).slice(0, SHOWN_MAX));
+  const show = (): void => list.show(runsOnOpenMaterial(store.state).slice(0, SHOWN_MAX));
   // One subscription for all rows, so that removed rows leak no listeners.
   overlays.onChange(show);
   const ended = new Map<string, boolean>();
   store.watch(["runs", "slide", "nodes", "openId"], (state) => {
-    setShown(element, state.slide !== undefined);
+    setVisible(element, state.slide !== undefined);
     show();
-    for (const run of runsOnOpen(state)) {
+    for (const run of runsOnOpenMaterial(state)) {
       // Announce only runs that were seen in progress.
-      if (ended.get(run.id) === false && run.state === "done" && run.outputs.some(isOverlay)) offer(run, parts);
+      if (ended.get(run.id) === false && run.state === "done" && run.outputs.some(isOverlay)) announceResult(run, deps);
       ended.set(run.id, isFinal(run.state));
     }
   });
@@ -100,12 +100,12 @@ export function createRunsPanel(parts: RunsPanelParts): HTMLElement {
 /**
  * Shows the overlay of a run submitted from this page. Other runs only get a notice, to avoid interrupting the user.
  */
-function offer(run: Run, { runs, overlays, notices }: RunsPanelParts): void {
-  if (runs.own.has(run.id)) overlays.showAlone(run);
+function announceResult(run: Run, { runs, overlays, notices }: RunsPanelDeps): void {
+  if (runs.submittedHere.has(run.id)) overlays.showOnly(run);
   else
-    notices.tell(`${pipelineTitle(run.pipeline)} has finished.`, "plain", run.id, {
+    notices.show(`${pipelineTitle(run.pipeline)} has finished.`, "plain", run.id, {
       label: "Show results",
-      run: () => overlays.showAlone(run),
+      run: () => overlays.showOnly(run),
     });
 }
 
@@ -127,7 +127,7 @@ class RunRow {
 
   constructor(
     run: Run,
-    private readonly parts: RunsPanelParts,
+    private readonly deps: RunsPanelDeps,
   ) {
     this.run = run;
     this.title = h("a", { class: "run-name", href: `/runs/${run.id}` });
@@ -138,25 +138,25 @@ class RunRow {
 
   update(run: Run): void {
     this.run = run;
-    const { nodes } = this.parts.store.state;
+    const { nodes } = this.deps.store.state;
     const final = isFinal(run.state);
     const node = nodes.find((candidate) => candidate.id === run.node)?.name ?? run.node;
     this.element.dataset["state"] = run.state;
     setText(this.title, pipelineTitle(run.pipeline));
     this.title.title = `${run.id}: parameters, files, log`;
-    const { tone, text } = stateWords(run);
+    const { tone, text } = stateLabel(run);
     setText(this.chip, text);
     this.chip.className = `chip ${tone}`;
     showBar(this.bar, runProgress(run));
     setText(this.figure, run.state === "done" ? headline(run.result) : "");
-    setText(this.detail, final ? endWords(run, node) : this.progressWords(node));
-    setShown(this.cancel, !final);
+    setText(this.detail, final ? outcomeText(run, node) : this.progressText(node));
+    setVisible(this.cancel, !final);
     this.showOverlays();
   }
 
-  private progressWords(node: string | undefined): string {
+  private progressText(node: string | undefined): string {
     const { progress, reason } = this.run;
-    const left = this.parts.runs.pace?.left(this.run, Date.now());
+    const left = this.deps.runs.estimator?.secondsLeft(this.run, Date.now());
     return [progress.label || reason, left !== undefined && `${duration(left)} left`, node && `on ${node}`]
       .filter(Boolean)
       .join(" · ");
@@ -165,15 +165,15 @@ class RunRow {
   private showOverlays(): void {
     const { run } = this;
     const outputs = run.state === "done" ? run.outputs.filter(isOverlay) : [];
-    const { overlays } = this.parts;
+    const { overlays } = this.deps;
     const shown = outputs.map((output) => overlays.isShown(run, output));
-    refill(this.overlays, [outputs, shown], () =>
+    renderIfChanged(this.overlays, [outputs, shown], () =>
       outputs.map((output, index) => this.overlay(output, shown[index] === true)),
     );
   }
 
   private overlay(output: Output, shown: boolean): HTMLElement {
-    const { overlays } = this.parts;
+    const { overlays } = this.deps;
     const name = output.name.charAt(0).toUpperCase() + output.name.slice(1);
     const toggle = (): void => (shown ? overlays.hide(this.run, output) : void overlays.show(this.run, output));
     const props = {
@@ -187,6 +187,6 @@ class RunRow {
   }
 
   private stop(): void {
-    this.parts.runs.act(this.run.id, "cancel").catch((thrown: unknown) => this.parts.notices.refuse(thrown));
+    this.deps.runs.perform(this.run.id, "cancel").catch((thrown: unknown) => this.deps.notices.showError(thrown));
   }
 }

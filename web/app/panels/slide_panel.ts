@@ -2,47 +2,47 @@
 
 import { Problem } from "../api/problem.ts";
 import type { Material, SlideInfo } from "../api/types.ts";
-import { h, setShown } from "../dom.ts";
-import { count, ending, fileSize, length } from "../format.ts";
+import { h, setVisible } from "../dom.ts";
+import { count, expiry, fileSize, length } from "../format.ts";
 import { icon } from "../icons.ts";
 import type { OpenMaterial } from "../live/open_material.ts";
 import type { State, Store } from "../live/store.ts";
 
 /** Associated images to display, with their captions. */
-const PICTURES: Record<string, string> = { label: "Label", macro: "Overview" };
+const IMAGES: Record<string, string> = { label: "Label", macro: "Overview" };
 
-const PICTURE_WITHIN_MS = 30_000;
+const IMAGE_TIMEOUT_MS = 30_000;
 /** Delay before retrying a failed image. */
-const ASK_AGAIN_MS = 3_000;
+const RETRY_DELAY_MS = 3_000;
 
 export function createSlidePanel(store: Store<State>, open: OpenMaterial): HTMLElement {
-  const pictures = h("div", { class: "pictures" });
+  const images = h("div", { class: "pictures" });
   const facts = h("dl", { class: "facts" });
   const download = h("a", { class: "button", target: "_blank", rel: "noopener" }, icon("download"), "Original file");
-  const element = h("section", { class: "panel", "aria-label": "Slide" }, h("h2", {}, "Slide"), pictures, facts, download);
-  let shown: SlideInfo | undefined;
+  const element = h("section", { class: "panel", "aria-label": "Slide" }, h("h2", {}, "Slide"), images, facts, download);
+  let current: SlideInfo | undefined;
 
   store.watch(["slide", "material"], ({ slide, material }) => {
-    setShown(element, slide !== undefined);
+    setVisible(element, slide !== undefined);
     if (!slide || !material) return;
-    link(download, () => open.source.address(`/v1/materials/${material.id}/file?download=true`));
-    if (slide === shown) return;
-    shown = slide;
+    bindHref(download, () => open.source.url(`/v1/materials/${material.id}/file?download=true`));
+    if (slide === current) return;
+    current = slide;
     facts.replaceChildren(...factRows(slideFacts(slide, material)));
-    pictures.replaceChildren();
-    for (const [name, title] of Object.entries(PICTURES)) {
+    images.replaceChildren();
+    for (const [name, title] of Object.entries(IMAGES)) {
       const image = slide.associated.find((associated) => associated.name === name);
-      if (image) pictures.append(picture(title, name, image.url, open));
+      if (image) images.append(imageFigure(title, name, image.url, open));
     }
   });
   return element;
 }
 
-function picture(title: string, name: string, path: string, open: OpenMaterial): HTMLElement {
+function imageFigure(title: string, name: string, path: string, open: OpenMaterial): HTMLElement {
   const frame = h("figure", { class: `picture ${name}`, "data-image": name }, h("figcaption", {}, title));
   const { source } = open;
   const load = (): void => {
-    source.picture(path, AbortSignal.timeout(PICTURE_WITHIN_MS)).then(
+    source.image(path, AbortSignal.timeout(IMAGE_TIMEOUT_MS)).then(
       (image) => {
         image.alt = title;
         image.addEventListener("click", () => frame.classList.toggle("large"));
@@ -51,7 +51,7 @@ function picture(title: string, name: string, path: string, open: OpenMaterial):
       (thrown: unknown) => {
         const final = thrown instanceof Problem && !thrown.retryable;
         if (final) frame.remove();
-        else if (open.source === source) setTimeout(load, ASK_AGAIN_MS);
+        else if (open.source === source) setTimeout(load, RETRY_DELAY_MS);
       },
     );
   };
@@ -60,14 +60,14 @@ function picture(title: string, name: string, path: string, open: OpenMaterial):
 }
 
 /** Refreshes a link's URL just before use, because its token expires. */
-export function link(element: HTMLAnchorElement, address: () => string | undefined): void {
-  const lead = (): void => {
+export function bindHref(element: HTMLAnchorElement, address: () => string | undefined): void {
+  const update = (): void => {
     const now = address();
     if (now) element.href = now;
   };
-  lead();
-  element.onpointerdown = lead;
-  element.onfocus = lead;
+  update();
+  element.onpointerdown = update;
+  element.onfocus = update;
 }
 
 export function factRows(facts: [string, string][]): HTMLElement[] {
@@ -103,12 +103,12 @@ function slideFacts(slide: SlideInfo, material: Material): [string, string][] {
   facts.push(["Levels", levels.map((level) => `${Math.round(level.downsample * 100) / 100}`).join(", ")]);
   const [largest] = levels;
   if (largest) {
-    const way = largest.native ? "sent as scanned" : "decoded by the node";
-    facts.push(["Tiles", `${largest.tile_width} × ${largest.tile_height}, ${largest.compression}, ${way}`]);
+    const delivery = largest.native ? "sent as scanned" : "decoded by the node";
+    facts.push(["Tiles", `${largest.tile_width} × ${largest.tile_height}, ${largest.compression}, ${delivery}`]);
   }
   facts.push(["Format", FORMATS[slide.vendor] ?? slide.vendor]);
   facts.push(["File", fileSize(material)], ["Stored", material.created_at.replace("T", " ").slice(0, 16)]);
-  const ends = ending(material, Date.now());
-  if (ends) facts.push(["Expires", ends.replace(/^expires /, "")]);
+  const expires = expiry(material, Date.now());
+  if (expires) facts.push(["Expires", expires.replace(/^expires /, "")]);
   return facts;
 }

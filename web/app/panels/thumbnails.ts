@@ -1,35 +1,35 @@
 // Loads thumbnails as they scroll into view, a few at a time.
 
 import { Problem } from "../api/problem.ts";
-import type { Tickets } from "../api/tickets.ts";
+import type { MaterialTokens } from "../api/material_tokens.ts";
 import type { Material, SlideInfo } from "../api/types.ts";
 import { h } from "../dom.ts";
 import { icon } from "../icons.ts";
 import type { NodeHealth } from "../pixels/replicas.ts";
 import { MaterialSource } from "../pixels/source.ts";
 
-const AT_ONCE_MAX = 4;
+const CONCURRENT_MAX = 4;
 /** Number of cached thumbnails. */
-const KEPT_MAX = 300;
+const CACHED_MAX = 300;
 /** Plain images above this size get no thumbnail. */
-const PICTURE_SIZE_MAX = 4e6;
+const IMAGE_BYTES_MAX = 4e6;
 /** Levels with a longer side, in pixels, are too expensive to render as a thumbnail. */
 const LEVEL_SIDE_MAX = 4096;
 /** Delay before retrying a failed thumbnail that is still in view. */
-const ASK_AGAIN_MS = 5_000;
+const RETRY_DELAY_MS = 5_000;
 
 export class Thumbnails {
   private readonly loads = new Map<string, Promise<HTMLImageElement | undefined>>();
   private readonly frames = new WeakMap<Element, Material>();
   private readonly waiting: (() => void)[] = [];
   private running = 0;
-  private readonly sight = new IntersectionObserver((entries) => {
+  private readonly observer = new IntersectionObserver((entries) => {
     for (const { isIntersecting, target } of entries) if (isIntersecting) this.fill(target);
   }, { rootMargin: "200px" });
 
   constructor(
     private readonly health: NodeHealth,
-    private readonly tickets: Tickets,
+    private readonly tokens: MaterialTokens,
   ) {}
 
   /** An empty frame with an icon. */
@@ -42,19 +42,19 @@ export class Thumbnails {
     const known = this.frames.get(frame);
     this.frames.set(frame, material);
     const readable = (of?: Material): boolean => of?.replicas.some((replica) => replica.state === "verified") ?? false;
-    if (!readable(known) && readable(material)) this.sight.observe(frame);
+    if (!readable(known) && readable(material)) this.observer.observe(frame);
   }
 
   private fill(frame: Element): void {
     const material = this.frames.get(frame);
     if (!material) return;
-    this.sight.unobserve(frame);
+    this.observer.unobserve(frame);
     let load = this.loads.get(material.id);
     if (!load) {
-      load = this.turn(() => this.load(material));
+      load = this.withSlot(() => this.load(material));
       this.loads.set(material.id, load);
       for (const oldest of this.loads.keys()) {
-        if (this.loads.size <= KEPT_MAX) break;
+        if (this.loads.size <= CACHED_MAX) break;
         this.loads.delete(oldest);
       }
     }
@@ -62,32 +62,32 @@ export class Thumbnails {
       (image) => frame.replaceChildren(image ? image.cloneNode() : icon("file")),
       () => {
         this.loads.delete(material.id);
-        setTimeout(() => this.sight.observe(frame), ASK_AGAIN_MS);
+        setTimeout(() => this.observer.observe(frame), RETRY_DELAY_MS);
       },
     );
   }
 
   private async load(material: Material): Promise<HTMLImageElement | undefined> {
-    const source = new MaterialSource(this.health, this.tickets.of(material.id));
+    const source = new MaterialSource(this.health, this.tokens.of(material.id));
     source.update(material.replicas);
     const signal = AbortSignal.timeout(30_000);
     if (material.media_type.startsWith("image/") && material.media_type !== "image/tiff") {
-      if (material.size > PICTURE_SIZE_MAX) return undefined;
-      return picture(source, `/v1/materials/${material.id}/file`, signal);
+      if (material.size > IMAGE_BYTES_MAX) return undefined;
+      return loadScaled(source, `/v1/materials/${material.id}/file`, signal);
     }
     if (material.origin) return undefined; // A run's output, such as a table.
     try {
       const slide = await source.json<SlideInfo>(`/v1/materials/${material.id}/slide`, signal);
-      const path = smallPicture(slide);
-      return path === undefined ? undefined : await picture(source, path, signal);
+      const path = thumbnailPath(slide);
+      return path === undefined ? undefined : await loadScaled(source, path, signal);
     } catch (thrown) {
       if (thrown instanceof Problem && !thrown.retryable) return undefined; // Not a slide, or a damaged one.
       throw thrown;
     }
   }
 
-  private async turn<T>(task: () => Promise<T>): Promise<T> {
-    if (this.running >= AT_ONCE_MAX) await new Promise<void>((resolve) => this.waiting.push(resolve));
+  private async withSlot<T>(task: () => Promise<T>): Promise<T> {
+    if (this.running >= CONCURRENT_MAX) await new Promise<void>((resolve) => this.waiting.push(resolve));
     this.running += 1;
     try {
       return await task();
@@ -99,17 +99,17 @@ export class Thumbnails {
 }
 
 /** The scanner's own thumbnail, or the smallest Deep Zoom level that fills the frame. */
-function smallPicture(slide: SlideInfo): string | undefined {
-  const own = slide.associated.find((image) => image.name === "thumbnail");
-  if (own) return own.url;
+function thumbnailPath(slide: SlideInfo): string | undefined {
+  const embedded = slide.associated.find((image) => image.name === "thumbnail");
+  if (embedded) return embedded.url;
   const smallest = slide.levels.at(-1);
   if (!smallest || Math.max(smallest.width, smallest.height) > LEVEL_SIDE_MAX) return undefined;
   return `/dzi/${slide.id}_files/8/0_0.jpg?tile_size=256&overlap=0`;
 }
 
 /** Loads an image and scales it down to save memory: scanner thumbnails have about a million pixels. */
-async function picture(source: MaterialSource, path: string, signal: AbortSignal): Promise<HTMLImageElement> {
-  const large = await source.picture(path, signal);
+async function loadScaled(source: MaterialSource, path: string, signal: AbortSignal): Promise<HTMLImageElement> {
+  const large = await source.image(path, signal);
   const scale = Math.min(1, 480 / Math.max(large.naturalWidth, large.naturalHeight));
   const canvas = h("canvas", {
     width: Math.max(1, Math.round(large.naturalWidth * scale)),

@@ -3,27 +3,27 @@
 export interface HedgeOptions {
   /** Delay before the next server is tried in parallel. */
   slowAfterMs: number;
-  headWithinMs: number;
+  headerTimeoutMs: number;
   /** Measured from the arrival of the headers. */
-  bodyWithinMs: number;
+  bodyTimeoutMs: number;
   signal: AbortSignal;
   /** Called when a server fails, before or after its response started. */
-  onFailed: (url: string, thrown: unknown, begun: boolean) => void;
+  onFailed: (url: string, thrown: unknown, responseStarted: boolean) => void;
   /** Called when a server loses to one that was tried later. */
   onOvertaken: (url: string) => void;
-  onAnswered: (url: string) => void;
+  onSuccess: (url: string) => void;
 }
 
 /** Sends the request to one server, and calls `responseStarted` when the headers arrive. */
-export type Ask<T> = (url: string, signal: AbortSignal, begun: () => void) => Promise<T>;
+export type SendRequest<T> = (url: string, signal: AbortSignal, responseStarted: () => void) => Promise<T>;
 
 /** Returns the first successful result. If all servers fail, throws the last error. */
-export function hedged<T>(urls: readonly string[], ask: Ask<T>, options: HedgeOptions): Promise<T> {
+export function hedged<T>(urls: readonly string[], send: SendRequest<T>, options: HedgeOptions): Promise<T> {
   return new Promise<T>((resolve, reject) => {
     const waiting = [...urls];
     const running = new Map<string, AbortController>();
     let settled = false;
-    let last: unknown = new Error("no server is available");
+    let lastError: unknown = new Error("no server is available");
     let slow: ReturnType<typeof setTimeout> | undefined;
 
     const settle = (): void => {
@@ -42,7 +42,7 @@ export function hedged<T>(urls: readonly string[], ask: Ask<T>, options: HedgeOp
       if (url === undefined) {
         if (running.size > 0) return;
         settle();
-        reject(last as Error);
+        reject(lastError as Error);
         return;
       }
       start(url);
@@ -53,31 +53,31 @@ export function hedged<T>(urls: readonly string[], ask: Ask<T>, options: HedgeOp
       running.set(url, request);
       const limit = (ms: number): ReturnType<typeof setTimeout> =>
         setTimeout(() => request.abort(new DOMException("no response", "TimeoutError")), ms);
-      let late = limit(options.headWithinMs);
-      let begun = false;
-      const begin = (): void => {
-        begun = true;
-        clearTimeout(late);
-        late = limit(options.bodyWithinMs);
+      let timeout = limit(options.headerTimeoutMs);
+      let responseStarted = false;
+      const onHeaders = (): void => {
+        responseStarted = true;
+        clearTimeout(timeout);
+        timeout = limit(options.bodyTimeoutMs);
       };
-      ask(url, request.signal, begin)
+      send(url, request.signal, onHeaders)
         .then((value) => {
           if (settled) return;
           const overtaken = [...running.keys()].slice(0, [...running.keys()].indexOf(url));
           running.delete(url);
           settle();
           for (const slower of overtaken) options.onOvertaken(slower);
-          options.onAnswered(url);
+          options.onSuccess(url);
           resolve(value);
         })
         .catch((thrown: unknown) => {
           if (settled) return;
           running.delete(url);
-          last = thrown;
-          options.onFailed(url, thrown, begun);
+          lastError = thrown;
+          options.onFailed(url, thrown, responseStarted);
           next();
         })
-        .finally(() => clearTimeout(late));
+        .finally(() => clearTimeout(timeout));
     };
 
     if (options.signal.aborted) {

@@ -1,7 +1,7 @@
 // Redraws overlay images to cover the slide exactly, without blending class colours when they are enlarged.
 
 import type { SlideInfo } from "../api/types.ts";
-import type { Values } from "../api/work.ts";
+import type { Values } from "../api/analysis_types.ts";
 
 /** In pixels. */
 export interface Size {
@@ -25,16 +25,16 @@ export function isMask(output: { name: string }): boolean {
   return output.name.endsWith("mask");
 }
 
-export interface Plan extends Size {
+export interface OverlayGeometry extends Size {
   /** Size of the image on the canvas. Its last cells may extend past the slide's edge. */
   drawn: Size;
 }
 
 /** Computes the size of a canvas that covers the slide exactly, and the size of the image on it. */
-export function planOverlay(slide: Size, picture: Size, downsample: number | undefined): Plan {
+export function planOverlay(slide: Size, image: Size, downsample: number | undefined): OverlayGeometry {
   const cell = {
-    width: downsample ?? slide.width / picture.width,
-    height: downsample ?? slide.height / picture.height,
+    width: downsample ?? slide.width / image.width,
+    height: downsample ?? slide.height / image.height,
   };
   const cells = { width: slide.width / cell.width, height: slide.height / cell.height };
   const longest = Math.max(cells.width, cells.height);
@@ -42,30 +42,30 @@ export function planOverlay(slide: Size, picture: Size, downsample: number | und
   const scale = longest > SIDE_MAX ? SIDE_MAX / longest : Math.max(1, Math.ceil(SIDE_MIN / longest));
   const width = Math.max(1, Math.round(cells.width * scale));
   const height = Math.max(1, Math.round(cells.height * scale));
-  const drawn = { width: (width * picture.width) / cells.width, height: (height * picture.height) / cells.height };
+  const drawn = { width: (width * image.width) / cells.width, height: (height * image.height) / cells.height };
   return { width, height, drawn };
 }
 
 /** Returns the level-0 pixels per image pixel, if the result specifies it for an image of this size. */
-export function downsampleOf(result: Values | undefined, output: { name: string }, picture: Size): number | undefined {
+export function downsampleOf(result: Values | undefined, output: { name: string }, image: Size): number | undefined {
   const shape = (result?.[output.name] ?? {}) as Partial<Size & { downsample: number }>;
-  const isOfThis = shape.width === picture.width && shape.height === picture.height;
-  return isOfThis && typeof shape.downsample === "number" && shape.downsample > 0 ? shape.downsample : undefined;
+  const sizeMatches = shape.width === image.width && shape.height === image.height;
+  return sizeMatches && typeof shape.downsample === "number" && shape.downsample > 0 ? shape.downsample : undefined;
 }
 
 /** Renders an image that covers the slide exactly. `colour` is the mask colour, as `#rrggbb`. */
 export async function drawOverlay(
   slide: SlideInfo,
-  picture: ImageBitmap,
+  image: ImageBitmap,
   downsample: number | undefined,
   colour: string | undefined,
 ): Promise<Blob> {
-  const { width, height, drawn } = planOverlay(slide, picture, downsample);
+  const { width, height, drawn } = planOverlay(slide, image, downsample);
   const canvas = new OffscreenCanvas(width, height);
   const context = canvas.getContext("2d");
   if (!context) throw new Error("the browser does not have enough memory for an image of this size");
-  context.imageSmoothingEnabled = drawn.width < picture.width;
-  context.drawImage(colour === undefined ? picture : tinted(picture, colour), 0, 0, drawn.width, drawn.height);
+  context.imageSmoothingEnabled = drawn.width < image.width;
+  context.drawImage(colour === undefined ? image : tinted(image, colour), 0, 0, drawn.width, drawn.height);
   return canvas.convertToBlob();
 }
 

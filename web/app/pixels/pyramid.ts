@@ -11,7 +11,7 @@ const SMALLEST_TILES_MAX = 256;
 /** Slides with more tiles in their smallest level are not opened, because they would overload the browser. */
 const OPENED_TILES_MAX = 4_096;
 /** In pixels. At the largest downsample a tile covers 4096 × 4096 source pixels, which a node renders quickly. */
-const DRAWN_TILE_SIZE = 256;
+const RENDERED_TILE_SIZE = 256;
 /** Halvings between rendered levels: a factor of four, as scanners use. */
 const STEP = 2;
 /** Maximum halvings below the smallest native level (a downsample of 16). Nodes reject much larger source regions. */
@@ -38,13 +38,13 @@ export function pyramid(slide: SlideInfo): PyramidLevel[] {
   const halved = Math.floor(Math.log2(smallest.downsample) + 0.01);
   for (let below = STEP; below <= HALVINGS_MAX; below += STEP) {
     if (smallestTiles(levels) <= SMALLEST_TILES_MAX) break;
-    levels.push(drawnLevel(slide, halved + below));
+    levels.push(renderedLevel(slide, halved + below));
   }
   return levels;
 }
 
 /** Returns a problem if the slide's smallest level is too large to open. */
-export function tooFlat(slide: SlideInfo): Problem | undefined {
+export function checkPyramid(slide: SlideInfo): Problem | undefined {
   if (smallestTiles(pyramid(slide)) <= OPENED_TILES_MAX) return undefined;
   const smallest = slide.levels.at(-1);
   return new Problem(
@@ -62,7 +62,7 @@ function smallestTiles(levels: readonly GridLevel[]): number {
 }
 
 /** A Deep Zoom level, `halvings` below the slide's level 0. */
-function drawnLevel({ id, width, height }: SlideInfo, halvings: number): PyramidLevel {
+function renderedLevel({ id, width, height }: SlideInfo, halvings: number): PyramidLevel {
   // Deep Zoom counts from a single pixel up: as many levels as it takes to halve the longer side down to 1.
   const top = Math.ceil(Math.log2(Math.max(width, height)));
   // Rounding up once gives the same result as rounding up after each halving.
@@ -70,11 +70,11 @@ function drawnLevel({ id, width, height }: SlideInfo, halvings: number): Pyramid
   return {
     width: side(width),
     height: side(height),
-    tile_width: DRAWN_TILE_SIZE,
-    tile_height: DRAWN_TILE_SIZE,
-    columns: Math.ceil(side(width) / DRAWN_TILE_SIZE),
-    rows: Math.ceil(side(height) / DRAWN_TILE_SIZE),
-    tiles: `/dzi/${id}_files/${top - halvings}/{col}_{row}.jpg?tile_size=${DRAWN_TILE_SIZE}&overlap=0`,
+    tile_width: RENDERED_TILE_SIZE,
+    tile_height: RENDERED_TILE_SIZE,
+    columns: Math.ceil(side(width) / RENDERED_TILE_SIZE),
+    rows: Math.ceil(side(height) / RENDERED_TILE_SIZE),
+    tiles: `/dzi/${id}_files/${top - halvings}/{col}_{row}.jpg?tile_size=${RENDERED_TILE_SIZE}&overlap=0`,
     drawn: true,
   };
 }

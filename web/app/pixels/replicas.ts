@@ -3,73 +3,73 @@
 
 import type { Replica } from "../api/types.ts";
 
-const REST_FIRST_MS = 1_000;
-const REST_LONGEST_MS = 15_000;
+const BACKOFF_MIN_MS = 1_000;
+const BACKOFF_MAX_MS = 15_000;
 
-interface Trouble {
+interface Backoff {
   failures: number;
   /** Until this time the node is only a last resort. */
-  restUntilMs: number;
+  untilMs: number;
   /** Whether `onChange` was called. Nodes that are merely slow are not reported. */
-  told: boolean;
+  reported: boolean;
 }
 
 /** Node health as observed by this page. The cluster's view lags by seconds. */
 export class NodeHealth {
   /** Called when a node stops responding, and when it recovers. */
-  onChange: (url: string, well: boolean) => void = () => {};
-  private readonly troubled = new Map<string, Trouble>();
-  private readonly answers = new Map<string, number>();
+  onChange: (url: string, healthy: boolean) => void = () => {};
+  private readonly backoffs = new Map<string, Backoff>();
+  private readonly lastSuccess = new Map<string, number>();
 
   /** Records that a node is unreachable or sent no headers in time. */
-  failed(url: string, nowMs: number): void {
-    const trouble = this.rest(url, nowMs);
-    if (trouble.told) return;
-    trouble.told = true;
+  recordFailure(url: string, nowMs: number): void {
+    const backoff = this.backOff(url, nowMs);
+    if (backoff.reported) return;
+    backoff.reported = true;
     this.onChange(url, false);
   }
 
   /** Records a slow response or a server error. Other nodes are preferred for a while. */
-  lagged(url: string, nowMs: number): void {
-    this.rest(url, nowMs);
+  recordSlow(url: string, nowMs: number): void {
+    this.backOff(url, nowMs);
   }
 
-  answered(url: string, nowMs: number): void {
-    this.answers.set(url, nowMs);
-    const trouble = this.troubled.get(url);
-    this.troubled.delete(url);
-    if (trouble?.told) this.onChange(url, true);
+  recordSuccess(url: string, nowMs: number): void {
+    this.lastSuccess.set(url, nowMs);
+    const backoff = this.backoffs.get(url);
+    this.backoffs.delete(url);
+    if (backoff?.reported) this.onChange(url, true);
   }
 
-  isWell(url: string): boolean {
-    return !this.troubled.has(url);
+  isHealthy(url: string): boolean {
+    return !this.backoffs.has(url);
   }
 
-  answeredAtMs(url: string): number | undefined {
-    return this.answers.get(url);
+  lastSuccessMs(url: string): number | undefined {
+    return this.lastSuccess.get(url);
   }
 
   /** Returns whether a request may probe the node now. Further probes wait for the outcome. */
-  mayTry(url: string, nowMs: number): boolean {
-    const trouble = this.troubled.get(url);
-    if (trouble === undefined) return true;
-    if (nowMs < trouble.restUntilMs) return false;
-    trouble.restUntilMs = nowMs + REST_LONGEST_MS;
+  claimProbe(url: string, nowMs: number): boolean {
+    const backoff = this.backoffs.get(url);
+    if (backoff === undefined) return true;
+    if (nowMs < backoff.untilMs) return false;
+    backoff.untilMs = nowMs + BACKOFF_MAX_MS;
     return true;
   }
 
   /** Allows all nodes to be probed immediately, after the network has come back. */
-  forgive(): void {
-    for (const trouble of this.troubled.values()) trouble.restUntilMs = 0;
+  resetBackoff(): void {
+    for (const backoff of this.backoffs.values()) backoff.untilMs = 0;
   }
 
-  private rest(url: string, nowMs: number): Trouble {
-    const before = this.troubled.get(url);
+  private backOff(url: string, nowMs: number): Backoff {
+    const before = this.backoffs.get(url);
     const failures = (before?.failures ?? 0) + 1;
-    const restMs = Math.min(REST_FIRST_MS * 2 ** (failures - 1), REST_LONGEST_MS);
-    const trouble = { failures, restUntilMs: nowMs + restMs, told: before?.told ?? false };
-    this.troubled.set(url, trouble);
-    return trouble;
+    const delayMs = Math.min(BACKOFF_MIN_MS * 2 ** (failures - 1), BACKOFF_MAX_MS);
+    const backoff = { failures, untilMs: nowMs + delayMs, reported: before?.reported ?? false };
+    this.backoffs.set(url, backoff);
+    return backoff;
   }
 }
 
@@ -82,22 +82,22 @@ export function replicaOrder(
   health: NodeHealth,
   key: string,
   nowMs: number,
-  mayTry: boolean,
+  mayProbe: boolean,
 ): string[] {
-  const whole = replicas.filter((replica) => replica.state === "verified");
-  const ranked = whole.toSorted((a, b) => weight(key, b.url) - weight(key, a.url));
+  const verified = replicas.filter((replica) => replica.state === "verified");
+  const ranked = verified.toSorted((a, b) => weight(key, b.url) - weight(key, a.url));
   const first: string[] = [];
   const second: string[] = [];
   const last: string[] = [];
   for (const { url, live } of ranked) {
-    if (live && health.isWell(url)) first.push(url);
-    else if (health.isWell(url)) second.push(url);
+    if (live && health.isHealthy(url)) first.push(url);
+    else if (health.isHealthy(url)) second.push(url);
     else last.push(url);
   }
   // The probe must come first, or it would never be sent.
-  const trial = mayTry ? last.find((url) => health.mayTry(url, nowMs)) : undefined;
-  const rest = last.filter((url) => url !== trial);
-  return trial === undefined ? [...first, ...second, ...rest] : [trial, ...first, ...second, ...rest];
+  const probe = mayProbe ? last.find((url) => health.claimProbe(url, nowMs)) : undefined;
+  const rest = last.filter((url) => url !== probe);
+  return probe === undefined ? [...first, ...second, ...rest] : [probe, ...first, ...second, ...rest];
 }
 
 /** Rendezvous hashing (FNV-1a): removing a node moves only that node's tiles. */

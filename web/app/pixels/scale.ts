@@ -43,11 +43,11 @@ export interface Step {
 /** Returns the steps between `fitZoom` (the whole slide) and 1:1. */
 export function magnificationSteps(native: number | undefined, fitZoom: number): Step[] {
   if (native === undefined) {
-    const shares: [number, string][] = [[1 / 16, "1:16"], [1 / 4, "1:4"], [1, "1:1"]];
-    return shares.map(([zoom, label]) => ({ zoom, label })).filter((step) => step.zoom > fitZoom * 1.05);
+    const ratios: [number, string][] = [[1 / 16, "1:16"], [1 / 4, "1:4"], [1, "1:1"]];
+    return ratios.map(([zoom, label]) => ({ zoom, label })).filter((step) => step.zoom > fitZoom * 1.05);
   }
-  const wanted = [1, 5, 10, 20, 40, 60, 100].filter((power) => power <= native * 1.01);
-  if (wanted.at(-1) !== native && !wanted.some((power) => Math.abs(power - native) / native < 0.02)) wanted.push(native);
-  const steps = wanted.map((power) => ({ label: `${Math.round(power * 10) / 10}×`, zoom: power / native }));
+  const powers = [1, 5, 10, 20, 40, 60, 100].filter((power) => power <= native * 1.01);
+  if (powers.at(-1) !== native && !powers.some((power) => Math.abs(power - native) / native < 0.02)) powers.push(native);
+  const steps = powers.map((power) => ({ label: `${Math.round(power * 10) / 10}×`, zoom: power / native }));
   return steps.filter((step) => step.zoom > fitZoom * 1.05);
 }

@@ -1,31 +1,31 @@
 // Reads a material's bytes, tiles and images directly from its replicas, with failover.
 
 import { Problem, asProblem, problemFrom } from "../api/problem.ts";
-import { FREE, type Ticket } from "../api/tickets.ts";
+import { NO_AUTH, type TokenProvider } from "../api/material_tokens.ts";
 import { withToken } from "../api/token.ts";
 import type { Replica } from "../api/types.ts";
-import { type Ask, hedged } from "./hedge.ts";
+import { type SendRequest, hedged } from "./hedge.ts";
 import { NodeHealth, replicaOrder } from "./replicas.ts";
 
 /** Delays after which a request is hedged, and after which it fails. */
-export interface Patience {
+export interface Timeouts {
   slowAfterMs: number;
-  headWithinMs: number;
+  headerTimeoutMs: number;
 }
 
 /** For stored or quickly generated data. */
-export const SENT: Patience = { slowAfterMs: 2_500, headWithinMs: 10_000 };
+export const DEFAULT_TIMEOUTS: Timeouts = { slowAfterMs: 2_500, headerTimeoutMs: 10_000 };
 /** For images rendered from hundreds of tiles, possibly after queueing. */
-export const DRAWN: Patience = { slowAfterMs: 10_000, headWithinMs: 30_000 };
+export const RENDER_TIMEOUTS: Timeouts = { slowAfterMs: 10_000, headerTimeoutMs: 30_000 };
 /** Detects connections that die silently during the body. */
-const BODY_WITHIN_MS = 30_000;
+const BODY_TIMEOUT_MS = 30_000;
 
 export class MaterialSource {
   private replicas: readonly Replica[] = [];
 
   constructor(
     readonly health: NodeHealth,
-    private readonly ticket: Ticket = FREE,
+    private readonly tokenProvider: TokenProvider = NO_AUTH,
   ) {}
 
   update(replicas: readonly Replica[]): void {
@@ -33,30 +33,30 @@ export class MaterialSource {
   }
 
   /** Returns the URL of `path` on the best replica, for links and `<img>`. */
-  address(path: string): string | undefined {
+  url(path: string): string | undefined {
     // A link's outcome is never recorded, so it must not consume a probe.
     const [first] = replicaOrder(this.replicas, this.health, path, Date.now(), false);
-    return first === undefined ? undefined : withToken(first + path, this.ticket.token());
+    return first === undefined ? undefined : withToken(first + path, this.tokenProvider.token());
   }
 
   async json<T>(path: string, signal: AbortSignal): Promise<T> {
-    return this.read(path, (response) => response.json() as Promise<T>, signal, SENT);
+    return this.read(path, (response) => response.json() as Promise<T>, signal, DEFAULT_TIMEOUTS);
   }
 
   async blob(path: string, signal: AbortSignal): Promise<Blob> {
-    return this.read(path, (response) => response.blob(), signal, SENT);
+    return this.read(path, (response) => response.blob(), signal, DEFAULT_TIMEOUTS);
   }
 
   /** Fetches and decodes an image. Undecodable data counts as a failure of the node. */
-  async picture(path: string, signal: AbortSignal, patience = SENT): Promise<HTMLImageElement> {
-    return this.read(path, async (response) => decode(await response.blob()), signal, patience);
+  async image(path: string, signal: AbortSignal, timeouts = DEFAULT_TIMEOUTS): Promise<HTMLImageElement> {
+    return this.read(path, async (response) => decode(await response.blob()), signal, timeouts);
   }
 
   private async read<T>(
     path: string,
-    take: (response: Response) => Promise<T>,
+    readBody: (response: Response) => Promise<T>,
     signal: AbortSignal,
-    patience: Patience,
+    timeouts: Timeouts,
   ): Promise<T> {
     const urls = replicaOrder(this.replicas, this.health, path, Date.now(), true);
     if (urls.length === 0) {
@@ -68,26 +68,26 @@ export class MaterialSource {
         "Retrying automatically. Start the nodes that hold it.",
       );
     }
-    const { token, headers } = await this.ticket.carried();
+    const { token, headers } = await this.tokenProvider.credentials();
     signal.throwIfAborted();
-    const ask: Ask<T> = async (url, abort, begun) => {
+    const send: SendRequest<T> = async (url, abort, responseStarted) => {
       const response = await fetch(withToken(url + path, token), { signal: abort, headers });
-      begun();
+      responseStarted();
       if (!response.ok) throw await problemFrom(response);
-      return take(response);
+      return readBody(response);
     };
     try {
-      return await hedged(urls, ask, {
-        ...patience,
-        bodyWithinMs: BODY_WITHIN_MS,
+      return await hedged(urls, send, {
+        ...timeouts,
+        bodyTimeoutMs: BODY_TIMEOUT_MS,
         signal,
-        onAnswered: (url) => this.health.answered(url, Date.now()),
-        onOvertaken: (url) => this.health.lagged(url, Date.now()),
-        onFailed: (url, thrown, begun) => {
+        onSuccess: (url) => this.health.recordSuccess(url, Date.now()),
+        onOvertaken: (url) => this.health.recordSlow(url, Date.now()),
+        onFailed: (url, thrown, responseStarted) => {
           // A 4xx (no such tile, damaged, not a slide) means the node is healthy. Another replica may still succeed.
-          const refused = thrown instanceof Problem && thrown.status < 500;
-          if (!begun) this.health.failed(url, Date.now());
-          else if (!refused) this.health.lagged(url, Date.now());
+          const rejected = thrown instanceof Problem && thrown.status < 500;
+          if (!responseStarted) this.health.recordFailure(url, Date.now());
+          else if (!rejected) this.health.recordSlow(url, Date.now());
         },
       });
     } catch (thrown) {
@@ -108,8 +108,8 @@ function decode(blob: Blob): Promise<HTMLImageElement> {
     };
     image.onerror = () => {
       URL.revokeObjectURL(url);
-      const wayOut = "Trying another replica. If all fail, this part of the slide is damaged.";
-      reject(new Problem(502, "undecodable", "The image is damaged", "the data cannot be decoded", wayOut));
+      const remedy = "Trying another replica. If all fail, this part of the slide is damaged.";
+      reject(new Problem(502, "undecodable", "The image is damaged", "the data cannot be decoded", remedy));
     };
     image.src = url;
   });

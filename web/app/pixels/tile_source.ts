@@ -6,7 +6,7 @@ import { Problem } from "../api/problem.ts";
 import type { SlideInfo } from "../api/types.ts";
 import { Grid } from "./grid.ts";
 import { type PyramidLevel, pyramid } from "./pyramid.ts";
-import { DRAWN, type MaterialSource, SENT } from "./source.ts";
+import { RENDER_TIMEOUTS, type MaterialSource, DEFAULT_TIMEOUTS } from "./source.ts";
 
 /** Message prefix of tile failures that should not be retried. */
 export const FINAL = "final";
@@ -25,39 +25,39 @@ export class SlideTileSource extends OpenSeadragon.TileSource {
   }
 
   override getLevelScale(level: number): number {
-    return this.grid.scale(this.own(level));
+    return this.grid.scale(this.apiLevel(level));
   }
 
   override getTileWidth(level: number): number {
-    return this.grid.level(this.own(level)).tile_width;
+    return this.grid.level(this.apiLevel(level)).tile_width;
   }
 
   override getTileHeight(level: number): number {
-    return this.grid.level(this.own(level)).tile_height;
+    return this.grid.level(this.apiLevel(level)).tile_height;
   }
 
   override getNumTiles(level: number): OpenSeadragon.Point {
-    const { columns, rows } = this.grid.level(this.own(level));
+    const { columns, rows } = this.grid.level(this.apiLevel(level));
     return new OpenSeadragon.Point(columns, rows);
   }
 
   override getTileBounds(level: number, x: number, y: number, isSource?: boolean): OpenSeadragon.Rect {
     if (isSource) {
-      const { width, height } = this.grid.pixels(this.own(level), x, y);
+      const { width, height } = this.grid.pixels(this.apiLevel(level), x, y);
       return new OpenSeadragon.Rect(0, 0, width, height);
     }
-    const box = this.grid.box(this.own(level), x, y);
+    const box = this.grid.box(this.apiLevel(level), x, y);
     return new OpenSeadragon.Rect(box.x, box.y, box.width, box.height);
   }
 
   // OpenSeadragon's types declare a tile as the return value, but its code uses a point.
   override getTileAtPoint(level: number, point: OpenSeadragon.Point): never {
-    const { column, row } = this.grid.at(this.own(level), point.x, point.y);
+    const { column, row } = this.grid.at(this.apiLevel(level), point.x, point.y);
     return new OpenSeadragon.Point(column, row) as never;
   }
 
   override tileExists(level: number, x: number, y: number): boolean {
-    return this.grid.has(this.own(level), x, y);
+    return this.grid.has(this.apiLevel(level), x, y);
   }
 
   override hasTransparency(): boolean {
@@ -66,14 +66,14 @@ export class SlideTileSource extends OpenSeadragon.TileSource {
 
   /** Returns only a path. The node is chosen at load time, so the tile's cache key does not depend on it. */
   override getTileUrl(level: number, x: number, y: number): string {
-    return (this.pyramid[this.own(level)]?.tiles ?? "").replace("{col}", String(x)).replace("{row}", String(y));
+    return (this.pyramid[this.apiLevel(level)]?.tiles ?? "").replace("{col}", String(x)).replace("{row}", String(y));
   }
 
   override downloadTileStart(job: OpenSeadragon.ImageJob): void {
     const abort = new AbortController();
     job.userData.abort = abort;
-    const drawn = this.pyramid[this.own(job.tile.level)]?.drawn;
-    this.source.picture(job.src, abort.signal, drawn ? DRAWN : SENT).then(
+    const drawn = this.pyramid[this.apiLevel(job.tile.level)]?.drawn;
+    this.source.image(job.src, abort.signal, drawn ? RENDER_TIMEOUTS : DEFAULT_TIMEOUTS).then(
       (image) => job.finish(image, null, "image"),
       (thrown: unknown) => {
         if (abort.signal.aborted) return;
@@ -87,7 +87,7 @@ export class SlideTileSource extends OpenSeadragon.TileSource {
     (job.userData.abort as AbortController | undefined)?.abort();
   }
 
-  private own(level: number): number {
+  private apiLevel(level: number): number {
     return this.grid.count - 1 - level;
   }
 }

@@ -1,10 +1,10 @@
 // File selection by drag and drop or the file chooser.
 
-import { h, setShown, setText } from "../dom.ts";
+import { h, setVisible, setText } from "../dom.ts";
 import { icon } from "../icons.ts";
 
 /** Accepts files dropped anywhere on the page. Returns the overlay shown during a drag, titled by `label`. */
-export function takeDroppedFiles(take: (files: File[]) => void, tell: (text: string) => void, aim: () => string): HTMLElement {
+export function createDropZone(onFiles: (files: File[]) => void, warn: (text: string) => void, label: () => string): HTMLElement {
   const title = h("h1", {});
   const overlay = h(
     "div",
@@ -12,39 +12,39 @@ export function takeDroppedFiles(take: (files: File[]) => void, tell: (text: str
     h("div", { class: "card-large" }, h("div", { class: "emblem" }, icon("upload")), title),
   );
   // dragenter and dragleave fire for each element under the pointer.
-  let inside = 0;
-  const carries = (event: DragEvent): boolean => event.dataTransfer?.types.includes("Files") === true;
+  let depth = 0;
+  const hasFiles = (event: DragEvent): boolean => event.dataTransfer?.types.includes("Files") === true;
   const over = (step: number) => (event: DragEvent): void => {
-    if (!carries(event)) return;
+    if (!hasFiles(event)) return;
     event.preventDefault();
-    inside = Math.max(0, inside + step);
-    setText(title, aim());
-    setShown(overlay, inside > 0);
+    depth = Math.max(0, depth + step);
+    setText(title, label());
+    setVisible(overlay, depth > 0);
   };
   window.addEventListener("dragenter", over(1));
   window.addEventListener("dragleave", over(-1));
   window.addEventListener("dragover", over(0));
   window.addEventListener("drop", (event) => {
-    if (!carries(event)) return;
+    if (!hasFiles(event)) return;
     event.preventDefault();
-    inside = 0;
-    setShown(overlay, false);
+    depth = 0;
+    setVisible(overlay, false);
     const items = [...(event.dataTransfer?.items ?? [])];
     const folders = items.filter((item) => item.webkitGetAsEntry()?.isDirectory).length;
     const files = items.flatMap((item) => (item.webkitGetAsEntry()?.isDirectory ? [] : (item.getAsFile() ?? [])));
-    if (folders > 0) tell("Folders cannot be uploaded here. Drop the files inside instead.");
-    if (files.length > 0) take(files);
+    if (folders > 0) warn("Folders cannot be uploaded here. Drop the files inside instead.");
+    if (files.length > 0) onFiles(files);
   });
   return overlay;
 }
 
 /** Creates a file input. Attach it to the document, or the browser may discard it along with the selection. */
-export function createChooser(take: (files: File[]) => void): HTMLInputElement {
+export function createChooser(onFiles: (files: File[]) => void): HTMLInputElement {
   const input = h("input", { type: "file", multiple: true, hidden: true, "aria-hidden": "true" });
   input.addEventListener("change", () => {
     const files = [...(input.files ?? [])];
     input.value = ""; // The same file may be chosen again.
-    take(files);
+    onFiles(files);
   });
   return input;
 }

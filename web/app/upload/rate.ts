@@ -1,8 +1,8 @@
 // Transfer rate over a sliding window.
 
-const LOOKED_BACK_MS = 8_000;
+const WINDOW_MS = 8_000;
 /** Minimum time needed for an estimate. */
-const SEEN_MS = 400;
+const ELAPSED_MIN_MS = 400;
 
 export class Rate {
   private samples: { at: number; bytes: number }[] = [];
@@ -11,18 +11,18 @@ export class Rate {
   add(at: number, bytes: number): void {
     if (bytes < (this.samples.at(-1)?.bytes ?? 0)) this.samples = []; // The transfer restarted.
     this.samples.push({ at, bytes });
-    const first = this.samples.findIndex((sample) => at - sample.at <= LOOKED_BACK_MS);
+    const first = this.samples.findIndex((sample) => at - sample.at <= WINDOW_MS);
     this.samples.splice(0, first);
   }
 
   /** Returns bytes per second, or undefined if there is no estimate yet. */
   perSecond(): number | undefined {
     const [first, last] = [this.samples[0], this.samples.at(-1)];
-    if (!first || !last || last.at - first.at < SEEN_MS) return undefined;
+    if (!first || !last || last.at - first.at < ELAPSED_MIN_MS) return undefined;
     return ((last.bytes - first.bytes) * 1000) / (last.at - first.at);
   }
 
-  forget(): void {
+  reset(): void {
     this.samples = [];
   }
 }

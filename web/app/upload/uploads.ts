@@ -4,16 +4,16 @@ import { type PreviousUpload, Upload, defaultOptions } from "tus-js-client";
 import type { Api } from "../api/api.ts";
 import { authorization } from "../api/token.ts";
 import type { State, Store } from "../live/store.ts";
-import { type Progress, Sending, keyOf } from "./sending.ts";
+import { type Progress, FileUpload, keyOf } from "./file_upload.ts";
 
 export interface UploadEvents {
   /** Called when a lone file's material is created, and when any upload completes. */
   show: (material: string, arrived: boolean) => void;
-  tell: (text: string) => void;
+  notify: (text: string) => void;
 }
 
 export class Uploads {
-  private readonly sendings = new Map<string, Sending>();
+  private readonly uploads = new Map<string, FileUpload>();
   /** Uploads from earlier visits, by file key. */
   private interrupted = new Map<string, PreviousUpload>();
 
@@ -21,82 +21,82 @@ export class Uploads {
     window.addEventListener("beforeunload", (event) => {
       if (this.store.state.uploads.some(({ state }) => state === "sending" || state === "waiting")) event.preventDefault();
     });
-    void this.recall();
+    void this.loadInterrupted();
   }
 
   /** Queues files. Previously started uploads are resumed. */
   add(files: readonly File[]): void {
-    const alone = files.length === 1 && this.sendings.size === 0;
+    const alone = files.length === 1 && this.uploads.size === 0;
     for (const file of files) {
       const key = keyOf(file);
-      if (this.sendings.has(key)) continue;
-      const sending = new Sending(file, this.api, {
-        changed: () => this.show(),
-        begun: (material) => alone && this.events.show(material, false),
+      if (this.uploads.has(key)) continue;
+      const upload = new FileUpload(file, this.api, {
+        changed: () => this.publish(),
+        created: (material) => alone && this.events.show(material, false),
         done: (material) => this.done(key, file.name, material),
       });
-      this.sendings.set(key, sending);
+      this.uploads.set(key, upload);
       this.interrupted.delete(key);
     }
     this.next();
   }
 
   pause(key: string): void {
-    this.sendings.get(key)?.pause();
+    this.uploads.get(key)?.pause();
     this.next();
   }
 
   resume(key: string): void {
-    this.sendings.get(key)?.wait();
+    this.uploads.get(key)?.wait();
     this.next();
   }
 
   /** Cancels an upload and deletes it from the cluster. */
   async discard(key: string): Promise<void> {
-    const sending = this.sendings.get(key);
-    const former = this.interrupted.get(key);
-    this.sendings.delete(key);
+    const upload = this.uploads.get(key);
+    const previous = this.interrupted.get(key);
+    this.uploads.delete(key);
     this.interrupted.delete(key);
     this.next();
-    if (sending) await sending.discard();
-    if (former) {
-      await defaultOptions.urlStorage?.removeUpload(former.urlStorageKey);
-      if (former.uploadUrl) await Upload.terminate(former.uploadUrl, { headers: authorization() });
+    if (upload) await upload.discard();
+    if (previous) {
+      await defaultOptions.urlStorage?.removeUpload(previous.urlStorageKey);
+      if (previous.uploadUrl) await Upload.terminate(previous.uploadUrl, { headers: authorization() });
     }
   }
 
   private done(key: string, name: string, material: string): void {
-    this.sendings.delete(key);
+    this.uploads.delete(key);
     this.next();
-    this.events.tell(`${name} uploaded.`);
+    this.events.notify(`${name} uploaded.`);
     this.events.show(material, true);
   }
 
   /** Starts the next upload if none is active. */
   private next(): void {
-    const all = [...this.sendings.values()];
+    const all = [...this.uploads.values()];
     if (!all.some(({ progress }) => progress.state === "sending")) {
       all.find(({ progress }) => progress.state === "waiting")?.start();
     }
-    this.show();
+    this.publish();
   }
 
-  private show(): void {
-    const under_way = [...this.sendings.values()].map((sending) => sending.progress);
-    const interrupted = [...this.interrupted].map(([key, former]): Progress => {
-      return { key, name: former.metadata["filename"] ?? key, size: former.size ?? 0, state: "interrupted" };
+  private publish(): void {
+    const inProgress = [...this.uploads.values()].map((upload) => upload.progress);
+    const interrupted = [...this.interrupted].map(([key, previous]): Progress => {
+      return { key, name: previous.metadata["filename"] ?? key, size: previous.size ?? 0, state: "interrupted" };
     });
-    this.store.patch({ uploads: [...under_way, ...interrupted] });
+    this.store.patch({ uploads: [...inProgress, ...interrupted] });
   }
 
   /** Loads unfinished uploads from earlier visits. A page cannot reopen files, so the user must select them again. */
-  private async recall(): Promise<void> {
+  private async loadInterrupted(): Promise<void> {
     const known = (await defaultOptions.urlStorage?.findAllUploads()) ?? [];
-    for (const former of known) {
+    for (const previous of known) {
       // tus-js-client's key format is "tus::FINGERPRINT::NUMBER".
-      const key = former.urlStorageKey.split("::")[1] ?? "";
-      if (key.startsWith("microtome-") && !this.sendings.has(key)) this.interrupted.set(key, former);
+      const key = previous.urlStorageKey.split("::")[1] ?? "";
+      if (key.startsWith("microtome-") && !this.uploads.has(key)) this.interrupted.set(key, previous);
     }
-    this.show();
+    this.publish();
   }
 }

@@ -1,6 +1,6 @@
 // Shows the pointer's position in level-0 pixels and, if the pixel size is known, in millimetres.
 
-import { h, setShown, setText } from "../dom.ts";
+import { h, setVisible, setText } from "../dom.ts";
 import { count } from "../format.ts";
 import type { SlideViewer } from "./slide_viewer.ts";
 
@@ -11,13 +11,13 @@ export function createCursorReadout(viewer: SlideViewer, stage: HTMLElement): HT
   const show = (): void => {
     const { slide, transform } = viewer;
     if (!slide || !transform || !pointer) {
-      setShown(element, false);
+      setVisible(element, false);
       return;
     }
     const inverse = new DOMMatrix(transform).inverse();
     const { x, y } = inverse.transformPoint(pointer);
     const inside = x >= 0 && y >= 0 && x < slide.width && y < slide.height;
-    setShown(element, inside);
+    setVisible(element, inside);
     if (!inside) return;
     const { mpp_x: mppX, mpp_y: mppY } = slide;
     const millimetres =

@@ -1,6 +1,6 @@
 // The current magnification, and a button for each available objective power.
 
-import { h, setShown, setText } from "../dom.ts";
+import { h, setVisible, setText } from "../dom.ts";
 import { magnification } from "../format.ts";
 import { magnificationSteps, nativeMagnification } from "../pixels/scale.ts";
 import type { SlideViewer } from "./slide_viewer.ts";
@@ -26,7 +26,7 @@ export function createMagnifier(viewer: SlideViewer): HTMLElement {
   };
 
   viewer.onChange(() => {
-    setShown(element, viewer.slide !== undefined);
+    setVisible(element, viewer.slide !== undefined);
     if (!viewer.slide) return;
     build();
     const { zoom } = viewer;

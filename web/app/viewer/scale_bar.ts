@@ -1,6 +1,6 @@
 // The scale bar: a round length on the slide at the present zoom.
 
-import { h, setShown, setText } from "../dom.ts";
+import { h, setVisible, setText } from "../dom.ts";
 import { length } from "../format.ts";
 import { scaleBar } from "../pixels/scale.ts";
 import type { SlideViewer } from "./slide_viewer.ts";
@@ -14,7 +14,7 @@ export function createScaleBar(viewer: SlideViewer): HTMLElement {
   viewer.onChange(() => {
     const mpp = viewer.slide?.mpp_x;
     const bar = mpp === undefined ? undefined : scaleBar(mpp / viewer.zoom, WIDTH_MAX_PX);
-    setShown(element, bar !== undefined);
+    setVisible(element, bar !== undefined);
     if (bar === undefined) return;
     const text = length(bar.micrometres);
     setText(label, text);

@@ -7,17 +7,17 @@ import { FINAL, SlideTileSource } from "../pixels/tile_source.ts";
 import type { Position } from "./position.ts";
 
 /** Number of decoded tiles cached. A large screen needs about 700 between two levels a factor of four apart. */
-const TILES_KEPT_MAX = 1_200;
+const TILES_CACHED_MAX = 1_200;
 /** Concurrent requests. Browsers allow six per node. */
 const TILES_LOADING_MAX = 18;
 /** Longer than trying three replicas, so that the page's own timeouts fire first. */
-const TILE_WITHIN_MS = 90_000;
+const TILE_TIMEOUT_MS = 90_000;
 /** Delay before retrying failed tiles. */
-const ASK_AGAIN_MS = 1_000;
+const RETRY_DELAY_MS = 1_000;
 
-export interface Laid {
+export interface OverlayHandle {
   /** 0 to 1 */
-  fade: (opacity: number) => void;
+  setOpacity: (opacity: number) => void;
   remove: () => void;
 }
 
@@ -30,7 +30,7 @@ export class SlideViewer {
   private readonly osd: OpenSeadragon.Viewer;
   private readonly missing = new Set<OpenSeadragon.Tile>();
   private readonly listeners: (() => void)[] = [];
-  private askAgain: ReturnType<typeof setTimeout> | undefined;
+  private retryTimer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(element: HTMLElement, navigator: HTMLElement) {
     this.osd = OpenSeadragon({
@@ -41,9 +41,9 @@ export class SlideViewer {
       navigatorRotate: false,
       showNavigationControl: false,
       imageLoaderLimit: TILES_LOADING_MAX,
-      maxImageCacheCount: TILES_KEPT_MAX,
+      maxImageCacheCount: TILES_CACHED_MAX,
       maxTilesPerFrame: 8,
-      timeout: TILE_WITHIN_MS,
+      timeout: TILE_TIMEOUT_MS,
       animationTime: 0.6,
       springStiffness: 9,
       zoomPerScroll: 1.3,
@@ -58,7 +58,7 @@ export class SlideViewer {
       event.preventDefaultAction = true;
     });
     for (const event of ["open", "update-viewport", "resize", "animation-finish"] as const) {
-      this.osd.addHandler(event, () => this.tell());
+      this.osd.addHandler(event, () => this.notify());
     }
     this.watchFailures(this.osd);
     if (this.osd.navigator) this.watchFailures(this.osd.navigator);
@@ -70,7 +70,7 @@ export class SlideViewer {
   }
 
   /** Called when the view stops moving. */
-  onRest(listener: () => void): void {
+  onIdle(listener: () => void): void {
     this.osd.addHandler("animation-finish", listener);
   }
 
@@ -82,7 +82,7 @@ export class SlideViewer {
       this.osd.viewport.setRotation(position?.rotation ?? 0, true);
       if (position) this.goTo(position, true);
       else this.osd.viewport.goHome(true);
-      this.tell();
+      this.notify();
     });
     this.osd.open(new SlideTileSource(slide, source) as never);
   }
@@ -91,7 +91,7 @@ export class SlideViewer {
     this.slide = undefined;
     this.missing.clear();
     this.osd.close();
-    this.tell();
+    this.notify();
   }
 
   /** Screen pixels per pixel of level 0. */
@@ -170,31 +170,31 @@ export class SlideViewer {
    * Adds an image scaled to the slide's width, and calls `done` once it is added. The URL must stay valid until the
    * overlay is removed.
    */
-  lay(url: string, opacity: number, done: () => void): Laid {
+  addOverlay(url: string, opacity: number, done: () => void): OverlayHandle {
     let item: OpenSeadragon.TiledImage | undefined;
-    let [shown, wanted] = [opacity, true];
+    let [currentOpacity, active] = [opacity, true];
     const remove = (): void => {
-      wanted = false;
+      active = false;
       if (item) this.osd.world.removeItem(item);
     };
     const success = (event: Event): void => {
       ({ item } = event as unknown as { item: OpenSeadragon.TiledImage });
-      if (!wanted) return remove();
-      item.setOpacity(shown);
+      if (!active) return remove();
+      item.setOpacity(currentOpacity);
       done();
     };
     this.osd.addSimpleImage({ url, x: 0, y: 0, width: 1, opacity, success });
-    const fade = (to: number): void => {
-      shown = to;
+    const setOpacity = (to: number): void => {
+      currentOpacity = to;
       item?.setOpacity(to);
     };
-    return { fade, remove };
+    return { setOpacity, remove };
   }
 
   /** Retries failed tiles, which may now be available on another node. */
   retryMissing(): void {
-    clearTimeout(this.askAgain);
-    this.askAgain = undefined;
+    clearTimeout(this.retryTimer);
+    this.retryTimer = undefined;
     if (this.missing.size === 0) return;
     for (const tile of this.missing) {
       tile.exists = true;
@@ -208,19 +208,19 @@ export class SlideViewer {
 
   private watchFailures(viewer: OpenSeadragon.Viewer): void {
     viewer.addHandler("tile-load-failed", ({ tile, message }) => {
-      if (!message.startsWith(FINAL)) this.miss(tile);
+      if (!message.startsWith(FINAL)) this.markMissing(tile);
     });
     // This is the only way to detect a tile that was downloaded but could not be prepared for drawing.
     for (const event of ["tile-loaded", "tile-unloaded"] as const) {
       viewer.addHandler(event, ({ tile }) => {
-        if (!tile.exists) this.miss(tile);
+        if (!tile.exists) this.markMissing(tile);
       });
     }
   }
 
-  private miss(tile: OpenSeadragon.Tile): void {
+  private markMissing(tile: OpenSeadragon.Tile): void {
     this.missing.add(tile);
-    this.askAgain ??= setTimeout(() => this.retryMissing(), ASK_AGAIN_MS);
+    this.retryTimer ??= setTimeout(() => this.retryMissing(), RETRY_DELAY_MS);
   }
 
   /** At OpenSeadragon's zoom 1, the image is as wide as the viewer. */
@@ -228,7 +228,7 @@ export class SlideViewer {
     return this.osd.viewport.getContainerSize().x / (this.slide?.width ?? 1);
   }
 
-  private tell(): void {
+  private notify(): void {
     for (const listener of this.listeners) listener();
   }
 }

@@ -4,39 +4,39 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
 import { launchBrowser } from "./browser.ts";
-import { Guarded, PASSWORD } from "./guarded.ts";
-import { PATIENCE_MS, photograph } from "./looking.ts";
+import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
+import { TIMEOUT_MS, screenshot } from "./visual.ts";
 import { Mailbox } from "./mailbox.ts";
 
 const NEW_PASSWORD = "another horse battery";
 const mailbox = new Mailbox();
 const errors: string[] = [];
 let browser: Browser;
-let guarded: Guarded;
+let cluster: AuthCluster;
 
 before(async () => {
   browser = await launchBrowser();
-  guarded = new Guarded({
+  cluster = new AuthCluster({
     ...(await mailbox.start()),
     MICROTOME_ACCOUNTS_REGISTRATION: "domain",
     MICROTOME_ACCOUNTS_MAIL_DOMAINS: "lab.example",
   });
-  await guarded.startCoordinator();
+  await cluster.startCoordinator();
 });
 
 after(async () => {
   await browser?.close();
-  await guarded?.stop();
+  await cluster?.stop();
   mailbox.stop();
 });
 
 /** Opens a page in a fresh browser context. */
-async function visit(url: string, look: "light" | "dark" = "light", width = 1280): Promise<Page> {
-  const context = await browser.newContext({ viewport: { width, height: 800 }, colorScheme: look });
-  context.setDefaultTimeout(PATIENCE_MS);
+async function visit(url: string, scheme: "light" | "dark" = "light", width = 1280): Promise<Page> {
+  const context = await browser.newContext({ viewport: { width, height: 800 }, colorScheme: scheme });
+  context.setDefaultTimeout(TIMEOUT_MS);
   const page = await context.newPage();
   page.on("pageerror", (error) => errors.push(String(error)));
-  await page.goto(url, { timeout: PATIENCE_MS });
+  await page.goto(url, { timeout: TIMEOUT_MS });
   return page;
 }
 
@@ -56,58 +56,58 @@ async function isLoggedIn(page: Page, name: string): Promise<void> {
 }
 
 async function post<T>(path: string, token: string | undefined, body: unknown): Promise<T> {
-  const answer = await fetch(guarded.server + path, {
+  const response = await fetch(cluster.server + path, {
     method: "POST",
     headers: { "Content-Type": "application/json", ...(token !== undefined && { Authorization: `Bearer ${token}` }) },
     body: JSON.stringify(body),
   });
-  assert.ok(answer.ok, await answer.clone().text());
-  return (await answer.json()) as T;
+  assert.ok(response.ok, await response.clone().text());
+  return (await response.json()) as T;
 }
 
 test("a user registers through an e-mailed link", async () => {
-  const page = await visit(guarded.server);
+  const page = await visit(cluster.server);
   await click(page, "Create an account");
-  await photograph(page, "20-create-account");
+  await screenshot(page, "20-create-account");
   await send(page, { "E-mail address": "ada@elsewhere.example" });
   await page.getByRole("alert").filter({ hasText: "only addresses of these domains register here" }).waitFor();
   await send(page, { "E-mail address": "ada@lab.example" });
   await page.getByRole("heading", { name: "Check your e-mail" }).waitFor();
   const link = await mailbox.nextLink();
-  await page.goto(link, { timeout: PATIENCE_MS });
+  await page.goto(link, { timeout: TIMEOUT_MS });
   await page.getByRole("heading", { name: "Create your account" }).waitFor();
   assert.equal(new URL(page.url()).hash, "", "the token is no longer in the address");
-  await photograph(page, "21-register");
+  await screenshot(page, "21-register");
   await send(page, { Name: "admin", "New password": PASSWORD });
   await page.getByRole("alert").filter({ hasText: "the name 'admin' is taken" }).waitFor();
   await send(page, { Name: "ada" });
   await page.getByText("You are logged in as ada. Your e-mail address is ada@lab.example.").waitFor();
-  await photograph(page, "22-registered");
+  await screenshot(page, "22-registered");
   await isLoggedIn(page, "ada");
   await page.context().close();
 });
 
 test("a password reset link works once", async () => {
-  const page = await visit(guarded.server, "dark", 390);
+  const page = await visit(cluster.server, "dark", 390);
   await click(page, "Forgotten your password?");
-  await photograph(page, "23-forgotten");
+  await screenshot(page, "23-forgotten");
   await send(page, { "Name or e-mail address": "ada@lab.example" });
   await page.getByText("a link is on its way").waitFor();
   const link = await mailbox.nextLink();
   const reset = async (): Promise<void> => {
-    await page.goto(link, { timeout: PATIENCE_MS });
+    await page.goto(link, { timeout: TIMEOUT_MS });
     await page.getByRole("heading", { name: "Set a new password" }).waitFor();
     await send(page, { "New password": NEW_PASSWORD });
   };
   await reset();
   await page.getByRole("heading", { name: "Your new password is set" }).waitFor();
-  await photograph(page, "24-reset");
+  await screenshot(page, "24-reset");
   await send(page, { Name: "ada" });
   await isLoggedIn(page, "ada");
-  await photograph(page, "25-phone");
+  await screenshot(page, "25-phone");
   await reset();
   await page.getByRole("alert").filter({ hasText: "ask for another one" }).waitFor();
-  await photograph(page, "26-used");
+  await screenshot(page, "26-used");
   await page.context().close();
 });
 
@@ -119,7 +119,7 @@ test("new and existing users can accept an invitation", async () => {
 
   const page = await visit(await invite());
   await page.getByRole("heading", { name: "You are invited" }).waitFor();
-  await photograph(page, "27-invited");
+  await screenshot(page, "27-invited");
   await send(page, { Name: "bob", "New password": PASSWORD });
   await page.getByText("You are in the team pathology.").waitFor();
   await isLoggedIn(page, "bob");
@@ -135,10 +135,10 @@ test("new and existing users can accept an invitation", async () => {
   const again = await invite();
   await other.evaluate((hash) => (location.hash = hash), new URL(again).hash);
   await other.getByText("You are logged in as ada.").waitFor();
-  await photograph(other, "28-join");
+  await screenshot(other, "28-join");
   await click(other, "Join the team");
   await other.getByText("You are in the team pathology now").waitFor();
-  await photograph(other, "29-joined");
+  await screenshot(other, "29-joined");
   await other.context().close();
 });
 

@@ -15,7 +15,7 @@ const ARGUMENTS = ["--no-sandbox", "--disable-webgl", "--disable-gpu", "--in-pro
 
 export async function launchBrowser(): Promise<Browser> {
   const reasons: string[] = [];
-  for (const find of [named, unpacked, installed]) {
+  for (const find of [fromEnvironment, unpacked, installed]) {
     try {
       const executablePath = await find();
       if (executablePath) return await chromium.launch({ executablePath, args: ARGUMENTS, timeout: 120_000 });
@@ -27,7 +27,7 @@ export async function launchBrowser(): Promise<Browser> {
   throw new Error(`no browser could be started (${why}): install Debian's chromium, or set CHROMIUM_PATH`);
 }
 
-async function named(): Promise<string | undefined> {
+async function fromEnvironment(): Promise<string | undefined> {
   return process.env["CHROMIUM_PATH"];
 }
 
@@ -41,17 +41,17 @@ async function unpacked(): Promise<string | undefined> {
   const program = join(home, "chromium");
   if (existsSync(program)) return program;
   mkdirSync(CACHE, { recursive: true });
-  const half = mkdtempSync(join(CACHE, "browser-"));
+  const staging = mkdtempSync(join(CACHE, "browser-"));
   const before = process.env["TMPDIR"];
-  process.env["TMPDIR"] = half; // The package unpacks into the folder for temporary files.
+  process.env["TMPDIR"] = staging; // The package unpacks into the folder for temporary files.
   try {
     await npmChromium.executablePath();
     rmSync(home, { recursive: true, force: true });
-    renameSync(half, home);
+    renameSync(staging, home);
   } finally {
     if (before === undefined) delete process.env["TMPDIR"];
     else process.env["TMPDIR"] = before;
-    rmSync(half, { recursive: true, force: true });
+    rmSync(staging, { recursive: true, force: true });
   }
   return program;
 }

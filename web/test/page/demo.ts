@@ -60,7 +60,7 @@ export class Demo {
   /** Uploads a text file and returns its material id. */
   async store(name: string, content: string): Promise<string> {
     const bytes = new TextEncoder().encode(content);
-    const created = await patient(() => fetch(`${this.server}/v1/materials`, {
+    const created = await retryOn503(() => fetch(`${this.server}/v1/materials`, {
       method: "POST",
       headers: { "Content-Type": "application/json", "Idempotency-Key": name },
       body: JSON.stringify({ name, size: bytes.length, media_type: "text/plain" }),
@@ -77,10 +77,10 @@ export class Demo {
   }
 
   /** Waits for two live, verified replicas on nodes other than `lost`. */
-  async copiesAreBack(lost: string): Promise<void> {
+  async waitForRepair(lost: string): Promise<void> {
     for (;;) {
-      const asked = await patient(() => fetch(`${this.server}/v1/materials/${this.material.id}`));
-      const { replicas } = (await asked.json()) as Material;
+      const response = await retryOn503(() => fetch(`${this.server}/v1/materials/${this.material.id}`));
+      const { replicas } = (await response.json()) as Material;
       const live = replicas.filter((replica) => replica.live && replica.state === "verified" && replica.url !== lost);
       if (live.length >= 2) return;
       await sleep(250);
@@ -98,10 +98,10 @@ export class Demo {
   }
 }
 
-async function patient(ask: () => Promise<Response>): Promise<Response> {
+async function retryOn503(send: () => Promise<Response>): Promise<Response> {
   for (;;) {
-    const answer = await ask();
-    if (answer.status !== 503) return answer;
+    const response = await send();
+    if (response.status !== 503) return response;
     await sleep(250);
   }
 }

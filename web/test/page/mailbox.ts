@@ -3,28 +3,28 @@
 import { EventEmitter, once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { createInterface } from "node:readline";
-import { PATIENCE_MS } from "./looking.ts";
+import { TIMEOUT_MS } from "./visual.ts";
 
 export class Mailbox {
-  private readonly letters: string[] = [];
+  private readonly messages: string[] = [];
   private readonly arrivals = new EventEmitter();
   private readonly server = createServer((socket) => {
-    let letter: string[] | undefined;
+    let message: string[] | undefined;
     const lines = createInterface({ input: socket });
     socket.on("error", () => lines.close());
     socket.write("220 mailbox\r\n");
     lines.on("line", (line) => {
-      if (letter === undefined) {
+      if (message === undefined) {
         const command = line.slice(0, 4).toUpperCase();
-        if (command === "DATA") letter = [];
+        if (command === "DATA") message = [];
         socket.write(command === "DATA" ? "354 go on\r\n" : command === "QUIT" ? "221 bye\r\n" : "250 fine\r\n");
       } else if (line === ".") {
-        this.letters.push(letter.join("\n"));
-        letter = undefined;
+        this.messages.push(message.join("\n"));
+        message = undefined;
         socket.write("250 kept\r\n");
         this.arrivals.emit("letter");
       } else {
-        letter.push(line.replace(/^\./, "")); // SMTP doubles a dot at a line's beginning.
+        message.push(line.replace(/^\./, "")); // SMTP doubles a dot at a line's beginning.
       }
     });
   });
@@ -45,12 +45,12 @@ export class Mailbox {
 
   /** The link in the next e-mail. */
   async nextLink(): Promise<string> {
-    const signal = AbortSignal.timeout(PATIENCE_MS);
-    while (this.letters.length === 0) await once(this.arrivals, "letter", { signal });
+    const signal = AbortSignal.timeout(TIMEOUT_MS);
+    while (this.messages.length === 0) await once(this.arrivals, "letter", { signal });
     // Long lines are broken and `=` is escaped (quoted-printable, RFC 2045).
-    const letter = (this.letters.shift() ?? "").replaceAll("=\n", "").replaceAll("=3D", "=");
-    const link = /https?:\/\/\S+#\S+/.exec(letter)?.[0];
-    if (link === undefined) throw new Error(`no link in ${letter}`);
+    const message = (this.messages.shift() ?? "").replaceAll("=\n", "").replaceAll("=3D", "=");
+    const link = /https?:\/\/\S+#\S+/.exec(message)?.[0];
+    if (link === undefined) throw new Error(`no link in ${message}`);
     return link;
   }
 }

@@ -47,6 +47,6 @@ function packed(folder: string, name: string): string {
   return file;
 }
 
-function run(...words: string[]): void {
-  execFileSync(binary(), words, { stdio: ["ignore", "ignore", "pipe"] });
+function run(...args: string[]): void {
+  execFileSync(binary(), args, { stdio: ["ignore", "ignore", "pipe"] });
 }

@@ -11,7 +11,7 @@ import type { Browser, CDPSession, Page, Request } from "playwright-core";
 import type { Material } from "../../app/api/types.ts";
 import { launchBrowser } from "./browser.ts";
 import { Demo } from "./demo.ts";
-import { PATIENCE_MS, photograph, waitForTissue } from "./looking.ts";
+import { TIMEOUT_MS, screenshot, waitForTissue } from "./visual.ts";
 import { UppyPage } from "./uppy.ts";
 
 const CANVAS = ".canvas .openseadragon-canvas canvas";
@@ -41,14 +41,14 @@ before(async () => {
   const original = await fetch(`${holder?.url}/v1/materials/${demo.material.id}/file`);
   writeFileSync(file, new Uint8Array(await original.arrayBuffer()));
   const context = await browser.newContext({ viewport: { width: 1440, height: 900 } });
-  context.setDefaultTimeout(PATIENCE_MS);
+  context.setDefaultTimeout(TIMEOUT_MS);
   page = await context.newPage();
   page.on("pageerror", (error) => errors.push(String(error)));
   // Register early, or the chooser may open before interception is active.
   page.on("filechooser", (chooser) => void chooser.setFiles(chosen));
   page.on("dialog", (dialog) => void dialog.accept());
   network = await context.newCDPSession(page);
-  await page.goto(demo.server, { timeout: PATIENCE_MS });
+  await page.goto(demo.server, { timeout: TIMEOUT_MS });
 });
 
 after(async () => {
@@ -57,7 +57,7 @@ after(async () => {
   if (folder) rmSync(folder, { recursive: true, force: true });
 });
 
-async function send(bytesPerS: number): Promise<void> {
+async function throttleUpload(bytesPerS: number): Promise<void> {
   const unlimited = { offline: false, latency: 0, downloadThroughput: -1 };
   await network.send("Network.emulateNetworkConditions", { ...unlimited, uploadThroughput: bytesPerS });
 }
@@ -86,8 +86,8 @@ async function drop(on: Page, path: string, between = async (): Promise<void> =>
 const row = (name: string, state: string): string => `[data-upload="${name}"][data-state=${state}]`;
 
 async function material(id: string): Promise<Material | undefined> {
-  const answer = await fetch(`${demo.server}/v1/materials/${id}`);
-  return answer.ok ? ((await answer.json()) as Material) : undefined;
+  const response = await fetch(`${demo.server}/v1/materials/${id}`);
+  return response.ok ? ((await response.json()) as Material) : undefined;
 }
 
 /** Records PATCH requests from now on. */
@@ -98,51 +98,51 @@ function patches(on: Page): Request[] {
 }
 
 test("a dropped file is uploaded and can be paused", async () => {
-  await send(SLOW_BYTES_PER_S);
+  await throttleUpload(SLOW_BYTES_PER_S);
   await drop(page, file, async () => {
     await page.locator(".drop").waitFor();
-    await photograph(page, "8-drop");
+    await screenshot(page, "8-drop");
   });
   await page.locator(row("Präparat 2.svs", "sending")).filter({ hasText: /MB\/s · .* left/ }).waitFor();
   await page.waitForURL(/\/view\//);
-  await photograph(page, "9-uploading");
+  await screenshot(page, "9-uploading");
   await page.locator(row("Präparat 2.svs", "sending")).getByTitle("Pause").click();
   await page.locator(row("Präparat 2.svs", "paused")).filter({ hasText: /paused at \d+ %/ }).waitFor();
 });
 
 test("an upload resumes after a reload and opens when complete", async () => {
-  const begun = new URL(page.url()).pathname;
-  await page.reload({ timeout: PATIENCE_MS });
+  const started = new URL(page.url()).pathname;
+  await page.reload({ timeout: TIMEOUT_MS });
   await page.locator(row("Präparat 2.svs", "interrupted")).waitFor();
-  await send(-1);
+  await throttleUpload(-1);
   const sent = patches(page);
   await drop(page, file);
   await waitForTissue(page, CANVAS, 0.02);
-  assert.equal(new URL(page.url()).pathname, begun);
+  assert.equal(new URL(page.url()).pathname, started);
   const offsets = sent.map((request) => Number(request.headers()["upload-offset"]));
   assert.ok(offsets.length > 0 && offsets.every((offset) => offset > 0), `sent from ${offsets.join(", ")}`);
   assert.equal(await page.locator(".upload-row").count(), 0);
-  const arrived = await material(begun.split("/").at(-1) ?? "");
+  const arrived = await material(started.split("/").at(-1) ?? "");
   assert.equal(arrived?.name, "Präparat 2.svs");
   assert.equal(arrived?.blake3, demo.material.blake3);
-  await photograph(page, "10-uploaded");
+  await screenshot(page, "10-uploaded");
 });
 
 test("a cancelled upload is deleted from the cluster", async () => {
-  await send(SLOW_BYTES_PER_S);
+  await throttleUpload(SLOW_BYTES_PER_S);
   const other = join(folder, "other.bin");
   writeFileSync(other, new Uint8Array(30_000_000));
-  const begun = patches(page);
+  const started = patches(page);
   await drop(page, other);
   await page.locator(row("other.bin", "sending")).filter({ hasText: "left" }).waitFor();
-  const id = new URL(begun[0]?.url() ?? "").pathname.split("/").at(-1) ?? "";
+  const id = new URL(started[0]?.url() ?? "").pathname.split("/").at(-1) ?? "";
   assert.equal((await material(id))?.state, "receiving");
-  const freed = page.waitForResponse((answer) => answer.request().method() === "DELETE" && answer.status() === 204);
+  const deleted = page.waitForResponse((response) => response.request().method() === "DELETE" && response.status() === 204);
   await page.locator(row("other.bin", "sending")).getByTitle("Cancel upload").click();
-  await freed;
+  await deleted;
   await page.locator(".upload-row").waitFor({ state: "detached" });
   assert.ok([undefined, "deleting"].includes((await material(id))?.state));
-  await send(-1);
+  await throttleUpload(-1);
 });
 
 test("several files upload in sequence without leaving the open slide", async () => {
@@ -151,14 +151,14 @@ test("several files upload in sequence without leaving the open slide", async ()
   await page.locator(".brand").click();
   await page.locator(`.gallery [data-open="${demo.material.id}"]`).click();
   await waitForTissue(page, CANVAS, 0.02);
-  const looked = new URL(page.url()).pathname;
+  const viewedPath = new URL(page.url()).pathname;
   chosen = files;
   await page.keyboard.press("u");
   for (const name of ["a.txt", "b.txt"]) {
     await page.locator(".list .card", { hasText: name }).locator(".chip:is(.good, .busy, .warn)").waitFor();
   }
   await page.locator(".upload-row").first().waitFor({ state: "detached" });
-  assert.equal(new URL(page.url()).pathname, looked);
+  assert.equal(new URL(page.url()).pathname, viewedPath);
 });
 
 test("Uppy resumes an interrupted cross-origin upload", async () => {
@@ -179,10 +179,10 @@ test("Uppy resumes an interrupted cross-origin upload", async () => {
     const sent = patches(other);
     await other.setInputFiles("input", file);
     const end = await other.waitForFunction(() => document.body.dataset["end"]);
-    const told = (await end.jsonValue()) ?? "";
-    assert.match(told, /^done /);
+    const outcome = (await end.jsonValue()) ?? "";
+    assert.match(outcome, /^done /);
     assert.ok(sent.every((request) => Number(request.headers()["upload-offset"]) > 0) && sent.length > 0);
-    const arrived = await material(new URL(told.slice(5)).pathname.split("/").at(-1) ?? "");
+    const arrived = await material(new URL(outcome.slice(5)).pathname.split("/").at(-1) ?? "");
     assert.equal(arrived?.blake3, demo.material.blake3);
   } finally {
     await other.close();
@@ -208,10 +208,10 @@ test("Uppy resumes automatically after a node restart", async () => {
     restarted = demo.kill(node)();
     await slow.send("Network.emulateNetworkConditions", { ...limits, uploadThroughput: -1 });
     const end = await other.waitForFunction(() => document.body.dataset["end"]);
-    const told = (await end.jsonValue()) ?? "";
-    assert.match(told, /^done /);
+    const outcome = (await end.jsonValue()) ?? "";
+    assert.match(outcome, /^done /);
     assert.ok(sent.length > 1 && Number(sent.at(-1)?.headers()["upload-offset"]) > 0, "the upload resumed");
-    const arrived = await material(new URL(told.slice(5)).pathname.split("/").at(-1) ?? "");
+    const arrived = await material(new URL(outcome.slice(5)).pathname.split("/").at(-1) ?? "");
     assert.equal(arrived?.blake3, LONG_BLAKE3);
   } finally {
     await other.close();

@@ -6,13 +6,13 @@ import type { Browser, Page } from "playwright-core";
 import type { SlideInfo } from "../../app/api/types.ts";
 import { launchBrowser } from "./browser.ts";
 import { Demo } from "./demo.ts";
-import { Guarded, PASSWORD } from "./guarded.ts";
-import { PATIENCE_MS, TileLog, photograph, tilesInView, waitForTissue } from "./looking.ts";
+import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
+import { TIMEOUT_MS, TileLog, screenshot, tilesInView, waitForTissue } from "./visual.ts";
 
 declare global {
   interface Window {
-    told: string[];
-    spoiled: number;
+    noticeTexts: string[];
+    injectedFailures: number;
   }
 }
 
@@ -34,7 +34,7 @@ before(async () => {
   const holder = demo.material.replicas.find((replica) => replica.state === "verified");
   slide = (await (await fetch(`${holder?.url}/v1/materials/${demo.material.id}/slide`)).json()) as SlideInfo;
   const context = await browser.newContext({ viewport: { width: 1440, height: 900 } });
-  context.setDefaultTimeout(PATIENCE_MS);
+  context.setDefaultTimeout(TIMEOUT_MS);
   page = await context.newPage();
   page.on("pageerror", (error) => errors.push(String(error)));
   tiles = new TileLog(page);
@@ -52,7 +52,7 @@ after(async () => {
 });
 
 test("the slide is drawn from its native tiles", async () => {
-  await page.goto(demo.viewer, { timeout: PATIENCE_MS });
+  await page.goto(demo.viewer, { timeout: TIMEOUT_MS });
   await waitForTissue(page, CANVAS, 0.05);
   await waitForTissue(page, NAVIGATOR, 0.05);
   assert.ok(tiles.count() > 0);
@@ -75,7 +75,7 @@ test("the scale bar, magnification, label and nodes are shown", async () => {
     return chips.filter((chip) => chip.checkVisibility()).length === 2;
   });
   await page.locator(".health .dot.good").waitFor();
-  await photograph(page, "1-slide");
+  await screenshot(page, "1-slide");
 });
 
 test("zooming in loads the tiles of the largest level", async () => {
@@ -84,11 +84,11 @@ test("zooming in loads the tiles of the largest level", async () => {
   await page.locator(".magnification", { hasText: /^5(\.0)?×$/ }).waitFor();
   await page.locator(".steps button").last().click();
   await page.waitForFunction(() => /zoom=1(&|$)/.test(location.hash));
-  const wanted = await tilesInView(page, slide);
-  assert.ok(wanted.length >= 9, `${wanted.length} tiles fill the stage`);
-  await tiles.waitFor(page, wanted);
+  const expected = await tilesInView(page, slide);
+  assert.ok(expected.length >= 9, `${expected.length} tiles fill the stage`);
+  await tiles.waitFor(page, expected);
   await waitForTissue(page, CANVAS, 0.05);
-  await photograph(page, "2-zoomed");
+  await screenshot(page, "2-zoomed");
 });
 
 test("tiles fail over to another node without a reload", async () => {
@@ -97,8 +97,8 @@ test("tiles fail over to another node without a reload", async () => {
   lost = served;
   await collectNotices(page);
   // Hold back the coordinator's responses until the page has detected the failure itself.
-  let foundOut = (): void => {};
-  const found = new Promise<void>((resolve) => (foundOut = resolve));
+  let markDetected = (): void => {};
+  const found = new Promise<void>((resolve) => (markDetected = resolve));
   await page.route(`**/v1/materials/${demo.material.id}`, async (route) => {
     await found;
     await route.continue();
@@ -106,19 +106,19 @@ test("tiles fail over to another node without a reload", async () => {
   demo.kill(served);
   tiles.tiles.clear();
   await goTo(0.42, 0.55, 1);
-  await page.waitForFunction(() => window.told.some((text) => text.includes("is not responding")));
-  foundOut();
-  const wanted = await tilesInView(page, slide);
-  await tiles.waitFor(page, wanted);
+  await page.waitForFunction(() => window.noticeTexts.some((text) => text.includes("is not responding")));
+  markDetected();
+  const expected = await tilesInView(page, slide);
+  await tiles.waitFor(page, expected);
   assert.equal(tiles.count(lost), 0, "nothing comes from a dead node");
   await waitForTissue(page, CANVAS, 0.02);
-  await photograph(page, "3-node-lost");
+  await screenshot(page, "3-node-lost");
   assert.equal(await page.evaluate(() => "loadedOnce" in window), true, "the page was not loaded again");
 });
 
 test("the nodes panel shows the failure and the replicas are restored", async () => {
   await page.locator(".node .dot:is(.warn, .bad)").waitFor();
-  await demo.copiesAreBack(lost ?? "");
+  await demo.waitForRepair(lost ?? "");
   const card = page.locator(`.list [data-open="${demo.material.id}"] .chip.good`);
   await card.filter({ hasText: "Ready" }).waitFor();
 });
@@ -130,7 +130,7 @@ test("a tissue analysis started from the page shows its results", async () => {
   await page.waitForFunction((count) => document.querySelectorAll(".run[data-state=done]").length > count, before);
   assert.match(await page.locator(".run-figure").first().innerText(), /^\d+\.\d % tissue · [\d.]+ [mc]m²$/);
   await page.locator(".legend .laid:not([aria-busy])").waitFor();
-  await photograph(page, "4-tissue");
+  await screenshot(page, "4-tissue");
   await page.keyboard.press("m");
   await page.locator(".legend .laid").waitFor({ state: "detached" });
 });
@@ -138,7 +138,7 @@ test("a tissue analysis started from the page shows its results", async () => {
 test("a link to a view opens that view", async () => {
   const other = await page.context().newPage();
   const address = `${demo.viewer}#x=3000&y=2000&zoom=0.5&rotation=90`;
-  await other.goto(address, { timeout: PATIENCE_MS });
+  await other.goto(address, { timeout: TIMEOUT_MS });
   await waitForTissue(other, CANVAS, 0.001);
   assert.equal(new URL(other.url()).hash, new URL(address).hash);
   await other.close();
@@ -149,32 +149,32 @@ test("tiles that fail to load or draw are retried while the view is idle", async
   await other.addInitScript(() => {
     // Simulate running out of memory while preparing a downloaded tile.
     const { drawImage } = CanvasRenderingContext2D.prototype as { drawImage: (...args: unknown[]) => void };
-    window.spoiled = 0;
+    window.injectedFailures = 0;
     CanvasRenderingContext2D.prototype.drawImage = function spoil(...args: unknown[]): void {
-      if (window.spoiled < 6 && args[0] instanceof HTMLImageElement && !this.canvas.isConnected) {
-        window.spoiled += 1;
+      if (window.injectedFailures < 6 && args[0] instanceof HTMLImageElement && !this.canvas.isConnected) {
+        window.injectedFailures += 1;
         throw new DOMException("no memory for a picture", "InvalidStateError");
       }
       drawImage.apply(this, args);
     };
   });
   // The viewer and the navigator each try two nodes, so the fifth request is a retry.
-  const refused = new Map<string, number>();
+  const rejected = new Map<string, number>();
   let again = (): void => {};
-  const askedAgain = new Promise<void>((resolve) => (again = resolve));
+  const retried = new Promise<void>((resolve) => (again = resolve));
   await other.route(/\/tiles\//, async (route) => {
     const path = new URL(route.request().url()).pathname;
-    const count = (refused.get(path) ?? 0) + 1;
-    refused.set(path, count);
+    const count = (rejected.get(path) ?? 0) + 1;
+    rejected.set(path, count);
     if (count <= 8) return route.abort("connectionrefused");
     again();
     return route.continue();
   });
-  await other.goto(demo.viewer, { timeout: PATIENCE_MS });
-  await within(askedAgain, "no tile was retried");
+  await other.goto(demo.viewer, { timeout: TIMEOUT_MS });
+  await withTimeout(retried, "no tile was retried");
   await waitForTissue(other, CANVAS, 0.05);
   await waitForTissue(other, NAVIGATOR, 0.05);
-  assert.equal(await other.evaluate(() => window.spoiled), 6);
+  assert.equal(await other.evaluate(() => window.injectedFailures), 6);
   await other.close();
 });
 
@@ -187,58 +187,58 @@ test("a file that is not a slide shows its properties and a download link", asyn
   for (const part of ["letter.txt", "34 B", "text/plain"]) assert.ok(text.includes(part), text);
   const link = await card.locator("a.primary").getAttribute("href");
   assert.equal(await (await fetch(link ?? "")).text(), "Dear colleague, this is a letter.\n");
-  await photograph(page, "5-not-a-slide");
+  await screenshot(page, "5-not-a-slide");
 });
 
 test("the gallery shows all slides in dark mode", async () => {
   await page.emulateMedia({ colorScheme: "dark" });
   await page.locator(".brand").click();
   await page.locator(`.gallery [data-open="${demo.material.id}"] .thumb img`).waitFor();
-  await photograph(page, "6-gallery-dark");
+  await screenshot(page, "6-gallery-dark");
   await page.goBack();
   await page.goBack();
   await waitForTissue(page, CANVAS, 0.02);
-  await photograph(page, "7-slide-dark");
+  await screenshot(page, "7-slide-dark");
 });
 
 test("the page's token never appears in node URLs", async () => {
-  const guarded = new Guarded();
+  const cluster = new AuthCluster();
   try {
     const file = await fetch(`${demo.server}/v1/materials/${demo.material.id}/file`);
-    await guarded.start(new Uint8Array(await file.arrayBuffer()));
+    await cluster.start(new Uint8Array(await file.arrayBuffer()));
     const other = await page.context().newPage();
     other.on("pageerror", (error) => errors.push(String(error)));
-    const carried = new Set<string>();
+    const seenTokens = new Set<string>();
     other.on("request", (request) => {
       const { origin, searchParams } = new URL(request.url());
-      if (origin === guarded.node) carried.add(searchParams.get("token") ?? "none");
+      if (origin === cluster.node) seenTokens.add(searchParams.get("token") ?? "none");
     });
     const drawn = new TileLog(other);
-    await other.goto(`${guarded.server}/view/${guarded.material}?token=${guarded.token}`, { timeout: PATIENCE_MS });
+    await other.goto(`${cluster.server}/view/${cluster.material}?token=${cluster.token}`, { timeout: TIMEOUT_MS });
     await waitForTissue(other, CANVAS, 0.05);
-    await other.locator(`.list [data-open="${guarded.material}"] .thumb img`).waitFor();
+    await other.locator(`.list [data-open="${cluster.material}"] .thumb img`).waitFor();
     assert.ok(drawn.count() > 0);
     assert.deepEqual(drawn.problems, []);
-    assert.equal(carried.size, 1, "one token for all of a material");
-    assert.ok(!carried.has(guarded.token) && !carried.has("none"));
+    assert.equal(seenTokens.size, 1, "one token for all of a material");
+    assert.ok(!seenTokens.has(cluster.token) && !seenTokens.has("none"));
     assert.ok(!other.url().includes("token"));
     const link = new URL((await other.locator("a.button", { hasText: "Original file" }).getAttribute("href")) ?? "");
-    assert.ok(carried.has(link.searchParams.get("token") ?? ""));
+    assert.ok(seenTokens.has(link.searchParams.get("token") ?? ""));
     assert.equal((await fetch(link, { method: "HEAD" })).status, 200);
     await other.close();
-    await logsInAndOut(guarded);
+    await logsInAndOut(cluster);
   } finally {
-    await guarded.stop();
+    await cluster.stop();
   }
 });
 
 /** Checks that a visitor must log in, stays logged in after a reload, and can log out. */
-async function logsInAndOut(guarded: Guarded): Promise<void> {
+async function logsInAndOut(cluster: AuthCluster): Promise<void> {
   const context = await browser.newContext({ viewport: { width: 1440, height: 900 } });
-  context.setDefaultTimeout(PATIENCE_MS);
+  context.setDefaultTimeout(TIMEOUT_MS);
   const visitor = await context.newPage();
   visitor.on("pageerror", (error) => errors.push(String(error)));
-  await visitor.goto(`${guarded.server}/view/${guarded.material}`, { timeout: PATIENCE_MS });
+  await visitor.goto(`${cluster.server}/view/${cluster.material}`, { timeout: TIMEOUT_MS });
   const enter = async (password: string): Promise<void> => {
     await visitor.locator("input[name=name]").fill("admin");
     await visitor.locator("input[name=password]").fill(password);
@@ -246,7 +246,7 @@ async function logsInAndOut(guarded: Guarded): Promise<void> {
   };
   await enter("not this one");
   await visitor.locator(".refused").filter({ hasText: "Name or password is wrong" }).waitFor();
-  await photograph(visitor, "8-login");
+  await screenshot(visitor, "8-login");
   await enter(PASSWORD);
   await visitor.locator(".own-name").filter({ hasText: "admin" }).waitFor();
   await waitForTissue(visitor, CANVAS, 0.05);
@@ -259,7 +259,7 @@ async function logsInAndOut(guarded: Guarded): Promise<void> {
   await visitor.locator("[data-run=focus]").click();
   await visitor.locator(".legend .laid", { hasText: "sharp" }).waitFor();
   const before = await visitor.evaluate(() => sessionStorage.getItem("microtome.token"));
-  await visitor.reload({ timeout: PATIENCE_MS });
+  await visitor.reload({ timeout: TIMEOUT_MS });
   await visitor.locator(".own-name").waitFor();
   await visitor.waitForFunction((old) => sessionStorage.getItem("microtome.token") !== old, before);
   await waitForTissue(visitor, CANVAS, 0.05);
@@ -278,7 +278,7 @@ async function startRun(before: number): Promise<void> {
   for (let attempt = 0; attempt < 5; attempt += 1) {
     await page.locator("[data-run=tissue]").click();
     const begins = page.waitForFunction((count) => document.querySelectorAll(".run").length > count, before, {
-      timeout: PATIENCE_MS / 5,
+      timeout: TIMEOUT_MS / 5,
     });
     if (await begins.then(() => true, () => false)) return;
   }
@@ -286,10 +286,10 @@ async function startRun(before: number): Promise<void> {
 }
 
 /** Rejects with the given message after `TIMEOUT_MS`. */
-async function within<T>(promise: Promise<T>, otherwise: string): Promise<T> {
+async function withTimeout<T>(promise: Promise<T>, otherwise: string): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(otherwise)), PATIENCE_MS);
+    timer = setTimeout(() => reject(new Error(otherwise)), TIMEOUT_MS);
   });
   return Promise.race([promise, late]).finally(() => clearTimeout(timer));
 }
@@ -297,9 +297,9 @@ async function within<T>(promise: Promise<T>, otherwise: string): Promise<T> {
 /** Records warning notices, which may disappear before the test checks them. */
 async function collectNotices(on: Page): Promise<void> {
   await on.evaluate(() => {
-    window.told = [];
+    window.noticeTexts = [];
     new MutationObserver(() => {
-      for (const notice of document.querySelectorAll(".notice.warn")) window.told.push(notice.textContent ?? "");
+      for (const notice of document.querySelectorAll(".notice.warn")) window.noticeTexts.push(notice.textContent ?? "");
     }).observe(document.body, { childList: true, subtree: true, characterData: true });
   });
 }

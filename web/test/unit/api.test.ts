@@ -8,121 +8,121 @@ const [ONE, TWO, THREE] = ["http://one:7400", "http://two:7400", "http://three:7
 // The API reads a token from the tab's storage, which Node does not have.
 Object.assign(globalThis, { sessionStorage: { getItem: () => "t0k3n" } });
 
-type Answer = (url: string, init: RequestInit) => Response | Promise<Response>;
+type Handler = (url: string, init: RequestInit) => Response | Promise<Response>;
 
-function api(answer: Answer): { api: Api; asked: [string, RequestInit][] } {
-  const asked: [string, RequestInit][] = [];
+function api(handler: Handler): { api: Api; asked: [string, RequestInit][] } {
+  const requests: [string, RequestInit][] = [];
   const send = async (url: unknown, init?: RequestInit): Promise<Response> => {
-    asked.push([String(url), init ?? {}]);
-    return answer(String(url), init ?? {});
+    requests.push([String(url), init ?? {}]);
+    return handler(String(url), init ?? {});
   };
-  const made = new Api(ONE, send as typeof fetch);
-  made.learn([ONE, TWO, `${THREE}/`]);
-  return { api: made, asked };
+  const client = new Api(ONE, send as typeof fetch);
+  client.setCoordinators([ONE, TWO, `${THREE}/`]);
+  return { api: client, asked: requests };
 }
 
 const json = (value: unknown, status = 200): Response => new Response(JSON.stringify(value), { status });
 
 test("calls fail over to the next coordinator and stay there", async () => {
-  const { api: made, asked } = api((url) => {
+  const { api: client, asked: requests } = api((url) => {
     if (url.startsWith(ONE)) throw new TypeError("failed to fetch");
     return json({ leader: 2 });
   });
-  const moves: string[][] = [];
-  made.onMoved = (from, to) => moves.push([from, to]);
-  await made.get("/v1/cluster");
-  await made.get("/v1/nodes");
-  assert.deepEqual(asked.map(([url]) => url), [`${ONE}/v1/cluster`, `${TWO}/v1/cluster`, `${TWO}/v1/nodes`]);
-  assert.deepEqual(moves, [[ONE, TWO]]);
-  assert.equal(made.server, TWO);
+  const failovers: string[][] = [];
+  client.onFailover = (from, to) => failovers.push([from, to]);
+  await client.get("/v1/cluster");
+  await client.get("/v1/nodes");
+  assert.deepEqual(requests.map(([url]) => url), [`${ONE}/v1/cluster`, `${TWO}/v1/cluster`, `${TWO}/v1/nodes`]);
+  assert.deepEqual(failovers, [[ONE, TWO]]);
+  assert.equal(client.server, TWO);
 });
 
-function movesOf(made: Api): string[][] {
-  const moves: string[][] = [];
-  made.onMoved = (from, to) => moves.push([from, to]);
-  return moves;
+function recordFailovers(client: Api): string[][] {
+  const failovers: string[][] = [];
+  client.onFailover = (from, to) => failovers.push([from, to]);
+  return failovers;
 }
 
 // Regression: a follower that briefly had no leader was reported as down.
 test("an error response fails over without a notification", async () => {
-  const { api: made } = api((url) => (url.startsWith(ONE) ? json({}, 503) : json({})));
-  const moves = movesOf(made);
-  await made.get("/v1/cluster");
-  assert.equal(made.server, TWO);
-  assert.deepEqual(moves, []);
+  const { api: client } = api((url) => (url.startsWith(ONE) ? json({}, 503) : json({})));
+  const failovers = recordFailovers(client);
+  await client.get("/v1/cluster");
+  assert.equal(client.server, TWO);
+  assert.deepEqual(failovers, []);
 });
 
 test("concurrent calls report a failover once", async () => {
-  const { api: made } = api((url) => {
+  const { api: client } = api((url) => {
     if (url.startsWith(ONE)) throw new TypeError("failed to fetch");
     return json({});
   });
-  const moves = movesOf(made);
-  await Promise.all([made.get("/v1/cluster"), made.get("/v1/nodes")]);
-  assert.deepEqual(moves, [[ONE, TWO]]);
+  const failovers = recordFailovers(client);
+  await Promise.all([client.get("/v1/cluster"), client.get("/v1/nodes")]);
+  assert.deepEqual(failovers, [[ONE, TWO]]);
 });
 
 // Regression: a slow call that finished last reported the new preferred coordinator as down.
 test("a slow call does not undo a failover", async () => {
   let slow: (() => void) | undefined;
-  const { api: made } = api((url) => {
+  const { api: client } = api((url) => {
     if (url === `${ONE}/v1/slow`) return new Promise((resolve) => (slow = () => resolve(json({}))));
     if (url.startsWith(ONE)) throw new TypeError("failed to fetch");
     return json({});
   });
-  const moves = movesOf(made);
-  const first = made.get("/v1/slow");
-  await made.get("/v1/cluster");
+  const failovers = recordFailovers(client);
+  const first = client.get("/v1/slow");
+  await client.get("/v1/cluster");
   slow?.();
   await first;
-  assert.equal(made.server, TWO);
-  assert.deepEqual(moves, [[ONE, TWO]]);
+  assert.equal(client.server, TWO);
+  assert.deepEqual(failovers, [[ONE, TWO]]);
 });
 
 test("there is no failover from a coordinator that has since responded to another call", async () => {
   let fail: (() => void) | undefined;
-  const { api: made } = api((url) => {
+  const { api: client } = api((url) => {
     if (url === `${ONE}/v1/late`) return new Promise((_, reject) => (fail = () => reject(new TypeError("too late"))));
     return json({});
   });
-  const moves = movesOf(made);
-  const late = made.get("/v1/late");
-  await made.get("/v1/cluster");
+  const failovers = recordFailovers(client);
+  const late = client.get("/v1/late");
+  await client.get("/v1/cluster");
   fail?.();
   await late;
-  assert.equal(made.server, ONE);
-  assert.deepEqual(moves, []);
+  assert.equal(client.server, ONE);
+  assert.deepEqual(failovers, []);
 });
 
 test("a retried write keeps its idempotency key", async () => {
-  const { api: made, asked } = api((url) => (url.startsWith(THREE) ? json({ id: "r-1" }, 201) : json({}, 503)));
-  await made.post("/v1/runs", { pipeline: "tissue" });
-  const keys = asked.map(([, init]) => (init.headers as Record<string, string>)["Idempotency-Key"]);
-  assert.equal(asked.length, 3);
+  const { api: client, asked: requests } = api((url) => (url.startsWith(THREE) ? json({ id: "r-1" }, 201) : json({}, 503)));
+  await client.post("/v1/runs", { pipeline: "tissue" });
+  const keys = requests.map(([, init]) => (init.headers as Record<string, string>)["Idempotency-Key"]);
+  assert.equal(requests.length, 3);
   assert.equal(new Set(keys).size, 1);
   assert.match(keys[0] ?? "", /^[0-9a-f]{32}$/);
-  assert.equal((asked[0]?.[1].headers as Record<string, string>)["Authorization"], "Bearer t0k3n");
+  assert.equal((requests[0]?.[1].headers as Record<string, string>)["Authorization"], "Bearer t0k3n");
 });
 
 test("a permanent error is returned without a retry", async () => {
   const body = { status: 404, code: "not_found", title: "There is nothing here", detail: "no m-1", way_out: "List." };
-  const { api: made, asked } = api(() => json(body, 404));
-  const problem = await made.get("/v1/materials/m-1").catch((thrown: unknown) => thrown);
+  const { api: client, asked: requests } = api(() => json(body, 404));
+  const problem = await client.get("/v1/materials/m-1").catch((thrown: unknown) => thrown);
   assert.ok(problem instanceof Problem);
-  assert.deepEqual([problem.code, problem.detail, problem.wayOut], ["not_found", "no m-1", "List."]);
-  assert.equal(asked.length, 1);
+  assert.deepEqual([problem.code, problem.detail, problem.remedy], ["not_found", "no m-1", "List."]);
+  assert.equal(requests.length, 1);
 });
 
 test("an unchanged response returns the same object", async () => {
   let count = 1;
-  const { api: made } = api(() => json({ count }));
-  const first = await made.get("/v1/cluster");
-  assert.equal(await made.get("/v1/cluster"), first);
+  const { api: client } = api(() => json({ count }));
+  const first = await client.get("/v1/cluster");
+  assert.equal(await client.get("/v1/cluster"), first);
   count = 2;
-  assert.notEqual(await made.get("/v1/cluster"), first);
+  assert.notEqual(await client.get("/v1/cluster"), first);
 });
 
 test("a proxy's error page becomes a Problem", async () => {
-  const { api: made } = api(() => new Response("<h1>Bad Gateway</h1>", { status: 502 }));
-  await assert.rejects(made.get("/v1/cluster"), (thrown) => thrown instanceof Problem && thrown.retryable);
+  const { api: client } = api(() => new Response("<h1>Bad Gateway</h1>", { status: 502 }));
+  await assert.rejects(client.get("/v1/cluster"), (thrown) => thrown instanceof Problem && thrown.retryable);
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { age, area, bytes, count, duration, ending, fileSize, length, magnification, percent, plural } from "../../app/format.ts";
+import { age, area, bytes, count, duration, expiry, fileSize, length, magnification, percent, plural } from "../../app/format.ts";
 
 const GAP = "\u202f";
 
@@ -66,7 +66,7 @@ test("lengths, areas and magnifications carry their units", () => {
 
 test("expiry is shown only if it is set", () => {
   const now = Date.parse("2026-01-01T00:00:00Z");
-  assert.equal(ending({}, now), "");
-  assert.equal(ending({ expires_at: "2026-01-01T00:03:00Z" }, now), "expires in 3 min");
-  assert.equal(ending({ expires_at: "2025-12-31T00:00:00Z", idle_s: 7200 }, now), "expires in 0 s or when unread for 2 h");
+  assert.equal(expiry({}, now), "");
+  assert.equal(expiry({ expires_at: "2026-01-01T00:03:00Z" }, now), "expires in 3 min");
+  assert.equal(expiry({ expires_at: "2025-12-31T00:00:00Z", idle_s: 7200 }, now), "expires in 0 s or when unread for 2 h");
 });

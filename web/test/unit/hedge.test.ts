@@ -2,119 +2,119 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type HedgeOptions, hedged } from "../../app/pixels/hedge.ts";
 
-interface Seen {
+interface Outcomes {
   failed: string[];
   overtaken: string[];
   answered: string[];
 }
 
-function options(seen: Seen, change: Partial<HedgeOptions> = {}): HedgeOptions {
+function options(outcomes: Outcomes, change: Partial<HedgeOptions> = {}): HedgeOptions {
   return {
     slowAfterMs: 5,
-    headWithinMs: 2_000,
-    bodyWithinMs: 2_000,
+    headerTimeoutMs: 2_000,
+    bodyTimeoutMs: 2_000,
     signal: new AbortController().signal,
-    onFailed: (url, _, begun) => seen.failed.push(begun ? `${url} midway` : url),
-    onOvertaken: (url) => seen.overtaken.push(url),
-    onAnswered: (url) => seen.answered.push(url),
+    onFailed: (url, _, responseStarted) => outcomes.failed.push(responseStarted ? `${url} midway` : url),
+    onOvertaken: (url) => outcomes.overtaken.push(url),
+    onSuccess: (url) => outcomes.answered.push(url),
     ...change,
   };
 }
 
-function nothing(): Seen {
+function noOutcomes(): Outcomes {
   return { failed: [], overtaken: [], answered: [] };
 }
 
 /** A request that hangs until it is aborted. */
-function silence(signal: AbortSignal): Promise<never> {
+function hang(signal: AbortSignal): Promise<never> {
   return new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason as Error)));
 }
 
 test("a failed request moves to the next node immediately", async () => {
-  const seen = nothing();
-  const ask = async (url: string): Promise<string> => {
+  const outcomes = noOutcomes();
+  const send = async (url: string): Promise<string> => {
     if (url === "dead") throw new TypeError("connection refused");
     return url;
   };
-  assert.equal(await hedged(["dead", "well"], ask, options(seen, { slowAfterMs: 60_000 })), "well");
-  assert.deepEqual(seen, { failed: ["dead"], overtaken: [], answered: ["well"] });
+  assert.equal(await hedged(["dead", "well"], send, options(outcomes, { slowAfterMs: 60_000 })), "well");
+  assert.deepEqual(outcomes, { failed: ["dead"], overtaken: [], answered: ["well"] });
 });
 
 test("a slow request is hedged and aborted without counting as a failure", async () => {
-  const seen = nothing();
-  let letGo = false;
-  const ask = (url: string, signal: AbortSignal): Promise<string> => {
+  const outcomes = noOutcomes();
+  let aborted = false;
+  const send = (url: string, signal: AbortSignal): Promise<string> => {
     if (url !== "hangs") return Promise.resolve(url);
-    signal.addEventListener("abort", () => (letGo = true));
-    return silence(signal);
+    signal.addEventListener("abort", () => (aborted = true));
+    return hang(signal);
   };
-  assert.equal(await hedged(["hangs", "well"], ask, options(seen)), "well");
-  assert.deepEqual(seen, { failed: [], overtaken: ["hangs"], answered: ["well"] });
-  assert.ok(letGo);
+  assert.equal(await hedged(["hangs", "well"], send, options(outcomes)), "well");
+  assert.deepEqual(outcomes, { failed: [], overtaken: ["hangs"], answered: ["well"] });
+  assert.ok(aborted);
 });
 
 test("a hedge that loses does not count as a failure", async () => {
-  const seen = nothing();
+  const outcomes = noOutcomes();
   let second: (() => void) | undefined;
-  const secondAsked = new Promise<void>((resolve) => (second = resolve));
-  const ask = async (url: string, signal: AbortSignal): Promise<string> => {
+  const secondStarted = new Promise<void>((resolve) => (second = resolve));
+  const send = async (url: string, signal: AbortSignal): Promise<string> => {
     if (url === "second") {
       second?.();
-      return silence(signal);
+      return hang(signal);
     }
-    await secondAsked;
+    await secondStarted;
     return url;
   };
-  assert.equal(await hedged(["first", "second"], ask, options(seen)), "first");
-  assert.deepEqual(seen, { failed: [], overtaken: [], answered: ["first"] });
+  assert.equal(await hedged(["first", "second"], send, options(outcomes)), "first");
+  assert.deepEqual(outcomes, { failed: [], overtaken: [], answered: ["first"] });
 });
 
 test("the last error is thrown if all nodes fail", async () => {
-  const seen = nothing();
-  const ask = async (url: string): Promise<string> => {
+  const outcomes = noOutcomes();
+  const send = async (url: string): Promise<string> => {
     throw new Error(`${url} is down`);
   };
-  await assert.rejects(hedged(["a", "b"], ask, options(seen)), /b is down/);
-  assert.deepEqual(seen.failed, ["a", "b"]);
-  await assert.rejects(hedged([], ask, options(seen)), /no server/);
+  await assert.rejects(hedged(["a", "b"], send, options(outcomes)), /b is down/);
+  assert.deepEqual(outcomes.failed, ["a", "b"]);
+  await assert.rejects(hedged([], send, options(outcomes)), /no server/);
 });
 
 test("a hanging node times out", async () => {
-  const seen = nothing();
-  const ask = (_: string, signal: AbortSignal): Promise<string> => silence(signal);
-  await assert.rejects(hedged(["a"], ask, options(seen, { headWithinMs: 10 })), { name: "TimeoutError" });
-  assert.deepEqual(seen.failed, ["a"]);
+  const outcomes = noOutcomes();
+  const send = (_: string, signal: AbortSignal): Promise<string> => hang(signal);
+  await assert.rejects(hedged(["a"], send, options(outcomes, { headerTimeoutMs: 10 })), { name: "TimeoutError" });
+  assert.deepEqual(outcomes.failed, ["a"]);
 });
 
 // Regression: a node on a slow connection was reported as down because its body took too long.
 test("the body has a separate timeout", async () => {
-  const seen = nothing();
-  const ask = async (url: string, _: AbortSignal, begun: () => void): Promise<string> => {
-    begun();
+  const outcomes = noOutcomes();
+  const send = async (url: string, _: AbortSignal, responseStarted: () => void): Promise<string> => {
+    responseStarted();
     await new Promise((resolve) => setTimeout(resolve, 60));
     return url;
   };
-  assert.equal(await hedged(["slow"], ask, options(seen, { headWithinMs: 10 })), "slow");
-  assert.deepEqual(seen, { failed: [], overtaken: [], answered: ["slow"] });
+  assert.equal(await hedged(["slow"], send, options(outcomes, { headerTimeoutMs: 10 })), "slow");
+  assert.deepEqual(outcomes, { failed: [], overtaken: [], answered: ["slow"] });
 });
 
 test("a broken or stalled body is distinguished from no response", async () => {
-  const seen = nothing();
-  const ask = async (url: string, signal: AbortSignal, begun: () => void): Promise<string> => {
-    begun();
-    if (url === "stalls") return silence(signal);
+  const outcomes = noOutcomes();
+  const send = async (url: string, signal: AbortSignal, responseStarted: () => void): Promise<string> => {
+    responseStarted();
+    if (url === "stalls") return hang(signal);
     throw new TypeError("the connection was closed");
   };
-  const result = hedged(["breaks", "stalls"], ask, options(seen, { bodyWithinMs: 10 }));
+  const result = hedged(["breaks", "stalls"], send, options(outcomes, { bodyTimeoutMs: 10 }));
   await assert.rejects(result, { name: "TimeoutError" });
-  assert.deepEqual(seen.failed, ["breaks midway", "stalls midway"]);
+  assert.deepEqual(outcomes.failed, ["breaks midway", "stalls midway"]);
 });
 
 test("an aborted request does not count as a failure", async () => {
-  const seen = nothing();
+  const outcomes = noOutcomes();
   const abort = new AbortController();
-  const result = hedged(["a"], (_, signal) => silence(signal), options(seen, { signal: abort.signal }));
+  const result = hedged(["a"], (_, signal) => hang(signal), options(outcomes, { signal: abort.signal }));
   abort.abort(new Error("left"));
   await assert.rejects(result, /left/);
-  assert.deepEqual(seen, nothing());
+  assert.deepEqual(outcomes, noOutcomes());
 });

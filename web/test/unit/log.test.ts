@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Api } from "../../app/api/api.ts";
 import { Problem } from "../../app/api/problem.ts";
-import type { Run, RunState } from "../../app/api/work.ts";
+import type { Run, RunState } from "../../app/api/analysis_types.ts";
 import { Tail, followLog } from "../../app/live/log.ts";
 
 Object.assign(globalThis, { sessionStorage: { getItem: () => null } });
@@ -13,11 +13,11 @@ const WHOLE = "step 1\nstep 2\nschön\n";
 test("an interrupted log resumes from its offset until the run ends", async () => {
   const bytes = new TextEncoder().encode(WHOLE);
   const ends = [7, 17, bytes.length]; // The second offset splits a UTF-8 character.
-  const asked: string[] = [];
+  const requests: string[] = [];
   let state: RunState = "running";
   const send = async (url: unknown): Promise<Response> => {
     const { searchParams } = new URL(String(url));
-    asked.push(searchParams.toString());
+    requests.push(searchParams.toString());
     const end = ends.shift() ?? bytes.length;
     if (end === bytes.length) state = "done";
     return new Response(bytes.slice(Number(searchParams.get("offset")), end));
@@ -33,7 +33,7 @@ test("an interrupted log resumes from its offset until the run ends", async () =
     0,
   );
   assert.equal(text, WHOLE);
-  assert.deepEqual(asked, [
+  assert.deepEqual(requests, [
     "offset=0&follow=true",
     "offset=7&follow=true",
     "offset=17&follow=true",
@@ -58,7 +58,7 @@ test("a missing log fails immediately", async () => {
 test("a long log is truncated at a line boundary", () => {
   const tail = new Tail(100);
   for (let line = 1; line <= 50; line += 1) tail.add(`line ${line}\n`);
-  assert.ok(tail.cut && tail.text.length <= 100);
+  assert.ok(tail.truncated && tail.text.length <= 100);
   assert.match(tail.text, /^line \d+\n/);
   assert.ok(tail.text.endsWith("line 49\nline 50\n"));
 });

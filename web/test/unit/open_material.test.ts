@@ -11,10 +11,10 @@ Object.assign(globalThis, {
   sessionStorage: { getItem: () => null },
 });
 
-async function until(isSo: () => boolean): Promise<void> {
+async function until(condition: () => boolean): Promise<void> {
   const signal = AbortSignal.timeout(60_000);
-  while (!isSo()) {
-    if (signal.aborted) throw new Error(`timed out waiting for ${String(isSo)}`);
+  while (!condition()) {
+    if (signal.aborted) throw new Error(`timed out waiting for ${String(condition)}`);
     await new Promise((resolve) => setTimeout(resolve, 5));
   }
 }

@@ -18,8 +18,8 @@ test("a mask with the slide's aspect ratio keeps its size", () => {
 
 // Regression: stretching 64-pixel cells to fit the slide shifted them by half a cell at the right edge.
 test("cells that extend past the slide's edge stay aligned", () => {
-  const picture = { width: 188, height: 141 };
-  const { width, height, drawn } = planOverlay(SLIDE, picture, 64);
+  const image = { width: 188, height: 141 };
+  const { width, height, drawn } = planOverlay(SLIDE, image, 64);
   assert.ok(width >= 2_048 && width <= 4_096, `${width} pixels`);
   assert.ok(Math.abs(width / height - 12_000 / 9_000) < 1e-3);
   // The left edge of the last column, in pixels of level 0.

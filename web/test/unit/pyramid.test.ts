@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Level, SlideInfo } from "../../app/api/types.ts";
-import { NO_SMALL_LEVELS, pyramid, tooFlat } from "../../app/pixels/pyramid.ts";
+import { NO_SMALL_LEVELS, pyramid, checkPyramid } from "../../app/pixels/pyramid.ts";
 
 /** Creates a slide with levels at these downsamples. Sizes are rounded down, as scanners do. */
 function slide(width: number, height: number, downsamples: number[], side = 256): SlideInfo {
@@ -24,8 +24,8 @@ test("a slide with small levels needs no rendered levels", () => {
 // Regression: a flat file of 50,000 × 50,000 pixels made the browser load and keep 38,000 tiles.
 test("a flat slide gets rendered levels a factor of four apart", () => {
   const flat = slide(50_000, 50_000, [1]);
-  const [own, ...drawn] = pyramid(flat);
-  assert.equal((own?.columns ?? 0) * (own?.rows ?? 0), 38_416);
+  const [native, ...drawn] = pyramid(flat);
+  assert.equal((native?.columns ?? 0) * (native?.rows ?? 0), 38_416);
   assert.deepEqual(drawn, [
     {
       width: 12_500,
@@ -49,7 +49,7 @@ test("a flat slide gets rendered levels a factor of four apart", () => {
       drawn: true,
     },
   ]);
-  assert.equal(tooFlat(flat), undefined);
+  assert.equal(checkPyramid(flat), undefined);
 });
 
 test("only the necessary levels are added", () => {
@@ -76,9 +76,9 @@ test("rendered levels are at most 16 times smaller than the smallest native leve
 });
 
 test("a slide that is still too large is rejected", () => {
-  const problem = tooFlat(slide(300_000, 300_000, [1]));
+  const problem = checkPyramid(slide(300_000, 300_000, [1]));
   assert.equal(problem?.code, NO_SMALL_LEVELS);
   assert.equal(problem.retryable, false);
   assert.ok(problem.detail.includes("300000 × 300000"), problem.detail);
-  assert.equal(tooFlat(slide(300_000, 300_000, [1, 4, 16])), undefined);
+  assert.equal(checkPyramid(slide(300_000, 300_000, [1, 4, 16])), undefined);
 });

@@ -42,15 +42,15 @@ test("unverified replicas are skipped and unreachable ones come last", () => {
 test("a failed node is probed once after its backoff and recovers on success", () => {
   const health = new NodeHealth();
   const changes: [string, boolean][] = [];
-  health.onChange = (url, well) => changes.push([url, well]);
+  health.onChange = (url, healthy) => changes.push([url, healthy]);
   const replicas = [replica(A), replica(B)];
-  health.failed(A, 0);
-  health.failed(A, 10);
+  health.recordFailure(A, 0);
+  health.recordFailure(A, 10);
   for (const key of KEYS) assert.deepEqual(replicaOrder(replicas, health, key, 1_500, true), [B, A]);
   // Two failures give a backoff of two seconds.
-  const trials = KEYS.filter((key) => replicaOrder(replicas, health, key, 2_500, true)[0] === A);
-  assert.equal(trials.length, 1);
-  health.answered(A, 2_600);
+  const probes = KEYS.filter((key) => replicaOrder(replicas, health, key, 2_500, true)[0] === A);
+  assert.equal(probes.length, 1);
+  health.recordSuccess(A, 2_600);
   assert.ok(KEYS.some((key) => replicaOrder(replicas, health, key, 2_700, true)[0] === A));
   assert.deepEqual(changes, [[A, false], [A, true]]);
 });
@@ -58,15 +58,15 @@ test("a failed node is probed once after its backoff and recovers on success", (
 test("all nodes are still tried if all have failed", () => {
   const health = new NodeHealth();
   const replicas = [replica(A), replica(B)];
-  health.failed(A, 0);
-  health.failed(B, 0);
+  health.recordFailure(A, 0);
+  health.recordFailure(B, 0);
   assert.equal(replicaOrder(replicas, health, "x", 1, true).length, 2);
 });
 
 test("a link neither uses a failed node nor consumes its probe", () => {
   const health = new NodeHealth();
   const replicas = [replica(A), replica(B)];
-  health.failed(A, 0);
+  health.recordFailure(A, 0);
   for (const key of KEYS) assert.deepEqual(replicaOrder(replicas, health, key, 1_500, false), [B, A]);
   assert.deepEqual(replicaOrder(replicas, health, "x", 1_500, true), [A, B]);
 });
@@ -74,16 +74,16 @@ test("a link neither uses a failed node nor consumes its probe", () => {
 test("a slow node is not reported and an unreachable one is reported once", () => {
   const health = new NodeHealth();
   const changes: [string, boolean][] = [];
-  health.onChange = (url, well) => changes.push([url, well]);
+  health.onChange = (url, healthy) => changes.push([url, healthy]);
   const replicas = [replica(A), replica(B)];
-  health.lagged(A, 0);
+  health.recordSlow(A, 0);
   for (const key of KEYS) assert.deepEqual(replicaOrder(replicas, health, key, 500, true), [B, A]);
-  health.answered(A, 600);
+  health.recordSuccess(A, 600);
   assert.deepEqual(changes, []);
-  health.lagged(A, 700);
-  health.failed(A, 800);
-  health.lagged(A, 900);
-  health.failed(A, 1_000);
-  health.answered(A, 1_100);
+  health.recordSlow(A, 700);
+  health.recordFailure(A, 800);
+  health.recordSlow(A, 900);
+  health.recordFailure(A, 1_000);
+  health.recordSuccess(A, 1_100);
   assert.deepEqual(changes, [[A, false], [A, true]]);
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Run } from "../../app/api/work.ts";
+import type { Run } from "../../app/api/analysis_types.ts";
 import type { Runs } from "../../app/live/runs.ts";
 import { EMPTY, type State, Store } from "../../app/live/store.ts";
 import type { Notices } from "../../app/panels/notices.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { FormSchema } from "../../app/api/work.ts";
-import { type Field, faultsOf, fieldsOf, valueOf } from "../../app/forms/schema.ts";
+import type { FormSchema } from "../../app/api/analysis_types.ts";
+import { type Field, parseValidationErrors, fieldsOf, valueOf } from "../../app/forms/schema.ts";
 
 const FORM: FormSchema = {
   properties: {
@@ -80,7 +80,7 @@ test("validation errors are assigned to their fields", () => {
   const detail =
     'parameters: "who" is a required property; parameters/genome: "a; b" does not match "^[a-z]+$"; ' +
     "parameters/regions/0: 3 is not a string; parameters: Additional properties are not allowed ('speed' was unexpected)";
-  const { fields, others } = faultsOf(detail, fieldsOf(FORM));
+  const { fields, others } = parseValidationErrors(detail, fieldsOf(FORM));
   assert.deepEqual(
     [...fields],
     [
@@ -90,5 +90,5 @@ test("validation errors are assigned to their fields", () => {
     ],
   );
   assert.deepEqual(others, ["parameters: Additional properties are not allowed ('speed' was unexpected)"]);
-  assert.deepEqual(faultsOf("2 inputs: a run of 'tissue' has 1", []).others, ["2 inputs: a run of 'tissue' has 1"]);
+  assert.deepEqual(parseValidationErrors("2 inputs: a run of 'tissue' has 1", []).others, ["2 inputs: a run of 'tissue' has 1"]);
 });

@@ -14,14 +14,14 @@ const [A, B] = ["http://a:7500", "http://b:7500"] as const;
 const REPLICAS = [A, B].map((url): Replica => ({ node: url, state: "verified", generation: 1, url, live: true }));
 
 /** Creates a source whose node A responds with `a` and whose node B is healthy. */
-function source(a: () => Response): { source: MaterialSource; told: [string, boolean][] } {
+function source(a: () => Response): { source: MaterialSource; changes: [string, boolean][] } {
   globalThis.fetch = async (url) => (String(url).startsWith(A) ? a() : Response.json("fine"));
   const health = new NodeHealth();
-  const told: [string, boolean][] = [];
-  health.onChange = (url, well) => told.push([url, well]);
-  const made = new MaterialSource(health);
-  made.update(REPLICAS);
-  return { source: made, told };
+  const changes: [string, boolean][] = [];
+  health.onChange = (url, healthy) => changes.push([url, healthy]);
+  const reader = new MaterialSource(health);
+  reader.update(REPLICAS);
+  return { source: reader, changes };
 }
 
 /** Enough paths for each node to come first for some. */
@@ -33,24 +33,24 @@ async function readAll(from: MaterialSource): Promise<void> {
 
 // Regression: a busy node was reported as down.
 test("a busy node is avoided without being reported", async () => {
-  const { source: made, told } = source(() => Response.json({ code: "unavailable" }, { status: 503 }));
-  await readAll(made);
-  assert.equal(made.health.isWell(A), false);
-  assert.deepEqual(told, []);
+  const { source: reader, changes } = source(() => Response.json({ code: "unavailable" }, { status: 503 }));
+  await readAll(reader);
+  assert.equal(reader.health.isHealthy(A), false);
+  assert.deepEqual(changes, []);
 });
 
 test("an unreachable node is reported", async () => {
-  const { source: made, told } = source(() => {
+  const { source: reader, changes } = source(() => {
     throw new TypeError("failed to fetch");
   });
-  await readAll(made);
-  assert.deepEqual(told, [[A, false]]);
+  await readAll(reader);
+  assert.deepEqual(changes, [[A, false]]);
 });
 
 // Regression: refreshing the download link consumed the probe, so the node never recovered.
 test("a link avoids a failed node", () => {
-  const { source: made } = source(() => Response.json("fine"));
-  made.health.failed(A, Date.now() - 60_000);
-  for (const path of PATHS) assert.equal(made.address(path), B + path);
-  assert.ok(made.health.mayTry(A, Date.now()), "the probe was not consumed");
+  const { source: reader } = source(() => Response.json("fine"));
+  reader.health.recordFailure(A, Date.now() - 60_000);
+  for (const path of PATHS) assert.equal(reader.url(path), B + path);
+  assert.ok(reader.health.claimProbe(A, Date.now()), "the probe was not consumed");
 });

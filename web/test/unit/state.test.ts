@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { placeInAddress } from "../../app/address.ts";
-import { addressOf, folderInAddress } from "../../app/boards/files_board.ts";
+import { parseRoute } from "../../app/router.ts";
+import { folderPath, parseFolderPath } from "../../app/boards/files_board.ts";
 import type { Cluster, Material, Replica } from "../../app/api/types.ts";
 import { Store } from "../../app/live/store.ts";
-import { clusterVerdict } from "../../app/panels/cluster_bar.ts";
+import { healthSummary } from "../../app/panels/cluster_bar.ts";
 import { materialState } from "../../app/panels/material_state.ts";
 import { formatPosition, parsePosition } from "../../app/viewer/position.ts";
 
@@ -37,7 +37,7 @@ test("a material's state includes transfer progress", () => {
 });
 
 test("the health summary reports the most severe condition", () => {
-  const well: Cluster = {
+  const healthy: Cluster = {
     id: "c-1",
     name: "x",
     version: "1",
@@ -48,15 +48,15 @@ test("the health summary reports the most severe condition", () => {
     bytes: 1,
     healing: { materials: 0, copies: 0, bytes_left: 0, bytes_per_s: 0 },
   };
-  assert.deepEqual(clusterVerdict(well), { tone: "good", text: "Healthy" });
+  assert.deepEqual(healthSummary(healthy), { tone: "good", text: "Healthy" });
   const rebalance = { copies: 3, bytes_left: 2_500_000_000, seconds_left: 60 };
-  assert.deepEqual(clusterVerdict({ ...well, rebalance }), { tone: "busy", text: "Rebalancing: 2.5 GB to move, 1 min" });
-  assert.deepEqual(clusterVerdict({ ...well, nodes_up: 2 }), { tone: "warn", text: "1 node of 3 is not responding" });
+  assert.deepEqual(healthSummary({ ...healthy, rebalance }), { tone: "busy", text: "Rebalancing: 2.5 GB to move, 1 min" });
+  assert.deepEqual(healthSummary({ ...healthy, nodes_up: 2 }), { tone: "warn", text: "1 node of 3 is not responding" });
   const healing = { materials: 2, copies: 1, bytes_left: 3e9, bytes_per_s: 1e8, seconds_left: 30 };
-  const healed = clusterVerdict({ ...well, nodes_up: 2, healing });
+  const healed = healthSummary({ ...healthy, nodes_up: 2, healing });
   assert.deepEqual(healed, { tone: "busy", text: "1 node offline, repairing 2 files: 3 GB to copy, 30 s" });
-  const headless = well.coordinators.map((coordinator) => ({ ...coordinator, leader: false }));
-  assert.equal(clusterVerdict({ ...well, coordinators: headless, healing }).tone, "bad");
+  const leaderless = healthy.coordinators.map((coordinator) => ({ ...coordinator, leader: false }));
+  assert.equal(healthSummary({ ...healthy, coordinators: leaderless, healing }).tone, "bad");
 });
 
 test("a position round-trips through the URL", () => {
@@ -70,16 +70,16 @@ test("a position round-trips through the URL", () => {
 });
 
 test("paths are parsed into routes", () => {
-  assert.deepEqual(placeInAddress("/"), {});
-  assert.deepEqual(placeInAddress("/view/m-0123456789"), { material: "m-0123456789" });
-  assert.deepEqual(placeInAddress("/runs"), { board: "runs" });
-  assert.deepEqual(placeInAddress("/spaces"), { board: "spaces" });
-  assert.deepEqual(placeInAddress("/spaces/lab%2F1/RUN%201/"), { board: "spaces", item: "lab%2F1/RUN%201/" });
-  assert.deepEqual(folderInAddress("lab%2F1/RUN%201/"), { space: "lab/1", prefix: "RUN 1/" });
-  assert.equal(addressOf("lab/1", "RUN 1/"), "/spaces/lab%2F1/RUN%201/");
-  assert.deepEqual(placeInAddress("/batches/batch-3/"), { board: "batches", item: "batch-3" });
+  assert.deepEqual(parseRoute("/"), {});
+  assert.deepEqual(parseRoute("/view/m-0123456789"), { material: "m-0123456789" });
+  assert.deepEqual(parseRoute("/runs"), { board: "runs" });
+  assert.deepEqual(parseRoute("/spaces"), { board: "spaces" });
+  assert.deepEqual(parseRoute("/spaces/lab%2F1/RUN%201/"), { board: "spaces", item: "lab%2F1/RUN%201/" });
+  assert.deepEqual(parseFolderPath("lab%2F1/RUN%201/"), { space: "lab/1", prefix: "RUN 1/" });
+  assert.equal(folderPath("lab/1", "RUN 1/"), "/spaces/lab%2F1/RUN%201/");
+  assert.deepEqual(parseRoute("/batches/batch-3/"), { board: "batches", item: "batch-3" });
   for (const other of ["/view/", "/view/../x", "/view/m-1/x", "/v1/materials/m-1", "/docs", "/runs/r-1/logs"]) {
-    assert.equal(placeInAddress(other), undefined, other);
+    assert.equal(parseRoute(other), undefined, other);
   }
 });
 

@@ -7,11 +7,11 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { Browser, Locator, Page } from "playwright-core";
 import type { Material, SlideInfo } from "../../app/api/types.ts";
-import type { Run } from "../../app/api/work.ts";
+import type { Run } from "../../app/api/analysis_types.ts";
 import { launchBrowser } from "./browser.ts";
 import { Demo } from "./demo.ts";
-import { PATIENCE_MS, photograph, waitForTissue } from "./looking.ts";
-import { farEdge, keepMask, waitForMaskInPlace } from "./overlaid.ts";
+import { TIMEOUT_MS, screenshot, waitForTissue } from "./visual.ts";
+import { rightmostPoint, loadMask, waitForMaskInPlace } from "./mask_alignment.ts";
 import { newPackage, tickerPackage, withoutSandbox } from "./packages.ts";
 
 const CANVAS = ".canvas .openseadragon-canvas canvas";
@@ -38,17 +38,17 @@ after(async () => {
 
 async function newPage(): Promise<Page> {
   const context = await browser.newContext({ viewport: { width: 1440, height: 900 } });
-  context.setDefaultTimeout(PATIENCE_MS);
-  const made = await context.newPage();
-  made.on("pageerror", (error) => errors.push(String(error)));
-  return made;
+  context.setDefaultTimeout(TIMEOUT_MS);
+  const created = await context.newPage();
+  created.on("pageerror", (error) => errors.push(String(error)));
+  return created;
 }
 
-async function ask<T>(path: string): Promise<T> {
+async function getJson<T>(path: string): Promise<T> {
   return (await (await fetch(new URL(path, demo.server))).json()) as T;
 }
 
-async function runInAddress(on: Page): Promise<string> {
+async function runIdFromUrl(on: Page): Promise<string> {
   await on.waitForURL(/\/runs\/r-/);
   return new URL(on.url()).pathname.split("/").at(-1) ?? "";
 }
@@ -66,7 +66,7 @@ async function fill(pipeline: string): Promise<Locator> {
 }
 
 test("an overlay is aligned with the slide", async () => {
-  await page.goto(demo.viewer, { timeout: PATIENCE_MS });
+  await page.goto(demo.viewer, { timeout: TIMEOUT_MS });
   await waitForTissue(page, CANVAS, 0.05);
   await page.locator("[data-run=tissue]").click();
   const legend = page.locator(".legend .laid", { hasText: "Tissue" });
@@ -74,14 +74,14 @@ test("an overlay is aligned with the slide", async () => {
   assert.match(await legend.locator("dl").innerText(), /\d+\.\d %/);
   await legend.getByLabel("Black mask").click();
   await legend.locator("input[type=range]").fill("100");
-  const [run] = (await ask<{ items: Run[] }>("/v1/runs")).items;
+  const [run] = (await getJson<{ items: Run[] }>("/v1/runs")).items;
   const id = run?.outputs.find((output) => output.name === "mask")?.material;
   const [mask, slide] = await Promise.all([
-    ask<Material>(`/v1/materials/${id}`),
-    ask<SlideInfo>(`/v1/materials/${demo.material.id}/slide`),
+    getJson<Material>(`/v1/materials/${id}`),
+    getJson<SlideInfo>(`/v1/materials/${demo.material.id}/slide`),
   ]);
-  await keepMask(page, mask);
-  const edge = await farEdge(page, slide);
+  await loadMask(page, mask);
+  const edge = await rightmostPoint(page, slide);
   for (const view of [`#x=${slide.width / 2}&y=${slide.height / 2}&zoom=0.06`, `#x=${edge.x}&y=${edge.y}&zoom=1`]) {
     await page.evaluate((there) => (location.hash = there), view);
     await waitForMaskInPlace(page, CANVAS, slide, "#101014");
@@ -102,7 +102,7 @@ test("a run submitted elsewhere shows a notice instead of its overlay", async ()
   assert.equal(await page.locator(".laid").count(), 0);
   await offer.getByText("Show results").click();
   await page.locator(".legend .laid:not([aria-busy])", { hasText: "from 1500 per mm²" }).waitFor();
-  await photograph(page, "11-nuclei");
+  await screenshot(page, "11-nuclei");
 });
 
 test("a valid package is installed and an invalid one is rejected with a reason", async () => {
@@ -110,18 +110,18 @@ test("a valid package is installed and an invalid one is rejected with a reason"
   writeFileSync(wrong, "Dear colleague, this is a letter.\n");
   await page.locator(".places a", { hasText: "Pipelines" }).click();
   await page.locator(".board input[type=file]").setInputFiles([newPackage(folder, "demo"), wrong]);
-  const refused = page.locator("[data-state=error]", { hasText: "letter.zip" });
-  await refused.waitFor();
-  assert.ok((await refused.locator("p.bad").innerText()).length > 10);
-  await refused.getByText("Remove").click();
-  await refused.getByText("Remove it with its package?").click();
-  await refused.waitFor({ state: "detached" });
+  const rejected = page.locator("[data-state=error]", { hasText: "letter.zip" });
+  await rejected.waitFor();
+  assert.ok((await rejected.locator("p.bad").innerText()).length > 10);
+  await rejected.getByText("Remove").click();
+  await rejected.getByText("Remove it with its package?").click();
+  await rejected.waitFor({ state: "detached" });
   const card = page.locator('[data-pipeline="demo@0.1.0"][data-state=ready]');
   await card.locator(".emblem img").waitFor();
   await card.getByText("Documentation").click();
   await page.locator(".leaflet", { hasText: "Measures how much of a slide is tissue" }).waitFor();
   await page.keyboard.press("Escape");
-  await photograph(page, "12-pipelines");
+  await screenshot(page, "12-pipelines");
 });
 
 test("an installed pipeline runs with the parameters from its form", { skip }, async () => {
@@ -131,15 +131,15 @@ test("an installed pipeline runs with the parameters from its form", { skip }, a
   await background.locator("input").fill("300");
   await sheet.getByText("Start", { exact: true }).click();
   await background.locator(".fault", { hasText: "300 is greater than the maximum of 255" }).waitFor();
-  await photograph(page, "13-form");
+  await screenshot(page, "13-form");
   await background.locator("input").fill("200");
   await sheet.getByText("Start", { exact: true }).click();
-  const id = await runInAddress(page);
+  const id = await runIdFromUrl(page);
   await row(page, id, "done").waitFor();
   const details = page.locator(".details[data-state=done]");
   await details.locator("[data-output=rows]").waitFor();
   assert.match(await details.innerText(), /Tissue\s+\d+\.\d %/);
-  assert.deepEqual((await ask<Run>(`/v1/runs/${id}`)).parameters, { background: 200 });
+  assert.deepEqual((await getJson<Run>(`/v1/runs/${id}`)).parameters, { background: 200 });
   const saved = page.waitForEvent("download");
   await details.locator("[data-output=rows] button").click();
   assert.match((await saved).suggestedFilename(), /rows/);
@@ -152,7 +152,7 @@ test("a run streams its log and can be paused, resumed and cancelled", { skip },
   await page.keyboard.press("a");
   const sheet = await fill("ticker@0.1.0");
   await sheet.getByText("Start", { exact: true }).click();
-  const id = await runInAddress(page);
+  const id = await runIdFromUrl(page);
   const log = page.locator(".log");
   const steps = async (): Promise<number> => (await log.innerText()).trim().split("\n").length;
   const waitForSteps = (least: number): Promise<unknown> =>
@@ -171,7 +171,7 @@ test("a run streams its log and can be paused, resumed and cancelled", { skip },
   await waitForSteps((await steps()) + 10);
   assert.equal(await log.evaluate((text) => text.scrollTop), 0, "scrolling up stops automatic scrolling");
   await page.getByText("Jump to end").click();
-  await photograph(page, "14-log");
+  await screenshot(page, "14-log");
 
   const details = page.locator(".details");
   await details.locator("[data-act=pause]").click();
@@ -181,13 +181,13 @@ test("a run streams its log and can be paused, resumed and cancelled", { skip },
   await waitForSteps((await steps()) + 5);
 
   // Without events, the page polls.
-  const deaf = await newPage();
-  await deaf.route("**/v1/events", (route) => route.abort("connectionrefused"));
-  await deaf.goto(`${demo.server}/runs/${id}`, { timeout: PATIENCE_MS });
-  await row(deaf, id, "running").waitFor();
+  const pollingPage = await newPage();
+  await pollingPage.route("**/v1/events", (route) => route.abort("connectionrefused"));
+  await pollingPage.goto(`${demo.server}/runs/${id}`, { timeout: TIMEOUT_MS });
+  await row(pollingPage, id, "running").waitFor();
   await details.locator("[data-act=cancel]").click();
-  for (const on of [page, deaf]) await row(on, id, "canceled").waitFor();
-  await deaf.close();
+  for (const on of [page, pollingPage]) await row(on, id, "canceled").waitFor();
+  await pollingPage.close();
   await details.locator("[data-act=again]").waitFor();
 });
 
@@ -205,7 +205,7 @@ test("a batch lists its failures and can retry them", async () => {
   await card.locator(".tally-words", { hasText: "1 done · 1 failed" }).waitFor();
   const failure = card.locator(".failures li", { hasText: "letter.txt" });
   assert.ok((await failure.locator(".reason").innerText()).length > 10);
-  await photograph(page, "15-batch");
+  await screenshot(page, "15-batch");
   await card.getByText("Retry failed runs").click();
   await page.waitForFunction((old) => !location.pathname.endsWith(`/${old}`), id);
   const again = page.locator(`.cards [data-id="${new URL(page.url()).pathname.split("/").at(-1)}"]`);
@@ -225,7 +225,7 @@ test("a schedule is created, disabled and deleted", async () => {
   await sheet.getByText("Create schedule").click();
   const card = page.locator(".cards .row", { hasText: "nightly" });
   await card.locator("p", { hasText: "Next" }).waitFor();
-  await photograph(page, "16-schedules");
+  await screenshot(page, "16-schedules");
   await card.getByRole("switch").click();
   await card.locator("[aria-checked=false]").waitFor();
   await card.getByText("Delete").click();

@@ -1,13 +1,13 @@
 // Icons and documents of pipelines' packages.
 
 import type { Api } from "../api/api.ts";
-import type { Pipeline } from "../api/work.ts";
+import type { Pipeline } from "../api/analysis_types.ts";
 
 /** Media types of icons, by file extension. */
 const ICONS: Record<string, string> = { svg: "image/svg+xml", png: "image/png", jpg: "image/jpeg", jpeg: "image/jpeg" };
-const WITHIN_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 
-export class Leaflets {
+export class PackageAssets {
   /** Object URLs of icons, by pipeline id. */
   private readonly icons = new Map<string, Promise<string>>();
 
@@ -30,7 +30,7 @@ export class Leaflets {
   /** A file that the package's manifest names as its icon or as one of its documents. */
   async read(id: string, path: string): Promise<Blob> {
     const encoded = path.split("/").map(encodeURIComponent).join("/");
-    const stream = await this.api.stream(`/v1/pipelines/${id}/documents/${encoded}`, AbortSignal.timeout(WITHIN_MS));
+    const stream = await this.api.stream(`/v1/pipelines/${id}/documents/${encoded}`, AbortSignal.timeout(TIMEOUT_MS));
     return new Response(stream).blob();
   }
 }

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Run, RunState } from "../../app/api/work.ts";
-import { tallyShares, tallyWords } from "../../app/boards/tally.ts";
-import { Pace } from "../../app/live/pace.ts";
+import type { Run, RunState } from "../../app/api/analysis_types.ts";
+import { progressSegments, progressSummary } from "../../app/boards/batch_progress.ts";
+import { TimeEstimator } from "../../app/live/time_estimator.ts";
 import { findings, headline, legendOf } from "../../app/panels/findings.ts";
-import { endWords, failureWords, ownName, pipelineTitle, runActs } from "../../app/panels/run_words.ts";
+import { outcomeText, failureText, customName, pipelineTitle, allowedActions } from "../../app/panels/run_format.ts";
 
 const GAP = "\u202f";
 
@@ -25,17 +25,17 @@ function run(change: Partial<Run>): Run {
 
 test("a batch's progress bar has a segment for each run state", () => {
   const runs = { total: 20, done: 10, failed: 2, canceled: 0, earlier: 3 };
-  const begun = (state: RunState, batch: string): Run => run({ state, batch });
+  const batchRun = (state: RunState, batch: string): Run => run({ state, batch });
   const known = [
-    begun("running", "b"),
-    begun("paused", "b"),
-    begun("waiting", "b"),
-    begun("done", "b"),
-    begun("running", "other"),
+    batchRun("running", "b"),
+    batchRun("paused", "b"),
+    batchRun("waiting", "b"),
+    batchRun("done", "b"),
+    batchRun("running", "other"),
   ];
-  const shares = tallyShares({ id: "b", runs }, known);
+  const segments = progressSegments({ id: "b", runs }, known);
   assert.deepEqual(
-    shares.map(({ kind, count, share }) => [kind, count, share]),
+    segments.map(({ kind, count, share }) => [kind, count, share]),
     [
       ["done", 10, 0.5],
       ["failed", 2, 0.1],
@@ -43,23 +43,23 @@ test("a batch's progress bar has a segment for each run state", () => {
       ["waiting", 6, 0.3],
     ],
   );
-  assert.equal(tallyWords(shares, 3), "10 done · 2 failed · 2 running · 6 waiting · 3 of them by an earlier batch");
+  assert.equal(progressSummary(segments, 3), "10 done · 2 failed · 2 running · 6 waiting · 3 of them by an earlier batch");
 });
 
 // Run events arrive separately, so the page can briefly see more active runs than the batch has unfinished.
 test("the running count never exceeds a batch's unfinished runs", () => {
   const runs = { total: 1, done: 1, failed: 0, canceled: 0, earlier: 0 };
   assert.deepEqual(
-    tallyShares({ id: "b", runs }, [run({ batch: "b" })]).map(({ kind }) => kind),
+    progressSegments({ id: "b", runs }, [run({ batch: "b" })]).map(({ kind }) => kind),
     ["done"],
   );
 });
 
 test("the time estimate excludes pauses", () => {
-  const pace = new Pace();
+  const estimator = new TimeEstimator();
   const at = (state: RunState, value: number, seconds: number): number | undefined => {
-    const told = run({ state, progress: { value, label: "" }, started_at: "2026-01-01T00:00:00Z" });
-    const left = pace.left(told, Date.parse("2026-01-01T00:00:00Z") + seconds * 1000);
+    const current = run({ state, progress: { value, label: "" }, started_at: "2026-01-01T00:00:00Z" });
+    const left = estimator.secondsLeft(current, Date.parse("2026-01-01T00:00:00Z") + seconds * 1000);
     return left === undefined ? undefined : Math.round(left);
   };
   assert.equal(at("running", 0, 1), undefined);
@@ -77,9 +77,9 @@ test("results are formatted with the most important first", () => {
   assert.equal(headline(nuclei), `27${GAP}641 nuclei · 2${GAP}797 per mm²`);
   const stain = { eosin: { share: 0.4, mean: 1 }, haematoxylin: { share: 0.6, mean: 2 } };
   assert.equal(headline(stain), "60.0 % haematoxylin · 40.0 % eosin");
-  const own = findings({ cells_found: 12, verdict: "clean", ok: true, score: 0.123456, list: [1], nothing: null });
+  const custom = findings({ cells_found: 12, verdict: "clean", ok: true, score: 0.123456, list: [1], nothing: null });
   assert.deepEqual(
-    own.map(({ label, value }) => `${label} ${value}`),
+    custom.map(({ label, value }) => `${label} ${value}`),
     ["cells found 12", "verdict clean", "ok yes", "score 0.1235"],
   );
   assert.equal(headline(undefined), "");
@@ -92,26 +92,26 @@ test("a legend accepts only valid colours", () => {
 });
 
 test("a run's actions depend on its state", () => {
-  assert.deepEqual(runActs("running"), ["pause", "cancel"]);
-  assert.deepEqual(runActs("paused"), ["resume", "cancel"]);
-  assert.deepEqual(runActs("finalizing"), ["cancel"]);
-  assert.deepEqual(runActs("error"), ["again"]);
+  assert.deepEqual(allowedActions("running"), ["pause", "cancel"]);
+  assert.deepEqual(allowedActions("paused"), ["resume", "cancel"]);
+  assert.deepEqual(allowedActions("finalizing"), ["cancel"]);
+  assert.deepEqual(allowedActions("error"), ["again"]);
 });
 
 test("a run is titled by its pipeline and any custom name", () => {
   assert.equal(pipelineTitle("tissue"), "Tissue");
   assert.equal(pipelineTitle("count-cells@1.4.0"), "count-cells 1.4.0");
-  assert.equal(ownName({ name: "Nightly", pipeline: "tissue" }, "a.svs"), "Nightly");
-  assert.equal(ownName({ name: "a.svs", pipeline: "tissue" }, "a.svs"), undefined);
-  assert.equal(ownName({ name: "tissue", pipeline: "tissue" }, "a.svs"), undefined);
+  assert.equal(customName({ name: "Nightly", pipeline: "tissue" }, "a.svs"), "Nightly");
+  assert.equal(customName({ name: "a.svs", pipeline: "tissue" }, "a.svs"), undefined);
+  assert.equal(customName({ name: "tissue", pipeline: "tissue" }, "a.svs"), undefined);
 });
 
 test("a run's outcome is formatted as a sentence", () => {
-  assert.equal(failureWords("it ended with code 3"), "It ended with code 3.");
-  assert.equal(failureWords(undefined), "Failed for an unknown reason.");
+  assert.equal(failureText("it ended with code 3"), "It ended with code 3.");
+  assert.equal(failureText(undefined), "Failed for an unknown reason.");
   const times = { started_at: "2026-01-01T00:00:00Z", ended_at: "2026-01-01T00:00:04Z" };
   assert.equal(
-    endWords(run({ state: "done", attempts: 2, bytes_moved: 2_000, ...times }), "node-1"),
+    outcomeText(run({ state: "done", attempts: 2, bytes_moved: 2_000, ...times }), "node-1"),
     "4 s on node-1, 2 kB moved, 2 attempts",
   );
 });

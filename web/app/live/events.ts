@@ -4,15 +4,15 @@
 import type { Api } from "../api/api.ts";
 import { EventParser, type ServerEvent } from "../api/event_parser.ts";
 import type { Material } from "../api/types.ts";
-import type { Batch, Run } from "../api/work.ts";
+import type { Batch, Run } from "../api/analysis_types.ts";
 
 /** The server sends a keep-alive every 15 seconds. */
-const SILENT_AFTER_MS = 40_000;
-const AGAIN_AFTER_MS = 500;
-const AGAIN_AFTER_MAX_MS = 15_000;
+const IDLE_TIMEOUT_MS = 40_000;
+const RETRY_DELAY_MS = 500;
+const RETRY_DELAY_MAX_MS = 15_000;
 
 /** An event from `GET /v1/events`. Node events are ignored, because nodes are polled. */
-export type News =
+export type ClusterEvent =
   | { kind: "run"; data: Run }
   | { kind: "batch"; data: Batch }
   | { kind: "material"; data: Material }
@@ -20,73 +20,73 @@ export type News =
   /** Some events were dropped. */
   | { kind: "missed" };
 
-export interface Hearing {
-  hear: (news: News) => void;
+export interface EventHandlers {
+  onEvent: (change: ClusterEvent) => void;
   /** Called when the stream connects or disconnects. */
-  turn: (live: boolean) => void;
+  onLiveChange: (live: boolean) => void;
 }
 
-const KINDS = new Set<string>(["run", "batch", "material", "material_deleted", "missed"] satisfies News["kind"][]);
+const KINDS = new Set<string>(["run", "batch", "material", "material_deleted", "missed"] satisfies ClusterEvent["kind"][]);
 
-export function listenForNews(api: Api, hearing: Hearing): void {
-  void keepListening(api, hearing);
+export function subscribeToEvents(api: Api, handlers: EventHandlers): void {
+  void keepListening(api, handlers);
 }
 
-async function keepListening(api: Api, hearing: Hearing): Promise<void> {
-  let wait = AGAIN_AFTER_MS;
+async function keepListening(api: Api, handlers: EventHandlers): Promise<void> {
+  let wait = RETRY_DELAY_MS;
   for (;;) {
     // Browsers limit connections per server, so hidden tabs do not hold one.
-    await whenShown();
-    const heard = await listen(api, hearing);
-    hearing.turn(false);
-    wait = heard ? AGAIN_AFTER_MS : Math.min(wait * 2, AGAIN_AFTER_MAX_MS);
+    await whenVisible();
+    const connected = await listen(api, handlers);
+    handlers.onLiveChange(false);
+    wait = connected ? RETRY_DELAY_MS : Math.min(wait * 2, RETRY_DELAY_MAX_MS);
     await new Promise((resolve) => setTimeout(resolve, wait));
   }
 }
 
 /** Reads events until the connection ends. Returns whether it was established. */
-async function listen(api: Api, { hear, turn }: Hearing): Promise<boolean> {
+async function listen(api: Api, { onEvent, onLiveChange }: EventHandlers): Promise<boolean> {
   const abort = new AbortController();
   const end = (): void => abort.abort();
   const hidden = (): void => void (document.hidden && end());
   document.addEventListener("visibilitychange", hidden);
-  let silent: ReturnType<typeof setTimeout> | undefined;
-  let heard = false;
+  let idleTimer: ReturnType<typeof setTimeout> | undefined;
+  let connected = false;
   try {
     const stream = await api.stream("/v1/events", abort.signal);
-    heard = true;
-    turn(true);
+    connected = true;
+    onLiveChange(true);
     const [parser, reader, decoder] = [new EventParser(), stream.getReader(), new TextDecoder()];
     for (;;) {
-      clearTimeout(silent);
-      silent = setTimeout(end, SILENT_AFTER_MS);
+      clearTimeout(idleTimer);
+      idleTimer = setTimeout(end, IDLE_TIMEOUT_MS);
       const { done, value } = await reader.read();
-      if (done) return heard;
+      if (done) return connected;
       for (const event of parser.feed(decoder.decode(value, { stream: true }))) {
-        const news = asNews(event);
-        if (news) hear(news);
+        const change = parseEvent(event);
+        if (change) onEvent(change);
       }
     }
   } catch {
-    return heard; // The cluster poll reports outages.
+    return connected; // The cluster poll reports outages.
   } finally {
-    clearTimeout(silent);
+    clearTimeout(idleTimer);
     document.removeEventListener("visibilitychange", hidden);
   }
 }
 
-function asNews({ kind, data }: ServerEvent): News | undefined {
-  return KINDS.has(kind) ? ({ kind, data: JSON.parse(data) as unknown } as News) : undefined;
+function parseEvent({ kind, data }: ServerEvent): ClusterEvent | undefined {
+  return KINDS.has(kind) ? ({ kind, data: JSON.parse(data) as unknown } as ClusterEvent) : undefined;
 }
 
-function whenShown(): Promise<void> {
+function whenVisible(): Promise<void> {
   if (!document.hidden) return Promise.resolve();
   return new Promise((resolve) => {
-    const look = (): void => {
+    const check = (): void => {
       if (document.hidden) return;
-      document.removeEventListener("visibilitychange", look);
+      document.removeEventListener("visibilitychange", check);
       resolve();
     };
-    document.addEventListener("visibilitychange", look);
+    document.addEventListener("visibilitychange", check);
   });
 }

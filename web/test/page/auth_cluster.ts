@@ -8,13 +8,13 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { binary } from "./demo.ts";
-import { PATIENCE_MS } from "./looking.ts";
+import { TIMEOUT_MS } from "./visual.ts";
 
 const ENVIRONMENT = { ...process.env, MICROTOME_AUTH_SECRET: "a secret for the page's tests" };
 /** Password of the first user, `admin`. */
 export const PASSWORD = "correct horse battery";
 
-export class Guarded {
+export class AuthCluster {
   private readonly folder = mkdtempSync(join(tmpdir(), "microtome-guarded-"));
   private readonly servers: ChildProcess[] = [];
   /** An administrator token. */
@@ -37,15 +37,15 @@ export class Guarded {
     this.node = await this.serve("node", "--coordinator", this.server);
     const file = join(this.folder, "slide.svs");
     writeFileSync(file, slide);
-    const end = Date.now() + PATIENCE_MS;
+    const end = Date.now() + TIMEOUT_MS;
     for (;;) {
       try {
-        const asked = ["--server", this.server, "--token", this.token, "--json"];
-        const put = JSON.parse(this.run("put", file, "--population", "1", ...asked)) as { id: string };
+        const flags = ["--server", this.server, "--token", this.token, "--json"];
+        const put = JSON.parse(this.run("put", file, "--population", "1", ...flags)) as { id: string };
         this.material = put.id;
         return;
-      } catch (refused) {
-        if (Date.now() > end) throw refused; // The node has not joined yet.
+      } catch (error) {
+        if (Date.now() > end) throw error; // The node has not joined yet.
         await sleep(250);
       }
     }
@@ -60,28 +60,28 @@ export class Guarded {
     rmSync(this.folder, { recursive: true, force: true });
   }
 
-  private run(...words: string[]): string {
+  private run(...args: string[]): string {
     const env = { ...ENVIRONMENT, XDG_STATE_HOME: this.folder, XDG_CONFIG_HOME: this.folder };
-    return execFileSync(binary(), words, { encoding: "utf8", env, stdio: ["ignore", "pipe", "pipe"] }).trim();
+    return execFileSync(binary(), args, { encoding: "utf8", env, stdio: ["ignore", "pipe", "pipe"] }).trim();
   }
 
   /** Starts a server and returns its URL once it is listening. */
-  private async serve(...words: string[]): Promise<string> {
+  private async serve(...args: string[]): Promise<string> {
     const url = `127.0.0.1:${await freePort()}`;
-    const place = ["--json", "--listen", url, "--data-dir", join(this.folder, words[0] ?? "")];
+    const flags = ["--json", "--listen", url, "--data-dir", join(this.folder, args[0] ?? "")];
     const env = { ...ENVIRONMENT, ...this.settings, MICROTOME_AUTH_FIRST_PASSWORD_FILE: join(this.folder, "password") };
-    const server = spawn(binary(), [...words, ...place], { env, stdio: ["ignore", "pipe", "ignore"] });
+    const server = spawn(binary(), [...args, ...flags], { env, stdio: ["ignore", "pipe", "ignore"] });
     this.servers.push(server);
     for await (const line of createInterface({ input: server.stdout })) return (JSON.parse(line) as { url: string }).url;
-    throw new Error(`${words.join(" ")} ended before it listened`);
+    throw new Error(`${args.join(" ")} ended before it listened`);
   }
 }
 
 function freePort(): Promise<number> {
   return new Promise((resolve) => {
-    const held = createServer().listen(0, "127.0.0.1", () => {
-      const { port } = held.address() as AddressInfo;
-      held.close(() => resolve(port));
+    const listener = createServer().listen(0, "127.0.0.1", () => {
+      const { port } = listener.address() as AddressInfo;
+      listener.close(() => resolve(port));
     });
   });
 }

@@ -5,12 +5,12 @@ import { Problem } from "../api/problem.ts";
 import type { Material } from "../api/types.ts";
 import type { State, Store } from "./store.ts";
 
-const AT_ONCE_MAX = 4;
+const CONCURRENT_MAX = 4;
 
-export class Names {
+export class MaterialNames {
   private listed: ReadonlyMap<string, string> = new Map();
   private readonly waiting = new Set<string>();
-  private asking = 0;
+  private inFlight = 0;
 
   constructor(
     private readonly api: Api,
@@ -22,39 +22,39 @@ export class Names {
   }
 
   /** Returns the name if it is available without a request. */
-  known(id: string): string | undefined {
+  cached(id: string): string | undefined {
     return this.listed.get(id) ?? this.store.state.names.get(id);
   }
 
   /** Returns the name, or the id while the name loads. The store's `names` changes when it arrives. */
   of(id: string): string {
-    const known = this.known(id);
-    if (known !== undefined) return known;
+    const cached = this.cached(id);
+    if (cached !== undefined) return cached;
     // Wait for the material list, which probably has the name.
     if (this.store.state.materials !== undefined && !this.waiting.has(id)) {
       this.waiting.add(id);
-      void this.ask();
+      void this.fetchPending();
     }
     return id;
   }
 
-  private async ask(): Promise<void> {
-    if (this.asking >= AT_ONCE_MAX) return;
-    this.asking += 1;
+  private async fetchPending(): Promise<void> {
+    if (this.inFlight >= CONCURRENT_MAX) return;
+    this.inFlight += 1;
     for (const id of this.waiting) {
       if (this.store.state.names.has(id)) continue;
-      this.tell(id, id); // The placeholder prevents a second request.
+      this.setName(id, id); // The placeholder prevents a second request.
       const name = await this.api.get<Material>(`/v1/materials/${id}`).then(
         (material) => material.name,
         (thrown: unknown) => (thrown instanceof Problem && thrown.status === 404 ? `${id}, deleted` : id),
       );
-      this.tell(id, name);
+      this.setName(id, name);
       this.waiting.delete(id);
     }
-    this.asking -= 1;
+    this.inFlight -= 1;
   }
 
-  private tell(id: string, name: string): void {
+  private setName(id: string, name: string): void {
     this.store.patch({ names: new Map(this.store.state.names).set(id, name) });
   }
 }

@@ -8,9 +8,9 @@ import { Rate } from "./rate.ts";
 
 /** Retry delays, long enough for a node to restart. The sequence resets whenever a request makes progress. */
 const RETRY_AFTER_MS = [0, 500, 1_000, 2_000, 4_000, 8_000, 15_000, 15_000];
-const TOLD_EVERY_MS = 200;
+const REPORT_EVERY_MS = 200;
 
-export type SendingState = "waiting" | "sending" | "paused" | "failed" | "interrupted";
+export type UploadState = "waiting" | "sending" | "paused" | "failed" | "interrupted";
 
 /** An upload's state for display. */
 export interface Progress {
@@ -23,7 +23,7 @@ export interface Progress {
   sent?: number | undefined;
   /** Bytes per second. */
   rate?: number | undefined;
-  state: SendingState;
+  state: UploadState;
   /** Why it failed. */
   problem?: Problem;
 }
@@ -31,7 +31,7 @@ export interface Progress {
 export interface Listeners {
   changed: (progress: Progress) => void;
   /** Called when the upload's material exists. */
-  begun: (material: string) => void;
+  created: (material: string) => void;
   done: (material: string) => void;
 }
 
@@ -40,15 +40,15 @@ export function keyOf(file: File): string {
   return ["microtome", file.name, file.size, file.lastModified].join("-");
 }
 
-export class Sending {
-  private state: SendingState = "waiting";
+export class FileUpload {
+  private state: UploadState = "waiting";
   private sent: number | undefined;
   private problem: Problem | undefined;
   private upload: Upload | undefined;
   private readonly rate = new Rate();
-  private told = 0;
+  private reportedAtMs = 0;
   /** Incremented on each start and stop, so that stale callbacks are ignored. */
-  private turn = 0;
+  private generation = 0;
 
   constructor(private readonly file: File, private readonly api: Api, private readonly listeners: Listeners) {}
 
@@ -62,42 +62,42 @@ export class Sending {
 
   /** Starts or resumes the upload. */
   start(): void {
-    const turn = (this.turn += 1);
+    const generation = (this.generation += 1);
     this.problem = undefined;
-    this.rate.forget();
-    this.turnTo("sending");
-    this.begin(turn).catch((thrown: unknown) => this.fail(turn, asProblem(thrown, this.api.server)));
+    this.rate.reset();
+    this.setState("sending");
+    this.run(generation).catch((thrown: unknown) => this.fail(generation, asProblem(thrown, this.api.server)));
   }
 
   pause(): void {
-    this.turn += 1;
+    this.generation += 1;
     void this.upload?.abort();
-    this.turnTo("paused");
+    this.setState("paused");
   }
 
   /** Puts the upload back in the queue. */
   wait(): void {
-    this.turnTo("waiting");
+    this.setState("waiting");
   }
 
   /** Cancels the upload and deletes it from the cluster. */
   async discard(): Promise<void> {
-    this.turn += 1;
+    this.generation += 1;
     await this.upload?.abort(this.upload.url !== null);
   }
 
-  private async begin(turn: number): Promise<void> {
+  private async run(generation: number): Promise<void> {
     if (!this.upload) {
       // Fail over to a live coordinator before creating the upload.
       await this.api.get("/v1/cluster");
       const upload = new Upload(this.file, this.options());
-      const [former] = await upload.findPreviousUploads();
-      if (turn !== this.turn) return;
-      if (former) upload.resumeFromPreviousUpload(former);
+      const [previous] = await upload.findPreviousUploads();
+      if (generation !== this.generation) return;
+      if (previous) upload.resumeFromPreviousUpload(previous);
       this.upload = upload;
     }
     this.upload.options.onError = (error) => {
-      void problemOf(error, this.api.server).then((problem) => this.fail(turn, problem));
+      void problemOf(error, this.api.server).then((problem) => this.fail(generation, problem));
     };
     this.upload.start();
   }
@@ -112,8 +112,8 @@ export class Sending {
       onBeforeRequest: (request) => {
         for (const [name, value] of Object.entries(authorization())) request.setHeader(name, value);
       },
-      onUploadUrlAvailable: () => this.listeners.begun(this.material()),
-      onProgress: (sent) => this.went(sent),
+      onUploadUrlAvailable: () => this.listeners.created(this.material()),
+      onProgress: (sent) => this.onProgress(sent),
       onSuccess: () => this.listeners.done(this.material()),
     };
   }
@@ -122,22 +122,22 @@ export class Sending {
     return materialOf(this.upload?.url ?? "");
   }
 
-  private went(sent: number): void {
+  private onProgress(sent: number): void {
     this.sent = sent;
     const now = performance.now();
     this.rate.add(now, sent);
-    if (now - this.told < TOLD_EVERY_MS) return;
-    this.told = now;
+    if (now - this.reportedAtMs < REPORT_EVERY_MS) return;
+    this.reportedAtMs = now;
     this.listeners.changed(this.progress);
   }
 
-  private fail(turn: number, problem: Problem): void {
-    if (turn !== this.turn) return;
+  private fail(generation: number, problem: Problem): void {
+    if (generation !== this.generation) return;
     this.problem = problem;
-    this.turnTo("failed");
+    this.setState("failed");
   }
 
-  private turnTo(state: SendingState): void {
+  private setState(state: UploadState): void {
     this.state = state;
     this.listeners.changed(this.progress);
   }
@@ -149,11 +149,11 @@ export function materialOf(url: string): string {
 }
 
 async function problemOf(error: Error | DetailedError, server: string): Promise<Problem> {
-  const answer = error instanceof DetailedError ? error.originalResponse : null;
-  const status = answer?.getStatus() ?? 0;
-  if (!answer || status < 200) {
-    const way = "Your progress is saved. Resume the upload when the server is back.";
-    return new Problem(0, "unreachable", "The upload has stalled", `no server is accepting the file (${server})`, way);
+  const response = error instanceof DetailedError ? error.originalResponse : null;
+  const status = response?.getStatus() ?? 0;
+  if (!response || status < 200) {
+    const remedy = "Your progress is saved. Resume the upload when the server is back.";
+    return new Problem(0, "unreachable", "The upload has stalled", `no server is accepting the file (${server})`, remedy);
   }
-  return problemFrom(new Response(answer.getBody(), { status }));
+  return problemFrom(new Response(response.getBody(), { status }));
 }

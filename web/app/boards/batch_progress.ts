@@ -1,18 +1,18 @@
 // Segments of a batch's progress bar.
 
-import { type Batch, type Run, isFinal } from "../api/work.ts";
+import { type Batch, type Run, isFinal } from "../api/analysis_types.ts";
 import { count } from "../format.ts";
 
-export type TallyKind = "done" | "failed" | "canceled" | "running" | "waiting";
+export type SegmentKind = "done" | "failed" | "canceled" | "running" | "waiting";
 
-export interface TallyShare {
-  kind: TallyKind;
+export interface ProgressSegment {
+  kind: SegmentKind;
   count: number;
   /** Fraction of all runs, 0 to 1. */
   share: number;
 }
 
-const LABELS: Record<TallyKind, string> = {
+const LABELS: Record<SegmentKind, string> = {
   done: "done",
   failed: "failed",
   canceled: "cancelled",
@@ -24,11 +24,11 @@ const LABELS: Record<TallyKind, string> = {
  * Returns the non-empty segments in display order. A batch counts only finished runs, so active ones are counted from
  * `runs`.
  */
-export function tallyShares({ id, runs: tally }: Pick<Batch, "id" | "runs">, runs: readonly Run[]): TallyShare[] {
+export function progressSegments({ id, runs: tally }: Pick<Batch, "id" | "runs">, runs: readonly Run[]): ProgressSegment[] {
   const open = Math.max(0, tally.total - tally.done - tally.failed - tally.canceled);
-  const begun = runs.filter((run) => run.batch === id && !isFinal(run.state) && run.state !== "waiting").length;
-  const running = Math.min(open, begun);
-  const counts: [TallyKind, number][] = [
+  const started = runs.filter((run) => run.batch === id && !isFinal(run.state) && run.state !== "waiting").length;
+  const running = Math.min(open, started);
+  const counts: [SegmentKind, number][] = [
     ["done", tally.done],
     ["failed", tally.failed],
     ["canceled", tally.canceled],
@@ -41,8 +41,8 @@ export function tallyShares({ id, runs: tally }: Pick<Batch, "id" | "runs">, run
 }
 
 /** 95 done · 5 failed · 12 of them by an earlier batch */
-export function tallyWords(shares: readonly TallyShare[], earlier: number): string {
-  const parts = shares.map((share) => `${count(share.count)} ${LABELS[share.kind]}`);
+export function progressSummary(segments: readonly ProgressSegment[], earlier: number): string {
+  const parts = segments.map((share) => `${count(share.count)} ${LABELS[share.kind]}`);
   if (earlier > 0) parts.push(`${count(earlier)} of them by an earlier batch`);
   return parts.join(" · ");
 }

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { blocksOf } from "../../app/boards/markdown.ts";
+import { parseBlocks } from "../../app/boards/markdown.ts";
 
 test("Markdown is split into blocks", () => {
   const text =
     "# Title\n\nOne line\nand its end.\n- first\n  goes on\n- second\n\n| a | b |\n|---|---|\n| 1 | 2 |\n```\n# code\n```\nlast";
   assert.deepEqual(
-    blocksOf(text).map(({ kind, lines }) => [kind, lines]),
+    parseBlocks(text).map(({ kind, lines }) => [kind, lines]),
     [
       ["heading", ["Title"]],
       ["paragraph", ["One line and its end."]],

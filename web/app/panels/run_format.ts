@@ -1,16 +1,16 @@
 // Display helpers for a run's state, duration, outcome and actions.
 
-import { type Run, type RunState, isFinal } from "../api/work.ts";
+import { type Run, type RunState, isFinal } from "../api/analysis_types.ts";
 import { bytes, duration, percent, plural } from "../format.ts";
-import type { RunAct } from "../live/runs.ts";
+import type { RunAction } from "../live/runs.ts";
 import type { Tone } from "./material_state.ts";
 
-export interface StateWords {
+export interface StateLabel {
   tone: Tone;
   text: string;
 }
 
-export const STATE_WORDS: Record<RunState, StateWords> = {
+export const STATE_LABELS: Record<RunState, StateLabel> = {
   waiting: { tone: "quiet", text: "Waiting" },
   initializing: { tone: "busy", text: "Starting" },
   running: { tone: "busy", text: "Running" },
@@ -21,9 +21,9 @@ export const STATE_WORDS: Record<RunState, StateWords> = {
   canceled: { tone: "quiet", text: "Cancelled" },
 };
 
-export function stateWords({ state, progress }: Run): StateWords {
-  const words = STATE_WORDS[state];
-  return state === "running" ? { ...words, text: percent(progress.value) } : words;
+export function stateLabel({ state, progress }: Run): StateLabel {
+  const label = STATE_LABELS[state];
+  return state === "running" ? { ...label, text: percent(progress.value) } : label;
 }
 
 /** `tissue` is Tissue, `count-cells@1.4.0` is count-cells 1.4.0. */
@@ -33,7 +33,7 @@ export function pipelineTitle(pipeline: string): string {
 }
 
 /** Returns the name given by the user, if any. The default name is that of the pipeline or, in a batch, the input. */
-export function ownName({ name, pipeline }: Pick<Run, "name" | "pipeline">, input: string): string | undefined {
+export function customName({ name, pipeline }: Pick<Run, "name" | "pipeline">, input: string): string | undefined {
   return name === pipeline || name === input ? undefined : name;
 }
 
@@ -44,31 +44,31 @@ export function runProgress({ state, progress }: Run): number | "unknown" | unde
 }
 
 /** The actions that the server allows in this state. */
-export function runActs(state: RunState): (RunAct | "again")[] {
+export function allowedActions(state: RunState): (RunAction | "again")[] {
   if (isFinal(state)) return ["again"];
   if (state === "paused") return ["resume", "cancel"];
   return state === "finalizing" ? ["cancel"] : ["pause", "cancel"];
 }
 
 /** The failure reason, or a summary of the finished run. */
-export function endWords(run: Run, node: string | undefined): string {
-  if (run.state === "error") return failureWords(run.reason);
+export function outcomeText(run: Run, node: string | undefined): string {
+  if (run.state === "error") return failureText(run.reason);
   if (run.state !== "done" || !run.started_at || !run.ended_at) return run.reason ?? "";
   const where = node === undefined ? "" : ` on ${node}`;
-  const again = run.attempts > 1 ? `, ${plural(run.attempts, "attempt")}` : "";
+  const attempts = run.attempts > 1 ? `, ${plural(run.attempts, "attempt")}` : "";
   const moved = run.bytes_moved === 0 ? "no bytes moved" : `${bytes(run.bytes_moved)} moved`;
-  return `${took(run) ?? ""}${where}, ${moved}${again}`;
+  return `${elapsedText(run) ?? ""}${where}, ${moved}${attempts}`;
 }
 
 /** Total duration, or the duration so far. */
-export function took({ started_at: started, ended_at: ended }: Run, nowMs = Date.now()): string | undefined {
+export function elapsedText({ started_at: started, ended_at: ended }: Run, nowMs = Date.now()): string | undefined {
   if (started === undefined) return undefined;
   const seconds = ((ended === undefined ? nowMs : Date.parse(ended)) - Date.parse(started)) / 1000;
   return seconds < 1 ? "Under 1 s" : duration(seconds);
 }
 
 /** Formats a reason from the server as a sentence. */
-export function failureWords(reason: string | undefined): string {
+export function failureText(reason: string | undefined): string {
   if (!reason) return "Failed for an unknown reason.";
   const sentence = reason.charAt(0).toUpperCase() + reason.slice(1);
   return /[.!?]$/.test(sentence) ? sentence : `${sentence}.`;

@@ -1,13 +1,13 @@
 // The viewer with its toolbar, navigator, scale bar and other controls.
 
-import { h, setShown, setText } from "../dom.ts";
+import { h, setVisible, setText } from "../dom.ts";
 import { createCursorReadout } from "./cursor.ts";
 import { createMagnifier } from "./magnifier.ts";
 import { createScaleBar } from "./scale_bar.ts";
 import { SlideViewer } from "./slide_viewer.ts";
 import { createToolbar, toggleFullscreen } from "./toolbar.ts";
 
-export class Stage {
+export class ViewerLayout {
   readonly viewer: SlideViewer;
   private readonly title = h("h1", { class: "slide-title glass" });
 
@@ -28,8 +28,8 @@ export class Stage {
     );
     this.viewer.onChange(() => {
       const open = this.viewer.slide !== undefined;
-      setShown(this.title, open);
-      setShown(toolbar, open);
+      setVisible(this.title, open);
+      setVisible(toolbar, open);
       // Use visibility, so that it can still be measured.
       navigator.style.visibility = open ? "" : "hidden";
     });

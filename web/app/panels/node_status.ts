@@ -4,14 +4,14 @@ import type { StorageNode } from "../api/types.ts";
 import { age, bytes, duration, percent, plural } from "../format.ts";
 import type { Tone } from "./material_state.ts";
 
-export interface Care {
+export interface StatusLine {
   tone: Tone;
   text: string;
 }
 
 /** The most severe line comes first, and the scrub last. */
-export function nodeCare(node: StorageNode, now: number): Care[] {
-  const lines: Care[] = [];
+export function nodeStatus(node: StorageNode, now: number): StatusLine[] {
+  const lines: StatusLine[] = [];
   const { report, drain } = node;
   if (report?.disk_full) {
     lines.push({ tone: "bad", text: "Disk full: cannot accept uploads or replicas" });
@@ -20,17 +20,17 @@ export function nodeCare(node: StorageNode, now: number): Care[] {
     lines.push({ tone: "warn", text: `${plural(report.damaged, "replica")} damaged, repair in progress` });
   }
   if (node.scheduling === "draining" && drain) {
-    const things = [
+    const remaining = [
       drain.copies > 0 ? `${plural(drain.copies, "replica")}, ${bytes(drain.bytes_left)}` : "",
       drain.uploads > 0 ? plural(drain.uploads, "upload") : "",
       drain.runs > 0 ? plural(drain.runs, "run") : "",
     ].filter(Boolean);
     const left = drain.seconds_left === undefined ? "" : ` · ${duration(drain.seconds_left)}`;
-    const done = things.length === 0;
+    const done = remaining.length === 0;
     lines.push(
       done
         ? { tone: "good", text: "Drained: nothing is left here" }
-        : { tone: "busy", text: `Draining: ${things.join(", ")} left${left}` },
+        : { tone: "busy", text: `Draining: ${remaining.join(", ")} left${left}` },
     );
   }
   const scrub = report?.scrub;

@@ -5,7 +5,7 @@ export const BOARDS = ["spaces", "runs", "pipelines", "batches", "schedules"] as
 export type Board = (typeof BOARDS)[number];
 
 /** An empty route shows all slides. */
-export interface Place {
+export interface Route {
   material?: string;
   board?: Board;
   /** The selected item on the board. */
@@ -18,7 +18,7 @@ const SPACES = /^\/spaces(?:\/(.*))?$/;
 const BOARD = /^\/([a-z]+)(?:\/([a-z0-9-]+))?\/?$/;
 
 /** Returns undefined if the path is not a console route. */
-export function placeInAddress(path: string): Place | undefined {
+export function parseRoute(path: string): Route | undefined {
   if (path === "/") return {};
   const material = VIEW.exec(path)?.[1];
   if (material !== undefined) return { material };
@@ -31,21 +31,21 @@ export function placeInAddress(path: string): Place | undefined {
 }
 
 /** Handles internal links and history navigation without reloading the page. */
-export function followAddress(show: (place: Place) => void): { go: (path: string) => void } {
-  const showThis = (): void => show(placeInAddress(location.pathname) ?? {});
-  const go = (path: string): void => {
+export function startRouter(show: (route: Route) => void): { navigate: (path: string) => void } {
+  const showCurrent = (): void => show(parseRoute(location.pathname) ?? {});
+  const navigate = (path: string): void => {
     if (path === location.pathname) return;
     history.pushState(null, "", path);
-    showThis();
+    showCurrent();
   };
   document.addEventListener("click", (event) => {
     const plain = event.button === 0 && !event.metaKey && !event.ctrlKey && !event.shiftKey && !event.altKey;
     const link = (event.target as Element).closest<HTMLAnchorElement>("a[href^='/']");
     if (!plain || !link || link.target || event.defaultPrevented) return;
-    if (placeInAddress(link.pathname) === undefined) return;
+    if (parseRoute(link.pathname) === undefined) return;
     event.preventDefault();
-    go(link.pathname);
+    navigate(link.pathname);
   });
-  window.addEventListener("popstate", showThis);
-  return { go };
+  window.addEventListener("popstate", showCurrent);
+  return { navigate };
 }

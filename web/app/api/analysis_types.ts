@@ -123,7 +123,7 @@ export interface NewBatch {
   notify?: string[];
 }
 
-export interface Tally {
+export interface RunCounts {
   total: number;
   done: number;
   failed: number;
@@ -145,7 +145,7 @@ export interface Batch {
   pipeline: string;
   parameters: Values;
   state: "running" | "done" | "canceled";
-  runs: Tally;
+  runs: RunCounts;
   /** The first few failures. */
   failures?: BatchFailure[];
   schedule?: string;

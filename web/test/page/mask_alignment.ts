@@ -2,7 +2,7 @@
 
 import type { Page } from "playwright-core";
 import type { Material, SlideInfo } from "../../app/api/types.ts";
-import { PATIENCE_MS } from "./looking.ts";
+import { TIMEOUT_MS } from "./visual.ts";
 
 declare global {
   interface Window {
@@ -14,7 +14,7 @@ declare global {
 const STEP = 5;
 
 /** Loads the original mask into the page, for the two functions below. */
-export async function keepMask(page: Page, mask: Material): Promise<void> {
+export async function loadMask(page: Page, mask: Material): Promise<void> {
   const url = `${mask.replicas.find((replica) => replica.live)?.url}/v1/materials/${mask.id}/file`;
   await page.evaluate(async (address) => {
     const bitmap = await createImageBitmap(await (await fetch(address)).blob());
@@ -25,7 +25,7 @@ export async function keepMask(page: Page, mask: Material): Promise<void> {
 }
 
 /** Returns the mask's rightmost white point in slide pixels, where a scaling error is most visible. */
-export async function farEdge(page: Page, { width, height }: SlideInfo): Promise<{ x: number; y: number }> {
+export async function rightmostPoint(page: Page, { width, height }: SlideInfo): Promise<{ x: number; y: number }> {
   const at = await page.evaluate(() => {
     const { data, width: columns, height: rows } = window.mask;
     for (let column = columns - 1; column >= 0; column -= 1) {
@@ -48,15 +48,15 @@ export async function waitForMaskInPlace(page: Page, canvas: string, slide: Slid
   await page.waitForFunction(
     ({ canvas: selector, width, height, wanted: rgb, step }) => {
       const element = document.querySelector<HTMLCanvasElement>(selector);
-      const place = new URLSearchParams(location.hash.slice(1));
-      if (!element || !place.has("zoom")) return false;
+      const params = new URLSearchParams(location.hash.slice(1));
+      if (!element || !params.has("zoom")) return false;
       const { data: mask, width: columns, height: rows } = window.mask;
-      const shown = element.getContext("2d")!.getImageData(0, 0, element.width, element.height).data;
-      const [x, y, zoom] = ["x", "y", "zoom"].map((key) => Number(place.get(key))) as [number, number, number];
+      const pixels = element.getContext("2d")!.getImageData(0, 0, element.width, element.height).data;
+      const [x, y, zoom] = ["x", "y", "zoom"].map((key) => Number(params.get(key))) as [number, number, number];
       const isWhite = (column: number, row: number): boolean => (mask[4 * (row * columns + column)] ?? 0) > 127;
       // Radius that must be uniform: one mask pixel plus two screen pixels.
       const near = 1 + Math.ceil((2 / zoom / width) * columns);
-      const isAlike = (column: number, row: number, as: boolean): boolean => {
+      const isUniform = (column: number, row: number, as: boolean): boolean => {
         for (let dy = -near; dy <= near; dy += 1) {
           for (let dx = -near; dx <= near; dx += 1) if (isWhite(column + dx, row + dy) !== as) return false;
         }
@@ -69,9 +69,9 @@ export async function waitForMaskInPlace(page: Page, canvas: string, slide: Slid
           const row = Math.floor(((y + (down + 0.5 - element.height / 2) / zoom) / height) * rows);
           if (column < near || row < near || column >= columns - near || row >= rows - near) continue;
           const is = isWhite(column, row);
-          if (!isAlike(column, row, is)) continue;
+          if (!isUniform(column, row, is)) continue;
           const at = 4 * (down * element.width + across);
-          const has = rgb.every((value, channel) => Math.abs((shown[at + channel] ?? 0) - value) < 12);
+          const has = rgb.every((value, channel) => Math.abs((pixels[at + channel] ?? 0) - value) < 12);
           seen[is ? "white" : "black"] += 1;
           if (has !== is) seen.wrong += 1;
         }
@@ -79,6 +79,6 @@ export async function waitForMaskInPlace(page: Page, canvas: string, slide: Slid
       return seen.white > 100 && seen.black > 100 && seen.wrong === 0;
     },
     { canvas, width: slide.width, height: slide.height, wanted, step: STEP },
-    { timeout: PATIENCE_MS, polling: 500 },
+    { timeout: TIMEOUT_MS, polling: 500 },
   );
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { NodeReport, StorageNode } from "../../app/api/types.ts";
-import { nodeCare } from "../../app/panels/node_care.ts";
+import { nodeStatus } from "../../app/panels/node_status.ts";
 
 const NOW = Date.parse("2026-11-26T12:00:00Z");
 
@@ -10,7 +10,7 @@ function node(report: Partial<NodeReport>, change: Partial<StorageNode> = {}): S
   return { id: "n-1", name: "a", scheduling: "active", report: full, ...change } as StorageNode;
 }
 
-const texts = (of: StorageNode) => nodeCare(of, NOW).map(({ tone, text }) => `${tone}: ${text}`);
+const texts = (of: StorageNode) => nodeStatus(of, NOW).map(({ tone, text }) => `${tone}: ${text}`);
 
 test("a healthy node shows only its scrub status", () => {
   assert.deepEqual(texts(node({})), []);

@@ -6,14 +6,14 @@ import type { Page } from "playwright-core";
 import type { SlideInfo } from "../../app/api/types.ts";
 import { parsePosition } from "../../app/viewer/position.ts";
 
-const PICTURES = process.env["MICROTOME_SCREENSHOTS"] ?? join(import.meta.dirname, "..", "..", "..", "..", "..", "..", "target", "page");
+const SCREENSHOTS = process.env["MICROTOME_SCREENSHOTS"] ?? join(import.meta.dirname, "..", "..", "..", "..", "..", "..", "target", "page");
 
 /** Long enough for a busy machine. */
-export const PATIENCE_MS = 240_000;
+export const TIMEOUT_MS = 240_000;
 
-export async function photograph(page: Page, name: string): Promise<void> {
-  mkdirSync(PICTURES, { recursive: true });
-  await page.screenshot({ path: join(PICTURES, `${name}.png`), timeout: PATIENCE_MS });
+export async function screenshot(page: Page, name: string): Promise<void> {
+  mkdirSync(SCREENSHOTS, { recursive: true });
+  await page.screenshot({ path: join(SCREENSHOTS, `${name}.png`), timeout: TIMEOUT_MS });
 }
 
 /**
@@ -23,7 +23,7 @@ export async function photograph(page: Page, name: string): Promise<void> {
  */
 export async function waitForTissue(page: Page, canvas: string, share: number): Promise<void> {
   await page.waitForFunction(
-    ({ canvas: selector, share: wanted }) => {
+    ({ canvas: selector, share: minimum }) => {
       const element = document.querySelector<HTMLCanvasElement>(selector);
       if (!element || element.width < 2) return false;
       // Scale down first: repeatedly reading every pixel would starve rendering on a busy machine.
@@ -46,10 +46,10 @@ export async function waitForTissue(page: Page, canvas: string, share: number): 
       }
       // Pixels on the slide's edge are only partly covered.
       if (holes.some(([x, y]) => x > left && x < right && y > top && y < bottom)) return false;
-      return coloured / (data.length / 4) >= wanted;
+      return coloured / (data.length / 4) >= minimum;
     },
     { canvas, share },
-    { timeout: PATIENCE_MS, polling: 500 },
+    { timeout: TIMEOUT_MS, polling: 500 },
   );
 }
 
@@ -76,10 +76,10 @@ export class TileLog {
   /** Waits until all these tiles have loaded. */
   async waitFor(page: Page, paths: string[]): Promise<void> {
     const missing = (): string[] => paths.filter((path) => !this.tiles.has(path));
-    const signal = AbortSignal.timeout(PATIENCE_MS);
+    const signal = AbortSignal.timeout(TIMEOUT_MS);
     while (missing().length > 0) {
       if (signal.aborted) throw new Error(`tiles never loaded: ${missing().join(", ")}`);
-      await page.waitForEvent("response", { timeout: PATIENCE_MS });
+      await page.waitForEvent("response", { timeout: TIMEOUT_MS });
     }
   }
 }

@@ -1,0 +1,74 @@
+// Connects the open material to the viewer: opens and closes slides, keeps the URL in sync with the view, and reports
+// failovers.
+
+import type { Api } from "./api/api.ts";
+import type { OpenMaterial } from "./live/open_material.ts";
+import type { State, Store } from "./live/store.ts";
+import type { Notices } from "./panels/notices.ts";
+import type { NodeHealth } from "./pixels/replicas.ts";
+import { formatPosition, parsePosition } from "./viewer/position.ts";
+import type { ViewerLayout } from "./viewer/viewer_layout.ts";
+
+export interface ViewerDeps {
+  store: Store<State>;
+  api: Api;
+  health: NodeHealth;
+  open: OpenMaterial;
+  layout: ViewerLayout;
+  notices: Notices;
+}
+
+export function connectViewer(deps: ViewerDeps): void {
+  openSlides(deps);
+  syncPositionWithUrl(deps);
+  reportFailover(deps);
+}
+
+function openSlides({ store, open, layout }: ViewerDeps): void {
+  let current: State["slide"];
+  store.watch(["slide"], ({ slide }) => {
+    if (slide === current) return;
+    current = slide;
+    if (slide) layout.viewer.show(slide, open.source, parsePosition(location.hash));
+    else layout.viewer.close();
+  });
+  store.watch(["material", "openId", "route"], ({ material, openId, route }) => {
+    const name = openId === undefined ? undefined : material?.name;
+    layout.setTitle(name ?? "");
+    if (route.board !== undefined) return; // The board sets the title.
+    document.title = name === undefined ? "Microtome" : `${name} · Microtome`;
+  });
+  // Replicas may have moved, so failed tiles may be available now.
+  store.watch(["material"], () => layout.viewer.retryMissing());
+}
+
+function syncPositionWithUrl({ layout }: ViewerDeps): void {
+  layout.viewer.onIdle(() => {
+    const { position } = layout.viewer;
+    if (position) history.replaceState(history.state, "", formatPosition(position));
+  });
+  window.addEventListener("hashchange", () => {
+    const position = parsePosition(location.hash);
+    if (position) layout.viewer.goTo(position);
+  });
+}
+
+function reportFailover({ store, api, health, open, notices }: ViewerDeps): void {
+  const nodeName = (url: string): string => store.state.nodes.find((node) => node.url === url)?.name ?? url;
+  health.onChange = (url, healthy) => {
+    open.refreshNow();
+    const { material } = store.state;
+    if (!material?.replicas.some((replica) => replica.url === url)) return;
+    if (healthy) {
+      notices.show(`${nodeName(url)} is back online.`, "plain", url);
+      return;
+    }
+    const next = material.replicas.find((replica) => {
+      return replica.state === "verified" && replica.live && health.isHealthy(replica.url);
+    });
+    const now = next ? `switched to ${nodeName(next.url)}. You can keep working.` : "no other server has the slide available yet. Retrying.";
+    notices.show(`${nodeName(url)} is not responding; ${now}`, "warn", url);
+  };
+  api.onFailover = (from, to) => notices.show(`The coordinator at ${from} is not responding; switched to ${to}.`, "warn", "api");
+  window.addEventListener("online", () => health.resetBackoff());
+}
