@@ -1,9 +1,9 @@
-"""What libjpeg-turbo alone needs for a region of a slide at half its size: the tiles decoded by it at half size, joined and
-encoded again. No server, no HTTP, no file: CPU seconds for 1000 regions of 1000 pixels made 500, from tiles in memory.
+"""Minimum cost of a half-size region with libjpeg-turbo: decode the tiles at half size, assemble and re-encode.
 
     libjpeg_floor.py NODE_URL MATERIAL_ID [REGIONS]
 
-The tiles are fetched from a running node first. With `ycbcr` colours are not converted on the way.
+Prints CPU seconds per 1000 regions scaled from 1000 to 500 pixels. The tiles are first fetched from a running node
+into memory, so no server, HTTP or file access is measured. The `ycbcr` result skips colour conversion.
 """
 
 import io

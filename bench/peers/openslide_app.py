@@ -1,8 +1,7 @@
 """openslide-python behind WSGI, for gunicorn: Deep Zoom tiles as JPEG and regions as PNG or raw RGB.
 
-BENCH_SLIDES is a JSON object of names and paths, BENCH_JPEG_QUALITY the quality of the tiles. What openslide's own
-example server does is done here without its framework: the generator is made once for each grid, the tile is encoded
-by Pillow.
+BENCH_SLIDES is a JSON object that maps names to paths. BENCH_JPEG_QUALITY is the tile quality. This follows
+OpenSlide's example server without its framework: one generator per grid, and tiles encoded by Pillow.
 """
 
 import io
@@ -49,7 +48,7 @@ def region(name, form, level, place):
 
 
 def scaled(name, place, to):
-    """/NAME/scaled/X_Y_SIDE/TO: from the level that OpenSlide finds best, as its own thumbnails are made."""
+    """/NAME/scaled/X_Y_SIDE/TO: scales from OpenSlide's best level, like its thumbnails."""
     x, y, side = map(int, place.split("_"))
     to = int(to)
     level = slide(name).get_best_level_for_downsample(side / to)

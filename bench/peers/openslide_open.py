@@ -1,6 +1,6 @@
-"""How long openslide-python takes to open a slide and give its first tile, and what each open slide costs.
+"""Measures openslide-python's time to open a slide, time to first tile and memory per open slide.
 
-openslide_open.py FILE ROUNDS HELD_OPEN; prints JSON. Bytes read are those of system calls (rchar of /proc/self/io).
+Usage: openslide_open.py FILE ROUNDS HELD_OPEN. Prints JSON. Bytes read come from rchar in /proc/self/io.
 """
 
 import json

@@ -1,11 +1,11 @@
-"""`tissue` and `nuclei` as a laboratory would write them: OpenSlide, numpy and scikit-image, tile by tile on all cores.
+"""Typical Python versions of `tissue` and `nuclei`: OpenSlide, numpy and scikit-image, tile by tile on all cores.
 
-slide_analyses.py tissue|nuclei FILE SAMPLE; prints JSON: what was found, and what it took. Of the tiles in which nuclei are
-counted only one in SAMPLE is looked at, and stands for all.
+Usage: slide_analyses.py tissue|nuclei FILE SAMPLE. Prints the result and its cost as JSON. Nuclei are counted in one
+of every SAMPLE tiles and extrapolated.
 
-Each looks at the same pixels as the node's analysis of that name: tissue on the largest level of at most 4096 pixels a side
-(the smallest one in boxes, where all are larger), nuclei at about 1 µm a pixel and only where there is tissue. Processes
-have the priority of the node's analyses. The time is that of the work: Python has started and loaded all by then.
+Each analysis reads the same pixels as the node's. `tissue` uses the largest level of at most 4096 pixels a side, or
+box-filters the smallest level if all are larger. `nuclei` works at about 1 µm per pixel, on tissue only. Processes
+have the same priority as the node's analyses. Times exclude Python's startup and imports.
 """
 
 import json
@@ -25,12 +25,12 @@ from skimage.filters import threshold_otsu
 
 NICENESS = 10
 MASK_SIDE_MAX = 4096
-# Side of a tile of the pixels that are worked on, and how much around it is looked at as well.
+# Side of a work tile, and the margin read around it.
 TILE, MARGIN = 1024, 16
-# A nucleus stands out from a square of so many pixels a side, by so much, and is the highest in a smaller one.
+# A nucleus exceeds the mean of a SURROUNDINGS-wide square by CONTRAST and is the maximum of an APART-wide square.
 SURROUNDINGS, CONTRAST, APART = 25, 0.15, 7
 
-# Optical density of a sample, and haematoxylin's share of that of red, green and blue.
+# Optical density of each sample value, and the haematoxylin weights of red, green and blue.
 DENSITY = -np.log10(np.maximum(np.arange(256), 1) / 255).astype(np.float32)
 HAEMATOXYLIN = hed_from_rgb[:, 0].astype(np.float32)
 
@@ -43,7 +43,7 @@ def open_slide(path):
 
 
 def read(level, x, y, width, height, reduced):
-    """Pixels of a level, from one of its own on, each square of `reduced` a side made one."""
+    """Reads a region in level coordinates and downsamples it by `reduced`."""
     downsample = slide.level_downsamples[level]
     region = slide.read_region((round(x * downsample), round(y * downsample)), level, (width, height)).convert("RGB")
     return np.asarray(region.reduce(reduced) if reduced > 1 else region)
@@ -59,14 +59,14 @@ def saturation(strip):
 
 
 def find_tissue(each=map):
-    """A mask of the slide, and how many pixels of level 0 each of its pixels is wide."""
+    """Returns the tissue mask and its downsample factor relative to level 0."""
     fitting = [level for level, size in enumerate(slide.level_dimensions) if max(size) <= MASK_SIDE_MAX]
     level = fitting[0] if fitting else slide.level_count - 1
     factor = math.ceil(max(slide.level_dimensions[level]) / MASK_SIDE_MAX)
     height, step = slide.level_dimensions[level][1], 256 * factor
     strips = [(level, y, min(step, height - y), factor) for y in range(0, height, step)]
     found = np.concatenate(list(each(saturation, strips)))
-    # Of a mask that is the median: single specks go, single holes close.
+    # A median filter on the mask: removes specks and closes single-pixel holes.
     mask = ndimage.uniform_filter((found > threshold_otsu(found)).astype(np.float32), 3) > 0.5
     return mask, slide.level_downsamples[level] * factor
 
@@ -86,7 +86,7 @@ def count_nuclei(tile):
 def tiles_with_tissue(mask, downsample):
     pixel = float(slide.properties.get(openslide.PROPERTY_NAME_MPP_X, 0.5))
     scale = 2 ** max(round(math.log2(1 / pixel)), 0)
-    # Of a JPEG's levels colours are half as fine as brightness: the next finer one tells nuclei better.
+    # JPEG chroma has half the resolution of luma, so the next finer level resolves nuclei better.
     level = slide.get_best_level_for_downsample(scale / 2)
     reduced = round(scale / slide.level_downsamples[level])
     width, height = (side // reduced for side in slide.level_dimensions[level])
@@ -98,7 +98,7 @@ def tiles_with_tissue(mask, downsample):
 
 
 def memory():
-    """Bytes that all processes have in RAM, what they share counted once."""
+    """Resident bytes of all processes, with shared pages counted once."""
     total = 0
     for process in [os.getpid(), *(child.pid for child in multiprocessing.active_children())]:
         with open(f"/proc/{process}/smaps_rollup") as lines:
@@ -112,7 +112,7 @@ def cpu_seconds():
 
 
 def on_all_cores(path, work):
-    """What `work` finds, which is handed a `map` over processes; seconds, CPU seconds and the most memory that it took."""
+    """Calls `work` with a parallel `map`. Returns its result, seconds, CPU seconds and peak memory."""
     started, before, peak = time.perf_counter(), cpu_seconds(), 0
 
     def each(function, items):
@@ -129,7 +129,7 @@ def on_all_cores(path, work):
 
 
 def main(analysis, path, sample):
-    # Its processes end with it.
+    # Exit cleanly on SIGTERM, so that the worker processes stop too.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     os.nice(NICENESS)
     open_slide(path)

@@ -1,8 +1,8 @@
-"""What a queue of tasks takes for one with next to no work: Celery, with Redis that writes each change to the disk.
+"""Overhead of a task queue for trivial tasks: Celery, with Redis syncing every change to disk.
 
-task_queue.py COUNT SLOTS SLIDE [PROGRAM…]; prints JSON: for `tissue` over the slide, and for the program in a sandbox
-of bubblewrap where one is named, milliseconds from submission to start and to end of COUNT tasks one after the other, and
-how many a second there are of as many that are submitted at once. SLOTS tasks are carried out at a time.
+Usage: task_queue.py COUNT SLOTS SLIDE [PROGRAM…]. Measures `tissue` on the slide and, if given, the program in a
+bubblewrap sandbox, with SLOTS concurrent tasks. Prints JSON: milliseconds from submission to start and to end for
+COUNT sequential tasks, and tasks per second when COUNT are submitted at once.
 """
 
 import json
@@ -53,7 +53,7 @@ def measure(signature, count):
 
 
 def main(count, slots, slide, *command):
-    # What it has started ends with it.
+    # Exit cleanly on SIGTERM, so that the child processes stop too.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     with tempfile.TemporaryDirectory(prefix="queue-") as folder:
         socket = f"{folder}/redis.sock"
@@ -75,7 +75,7 @@ def main(count, slots, slide, *command):
             url = f"redis+socket://{socket}"
             app.conf.update(broker_url=url, result_backend=url)
             tasks = {"tissue": tissue.s(os.path.abspath(slide)), **({"program": program.s(command)} if command else {})}
-            # Each process of the worker has loaded all that it needs before anything is measured.
+            # Warm up, so that every worker process has finished its imports.
             for task in tasks.values():
                 group([task] * 4 * int(slots)).delay().get()
             print(json.dumps({name: measure(task, int(count)) for name, task in tasks.items()}))
@@ -89,5 +89,5 @@ if __name__ == "__main__":
     try:
         main(*sys.argv[1:])
     except SystemExit:
-        # Celery would look for Redis for a while yet.
+        # Otherwise Celery would keep trying to reach Redis.
         os._exit(1)

@@ -1,38 +1,36 @@
-//! HTTP/1.1 answers as far as a load generator has to understand them: the status, and where the answer ends.
+//! Minimal HTTP/1.1 response parsing for the load generator: status and framing.
 
 use std::io;
 use std::ops::Range;
 
-/// Longest answer that is taken, in bytes.
+/// Maximum response size in bytes.
 pub(crate) const ANSWER_MAX: usize = 256 << 20;
 
-/// How the body of an answer is delimited.
+/// How a response body is delimited.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Framing {
-    /// So many bytes.
     Length(usize),
-    /// In chunks that each tell their length.
     Chunked,
 }
 
-/// What the head of an answer tells.
+/// A parsed response head.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Head {
-    /// Its own length in bytes, with the empty line.
+    /// Length of the head in bytes, including the empty line.
     pub(crate) len: usize,
     pub(crate) framing: Framing,
-    /// The server ends the connection after this answer.
+    /// The server closes the connection after this response.
     pub(crate) last: bool,
 }
 
-/// Reads the head once it has come; an error for anything but a whole or partial content whose end can be found.
+/// Parses the head; returns `None` while it is incomplete. Requires status 200 or 206 and known framing.
 pub(crate) fn head(bytes: &[u8]) -> io::Result<Option<Head>> {
     let Some(end) = bytes.windows(4).position(|four| four == b"\r\n\r\n") else { return Ok(None) };
     let text = String::from_utf8_lossy(&bytes[..end]);
     let mut lines = text.split("\r\n");
     let status = lines.next().unwrap_or_default();
     if !["HTTP/1.1 200", "HTTP/1.1 206"].iter().any(|good| status.starts_with(good)) {
-        return Err(io::Error::other(format!("the server answered '{status}'")));
+        return Err(io::Error::other(format!("the server responded with '{status}'")));
     }
     let (mut framing, mut last) = (None, false);
     for (name, value) in lines.filter_map(|line| line.split_once(':')) {
@@ -45,22 +43,23 @@ pub(crate) fn head(bytes: &[u8]) -> io::Result<Option<Head>> {
         }
     }
     match framing {
-        Some(Framing::Length(body)) if body > ANSWER_MAX => Err(io::Error::other(format!("an answer of {body} bytes"))),
+        Some(Framing::Length(body)) if body > ANSWER_MAX => Err(io::Error::other(format!("response too large: {body} bytes"))),
         Some(framing) => Ok(Some(Head { len: end + 4, framing, last })),
-        None => Err(io::Error::other("an answer without its length")),
+        None => Err(io::Error::other("response has no length")),
     }
 }
 
-/// The pieces of a chunked body, and where the answer ends; nothing where its end has not come yet.
+/// Byte ranges of the chunks of a body, and the end offset of the response.
 #[derive(Debug, PartialEq)]
 pub(crate) struct Chunks {
     pub(crate) pieces: Vec<Range<usize>>,
     pub(crate) end: usize,
 }
 
-/// Takes a chunked body apart that begins at `at`. Trailers are refused: no server here sends any.
+/// Parses a chunked body starting at `at`; returns `None` while it is incomplete. Rejects trailers, which no measured
+/// server sends.
 pub(crate) fn chunks(bytes: &[u8], mut at: usize) -> io::Result<Option<Chunks>> {
-    let strange = || io::Error::other("a chunk without its length");
+    let strange = || io::Error::other("malformed chunk");
     let mut pieces = Vec::new();
     loop {
         let rest = bytes.get(at..).unwrap_or_default();
@@ -107,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_head_tells_where_the_answer_ends() {
+    fn head_gives_the_framing() {
         let answer = b"HTTP/1.1 206 Partial Content\r\ncontent-LENGTH: 5\r\nConnection: close\r\n\r\nhello";
         let told = Head { len: answer.len() - 5, framing: Framing::Length(5), last: true };
         assert_eq!(head(answer).unwrap(), Some(told));
@@ -117,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn chunks_are_put_together_and_none_is_missed() {
+    fn all_chunks_are_parsed() {
         let body = b"xx5\r\nhello\r\n3;a=b\r\n\r\n!\r\n0\r\n\r\nrest";
         let whole = chunks(body, 2).unwrap().unwrap();
         assert_eq!((whole.pieces, whole.end), (vec![5..10, 19..22], body.len() - 4));
@@ -128,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pictures_size_is_read_from_its_head() {
+    fn image_size_is_read_from_the_header() {
         let jpeg = b"\xff\xd8\xff\xfe\0\x04ab\xff\xc0\0\x11\x08\x01\x02\x03\x04\x03";
         assert_eq!(picture_size(jpeg), Some((0x304, 0x102)));
         assert_eq!(picture_size(b"\x89PNG\r\n\x1a\n\0\0\0\x0dIHDR\0\0\x04\0\0\0\x02\0"), Some((1024, 512)));

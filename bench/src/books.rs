@@ -1,5 +1,5 @@
-//! The books of a large cluster, as they are after years of uploads: written as a snapshot would bring them, since a
-//! million uploads by their commands take minutes. A test holds them against what the commands write.
+//! Generates the state of a large cluster. Records are written directly, as from a snapshot, because applying a million
+//! uploads takes minutes. A test compares the result with the state that commands produce.
 
 use std::collections::BTreeMap;
 
@@ -15,14 +15,13 @@ use microtome_proto::{ClusterId, Generation, MaterialId, NodeId, Timestamp};
 use rand::rngs::StdRng;
 use rand::{Rng as _, seq::IndexedRandom as _};
 
-/// Zones: node `n` stands in zone `n mod ZONES`.
+/// Node `n` is in zone `n mod ZONES`.
 pub(crate) const ZONES: usize = 10;
-/// Sizes of materials are one to sixteen of these.
+/// Material sizes are 1 to 16 times this.
 const SIZE_UNIT: u64 = 64 << 20;
-/// Bytes of a material in the mean.
+/// Mean material size in bytes.
 const SIZE_MEAN: u64 = SIZE_UNIT * 17 / 2;
 
-/// How large a cluster is.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Size {
     pub(crate) nodes: u32,
@@ -30,33 +29,31 @@ pub(crate) struct Size {
 }
 
 impl Size {
-    /// Bytes of each disk: half of them are used in the mean.
+    /// Disk size in bytes at which disks are half full on average.
     pub(crate) fn disk_total(self) -> u64 {
         2 * SIZE_MEAN * 21 / 10 * u64::from(self.materials) / u64::from(self.nodes)
     }
 }
 
-/// A node's zone.
 pub(crate) fn zone(nth: usize) -> String {
     format!("zone-{}", nth % ZONES)
 }
 
-/// A node's address.
 pub(crate) fn url(nth: usize) -> String {
     format!("http://node-{nth}:7500")
 }
 
-/// What a node calls its data folder.
+/// Instance id of a node's data folder.
 pub(crate) fn instance(nth: usize) -> String {
     format!("{nth:032x}")
 }
 
-/// Founds a cluster, registers its nodes and stores its materials, the copies of each in different zones.
+/// Creates a cluster state with nodes and materials. The replicas of a material are in different zones.
 pub(crate) fn found(size: Size, chance: &mut StdRng) -> Result<(Memory, Vec<NodeId>), ViewError> {
     let mut view = Memory::new();
     write(&mut view, Command::Found { cluster: ClusterId::from_random(7), name: "simulated".to_owned() })?;
     write(&mut view, Command::RaiseProtocol { protocol: PROTOCOL })?;
-    // One for each kind of list: there is nothing yet.
+    // One command per kind of list is enough, as the state is still empty.
     (0..4).try_for_each(|_| write(&mut view, Command::IndexScopes { records: 1 }).map(drop))?;
     let mut nodes = Vec::new();
     for nth in 0..size.nodes as usize {
@@ -82,7 +79,7 @@ pub(crate) fn found(size: Size, chance: &mut StdRng) -> Result<(Memory, Vec<Node
     Ok((filling.close()?, nodes))
 }
 
-/// So many nodes by chance, no two of them in one zone.
+/// Picks `count` random nodes in distinct zones.
 fn holders(count: usize, nodes: usize, chance: &mut StdRng) -> Vec<usize> {
     let mut holders = Vec::<usize>::new();
     let all: Vec<usize> = (0..ZONES).collect();
@@ -93,7 +90,7 @@ fn holders(count: usize, nodes: usize, chance: &mut StdRng) -> Vec<usize> {
     holders
 }
 
-/// Applies a command at the beginning of time.
+/// Applies a command at timestamp 0.
 fn write(view: &mut Memory, command: Command) -> Result<Outcome, ViewError> {
     let (changes, outcome) = apply(view, &Proposal { at: Timestamp::from_millis(0), by: None, command })?;
     for (key, record) in changes {
@@ -105,7 +102,6 @@ fn write(view: &mut Memory, command: Command) -> Result<Outcome, ViewError> {
     Ok(outcome)
 }
 
-/// Books that materials are written into.
 struct Filling {
     view: Memory,
     meta: microtome_coordinator::core::tables::MetaRecord,
@@ -120,7 +116,7 @@ impl Filling {
         Ok(())
     }
 
-    /// A material whose copies are all verified.
+    /// Adds a material with verified replicas.
     fn store(&mut self, size: u64, holders: &[&NodeId]) -> Result<(), ViewError> {
         let Some(cluster) = self.meta.cluster.clone() else { return Ok(()) };
         self.meta.material_last += 1;
@@ -191,7 +187,7 @@ mod tests {
     use microtome_coordinator::core::view::View as _;
     use rand::SeedableRng as _;
 
-    /// The same materials, made by uploads and copies.
+    /// Builds the same state from upload and clone commands.
     fn by_commands(books: &Memory, nodes: u32) -> Memory {
         let mut chance = StdRng::seed_from_u64(0);
         let (mut view, _) = found(Size { nodes, materials: 0 }, &mut chance).unwrap();
@@ -233,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn the_books_are_those_that_commands_write() {
+    fn generated_state_equals_the_state_built_by_commands() {
         let (books, nodes) = found(Size { nodes: 40, materials: 100 }, &mut StdRng::seed_from_u64(1)).unwrap();
         let by_commands = by_commands(&books, 40);
         assert_eq!(nodes.len(), 40);

@@ -1,5 +1,5 @@
-//! A crowd: many viewers at once, some of whom ask for native tiles and some for tiles that have to be drawn, with and
-//! without readers that take what they asked for slowly. Whoever is fast should not feel those who are slow or costly.
+//! Mixed load: concurrent viewers of native and rendered tiles, with and without slow readers. Slow or expensive
+//! requests should not delay cheap ones.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -21,40 +21,38 @@ use crate::servers::{Ours, Server as _};
 use crate::slides::{Asked, Files, Which};
 use crate::stats::Spread;
 
-/// Side of the raw regions that slow readers ask for, in pixels: 48 MB each.
+/// Side in pixels of the raw regions that slow readers request (48 MB each).
 const SLOW_SIDE: u32 = 4000;
-/// What a slow reader takes at once, and how long it rests then: 64 KB/s.
+/// Read size of a slow reader. With `SLOW_PAUSE` this gives 64 KB/s.
 const SLOW_BYTES: usize = 16 << 10;
 const SLOW_REST: Duration = Duration::from_millis(250);
-/// How long a slow reader waits for anything at all.
 const SLOW_WAIT: Duration = Duration::from_secs(60);
-/// How long asking for everything once may take.
+/// Time limit of the warm-up.
 const WARM_MAX: Duration = Duration::from_secs(60);
-/// The most of each kind that is asked for.
+/// Maximum number of distinct requests of each kind.
 const ADDRESSES: usize = 200_000;
 
 #[derive(Debug, Args)]
 pub(crate) struct Crowd {
-    /// An Aperio slide [default: a synthetic one, drawn first]
+    /// An Aperio slide [default: a generated one]
     #[arg(long, value_name = "FILE")]
     slide: Option<std::path::PathBuf>,
-    /// Viewers that ask for native tiles
+    /// Number of viewers requesting native tiles
     #[arg(long, default_value_t = 48, value_parser = clap::value_parser!(u16).range(1..=512))]
     native: u16,
-    /// Viewers that ask for tiles to be drawn, none twice
+    /// Number of viewers requesting rendered tiles, each tile once
     #[arg(long, default_value_t = 16, value_parser = clap::value_parser!(u16).range(1..=512))]
     drawn: u16,
-    /// Readers that take 64 KB/s of a raw region of 48 MB or of the whole file, by turns
+    /// Number of slow readers (64 KB/s), alternately of a 48 MB raw region and of the whole file
     #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u16).range(1..=512))]
     slow: u16,
-    /// How long each measurement takes
+    /// Duration of each measurement
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=600))]
     seconds: u64,
     #[command(flatten)]
     common: Common,
 }
 
-/// Who is there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 enum Scene {
@@ -70,8 +68,8 @@ impl Scene {
         let Crowd { native, drawn, slow, .. } = options;
         match self {
             Scene::NativeAlone => format!("{native} native"),
-            Scene::Both => format!("{native} native, {drawn} drawn"),
-            Scene::BothAndSlow => format!("{native} native, {drawn} drawn, {slow} slow readers"),
+            Scene::Both => format!("{native} native, {drawn} rendered"),
+            Scene::BothAndSlow => format!("{native} native, {drawn} rendered, {slow} slow readers"),
         }
     }
 }
@@ -82,7 +80,7 @@ struct Measurement {
     round: u32,
     native: Seen,
     drawn: Option<Seen>,
-    /// The most memory that the node had in RAM.
+    /// Peak resident memory of the node.
     peak_mb: f64,
 }
 
@@ -100,7 +98,7 @@ pub(crate) async fn run(options: &Crowd) -> anyhow::Result<()> {
         note(&format!("round {} of {rounds}", round + 1));
         for turn in 0..SCENES.len() {
             let scene = SCENES[(turn + round as usize) % SCENES.len()];
-            // Each scene draws tiles that none has drawn before.
+            // Each measurement renders different tiles.
             let part = crowd.drawn.len() / (rounds as usize * SCENES.len());
             let from = part * (round as usize * SCENES.len() + turn);
             measurements.push(crowd.measure(options, &ours, scene, round, from..from + part).await?);
@@ -109,7 +107,6 @@ pub(crate) async fn run(options: &Crowd) -> anyhow::Result<()> {
     show(options, &asked, &measurements)
 }
 
-/// What the crowd asks for.
 struct Requests {
     address: SocketAddr,
     native: Arc<Vec<Vec<u8>>>,
@@ -138,7 +135,7 @@ impl Requests {
         })
     }
 
-    /// Asks for the native tiles once: then the node checks them against their hash, which is not what is measured.
+    /// Requests each native tile once, to keep the node's first-read hash verification out of the measurement.
     async fn warm(&self) -> anyhow::Result<()> {
         let (address, native) = (self.address, Arc::clone(&self.native));
         let once = move || load::run(address, &native, 0..native.len(), 8, WARM_MAX);
@@ -178,14 +175,13 @@ impl Requests {
     }
 }
 
-/// Readers that are slow, until they are stopped.
 struct Slow {
     stop: Arc<AtomicBool>,
     readers: Vec<JoinHandle<std::io::Result<()>>>,
 }
 
 impl Slow {
-    /// Comes back when each has begun to read: what it costs to make their answers is not measured.
+    /// Returns once every reader has received data, so that rendering their responses is not measured.
     fn start(address: SocketAddr, requests: &[Vec<u8>], count: usize) -> anyhow::Result<Self> {
         let stop = Arc::new(AtomicBool::new(false));
         let mut streams = Vec::new();
@@ -197,8 +193,8 @@ impl Slow {
         }
         let mut buffer = vec![0; SLOW_BYTES];
         for stream in &mut streams {
-            let count = stream.read(&mut buffer).context("a slow reader gets no answer")?;
-            ensure!(buffer[..count].starts_with(b"HTTP/1.1 200"), "a slow reader is refused");
+            let count = stream.read(&mut buffer).context("a slow reader got no response")?;
+            ensure!(buffer[..count].starts_with(b"HTTP/1.1 200"), "a slow reader was rejected");
         }
         let readers = streams
             .into_iter()
@@ -208,7 +204,7 @@ impl Slow {
                     let mut buffer = vec![0; SLOW_BYTES];
                     while !stop.load(Ordering::Relaxed) {
                         if stream.read(&mut buffer)? == 0 {
-                            return Err(std::io::Error::other("the server gave a slow reader up"));
+                            return Err(std::io::Error::other("the server disconnected a slow reader"));
                         }
                         std::thread::sleep(SLOW_REST);
                     }
@@ -219,7 +215,7 @@ impl Slow {
         Ok(Slow { stop, readers })
     }
 
-    /// An error where one of them did not get its answer to the last.
+    /// Fails if a reader was disconnected early.
     fn stop(self) -> anyhow::Result<()> {
         self.stop.store(true, Ordering::Relaxed);
         for reader in self.readers {
@@ -233,14 +229,14 @@ fn show(options: &Crowd, asked: &Asked, measurements: &[Measurement]) -> anyhow:
     if options.common.json {
         return report::json(&measurements);
     }
-    report::line(&format!("Slide: {}. Median (least–most) of the rounds.\n", asked.describe()))?;
+    report::line(&format!("Slide: {}. Median (min–max) of the rounds.\n", asked.describe()))?;
     let mut rows = Vec::new();
     for scene in SCENES {
         let mine: Vec<_> = measurements.iter().filter(|measurement| measurement.scene == scene).collect();
         let native: Vec<Seen> = mine.iter().map(|measurement| measurement.native).collect();
         let drawn: Vec<Seen> = mine.iter().filter_map(|measurement| measurement.drawn).collect();
         let peak = Spread::of(mine.iter().map(|measurement| measurement.peak_mb));
-        for (who, seen) in [("native", native), ("drawn", drawn)] {
+        for (who, seen) in [("native", native), ("rendered", drawn)] {
             if seen.is_empty() {
                 continue;
             }

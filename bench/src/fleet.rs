@@ -1,4 +1,4 @@
-//! A cluster of the real program on loopback: one coordinator and some nodes, on ports that the system chooses.
+//! A cluster of real processes on ephemeral loopback ports: one coordinator and several nodes.
 
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader};
@@ -15,14 +15,13 @@ use microtome_proto::page::PageQuery;
 use crate::process::{Process, Usage};
 
 const JOINED_WITHIN: Duration = Duration::from_secs(30);
-/// A coordinator reads all its books before it listens.
+/// A coordinator loads its whole state before it listens.
 const READY_WITHIN: Duration = Duration::from_secs(300);
-/// A port that the system chooses.
 pub(crate) const ANYWHERE: &str = "127.0.0.1:0";
-/// Lines of a server's log that are told with an error: the log goes with the temporary folder.
+/// Number of log lines included in errors, because logs are deleted with the temporary folder.
 const LAST_LINES: usize = 20;
 
-/// One server of ours.
+/// A Microtome server process.
 pub(crate) struct Server {
     pub(crate) process: Process,
     /// Base URL.
@@ -31,13 +30,13 @@ pub(crate) struct Server {
 
 impl Server {
     pub(crate) fn address(&self) -> anyhow::Result<SocketAddr> {
-        self.url.trim_start_matches("http://").parse().with_context(|| format!("the address {}", self.url))
+        self.url.trim_start_matches("http://").parse().with_context(|| format!("invalid address {}", self.url))
     }
 }
 
-/// All of them; they end when this is dropped.
+/// A running cluster, stopped on drop.
 pub(crate) struct Fleet {
-    // Nodes are dropped first, so that the coordinator hears of it.
+    // Nodes are dropped first, so that they can notify the coordinator.
     pub(crate) nodes: Vec<Server>,
     coordinator: Server,
     pub(crate) cluster: Cluster,
@@ -46,7 +45,7 @@ pub(crate) struct Fleet {
 }
 
 impl Fleet {
-    /// Starts a coordinator and `count` nodes, with their data and logs in `folder`, and waits until all are known.
+    /// Starts a coordinator and `count` nodes, with their data and logs in `folder`, and waits until all have joined.
     pub(crate) async fn start(program: &Path, folder: &Path, count: usize) -> anyhow::Result<Self> {
         let coordinator = start(program, "coordinator", ANYWHERE, folder, |command| command.arg("coordinator"))?;
         let nodes = (1..=count)
@@ -56,7 +55,7 @@ impl Fleet {
         let fleet = Fleet { nodes, coordinator, cluster, program: program.to_owned(), folder: folder.to_owned() };
         let started = Instant::now();
         loop {
-            // An empty file could go to each node that is known, alive and has reported its room.
+            // A node is an upload candidate once it is registered, alive and has reported its free space.
             let known = fleet.cluster.candidates(1).await.map_or(0, |page| page.items.len());
             let named = fleet.cluster.nodes(&PageQuery::default()).await.map_or(0, |page| page.items.len());
             if known.min(named) >= count {
@@ -72,16 +71,16 @@ impl Fleet {
         }
     }
 
-    /// Stops a node and starts it anew on its data, at another address.
+    /// Restarts a node with the same data on a new port.
     pub(crate) fn restart(&mut self, index: usize) -> anyhow::Result<()> {
-        // Two cannot work on the same data.
+        // Two processes cannot share a data folder.
         drop(self.nodes.remove(index));
         let node = start_node(&self.program, index + 1, &self.folder, &self.coordinator.url)?;
         self.nodes.insert(index, node);
         Ok(())
     }
 
-    /// What all servers have used until now.
+    /// Total resource usage of all servers so far.
     pub(crate) fn usage(&self) -> anyhow::Result<Usage> {
         self.nodes.iter().try_fold(self.coordinator.process.usage()?, |sum, node| Ok(sum + node.process.usage()?))
     }
@@ -94,7 +93,7 @@ pub(crate) fn start_node(program: &Path, number: usize, folder: &Path, coordinat
     })
 }
 
-/// Starts a server and waits until it tells where it listens.
+/// Starts a server and waits until it prints its URL.
 pub(crate) fn start(
     program: &Path,
     name: &str,
@@ -123,16 +122,16 @@ pub(crate) fn start(
     let (tell, told) = mpsc::channel();
     std::thread::spawn(move || {
         let mut line = String::new();
-        // Nobody listens any more where it took too long.
+        // The receiver is gone after a timeout.
         let _ = tell.send(BufReader::new(output).read_line(&mut line).map(|_| line));
     });
     let line = match told.recv_timeout(READY_WITHIN) {
-        Ok(line) => line.with_context(|| format!("cannot read what {name} says"))?,
-        Err(_) => bail!("{name} does not get ready: {}", last_words(folder, name)),
+        Ok(line) => line.with_context(|| format!("cannot read the output of {name}"))?,
+        Err(_) => bail!("{name} did not become ready: {}", last_words(folder, name)),
     };
     let ready: serde_json::Value =
-        serde_json::from_str(&line).with_context(|| format!("{name} does not start: {}", last_words(folder, name)))?;
-    let url = ready["url"].as_str().with_context(|| format!("{name} does not say where it listens: {line}"))?;
+        serde_json::from_str(&line).with_context(|| format!("{name} failed to start: {}", last_words(folder, name)))?;
+    let url = ready["url"].as_str().with_context(|| format!("{name} did not print its URL: {line}"))?;
     Ok(Server { process, url: url.to_owned() })
 }
 
@@ -140,7 +139,6 @@ fn log_of(folder: &Path, name: &str) -> PathBuf {
     folder.join(format!("{name}.log"))
 }
 
-/// The end of a server's log.
 fn last_words(folder: &Path, name: &str) -> String {
     let text = fs::read_to_string(log_of(folder, name)).unwrap_or_default();
     let lines: Vec<_> = text.lines().collect();

@@ -1,7 +1,7 @@
-//! A small load generator: some connections that are kept open, each asking for one thing after the other.
+//! A small load generator: sequential requests on each of several keep-alive connections.
 //!
-//! It shares the machine's cores with what it measures, so it does as little as it can: one thread, requests made
-//! beforehand, an answer's head searched for its status and length and nothing else.
+//! It shares the CPU with the measured server, so it does as little as possible: it uses one thread, prebuilds requests
+//! and parses only the status and length of responses.
 
 use std::io;
 use std::net::SocketAddr;
@@ -17,10 +17,8 @@ use tokio::net::TcpStream;
 use crate::answer::{self, ANSWER_MAX, Framing};
 use crate::stats::percentile;
 
-/// How long an answer may take.
 const ANSWER_WITHIN: Duration = Duration::from_secs(60);
 
-/// What a load run saw.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub(crate) struct Seen {
     pub(crate) requests: u64,
@@ -31,11 +29,10 @@ pub(crate) struct Seen {
     pub(crate) max_ms: f64,
 }
 
-/// What is asked of a server: a path, and a part of what is there.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Wanted {
     pub(crate) path: String,
-    /// Bytes of the file; the whole where none are named.
+    /// Byte range, or `None` for the whole file.
     pub(crate) range: Option<Range<u64>>,
 }
 
@@ -46,7 +43,7 @@ impl From<String> for Wanted {
 }
 
 impl Wanted {
-    /// The request, ready to be sent.
+    /// Encodes the request.
     pub(crate) fn request(&self, host: SocketAddr) -> Vec<u8> {
         let range = match &self.range {
             Some(range) => format!("Range: bytes={}-{}\r\n", range.start, range.end.saturating_sub(1)),
@@ -56,10 +53,9 @@ impl Wanted {
     }
 }
 
-/// Asks with the requests of these numbers, going round where they are more than there are, until all are asked or
-/// `duration` is over.
+/// Sends the requests with the given indexes (wrapping around) until all are sent or `duration` has elapsed.
 ///
-/// Blocks; runs on the calling thread.
+/// Blocks the calling thread.
 pub(crate) fn run(
     address: SocketAddr,
     requests: &Arc<Vec<Vec<u8>>>,
@@ -70,7 +66,7 @@ pub(crate) fn run(
     answers(address, requests, numbers, connections, duration).map(|answers| Seen::of(&answers))
 }
 
-/// As [`run`], with the time of each answer.
+/// Like [`run`], but returns the timing of each response.
 pub(crate) fn answers(
     address: SocketAddr,
     requests: &Arc<Vec<Vec<u8>>>,
@@ -87,13 +83,12 @@ pub(crate) fn answers(
     })
 }
 
-/// A client that asks for one thing after the other.
+/// A client that sends one request at a time.
 pub(crate) trait Client: 'static {
-    /// Asks for the thing of this number; answers with the answer's length.
+    /// Sends request `number` and returns the response length.
     async fn ask(&mut self, number: usize) -> io::Result<usize>;
 }
 
-/// One that asks over HTTP/1.1.
 struct Asking {
     connection: Connection,
     requests: Arc<Vec<Vec<u8>>>,
@@ -105,17 +100,17 @@ impl Client for Asking {
     }
 }
 
-/// All answers of a load run.
+/// Raw timings of a load run.
 #[derive(Debug)]
 pub(crate) struct Answers {
     pub(crate) began: Instant,
-    /// Of each, when it came after the beginning and how long it had taken, in nanoseconds.
+    /// Completion time since the start and latency of each response, in nanoseconds.
     pub(crate) times: Vec<(u64, u64)>,
     pub(crate) bytes: u64,
     pub(crate) seconds: f64,
 }
 
-/// Has the clients ask for the things of these numbers until all are asked for or `duration` is over. Only in [`alone`].
+/// Sends the numbered requests until all are sent or `duration` has elapsed. Must run in [`block_on_local`].
 pub(crate) async fn ask_all<C: Client>(
     clients: Vec<C>,
     numbers: Range<usize>,
@@ -164,9 +159,9 @@ impl Seen {
     }
 }
 
-/// Asks once, on a connection of its own, and answers with the body.
+/// Sends one request on a new connection and returns the body.
 ///
-/// Blocks; runs on the calling thread.
+/// Blocks the calling thread.
 pub(crate) fn once(address: SocketAddr, request: &[u8]) -> io::Result<Vec<u8>> {
     alone(async move {
         let mut connection = Connection::open(address).await?;
@@ -182,18 +177,18 @@ pub(crate) fn once(address: SocketAddr, request: &[u8]) -> io::Result<Vec<u8>> {
     })
 }
 
-/// Runs on this thread alone.
+/// Runs `work` on a single-threaded runtime.
 pub(crate) fn alone<T>(work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     tokio::task::LocalSet::new().block_on(&runtime, work)
 }
 
-/// A connection of HTTP/1.1 that is kept open.
+/// An HTTP/1.1 keep-alive connection.
 pub(crate) struct Connection {
     address: SocketAddr,
     stream: TcpStream,
     buffer: Vec<u8>,
-    /// The server has said that it ends it.
+    /// The server sent `Connection: close`.
     ended: bool,
 }
 
@@ -203,13 +198,13 @@ impl Connection {
         Ok(Connection { address, stream, buffer: vec![0; 64 * 1024], ended: false })
     }
 
-    /// Sends a request and takes its answer into the buffer; answers with its head and the body's length.
+    /// Sends a request and reads the response into the buffer. Returns the head and the body length.
     pub(crate) async fn ask(&mut self, request: &[u8]) -> io::Result<(answer::Head, usize)> {
         if self.ended {
             self.stream = connect(self.address).await?;
         }
         let answered = tokio::time::timeout(ANSWER_WITHIN, self.exchange(request)).await;
-        let (head, body) = answered.map_err(|_| io::Error::other("no answer in time"))??;
+        let (head, body) = answered.map_err(|_| io::Error::other("request timed out"))??;
         self.ended = head.last;
         Ok((head, body))
     }
@@ -248,7 +243,7 @@ impl Connection {
 
     async fn read(&mut self, filled: usize) -> io::Result<usize> {
         match self.stream.read(&mut self.buffer[filled..]).await? {
-            0 => Err(io::Error::other("the server ended the connection, or its answer is too long")),
+            0 => Err(io::Error::other("the server closed the connection, or the response is too long")),
             count => Ok(count),
         }
     }
@@ -267,7 +262,7 @@ mod tests {
     use std::io::{Read as _, Write as _};
     use std::net::TcpListener;
 
-    /// Answers every request on every connection with `answer`, in two writes; the latter has `body`.
+    /// Starts a server that responds to every request with `head` and `body`, in two writes.
     fn server(head: String, body: Vec<u8>) -> SocketAddr {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
@@ -295,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn every_answer_is_counted_with_its_bytes() {
+    fn responses_and_bytes_are_counted() {
         let address = server("HTTP/1.1 200 OK\r\nContent-Length: 100000\r\n\r\n".into(), vec![7; 100_000]);
         let seen = run(address, &two(address), 1..usize::MAX, 3, Duration::from_millis(300)).unwrap();
         assert!(seen.requests >= 3);
@@ -304,21 +299,21 @@ mod tests {
     }
 
     #[test]
-    fn a_bounded_run_asks_for_each_number_once() {
+    fn a_finite_run_sends_each_request_once() {
         let address = server("HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\n".into(), vec![7]);
         let seen = run(address, &two(address), 3..10, 2, Duration::from_secs(10)).unwrap();
         assert_eq!((seen.requests, seen.bytes), (7, 7));
     }
 
     #[test]
-    fn a_server_that_ends_its_connections_is_asked_on_new_ones() {
+    fn reconnects_when_the_server_closes_the_connection() {
         let address =
             server("HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 3\r\n\r\n".into(), b"abc".to_vec());
         assert_eq!(run(address, &two(address), 0..5, 1, Duration::from_secs(10)).unwrap().requests, 5);
     }
 
     #[test]
-    fn a_body_in_chunks_is_put_together() {
+    fn a_chunked_body_is_reassembled() {
         let body = b"3\r\nabc\r\n2\r\nde\r\n0\r\n\r\n".to_vec();
         let address = server("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n".into(), body);
         assert_eq!(once(address, &two(address)[0]).unwrap(), b"abcde");
@@ -326,7 +321,7 @@ mod tests {
     }
 
     #[test]
-    fn a_part_of_a_file_is_asked_for_by_its_first_and_last_byte() {
+    fn range_header_is_inclusive() {
         let address = SocketAddr::from(([127, 0, 0, 1], 80));
         let request = Wanted { path: "/x".into(), range: Some(10..20) }.request(address);
         assert_eq!(request, b"GET /x HTTP/1.1\r\nHost: 127.0.0.1:80\r\nRange: bytes=10-19\r\n\r\n");

@@ -1,5 +1,4 @@
-//! Logging in, and asking as somebody who has: what a coordinator brings through of either, beside the hash of a password
-//! alone, which a login cannot go below.
+//! Throughput of logins and authenticated requests, compared with a bare password hash, the minimum cost of a login.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -21,9 +20,9 @@ use crate::stats::Spread;
 const SECRET: &str = "a secret for one benchmark";
 const NAME: &str = "admin";
 const PASSWORD: &str = "correct horse battery staple";
-/// How long the first user may take to be there.
+/// Time allowed for creating the first user.
 const READY_WITHIN: Duration = Duration::from_secs(30);
-/// Memory in KiB, passes and lanes, as coordinators have them.
+/// The coordinator's Argon2 parameters: memory in KiB, passes and lanes.
 const PARAMETERS: (u32, u32, u32) = (19 * 1024, 2, 1);
 
 #[derive(Debug, Args)]
@@ -32,22 +31,21 @@ pub(crate) struct Logins {
     #[arg(long, default_values_t = [1, 8], value_delimiter = ',', value_name = "N,…",
           value_parser = clap::value_parser!(u16).range(1..=64))]
     connections: Vec<u16>,
-    /// How long each measurement takes
+    /// Duration of each measurement
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=600))]
     seconds: u64,
     #[command(flatten)]
     common: Common,
 }
 
-/// What is asked for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 enum What {
     /// `POST /v1/login`.
     Login,
-    /// `GET /v1/me`, with the token of a login.
+    /// `GET /v1/me` with an access token.
     Me,
-    /// `GET /v1/materials` with it: a list that is empty.
+    /// `GET /v1/materials` with an access token. The list is empty.
     List,
 }
 
@@ -65,7 +63,7 @@ struct Measurement {
 
 #[derive(Debug, Serialize)]
 struct Report {
-    /// Milliseconds for one hash, on one thread, of each round.
+    /// Milliseconds per hash on one thread, for each round.
     hash_ms: Vec<f64>,
     measurements: Vec<Measurement>,
 }
@@ -87,7 +85,7 @@ pub(crate) async fn run(options: &Logins) -> anyhow::Result<()> {
         report.hash_ms.push(tokio::task::spawn_blocking(hash_ms).await??);
         for &connections in &options.connections {
             for what in ALL {
-                // A user has so many logins: the measurement of logins ends those before it.
+                // Sessions per user are limited, so measuring logins evicts the earlier session.
                 let token = ready(address, &login).await?;
                 let request = match what {
                     What::Login => login.clone(),
@@ -124,7 +122,7 @@ fn get(address: SocketAddr, path: &str, token: &str) -> Vec<u8> {
     format!("GET {path} HTTP/1.1\r\nHost: {address}\r\nAuthorization: Bearer {token}\r\n\r\n").into_bytes()
 }
 
-/// Waits until the first user can log in; an access token of theirs.
+/// Waits until the first user can log in and returns an access token.
 async fn ready(address: SocketAddr, login: &[u8]) -> anyhow::Result<String> {
     let started = Instant::now();
     loop {
@@ -132,22 +130,22 @@ async fn ready(address: SocketAddr, login: &[u8]) -> anyhow::Result<String> {
         let answer = tokio::task::spawn_blocking(move || load::once(address, &request)).await?;
         match answer.ok().and_then(|answer| serde_json::from_slice::<LoggedIn>(&answer).ok()) {
             Some(logged_in) => return Ok(logged_in.access_token.0),
-            None if started.elapsed() > READY_WITHIN => bail!("nobody can log in"),
+            None if started.elapsed() > READY_WITHIN => bail!("timed out waiting for the first login"),
             None => tokio::time::sleep(Duration::from_millis(500)).await,
         }
     }
 }
 
-/// One hash of a password, by the parameters of the coordinators.
+/// Times one password hash with the coordinator's parameters.
 fn hash_ms() -> anyhow::Result<f64> {
     const HASHES: u32 = 8;
     let (memory, passes, lanes) = PARAMETERS;
-    let parameters = Params::new(memory, passes, lanes, None).ok().context("the parameters of the hash")?;
+    let parameters = Params::new(memory, passes, lanes, None).ok().context("invalid hash parameters")?;
     let argon2 = Argon2::new(Algorithm::Argon2id, Version::V0x13, parameters);
-    let salt = SaltString::encode_b64(&[7; 16]).ok().context("the salt of the hash")?;
+    let salt = SaltString::encode_b64(&[7; 16]).ok().context("invalid salt")?;
     let started = Instant::now();
     for _ in 0..HASHES {
-        argon2.hash_password(PASSWORD.as_bytes(), &salt).ok().context("the hash")?;
+        argon2.hash_password(PASSWORD.as_bytes(), &salt).ok().context("hashing failed")?;
     }
     Ok(started.elapsed().as_secs_f64() * 1000.0 / f64::from(HASHES))
 }
@@ -160,15 +158,15 @@ fn show(report: &Report, is_json: bool) -> anyhow::Result<()> {
         Spread::of(values).map_or_else(|| "–".to_owned(), |spread| spread.show(digits))
     };
     let mut rows =
-        vec![vec!["one hash alone, ms".to_owned(), String::new(), spread(&mut report.hash_ms.iter().copied(), 1)]];
+        vec![vec!["bare hash, ms".to_owned(), String::new(), spread(&mut report.hash_ms.iter().copied(), 1)]];
     let mut connections: Vec<u16> = report.measurements.iter().map(|one| one.connections).collect();
     connections.sort_unstable();
     connections.dedup();
     for what in ALL {
         let name = match what {
             What::Login => "logins/s",
-            What::Me => "GET /v1/me, by a login's token",
-            What::List => "GET /v1/materials, by a login's token",
+            What::Me => "GET /v1/me, authenticated",
+            What::List => "GET /v1/materials, authenticated",
         };
         for &connections in &connections {
             let of =

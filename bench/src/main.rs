@@ -1,5 +1,5 @@
-//! How fast, against what: each benchmark runs the real program and a peer in turn on the same machine in the same minutes,
-//! so that what counts is the ratio. Everything is on loopback, bounded in time, and cleaned up afterwards.
+//! Benchmarks. Each alternates between Microtome and a peer on the same machine, so the ratio is the result that
+//! matters. Everything runs on loopback, has a time limit and is cleaned up afterwards.
 
 mod answer;
 mod books;
@@ -30,7 +30,7 @@ use anyhow::Context as _;
 use clap::{Args, Parser, Subcommand};
 use tokio::signal::unix::{SignalKind, signal};
 
-/// Benchmarks of Microtome beside its peers.
+/// Benchmarks that compare Microtome with its peers.
 #[derive(Debug, Parser)]
 #[command(name = "microtome-bench", version)]
 struct Program {
@@ -40,36 +40,36 @@ struct Program {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Tiles and regions on every road, beside peers that serve the same
+    /// Tile and region routes, compared with other image servers
     Roads(roads::Roads),
-    /// The first tile of a slide, and what an open slide costs, beside openslide-python
+    /// Time to first tile and cost of an open slide, compared with openslide-python
     Opening(opening::Opening),
-    /// Many viewers at once, with and without readers that are slow
+    /// Many concurrent viewers, with and without slow readers
     Crowd(crowd::Crowd),
-    /// Uploads and clones, beside a copy with fsync of the same file
+    /// Uploads and clones, compared with a file copy plus fsync
     Upload(upload::Upload),
-    /// Writes of three coordinators, time without a leader, and what a million materials cost, beside etcd
+    /// Replicated writes and failover time, compared with etcd, and the cost of a million materials
     Coordinators(coordinators::Coordinators),
-    /// Runs: what they cost, how fast analyses are, and what it costs that many wait, beside the same in Python
+    /// Run overhead, analysis speed and the cost of a long queue, compared with Python
     Runs(runs::Runs),
-    /// The planning of a large cluster after failures, simulated: no servers, no bytes
+    /// Simulated repair planning in a large cluster, without servers or data
     Healing(healing::Healing),
-    /// Logins, and requests of those who have logged in, beside the hash of a password
+    /// Logins and authenticated requests, compared with a bare password hash
     Logins(logins::Logins),
-    /// The check of a token, the first time and remembered, beside the library's own
+    /// Token verification, uncached and cached, compared with jsonwebtoken
     Tokens(tokens::Tokens),
 }
 
-/// What every benchmark takes.
+/// Options shared by the benchmarks.
 #[derive(Debug, Args)]
 struct Common {
-    /// The program to measure [default: the one beside this one]
+    /// The binary to measure [default: `microtome` next to this binary]
     #[arg(long, value_name = "FILE")]
     microtome: Option<PathBuf>,
-    /// Where the temporary folder is made: the disk that is measured [default: the system's]
+    /// Parent of the temporary folder, which selects the disk to measure [default: the system's]
     #[arg(long, value_name = "FOLDER")]
     folder: Option<PathBuf>,
-    /// How often everything is measured
+    /// Number of rounds
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=100))]
     rounds: u32,
     /// Results as JSON
@@ -82,22 +82,22 @@ impl Common {
     fn program(&self) -> anyhow::Result<PathBuf> {
         let program = match &self.microtome {
             Some(program) => program.clone(),
-            None => std::env::current_exe().context("cannot find this program's own file")?.with_file_name("microtome"),
+            None => std::env::current_exe().context("cannot locate the current executable")?.with_file_name("microtome"),
         };
         if !program.is_file() {
-            anyhow::bail!("{} is no program: build it with 'cargo build --release'", program.display());
+            anyhow::bail!("{} not found: build it with 'cargo build --release'", program.display());
         }
-        // A bare name would be searched for elsewhere.
+        // A bare name would be looked up in `PATH`.
         program.canonicalize().with_context(|| format!("cannot find {}", program.display()))
     }
 
-    /// A folder that goes when the benchmark ends.
+    /// Creates a folder that is deleted on drop.
     fn temporary(&self) -> anyhow::Result<tempfile::TempDir> {
         let parent = self.folder.clone().unwrap_or_else(std::env::temp_dir);
         tempfile::Builder::new()
             .prefix("microtome-bench-")
             .tempdir_in(&parent)
-            .with_context(|| format!("cannot make a folder in {}", parent.display()))
+            .with_context(|| format!("cannot create a folder in {}", parent.display()))
     }
 }
 
@@ -105,11 +105,11 @@ fn main() -> ExitCode {
     let program = Program::parse();
     let runtime = match tokio::runtime::Runtime::new() {
         Ok(runtime) => runtime,
-        Err(error) => return failed(&anyhow::Error::new(error).context("cannot start its threads")),
+        Err(error) => return failed(&anyhow::Error::new(error).context("cannot start the runtime")),
     };
-    // What is dropped on the way out stops the servers and removes the folder, also after an error or a signal.
+    // Destructors stop the servers and delete the folder, even after an error or a signal.
     let outcome = runtime.block_on(run(program));
-    // After a signal nothing that computes or loads is waited for: what is to be cleaned up was dropped with the run.
+    // Do not wait for blocking tasks after a signal. Cleanup happened when the future was dropped.
     runtime.shutdown_background();
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
@@ -124,7 +124,7 @@ fn failed(error: &anyhow::Error) -> ExitCode {
 
 async fn run(program: Program) -> anyhow::Result<()> {
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
-    // Comes when the terminal is closed.
+    // Sent when the terminal is closed.
     let mut hangup = signal(SignalKind::hangup())?;
     let benchmark = async {
         match program.command {

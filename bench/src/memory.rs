@@ -1,22 +1,21 @@
-//! The same memory for everyone who is measured.
+//! Pre-faults free memory so that all measurements start under equal conditions.
 
 use std::{fs, hint, thread};
 
 use anyhow::Context as _;
 
-/// What stays free, for the system and whoever else needs some meanwhile.
+/// Bytes left free for the system and other processes.
 const LEFT: usize = 1 << 30;
 const THREADS: usize = 2;
 const PAGE: usize = 4096;
 
-/// Writes to all free memory and gives it back.
+/// Touches all free memory and releases it.
 ///
-/// Free memory of a virtual machine may be its host's (free page reporting), and the first who writes to it waits until the
-/// host has given it again, which takes several times as long as to write to it: who was measured first would pay for all
-/// others.
+/// A virtual machine may have returned free pages to its host (free page reporting). The first write to such a page is
+/// several times slower, which would penalise the first measurement.
 ///
 /// # Errors
-/// Where the system does not tell how much is free.
+/// Fails if the amount of free memory cannot be read.
 pub(crate) fn warm() -> anyhow::Result<()> {
     let share = free()?.saturating_sub(LEFT) / THREADS;
     thread::scope(|scope| {
@@ -31,7 +30,7 @@ pub(crate) fn warm() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Bytes that hold nothing, not even what was read from files.
+/// Free memory in bytes, excluding the page cache.
 fn free() -> anyhow::Result<usize> {
     let told = fs::read_to_string("/proc/meminfo")?;
     let line = told.lines().find_map(|line| line.strip_prefix("MemFree:")).context("/proc/meminfo has no MemFree")?;

@@ -1,4 +1,4 @@
-//! Processes that a benchmark starts: ended whatever happens, and what they cost by the kernel's books.
+//! Child processes of a benchmark: cleanup and resource accounting.
 
 use std::fs;
 use std::process::{Child, Command};
@@ -9,7 +9,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 const STOP_WITHIN: Duration = Duration::from_secs(5);
 
-/// A process of ours; it is asked to end, and then made to, when this is dropped.
+/// A child process. On drop it gets SIGTERM, then SIGKILL.
 pub(crate) struct Process {
     name: String,
     pub(crate) child: Child,
@@ -21,37 +21,36 @@ impl Process {
         Ok(Process { name: name.to_owned(), child })
     }
 
-    /// An error where the process has ended.
+    /// Fails if the process has exited.
     pub(crate) fn check(&mut self) -> anyhow::Result<()> {
         match self.child.try_wait()? {
-            Some(status) => bail!("{} has ended ({status})", self.name),
+            Some(status) => bail!("{} exited ({status})", self.name),
             None => Ok(()),
         }
     }
 
-    /// What the process and those that it started have used until now.
+    /// Resource usage of the process and its descendants so far.
     pub(crate) fn usage(&self) -> anyhow::Result<Usage> {
-        Usage::of(self.child.id()).with_context(|| format!("cannot read what {} has used", self.name))
+        Usage::of(self.child.id()).with_context(|| format!("cannot read the resource usage of {}", self.name))
     }
 
-    /// The most memory that the process itself has had in RAM since the last [`forget_peak`](Self::forget_peak).
+    /// Peak resident memory since the last [`reset_peak`](Self::reset_peak), excluding children.
     pub(crate) fn peak_bytes(&self) -> anyhow::Result<u64> {
         let status = fs::read_to_string(format!("/proc/{}/status", self.child.id()))?;
-        status_bytes(&status, "VmHWM").with_context(|| format!("cannot read how much memory {} has had", self.name))
+        status_bytes(&status, "VmHWM").with_context(|| format!("cannot read the peak memory of {}", self.name))
     }
 
-    /// Begins anew with the peak.
     pub(crate) fn forget_peak(&self) -> anyhow::Result<()> {
         // See proc_pid_clear_refs(5).
         fs::write(format!("/proc/{}/clear_refs", self.child.id()), "5")
-            .with_context(|| format!("cannot reset how much memory {} has had", self.name))
+            .with_context(|| format!("cannot reset the peak memory of {}", self.name))
     }
 
-    /// Bytes that the process itself has read by system calls on files.
+    /// Bytes read through system calls, excluding children.
     pub(crate) fn read_bytes(&self) -> anyhow::Result<u64> {
         let io = fs::read_to_string(format!("/proc/{}/io", self.child.id()))?;
         let line = io.lines().find_map(|line| line.strip_prefix("rchar: "));
-        line.and_then(|line| line.parse().ok()).with_context(|| format!("cannot read what {} has read", self.name))
+        line.and_then(|line| line.parse().ok()).with_context(|| format!("cannot read the I/O counters of {}", self.name))
     }
 }
 
@@ -59,7 +58,7 @@ impl Drop for Process {
     fn drop(&mut self) {
         let pid = i32::try_from(self.child.id()).ok().and_then(Pid::from_raw);
         if let (Some(pid), Ok(None)) = (pid, self.child.try_wait()) {
-            // It may have ended just now.
+            // The process may just have exited.
             let _ = kill_process(pid, Signal::TERM);
         }
         let asked = Instant::now();
@@ -74,12 +73,11 @@ impl Drop for Process {
     }
 }
 
-/// What a tree of processes has used.
+/// Resource usage of a process tree.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct Usage {
-    /// User and system time, also that of children that have ended.
+    /// User and system time, including exited children.
     pub(crate) cpu_s: f64,
-    /// Memory in RAM.
     pub(crate) resident_bytes: u64,
 }
 
@@ -100,10 +98,10 @@ struct Stat {
 }
 
 impl Usage {
-    /// Of this process without those that it started.
+    /// Usage of the current process, excluding running children.
     pub(crate) fn own() -> anyhow::Result<Usage> {
         let stat =
-            parse_stat(&fs::read_to_string("/proc/self/stat")?).context("/proc/self/stat has an unknown form")?;
+            parse_stat(&fs::read_to_string("/proc/self/stat")?).context("/proc/self/stat has an unknown format")?;
         Ok(Usage::sum([&stat]))
     }
 
@@ -115,11 +113,11 @@ impl Usage {
         }
     }
 
-    /// Of a process and all below it.
+    /// Usage of a process and its descendants.
     pub(crate) fn of(root: u32) -> anyhow::Result<Usage> {
         let all: Vec<Stat> = fs::read_dir("/proc")?
             .filter_map(|entry| entry.ok()?.file_name().to_str()?.parse::<u32>().ok())
-            // Whatever ends meanwhile is not ours.
+            // Skip unrelated processes that exit during the scan.
             .filter_map(|pid| parse_stat(&fs::read_to_string(format!("/proc/{pid}/stat")).ok()?))
             .collect();
         if !all.iter().any(|stat| stat.pid == root) {
@@ -135,14 +133,14 @@ impl Usage {
     }
 }
 
-/// A line of `/proc/PID/status` that tells kilobytes.
+/// Parses a kB value from `/proc/PID/status`.
 fn status_bytes(status: &str, name: &str) -> Option<u64> {
     let line = status.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))?;
     line.trim().strip_suffix("kB")?.trim().parse::<u64>().ok().map(|kilobytes| kilobytes * 1024)
 }
 
 fn parse_stat(text: &str) -> Option<Stat> {
-    // The name stands in parentheses and may itself contain some.
+    // The name is in parentheses and may itself contain some.
     let (pid, _) = text.split_once(' ')?;
     let (_, rest) = text.rsplit_once(')')?;
     let fields: Vec<&str> = rest.split_ascii_whitespace().collect();
@@ -168,14 +166,14 @@ mod tests {
     }
 
     #[test]
-    fn the_peak_is_one_of_many_lines() {
+    fn peak_memory_is_parsed_from_status() {
         let status = "Name:\tx\nVmHWM:\t    1234 kB\nVmRSS:\t 99 kB\n";
         assert_eq!(status_bytes(status, "VmHWM"), Some(1234 * 1024));
         assert_eq!(status_bytes(status, "Vm"), None);
     }
 
     #[test]
-    fn the_tree_holds_the_children() {
+    fn usage_includes_children() {
         let one = Process::spawn("sleep", Command::new("sh").args(["-c", "sleep 3 & wait"])).unwrap();
         let alone = Usage::of(std::process::id()).unwrap();
         assert!(alone.resident_bytes >= one.usage().unwrap().resident_bytes);

@@ -6,9 +6,9 @@ use anyhow::Context as _;
 use comfy_table::{CellAlignment, Table, presets};
 use serde::Serialize;
 
-/// Says something on standard error.
+/// Prints a message to standard error.
 pub(crate) fn note(text: &str) {
-    // Where even this cannot be written, nobody is there to be told.
+    // There is nowhere to report a failure.
     let _ = writeln!(io::stderr().lock(), "microtome-bench: {text}");
 }
 
@@ -22,7 +22,7 @@ pub(crate) fn json(value: &impl Serialize) -> anyhow::Result<()> {
     line(&serde_json::to_string_pretty(value)?)
 }
 
-/// Prints a table, all columns but the first flush right.
+/// Prints a table with all columns but the first right-aligned.
 pub(crate) fn table(header: &[&str], rows: Vec<Vec<String>>) -> anyhow::Result<()> {
     let mut table = Table::new();
     table.load_preset(presets::ASCII_MARKDOWN).set_header(header.to_vec()).add_rows(rows);

@@ -1,4 +1,4 @@
-//! The slides that are asked about, and where the file itself has its tiles.
+//! Input slides and the byte ranges of their tiles.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
@@ -12,22 +12,22 @@ use microtome_slide::{FileSource, Slide};
 
 use crate::report::note;
 
-/// Most tiles that a file may say it has.
+/// Maximum tile count that a file may declare.
 const TILES_MAX: u64 = 16 << 20;
 
-/// Which slide a road goes over.
+/// The kind of slide that a scenario uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Which {
-    /// An Aperio slide with JPEG tiles and levels far apart.
+    /// An Aperio slide with JPEG tiles and widely spaced levels.
     Aperio,
-    /// A TIFF with JPEG tiles and levels that halve, as iipsrv wants it.
+    /// A TIFF with JPEG tiles and power-of-two levels, as iipsrv requires.
     Pyramid,
     /// An Aperio slide with JPEG 2000 tiles.
     Jpeg2000,
 }
 
 impl Which {
-    /// The slide's name in the addresses of peers.
+    /// The slide's name in the URLs of peers.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Which::Aperio => "aperio",
@@ -37,13 +37,13 @@ impl Which {
     }
 }
 
-/// Where the slides are.
+/// Paths of the input slides.
 #[derive(Debug, Args)]
 pub(crate) struct Files {
-    /// An Aperio slide with JPEG tiles [default: a synthetic one of 24000×18000, drawn first]
+    /// An Aperio slide with JPEG tiles [default: a generated one of 24000×18000]
     #[arg(long, value_name = "FILE")]
     slide: Option<PathBuf>,
-    /// A TIFF with 256-pixel JPEG tiles in YCbCr and levels that halve, for the roads beside iipsrv
+    /// A TIFF with 256-pixel YCbCr JPEG tiles and power-of-two levels, for comparisons with iipsrv
     #[arg(long, value_name = "FILE")]
     pyramid: Option<PathBuf>,
     /// An Aperio slide with JPEG 2000 tiles
@@ -51,7 +51,6 @@ pub(crate) struct Files {
     jp2k: Option<PathBuf>,
 }
 
-/// A slide that is asked about.
 #[derive(Debug)]
 pub(crate) struct Asked {
     pub(crate) which: Which,
@@ -63,14 +62,14 @@ pub(crate) struct Asked {
 impl Asked {
     pub(crate) fn open(which: Which, path: &Path) -> anyhow::Result<Self> {
         let cannot = || format!("cannot open {}", path.display());
-        // Servers that are given it work in other folders.
+        // The servers have different working directories.
         let path = path.canonicalize().with_context(cannot)?;
         let source = FileSource::open(&path).with_context(cannot)?;
         let bytes = path.metadata()?.len();
         Ok(Asked { which, slide: Slide::open(Arc::new(source)).with_context(cannot)?, path, bytes })
     }
 
-    /// In a few words.
+    /// Returns a one-line summary.
     pub(crate) fn describe(&self) -> String {
         let Some(top) = self.slide.levels().first() else { return String::new() };
         let downsamples: Vec<_> = self.slide.levels().iter().map(|level| format!("{:.0}", level.downsample)).collect();
@@ -89,27 +88,27 @@ impl Asked {
 }
 
 impl Files {
-    /// Of the Aperio slide alone.
+    /// Uses only the Aperio slide.
     pub(crate) fn only(slide: Option<PathBuf>) -> Self {
         Files { slide, pyramid: None, jp2k: None }
     }
 
-    /// The Aperio slide; drawn in `folder` where none is given.
+    /// Opens the Aperio slide, or generates one in `folder` if none was given.
     pub(crate) fn aperio(&self, folder: &Path) -> anyhow::Result<Asked> {
         let path = match &self.slide {
             Some(slide) => slide.clone(),
             None => {
-                note("drawing a slide");
+                note("generating a slide");
                 let path = folder.join("synthetic.svs");
                 let options = Options { width: 24_000, height: 18_000, seed: 1 };
-                synthetic::write(&path, &options, &mut |_| {}).context("cannot draw a slide")?;
+                synthetic::write(&path, &options, &mut |_| {}).context("cannot generate a slide")?;
                 path
             }
         };
         Asked::open(Which::Aperio, &path)
     }
 
-    /// All that there are; says what is missing, and what cannot be opened.
+    /// Opens all slides. Reports and skips missing or unreadable ones.
     pub(crate) fn all(&self, folder: &Path) -> anyhow::Result<Vec<Asked>> {
         let mut all = vec![self.aperio(folder)?];
         for (which, path, how) in [
@@ -118,8 +117,8 @@ impl Files {
         ] {
             match path.as_ref().map(|path| Asked::open(which, path)) {
                 Some(Ok(slide)) => all.push(slide),
-                Some(Err(error)) => note(&format!("left out: {error:#}")),
-                None => note(&format!("no {} slide: its roads are left out ({how})", which.name())),
+                Some(Err(error)) => note(&format!("skipped: {error:#}")),
+                None => note(&format!("no {} slide: skipping its scenarios ({how})", which.name())),
             }
         }
         Ok(all)
@@ -130,18 +129,18 @@ impl Files {
 ///
 /// TIFF 6.0 and BigTIFF; the tags 324 (TileOffsets) and 325 (TileByteCounts).
 pub(crate) fn tile_ranges(path: &Path) -> anyhow::Result<Vec<std::ops::Range<u64>>> {
-    let tiff = Tiff::open(path).with_context(|| format!("cannot read the tiles' places in {}", path.display()))?;
+    let tiff = Tiff::open(path).with_context(|| format!("cannot read the tile offsets in {}", path.display()))?;
     let (offsets, lengths) = (tiff.numbers(324)?, tiff.numbers(325)?);
-    ensure!(offsets.len() == lengths.len() && !offsets.is_empty(), "the file tells no place of its tiles");
+    ensure!(offsets.len() == lengths.len() && !offsets.is_empty(), "missing or inconsistent tile offsets");
     Ok(offsets.into_iter().zip(lengths).map(|(offset, length)| offset..offset.saturating_add(length)).collect())
 }
 
 struct Tiff {
     file: File,
     big_endian: bool,
-    /// Eight bytes for offsets and counts, as BigTIFF has them.
+    /// BigTIFF: offsets and counts have eight bytes.
     big: bool,
-    /// The entries of the first directory, with the place of each.
+    /// Tag and file offset of each entry in the first directory.
     entries: Vec<(u16, u64)>,
 }
 
@@ -154,7 +153,7 @@ impl Tiff {
         tiff.big = match tiff.number(2, 2)? {
             42 => false,
             43 => true,
-            version => bail!("a TIFF of version {version}"),
+            version => bail!("unsupported TIFF version {version}"),
         };
         let (first, count_len) = if tiff.big { (tiff.number(8, 8)?, 8) } else { (tiff.number(4, 4)?, 2) };
         for index in 0..tiff.number(first, count_len)?.min(4096) {
@@ -168,7 +167,7 @@ impl Tiff {
         if self.big { 20 } else { 12 }
     }
 
-    /// The number in `len` bytes, at most eight.
+    /// Reads an integer of `len` bytes, at most eight.
     fn number(&self, offset: u64, len: u64) -> anyhow::Result<u64> {
         let mut bytes = [0; 8];
         let bytes = &mut bytes[..len as usize];
@@ -181,7 +180,7 @@ impl Tiff {
         if self.big_endian { bytes.iter().fold(0, add) } else { bytes.iter().rev().fold(0, add) }
     }
 
-    /// All numbers of a field.
+    /// Reads all values of a tag.
     fn numbers(&self, tag: u16) -> anyhow::Result<Vec<u64>> {
         let found = self.entries.iter().find(|(found, _)| *found == tag);
         let &(_, entry) = found.with_context(|| format!("no tag {tag}"))?;
@@ -208,7 +207,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_bytes_of_a_tile_are_found_where_the_reader_finds_them() {
+    fn tile_ranges_match_the_slide_reader() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("slide.svs");
         synthetic::write(&path, &Options { width: 1000, height: 700, seed: 3 }, &mut |_| {}).unwrap();
@@ -222,7 +221,7 @@ mod tests {
             let (column, row) = (index as u32 % top.columns, index as u32 / top.columns);
             let source = FileSource::open(&path).unwrap();
             assert!(asked.slide.native_tile(&source, 0, column, row, &mut native).unwrap());
-            // The tile without its SOI stands behind the tables.
+            // The tile, without its SOI, follows the tables.
             let tile = &file[range.start as usize + 2..range.end as usize];
             assert!(native.ends_with(tile), "{column}, {row}");
         }

@@ -1,8 +1,7 @@
-//! What is left of repeated measurements.
+//! Summary statistics.
 
 use serde::Serialize;
 
-/// The least, the middle and the most of some measurements.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub(crate) struct Spread {
     pub(crate) min: f64,
@@ -11,7 +10,7 @@ pub(crate) struct Spread {
 }
 
 impl Spread {
-    /// None without measurements.
+    /// Returns `None` if there are no values.
     pub(crate) fn of(values: impl IntoIterator<Item = f64>) -> Option<Spread> {
         let mut values: Vec<f64> = values.into_iter().collect();
         values.sort_by(f64::total_cmp);
@@ -21,7 +20,7 @@ impl Spread {
         Some(Spread { min, median, max })
     }
 
-    /// Of the quotients of measurements made side by side.
+    /// Spread of the ratios of paired measurements.
     pub(crate) fn of_ratios(pairs: impl IntoIterator<Item = (f64, f64)>) -> Option<Spread> {
         Spread::of(pairs.into_iter().filter(|(_, by)| *by > 0.0).map(|(of, by)| of / by))
     }
@@ -32,7 +31,7 @@ impl Spread {
     }
 }
 
-/// The value below which a share of the sorted values lies; 0 where there are none.
+/// Nearest-rank percentile, or 0 if `sorted` is empty.
 pub(crate) fn percentile(sorted: &[u64], share: f64) -> u64 {
     let rank = (sorted.len() as f64 * share).ceil() as usize;
     sorted.get(rank.saturating_sub(1)).copied().unwrap_or(0)
@@ -43,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_median_of_an_even_number_lies_between() {
+    fn median_of_an_even_count_is_interpolated() {
         assert_eq!(Spread::of([4.0, 1.0, 3.0, 2.0]), Some(Spread { min: 1.0, median: 2.5, max: 4.0 }));
         assert_eq!(Spread::of([]), None);
         assert_eq!(Spread::of_ratios([(1.0, 2.0), (3.0, 0.0)]), Some(Spread { min: 0.5, median: 0.5, max: 0.5 }));

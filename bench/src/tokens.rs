@@ -1,5 +1,5 @@
-//! What the check of a token costs: the first time, when its signature is proven, and from then on, when it is remembered.
-//! Beside it the library's own check, which every server that uses it as it comes pays for each request.
+//! Cost of token verification, uncached and cached. The baseline is plain jsonwebtoken, which verifies the signature on
+//! every request.
 
 use crate::{
     forge::{Forge, Kind, sign_with_secret},
@@ -15,13 +15,13 @@ use std::{hint::black_box, time::Instant};
 const SECRET: &str = "a secret of some length";
 const ISSUER: &str = "https://login.lab.example";
 
-/// What the check of a token costs.
+/// Cost of token verification.
 #[derive(Debug, Args)]
 pub(crate) struct Tokens {
-    /// How often everything is measured; the best counts
+    /// Number of rounds; the best is reported
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=100))]
     rounds: u32,
-    /// Checks in a measurement of what is remembered; a thousandth of them of what is proven
+    /// Cached checks per measurement; uncached measurements run a thousandth as many
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(1_000..=1_000_000_000))]
     checks: u32,
     /// Results as JSON
@@ -105,7 +105,7 @@ fn measure(
     validation.set_audience(&["microtome"]);
     validation.validate_aud = algorithm != Algorithm::HS256;
     let checker = Checker::new(ring);
-    // All are right about it before any is timed.
+    // Both implementations must accept the token before they are timed.
     checker.check(token, now_s())?;
     jsonwebtoken::decode::<Value>(token, decoding, &validation)?;
     let few = (options.checks / 1000).max(1);
@@ -127,7 +127,7 @@ fn measure(
     Ok(cost)
 }
 
-/// Nanoseconds of one of so many.
+/// Returns the mean nanoseconds per call.
 fn time(count: u32, mut check: impl FnMut() -> bool) -> f64 {
     let begin = Instant::now();
     for _ in 0..count {

@@ -1,15 +1,15 @@
 #!/usr/bin/env python3
-"""Whether this project's slide reader agrees with OpenSlide, on made slides of every kind.
+"""Compares Microtome's slide reader with OpenSlide on generated slides of every kind.
 
     cargo xtask agree            all kinds, hundreds of regions each
     cargo xtask agree --short    what `cargo xtask test` runs
 
-Files in folders that are named by --also are compared, too, and what differs is told; it fails nothing, as OpenSlide may
-be wrong: it cannot read all real files, draws levels of an NDPI that are not in the file with half the chroma that there is
-in 4:2:2, and blurs areas of a slide that lie between pixels of the whole, as Leica's and Ventana's do.
+Files in --also folders are compared too. Their differences are reported but do not fail the run, because OpenSlide
+may be wrong: it cannot read all real files, renders synthesised NDPI levels with half the chroma available in 4:2:2,
+and blurs slide areas at subpixel offsets, as in Leica and Ventana files.
 
-Pixels of lossless slides must be the same; of JPEG and JPEG 2000 a sample may be 1 apart, and one of 100,000 by 2. Vendor,
-levels, properties, associated images, and the figures of Deep Zoom must be the same.
+Lossless slides must match exactly. For JPEG and JPEG 2000 a sample may differ by 1, and one in 100,000 by 2. Vendor,
+levels, properties, associated images and Deep Zoom geometry must match.
 """
 
 import argparse
@@ -28,35 +28,35 @@ from openslide.deepzoom import DeepZoomGenerator
 
 import slides
 
-#: What a lossy codec's arithmetic leaves open: 1, and 2 for this share of all samples.
+#: Fraction of samples that may differ by 2 through rounding in lossy codecs. Any sample may differ by 1.
 BY_TWO_MAX = 0.00001
 #: A hash of the file that only OpenSlide has.
-OURS_ALONE_LACKS = {"openslide.quickhash-1"}
-#: Makers whose tiles are cut anew by both readers, or only by ours: sizes of tiles say nothing.
-CUT_ANEW = {"hamamatsu", "leica", "trestle", "ventana"}
+OPENSLIDE_ONLY = {"openslide.quickhash-1"}
+#: Vendors whose slides are retiled by one or both readers, so tile sizes are not comparable.
+RETILED = {"hamamatsu", "leica", "trestle", "ventana"}
 
 
 class Ours:
-    """The reader under test: slide/examples/regions.rs, one process a slide."""
+    """The reader under test: slide/examples/regions.rs, one process per slide."""
 
     def __init__(self, program, path):
         self.process = subprocess.Popen([program, path], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
 
-    def ask(self, question):
-        """The answer's width, height and bytes."""
-        self.process.stdin.write(question.encode() + b"\n")
+    def request(self, command):
+        """Sends a command and returns the width, height and bytes of the response."""
+        self.process.stdin.write(command.encode() + b"\n")
         self.process.stdin.flush()
         line = self.process.stdout.readline().decode().strip()
         if not line.startswith("ok "):
-            raise Disagreement(f"{question}: {line or 'the reader has ended'}")
+            raise Disagreement(f"{command}: {line or 'the reader has ended'}")
         width, height, length = (int(word) for word in line.split()[1:])
         return width, height, self.process.stdout.read(length)
 
-    def json(self, question):
-        return json.loads(self.ask(question)[2])
+    def json(self, command):
+        return json.loads(self.request(command)[2])
 
-    def pixels(self, question):
-        width, height, data = self.ask(question)
+    def pixels(self, command):
+        width, height, data = self.request(command)
         return np.frombuffer(data, np.uint8).reshape(height, width, 3)
 
     def close(self):
@@ -69,7 +69,7 @@ class Disagreement(Exception):
 
 
 class Differences:
-    """How far apart samples were, of all pictures of one slide."""
+    """Histogram of sample differences over all images of one slide."""
 
     def __init__(self):
         self.counts = np.zeros(256, np.int64)
@@ -91,21 +91,23 @@ class Differences:
         return self.counts[least:].sum() / max(1, self.counts.sum())
 
     def check(self, lossless):
-        # In few samples a single one is a larger share.
+        # Always allow one outlier, which would exceed the fraction in a small image.
         far = self.most > 2 or self.counts[2:].sum() > max(1, BY_TWO_MAX * self.counts.sum())
         if (self.most > 0) if lossless else far:
             raise Disagreement(f"samples {self.most} apart: {self.worst}; by 1 {self.share(1):.4%}, by 2 {self.share(2):.4%}, "
                                f"by more {self.share(3):.4%}")
 
     def __str__(self):
-        return (f"{self.regions:5} pictures, {self.counts.sum() / 1e6:7.1f} M samples: most {self.most}, "
+        return (f"{self.regions:5} images, {self.counts.sum() / 1e6:7.1f} M samples: most {self.most}, "
                 f"by 1 {self.share(1):8.4%}, by 2 {self.share(2):8.4%}")
 
 
 def on_white(image, see_through=False):
-    """OpenSlide's picture as it shows on glass: transparent beyond the edge, and in part on it. It has colours multiplied by
-    alpha; its Python divides them again and rounds down, which rounding up takes back. Of a slide whose own pixels are
-    see-through, their colours."""
+    """Composites OpenSlide's image on white. It is transparent beyond the slide's edge and partly so on the edge.
+
+    OpenSlide premultiplies by alpha, and its Python binding divides again and rounds down; rounding up reverses
+    that. For a slide with translucent pixels, returns their colours unblended.
+    """
     rgba = np.asarray(image).astype(np.int32)
     colors, alpha = rgba[..., :3], rgba[..., 3:]
     if see_through:
@@ -114,40 +116,40 @@ def on_white(image, see_through=False):
 
 
 # ------------------------------------------------------------------ what is compared
-def regions(level, size, downsample, count, dice):
+def regions(level, size, downsample, count, rng):
     """Random rectangles of a level: inside, over edges, beyond, thin and small. Corners in pixels of level 0."""
     for index in range(count):
-        width, height = dice.randint(1, min(700, size[0] + 60)), dice.randint(1, min(500, size[1] + 60))
-        x, y = dice.randint(-40, size[0]), dice.randint(-40, size[1])
+        width, height = rng.randint(1, min(700, size[0] + 60)), rng.randint(1, min(500, size[1] + 60))
+        x, y = rng.randint(-40, size[0]), rng.randint(-40, size[1])
         match index % 8:
             case 0:
                 x, y = size[0] - width // 2, size[1] - height // 2
             case 1:
-                x, y = -dice.randint(1, width), -dice.randint(1, height)
+                x, y = -rng.randint(1, width), -rng.randint(1, height)
             case 2:
                 width, height = (1, 300) if index % 16 == 2 else (300, 1)
             case 3:
-                x, y = size[0] + dice.randint(0, 50), y
+                x, y = size[0] + rng.randint(0, 50), y
             case 4:
                 x, y = max(0, size[0] - width), max(0, size[1] - height)
         # Three of four corners fall between pixels of the level.
-        beyond = lambda: dice.randrange(max(1, int(downsample))) if index % 4 else 0
+        beyond = lambda: rng.randrange(max(1, int(downsample))) if index % 4 else 0
         yield round(x * downsample) + beyond(), round(y * downsample) + beyond(), width, height
 
 
 def is_between(start, downsample):
-    """Whether a place is between pixels of its level; left of the slide and above it OpenSlide cuts fractions off."""
+    """Whether a position falls between pixels of its level. OpenSlide truncates negative positions."""
     return start >= 0 and start / downsample != int(start / downsample)
 
 
-def compare_pixels(ours, theirs, count, dice):
+def compare_pixels(ours, theirs, count, rng):
     """The differences of pixels in random regions of all levels."""
     differences = Differences()
     smallest = theirs.read_region((0, 0), theirs.level_count - 1, theirs.level_dimensions[-1])
     see_through = (np.asarray(smallest)[..., 3] % 255 > 0).any()
     for level, (size, downsample) in enumerate(zip(theirs.level_dimensions, theirs.level_downsamples)):
-        for x, y, width, height in regions(level, size, downsample, count, dice):
-            # The mean of see-through pixels is one of their colours by alpha; we know colours alone.
+        for x, y, width, height in regions(level, size, downsample, count, rng):
+            # Interpolating translucent pixels needs alpha weights, and our reader has no alpha.
             if see_through and (is_between(x, downsample) or is_between(y, downsample)):
                 continue
             what = f"region {x} {y} {level} {width} {height}"
@@ -170,15 +172,15 @@ def compare_facts(ours, theirs):
         same("downsample", abs(have - want) < 1e-9, True)
     same("associated images", {name: tuple(size) for name, size in info["associated"].items()},
          {name: image.size for name, image in theirs.associated_images.items()})
-    is_tile = lambda key: ".tile-" in key and info["vendor"] in CUT_ANEW
+    is_tile = lambda key: ".tile-" in key and info["vendor"] in RETILED
     for key, want in theirs.properties.items():
-        if key in OURS_ALONE_LACKS or is_tile(key):
+        if key in OPENSLIDE_ONLY or is_tile(key):
             continue
         have = info["properties"].get(key)
         if have is None or not (have == want or same_number(have, want)):
             raise Disagreement(f"property {key} is {have!r}, not {want!r}")
     more = {key for key in info["properties"] if key.startswith("openslide.")} - set(theirs.properties)
-    same("properties of OpenSlide that it has not", {key for key in more if not is_tile(key)}, set())
+    same("openslide.* properties that OpenSlide lacks", {key for key in more if not is_tile(key)}, set())
     number = lambda key: None if key not in theirs.properties else float(theirs.properties[key])
     for have, key in zip([*(info["mpp"] or (None, None)), info["objective_power"]],
                          ("openslide.mpp-x", "openslide.mpp-y", "openslide.objective-power")):
@@ -193,14 +195,14 @@ def same(what, have, want):
 
 
 def same_number(have, want):
-    """Whether two texts are one number but for the digits that a 32-bit number has not."""
+    """Whether two strings are the same number at 32-bit float precision."""
     try:
         return abs(float(have) - float(want)) <= 1e-6 * abs(float(want))
     except ValueError:
         return False
 
 
-def compare_zoom(ours, theirs, dice):
+def compare_zoom(ours, theirs, rng):
     own = ours.json("zoom 0 0")["tile_size"]
     for side, overlap in ((254, 1), (own, 0)):
         want = DeepZoomGenerator(theirs, side, overlap)
@@ -208,33 +210,33 @@ def compare_zoom(ours, theirs, dice):
         same(f"Deep Zoom {side}, {overlap}: levels", [tuple(level["size"]) for level in have], list(want.level_dimensions))
         same(f"Deep Zoom {side}, {overlap}: tiles", [tuple(level["tiles"]) for level in have], list(want.level_tiles))
         for level, (columns, rows) in enumerate(want.level_tiles):
-            for column, row in {(0, 0), (columns - 1, rows - 1), (dice.randrange(columns), dice.randrange(rows))}:
-                width, height, _ = ours.ask(f"zoom {side} {overlap} {level} {column} {row}")
+            for column, row in {(0, 0), (columns - 1, rows - 1), (rng.randrange(columns), rng.randrange(rows))}:
+                width, height, _ = ours.request(f"zoom {side} {overlap} {level} {column} {row}")
                 same(f"Deep Zoom {side}, {overlap}: tile {level} {column} {row}", (width, height),
                      want.get_tile_dimensions(level, (column, row)))
 
 
 # ------------------------------------------------------------------ running
 def compare(name, path, program, lossless, count, seed):
-    """One slide; the line to print, and whether all agrees."""
+    """Compares one slide. Returns the summary line and the failures."""
     ours, theirs = Ours(program, path), openslide.OpenSlide(path)
-    dice = random.Random(zlib.crc32(name.encode()) + seed)
+    rng = random.Random(zlib.crc32(name.encode()) + seed)
     failures, figures = [], ""
     pixels = []
 
     def compare_regions():
-        pixels.append(compare_pixels(ours, theirs, count, dice))
+        pixels.append(compare_pixels(ours, theirs, count, rng))
         pixels[0].check(lossless)
 
     try:
         for step in (lambda: compare_facts(ours, theirs), compare_regions,
-                     lambda: compare_images(ours, theirs, False), lambda: compare_zoom(ours, theirs, dice)):
+                     lambda: compare_images(ours, theirs, False), lambda: compare_zoom(ours, theirs, rng)):
             try:
                 step()
             except Disagreement as disagreement:
                 failures.append(str(disagreement))
             except openslide.OpenSlideError as error:
-                failures.append(f"OpenSlide cannot: {error}")
+                failures.append(f"OpenSlide failed: {error}")
         figures = str(pixels[0]) if pixels else ""
     finally:
         ours.close()
@@ -243,7 +245,7 @@ def compare(name, path, program, lossless, count, seed):
 
 
 def mosaics(tool, folder, wanted):
-    """Slides like a scanner's, cut from a real one by the collection's own tool, where it is there."""
+    """Generates scanner-like slides from a real one with the collection's tool."""
     kinds = {
         "jpeg-rgb": [], "jpeg-rgb-app14": ["--app14"], "jpeg-tile-256": ["--tile", "256"],
         "ycbcr-444": ["--ycbcr", "--subsampling", "444"], "ycbcr-422": ["--ycbcr", "--subsampling", "422"],
@@ -271,7 +273,7 @@ def others(folder):
         yield name, path, False
 
 
-def made(folder, wanted):
+def generated(folder, wanted):
     for kind in slides.kinds():
         if wanted(kind.name):
             path = os.path.join(folder, kind.name + (".svs" if kind.aperio else ".tif"))
@@ -283,7 +285,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
     parser.add_argument("program", help="the built example 'regions' of the slide reader")
     parser.add_argument("--tool", help="make_big_svs.py of the collection of real slides")
-    parser.add_argument("--also", action="append", default=[], help="a folder of other files: their differences are told")
+    parser.add_argument("--also", action="append", default=[], help="a folder of other files: their differences are reported")
     parser.add_argument("--short", action="store_true", help="few regions, and no slides by the tool")
     parser.add_argument("--regions", type=int, help="regions of each level")
     parser.add_argument("--seed", type=int, default=1)
@@ -293,21 +295,21 @@ def main():
     wanted = lambda name: options.only in name
     disagreeing, total = [], 0
     with tempfile.TemporaryDirectory() as folder:
-        sources = [made(folder, wanted)]
+        sources = [generated(folder, wanted)]
         if options.tool and not options.short:
             sources.append(mosaics(options.tool, folder, wanted))
         sources += [(item for item in others(also) if wanted(item[0])) for also in options.also]
         for name, path, lossless in (item for source in sources for item in source):
-            is_made = os.path.dirname(path) == folder
+            is_generated = os.path.dirname(path) == folder
             start = time.monotonic()
             figures, failures = compare(name, path, options.program, lossless, count, options.seed)
-            if is_made:
+            if is_generated:
                 os.remove(path)
-            total += is_made
+            total += is_generated
             print(f"{name:42} {'disagrees' if failures else 'agrees':9} {figures} ({time.monotonic() - start:.1f} s)", flush=True)
             for failure in failures:
                 print(f"    {failure}", flush=True)
-            disagreeing += [name] if failures and is_made else []
+            disagreeing += [name] if failures and is_generated else []
     print(f"{total - len(disagreeing)} of {total} slides agree with OpenSlide {openslide.__library_version__}")
     return 1 if disagreeing or not (total or options.also) else 0
 

@@ -1,4 +1,4 @@
-"""Slides of every kind that OpenSlide reads, written by the book: a picture, codecs, and the TIFF around them."""
+"""Generates conforming slides of every kind that OpenSlide reads: image, codecs and TIFF container."""
 
 import struct
 import zlib
@@ -12,7 +12,7 @@ NONE, LZW, JPEG, DEFLATE, PACKBITS, J2K_YCBCR, J2K_RGB, ZSTD = 1, 5, 7, 8, 32773
 
 @dataclass
 class Kind:
-    """What a slide is made of. Sides are in pixels."""
+    """Parameters of a slide. Sizes are in pixels."""
 
     name: str
     compression: int
@@ -28,7 +28,7 @@ class Kind:
     predictor: bool = False
     big: bool = False
     big_endian: bool = False
-    #: How samples lie: rgb, rgb16, rgba, grey, grey-inverted, grey16, palette, planar.
+    #: Sample layout: rgb, rgb16, rgba, grey, grey-inverted, grey16, palette, planar.
     form: str = "rgb"
     quality: int = 80
     levels: tuple = (1, 4, 16)
@@ -40,7 +40,7 @@ class Kind:
 
 
 def kinds():
-    """All of them; names tell what is tried."""
+    """Yields all kinds, each named after the features that it tests."""
     yield Kind("jpeg-rgb", JPEG, tile=(240, 240), size=(2300, 1700))
     yield Kind("jpeg-rgb-app14-bigtiff", JPEG, app14=True, big=True)
     yield Kind("jpeg-rgb-whole-tiles", JPEG, whole=True, app14=True, tile=(224, 160))
@@ -71,13 +71,13 @@ def kinds():
     yield Kind("generic-lzw-grey", LZW, form="grey", **generic)
     yield Kind("generic-none-grey-inverted", NONE, form="grey-inverted", **generic)
     yield Kind("generic-deflate-rgb16-big-endian-bigtiff", DEFLATE, form="rgb16", big=True, big_endian=True, **generic)
-    # libtiff reads tiles of 16-bit grey that go beyond the edge at a wrong step, so none does here.
+    # libtiff uses a wrong stride for 16-bit grey tiles that overhang the edge, so avoid those.
     yield Kind("generic-deflate-grey16", DEFLATE, form="grey16", aperio=False, levels=(1, 2, 4), tile=(64, 64))
     yield Kind("generic-deflate-palette", DEFLATE, form="palette", **generic)
     yield Kind("generic-deflate-planar", DEFLATE, form="planar", **generic)
 
 
-# ------------------------------------------------------------------ the picture
+# ------------------------------------------------------------------ image
 def picture(width, height, seed):
     """Something like tissue on glass, with soft gradients, noise, and edges where all channels jump at once."""
     random = np.random.default_rng(seed)
@@ -98,7 +98,7 @@ def picture(width, height, seed):
 
 
 def smaller(rgb, width, height):
-    """Made smaller by picking and averaging; the levels need not be good, only the same for both readers."""
+    """Downsamples crudely. Quality does not matter, as both readers get the same levels."""
     ys, xs = (np.arange(n) * side // n for n, side in ((height, rgb.shape[0]), (width, rgb.shape[1])))
     picked = rgb[ys][:, xs].astype(np.uint16)
     ys, xs = np.minimum(ys + 1, rgb.shape[0] - 1), np.minimum(xs + 1, rgb.shape[1] - 1)
@@ -107,7 +107,7 @@ def smaller(rgb, width, height):
 
 # ------------------------------------------------------------------ codecs
 def split_jpeg(data):
-    """A whole JPEG as its tables from SOI to EOI, and the rest without APPn markers and comments."""
+    """Splits a JPEG into its tables (SOI to EOI) and the rest, without APPn markers and comments."""
     tables, rest, at = b"", b"", 2
     while data[at + 1] != 0xDA:
         length = 2 + struct.unpack(">H", data[at + 2:at + 4])[0]
@@ -144,13 +144,13 @@ def ycbcr(rgb):
 
 
 def pack(kind, samples):
-    """Samples (rows, columns, samples of a pixel) packed as the file has them."""
+    """Encodes samples of shape (rows, columns, channels) for the file."""
     order = ">" if kind.big_endian else "<"
     if kind.predictor:
         samples = np.concatenate([samples[:, :1], np.diff(samples, axis=1)], 1)
     raw = np.ascontiguousarray(samples).astype(samples.dtype.newbyteorder(order)).tobytes()
     if kind.compression == PACKBITS:
-        # No run goes on into the next row.
+        # PackBits runs must not cross rows.
         length = len(raw) // samples.shape[0]
         return b"".join(imagecodecs.packbits_encode(raw[at:at + length]) for at in range(0, len(raw), length))
     encode = {DEFLATE: zlib.compress, LZW: imagecodecs.lzw_encode, ZSTD: imagecodecs.zstd_encode}.get(kind.compression)
@@ -158,7 +158,7 @@ def pack(kind, samples):
 
 
 def formed(kind, rgb):
-    """The samples of a picture in the kind's form, with what its tags say of them."""
+    """Converts an image to the kind's sample layout. Returns the samples and their tag values."""
     grey = (rgb.astype(np.uint16).sum(-1) // 3).astype(np.uint8)
     wide = lambda samples: samples.astype(np.uint16) * 251 + 97
     match kind.form:
@@ -185,7 +185,7 @@ def formed(kind, rgb):
 
 # ------------------------------------------------------------------ TIFF
 class Writer:
-    """A TIFF, image after image. Values lie before the directory that names them."""
+    """Writes a TIFF one image at a time. Values precede the directory that refers to them."""
 
     def __init__(self, path, big, big_endian):
         self.file, self.big, self.order = open(path, "wb"), big, ">" if big_endian else "<"
@@ -197,7 +197,7 @@ class Writer:
         return struct.pack(self.order + form, *values)
 
     def put(self, data):
-        """Writes at the end, at an even place."""
+        """Appends data at an even offset and returns the offset."""
         at = self.file.seek(0, 2)
         if at % 2:
             self.file.write(b"\0")
@@ -206,7 +206,7 @@ class Writer:
         return at
 
     def image(self, fields):
-        """A directory of {tag: bytes, text, a number or a list of numbers}; places are told by the type "places"."""
+        """Writes a directory from {tag: bytes, text, a number or a list of numbers}."""
         place = "Q" if self.big else "I"
         room = 8 if self.big else 4
         entries = b""
@@ -232,7 +232,7 @@ class Writer:
 
 
 def write(kind, path, seed):
-    """The slide of this kind."""
+    """Writes a slide of this kind."""
     out = Writer(path, kind.big, kind.big_endian)
     top = picture(*kind.size, seed)
     for index, downsample in enumerate(kind.levels):
@@ -264,7 +264,7 @@ def aperio_text(kind, width, height, index):
 
 
 def tiled(kind, out, rgb):
-    """The fields of a level; its tiles are written, those at the edge repeat the last pixels."""
+    """Writes a level's tiles and returns its fields. Edge tiles repeat the last pixels."""
     samples, form = formed(kind, rgb)
     (height, width), (across, down) = samples.shape[:2], kind.tile
     samples = np.pad(samples, ((0, -height % down), (0, -width % across), (0, 0)), "edge")
@@ -305,7 +305,7 @@ def tiled(kind, out, rgb):
 
 
 def strips(out, rgb, compression, rows=16):
-    """The fields of a picture beside the pyramid."""
+    """Writes an associated image in strips and returns its fields."""
     kind = Kind("", compression, predictor=compression == LZW)
     places, lengths, tables = [], [], None
     for y in range(0, rgb.shape[0], rows):

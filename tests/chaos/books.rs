@@ -1,5 +1,5 @@
-//! What the coordinators' books say while things go wrong, looked at again and again: numbers are given once, and no material
-//! that is there loses its last copy.
+//! Polls the cluster state during faults and checks that ids are never reused and that no material loses its last
+//! replica.
 
 use crate::{
     harness::{Cluster, token},
@@ -19,7 +19,7 @@ use std::{
 
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Who had a number, as far as it was seen.
+/// Owners of the generations and node ids observed so far.
 #[derive(Default)]
 struct Given {
     generations: BTreeMap<Generation, (MaterialId, NodeId)>,
@@ -33,13 +33,13 @@ impl Given {
         let is_readable = |state| matches!(state, ReplicaState::Verified | ReplicaState::Damaged);
         let is_there = material.blake3.is_some() && material.state != MaterialState::Deleting;
         if is_there && !material.replicas.iter().any(|replica| is_readable(replica.state)) {
-            self.faults.insert(format!("{id} has no copy that counts any more, and nobody deleted it"));
+            self.faults.insert(format!("{id} has no usable replica although it was not deleted"));
         }
         for replica in &material.replicas {
             let has = (id.clone(), replica.node.clone());
             let had = self.generations.entry(replica.generation).or_insert_with(|| has.clone());
             if *had != has {
-                self.faults.insert(format!("generation {} was given twice: {had:?} and {has:?}", replica.generation));
+                self.faults.insert(format!("generation {} was assigned twice: {had:?} and {has:?}", replica.generation));
             }
             let node = self.nodes.entry(replica.url.clone()).or_insert_with(|| replica.node.clone());
             if *node != replica.node {
@@ -49,7 +49,7 @@ impl Given {
     }
 }
 
-/// Looks until it is stopped.
+/// Checks the invariants until cancelled.
 pub async fn watch(cluster: Client, ledger: Arc<Ledger>) {
     let mut given = Given::default();
     loop {
@@ -61,13 +61,13 @@ pub async fn watch(cluster: Client, ledger: Arc<Ledger>) {
     }
 }
 
-/// A client that gives up soon.
+/// A client with a short deadline.
 pub fn client(cluster: &Cluster, secret: &str) -> Client {
     let urls = cluster.coordinators.iter().map(|server| server.url.clone()).collect();
     Client::new(urls, Some(token(secret))).with_deadline(PATIENCE)
 }
 
-/// All materials in the books.
+/// Lists all materials.
 pub async fn materials(cluster: &Client) -> Result<Vec<Material>, ClientError> {
     let mut found = Vec::new();
     let mut query = PageQuery::default();
@@ -81,7 +81,7 @@ pub async fn materials(cluster: &Client) -> Result<Vec<Material>, ClientError> {
     }
 }
 
-/// All runs in the books.
+/// Lists all runs.
 pub async fn runs(cluster: &Client) -> Result<Vec<RunId>, ClientError> {
     let mut found = Vec::new();
     let mut query = PageQuery::default();

@@ -1,5 +1,5 @@
-/* A wall clock that is wrong: by as many nanoseconds as the first eight bytes of the file MICROTOME_CLOCK say. Loaded before the
- * system's library (LD_PRELOAD). Clocks that only go forward are let through. */
+/* LD_PRELOAD library that skews the wall clock. The first eight bytes of the file MICROTOME_CLOCK hold the offset in
+ * nanoseconds. Monotonic clocks are not affected. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <fcntl.h>

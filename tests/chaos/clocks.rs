@@ -1,4 +1,4 @@
-//! Servers whose wall clocks can be set wrong.
+//! Skews the wall clocks of servers.
 
 use crate::{harness::Place, preload};
 use std::{fs::File, os::unix::fs::FileExt as _, path::PathBuf};
@@ -10,7 +10,7 @@ pub struct Clocks {
 }
 
 impl Clocks {
-    /// Nothing where this machine cannot have them.
+    /// Returns `None` if the preload library cannot be built.
     pub fn new(places: &mut [Place]) -> Option<Self> {
         let dir = tempfile::tempdir().unwrap();
         let clocks = Self { preload: preload::build("tests/chaos/clock.c", dir.path())?, dir };
@@ -24,7 +24,7 @@ impl Clocks {
         Some(clocks)
     }
 
-    /// The `nth` server's clock is wrong by so many seconds from now on.
+    /// Sets the clock offset of the `nth` server.
     pub fn set(&self, nth: usize, seconds: i64) {
         let file = File::options().write(true).open(self.path(nth)).unwrap();
         file.write_all_at(&(seconds * 1_000_000_000).to_ne_bytes(), 0).unwrap();

@@ -1,4 +1,4 @@
-//! What goes wrong, chosen by a seed, and put right again after a while.
+//! Seeded injection of temporary faults.
 
 use crate::{
     clocks::Clocks,
@@ -17,28 +17,28 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// A fault that lasts until it is ended. Servers are counted: coordinators, then nodes.
+/// A fault that lasts until it is undone. Server indexes count coordinators first, then nodes.
 #[derive(Debug, Clone, Copy)]
 enum Fault {
     Killed(usize),
     Stopped(usize),
     Cut(Cut),
-    /// The clock is wrong by so many seconds.
+    /// Clock offset in seconds.
     Clock(usize, i64),
 }
 
-/// Leaders that die in a story: more than one, so that one that was started again may lead.
+/// Leaders killed per scenario. More than one, so that a restarted coordinator can become leader.
 const LEADERS_KILLED: u32 = 3;
-/// By how much a clock is wrong: a token of a server is long out of date then, or far in the future.
+/// Clock offset, large enough to put server tokens far outside their validity.
 const JUMP_S: i64 = 3600;
 
-/// Faults under way, and those that were.
+/// Active faults and counts of past ones.
 pub struct Faults<'a> {
     chance: StdRng,
     network: Option<&'a Network>,
     clocks: Option<&'a Clocks>,
     lasting: Vec<(Instant, Fault)>,
-    /// Where a material's bytes were changed: on one node only, so that another one has them.
+    /// The one node on which each material is corrupted, so that an intact replica remains.
     damaged: BTreeMap<MaterialId, usize>,
     counts: BTreeMap<&'static str, u32>,
 }
@@ -64,7 +64,7 @@ impl<'a> Faults<'a> {
         Self { chance, network, clocks, lasting: Vec::new(), damaged: BTreeMap::new(), counts: BTreeMap::new() }
     }
 
-    /// Lets things go wrong for a while. Whatever chance brings, leaders die.
+    /// Injects faults for a while. Leaders are killed regardless of the seed.
     pub async fn go_on(&mut self, cluster: &mut Cluster, load: &Load, how_long: Duration) {
         let (start, until) = (Instant::now(), Instant::now() + how_long);
         let mut leaders_killed = 0;
@@ -83,7 +83,7 @@ impl<'a> Faults<'a> {
         }
     }
 
-    /// Everything is put right.
+    /// Undoes all faults.
     pub async fn end(&mut self, cluster: &mut Cluster) {
         for (_, fault) in std::mem::take(&mut self.lasting) {
             self.undo(cluster, fault);
@@ -91,7 +91,7 @@ impl<'a> Faults<'a> {
         cluster.wait_for_nodes(cluster.nodes.len()).await;
     }
 
-    /// Whether it could be done.
+    /// Returns whether the leader was killed.
     async fn kill_the_leader(&mut self, cluster: &mut Cluster, load: &Load) -> bool {
         let Ok(info) = load.client.cluster().await else { return false };
         let fault = Fault::Killed(info.leader as usize - 1);
@@ -128,7 +128,7 @@ impl<'a> Faults<'a> {
         }
     }
 
-    /// One fault for a server at a time, and most coordinators in good health: else nothing would be acknowledged.
+    /// Allows one fault per server and keeps a majority of coordinators healthy, so that writes still succeed.
     fn allows(&self, cluster: &Cluster, fault: Fault) -> bool {
         let hit = |fault: &Fault| match *fault {
             Fault::Killed(nth)
@@ -145,7 +145,7 @@ impl<'a> Faults<'a> {
         !is_own && now.is_disjoint(&new) && coordinators <= 1 && nodes <= 2
     }
 
-    /// Whether it could be done.
+    /// Returns whether the fault was injected.
     fn inflict(&mut self, cluster: &mut Cluster, fault: Fault) -> bool {
         let name = match fault {
             Fault::Killed(nth) => {
@@ -157,7 +157,7 @@ impl<'a> Faults<'a> {
                 if nth < cluster.coordinators.len() { "coordinators stopped" } else { "nodes stopped" }
             }
             Fault::Cut(cut) => {
-                if !self.network.expect("there is one").cut(cut) {
+                if !self.network.expect("a network").cut(cut) {
                     return false;
                 }
                 match cut {
@@ -168,7 +168,7 @@ impl<'a> Faults<'a> {
                 }
             }
             Fault::Clock(nth, seconds) => {
-                self.clocks.expect("there are some").set(nth, seconds);
+                self.clocks.expect("skewable clocks").set(nth, seconds);
                 if seconds > 0 { "clocks put forward" } else { "clocks put back" }
             }
         };
@@ -180,12 +180,12 @@ impl<'a> Faults<'a> {
         match fault {
             Fault::Killed(nth) => server(cluster, nth).start(),
             Fault::Stopped(nth) => server(cluster, nth).signal("CONT"),
-            Fault::Cut(cut) => self.network.expect("there is one").mend(cut),
-            Fault::Clock(nth, _) => self.clocks.expect("there are some").set(nth, 0),
+            Fault::Cut(cut) => self.network.expect("a network").mend(cut),
+            Fault::Clock(nth, _) => self.clocks.expect("skewable clocks").set(nth, 0),
         }
     }
 
-    /// A disk changes a byte of one of two or more copies.
+    /// Corrupts one byte of a material that has at least two replicas.
     fn change_a_byte(&mut self, cluster: &Cluster, load: &Load) {
         let ids: Vec<_> = load.ledger.files.lock().unwrap().keys().cloned().collect();
         let Some(id) = ids.choose(&mut self.chance) else { return };
@@ -207,20 +207,20 @@ impl<'a> Faults<'a> {
 
 const BLOCK: usize = 4096;
 
-/// Changes a byte of a file below the page cache, as a disk does: what is in memory is thrown away, not changed.
+/// Corrupts a byte below the page cache, like a failing disk. Cached pages are invalidated, not modified.
 fn change_on_disk(path: &Path, place: f64) -> io::Result<()> {
     let direct = OFlags::DIRECT.bits().cast_signed();
     let file = fs::File::options().read(true).write(true).custom_flags(direct).open(path)?;
     let len = file.metadata()?.len();
     let at = ((len as f64 * place) as u64).min(len.saturating_sub(1));
     let start = at / BLOCK as u64 * BLOCK as u64;
-    // Direct writes want whole blocks, in memory that begins at a multiple of their length.
+    // Direct writes need whole blocks in aligned memory.
     let mut memory = vec![0; 2 * BLOCK];
     let from = memory.as_ptr().align_offset(BLOCK);
     let block = &mut memory[from..from + BLOCK];
     file.read_at(block, start)?;
     block[(at - start) as usize] ^= 0xff;
     file.write_all_at(block, start)?;
-    // A last block may have made it longer.
+    // Writing the last block may have extended the file.
     if file.metadata()?.len() > len { file.set_len(len) } else { Ok(()) }
 }

@@ -1,4 +1,4 @@
-//! What goes on in a cluster: uploads, reads, deletes; and a ledger of what was acknowledged.
+//! Background uploads, reads and deletes, with a ledger of acknowledged operations.
 
 use crate::{
     books,
@@ -21,15 +21,14 @@ use tokio::task::JoinSet;
 const UPLOADERS: u64 = 3;
 const READERS: u64 = 4;
 pub const LEN_MAX: usize = 3 << 20;
-/// Who asks waits no longer than this before it asks for something else.
 pub const PATIENCE: Duration = Duration::from_secs(8);
 
-/// A file that was uploaded, made anew from its seed.
+/// An uploaded file. Its contents are regenerated from the seed.
 #[derive(Debug, Clone)]
 pub struct File {
     pub seed: u64,
     pub len: usize,
-    /// Somebody asked for its deletion, whatever was answered.
+    /// Deletion was requested, with any outcome.
     pub deleting: bool,
     /// The deletion was acknowledged.
     pub deleted: bool,
@@ -41,7 +40,7 @@ impl File {
     }
 }
 
-/// What was acknowledged and what was seen.
+/// Acknowledged operations and observed errors.
 #[derive(Debug, Default)]
 pub struct Ledger {
     pub files: Mutex<BTreeMap<MaterialId, File>>,
@@ -50,18 +49,18 @@ pub struct Ledger {
     pub refused_reads: AtomicU64,
     pub wrong: Mutex<Vec<String>>,
     pub lost: Mutex<Vec<String>>,
-    /// The ids of all materials that were made.
+    /// Ids of all created materials.
     made: Mutex<BTreeSet<MaterialId>>,
-    /// Parts that were made, of files that were put together or not.
+    /// All created upload parts, concatenated or not.
     pub parts: Mutex<BTreeSet<MaterialId>>,
-    /// What must never be, and was.
+    /// Invariant violations.
     pub broken: Mutex<BTreeSet<String>>,
 }
 
 impl Ledger {
     pub fn made(&self, id: &MaterialId) {
         if !self.made.lock().unwrap().insert(id.clone()) {
-            self.broken.lock().unwrap().insert(format!("{id} was given to two materials"));
+            self.broken.lock().unwrap().insert(format!("{id} was assigned to two materials"));
         }
     }
 
@@ -76,7 +75,7 @@ impl Ledger {
     }
 }
 
-/// The clients at work.
+/// The running clients.
 pub struct Load {
     pub ledger: Arc<Ledger>,
     pub client: Client,
@@ -104,7 +103,7 @@ impl Load {
         Self { ledger, client, tasks }
     }
 
-    /// Everybody goes home.
+    /// Stops all clients.
     pub async fn stop(mut self) -> Arc<Ledger> {
         self.tasks.shutdown().await;
         self.ledger
@@ -160,10 +159,10 @@ async fn read(client: Client, ledger: Arc<Ledger>, seed: u64) {
         match got.await {
             Ok(got) if got == file.bytes()[start..end] => {}
             Ok(got) => {
-                let what = format!("{id}, bytes {start} to {end}: {} bytes that are not these", got.len());
+                let what = format!("{id}, bytes {start} to {end}: got {} bytes with wrong contents", got.len());
                 ledger.wrong.lock().unwrap().push(what);
             }
-            // What nobody asked to delete is not unknown.
+            // A material must exist unless its deletion was requested.
             Err(error) if error.code() == Some(Code::NotFound) => {
                 let files = ledger.files.lock().unwrap();
                 if files.get(&id).is_some_and(|file| !file.deleting) {

@@ -1,12 +1,12 @@
-//! Faults of many kinds at once, from a seed, under uploads, reads, deletes, analyses: what the cluster promises holds all the while.
+//! Chaos tests: the cluster's guarantees must hold while seeded faults hit uploads, reads, deletes and runs.
 //!
-//! Each story ends with its sums: acknowledged uploads and how many of them were lost, wrong bytes that were served, how long
-//! it took to be whole again. All but the first three must be what they should be.
+//! Each scenario prints the acknowledged and lost uploads, the wrong bytes served and the recovery time. Any lost
+//! upload or wrong byte fails the test.
 //!
 //! ```sh
 //! MICROTOME_CHAOS_SECONDS=600 MICROTOME_CHAOS_SEEDS=1,2,3 cargo test --test chaos -- --nocapture
 //! ```
-//! A seed gives the same faults in the same order; when exactly they meet whom is the machine's to say.
+//! A seed fixes the faults and their order. Their exact timing depends on the machine.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr, missing_docs, unreachable_pub)]
 
 mod books;
@@ -38,7 +38,7 @@ use std::{env, time::Duration};
 
 const COORDINATORS: usize = 3;
 const NODES: usize = 4;
-/// Servers outside of loopback want a secret.
+/// Servers require a secret to listen beyond loopback.
 const SECRET: &str = "a secret for stories about faults";
 
 fn seconds() -> Duration {
@@ -64,23 +64,23 @@ async fn story(seed: u64, mut places: Vec<Place>, network: Option<&Network>) {
     faults.end(&mut cluster).await;
     let ledger = load.stop().await;
     let (calls, unanswered) = registers.judge(seed).await;
-    eprintln!("seed {seed}: {calls} calls of the control API, {unanswered} of them unanswered, have an order");
+    eprintln!("seed {seed}: {calls} control API calls ({unanswered} without a response) are linearizable");
     let runs = runs.judge(seed).await;
     eprintln!("seed {seed}: {runs} runs submitted, each done once, with the same result");
     verdict::judge(&cluster, SECRET, seed, &ledger, &faults).await;
 }
 
-/// Processes that die and stand still, disks that change bytes, clocks that are an hour wrong.
+/// Killed and frozen processes, disk corruption, and clocks that are off by an hour.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_acknowledged_is_kept_and_right_whoever_dies() {
+async fn acknowledged_data_survives_process_faults() {
     for seed in seeds(&[1, 2]) {
         story(seed, loopback(COORDINATORS + NODES), None).await;
     }
 }
 
-/// The same in a network whose links break, both ways and one, are slow and lose packets.
+/// The same faults, plus two-way and one-way partitions, slow links and packet loss.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_acknowledged_is_kept_and_right_whatever_the_network_does() {
+async fn acknowledged_data_survives_network_faults() {
     for seed in seeds(&[3, 4]) {
         let Some(network) = Network::new(COORDINATORS + NODES) else { return };
         story(seed, network.places(), Some(&network)).await;

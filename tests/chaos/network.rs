@@ -1,4 +1,4 @@
-//! Servers with addresses of their own, whose links can be cut: network namespaces on a bridge.
+//! Network fault injection, with one network namespace per server on a bridge.
 
 use crate::harness::Place;
 use std::{
@@ -8,27 +8,26 @@ use std::{
 
 const PORT: u16 = 7400;
 
-/// So many hosts, each with one server.
+/// A set of hosts with one server each.
 pub struct Network {
     name: String,
     subnet: u8,
     hosts: usize,
 }
 
-/// A break in the network.
 #[derive(Debug, Clone, Copy)]
 pub enum Cut {
-    /// Nothing comes to this host or leaves it.
+    /// The host is isolated.
     Host(usize),
-    /// What the first sends to the second is lost; the other way it goes.
+    /// Packets from the first host to the second are dropped. The reverse direction works.
     OneWay(usize, usize),
-    /// The host's link carries some 2 Mbit/s.
+    /// The host's link is limited to about 2 Mbit/s.
     Slow(usize),
     /// One in five packets from and to the host is lost.
     Lossy(usize),
 }
 
-/// For `tc`, in the machine code of packet filters: a number by chance, of 32 bits; lost where it is below a fifth of them all.
+/// BPF bytecode for `tc`: drops a packet if a random 32-bit number is in the lowest fifth of its range.
 const LOSE: &str = "4,32 0 0 4294963256,53 0 1 858993459,6 0 0 4294967295,6 0 0 2";
 
 fn done(program: &str, words: &[&str]) -> bool {
@@ -42,7 +41,7 @@ fn ip(words: &[&str]) -> bool {
 }
 
 impl Network {
-    /// Nothing where this user or this machine may not have one.
+    /// Returns `None` if network namespaces are unavailable.
     pub fn new(hosts: usize) -> Option<Self> {
         static SUBNET: AtomicU8 = AtomicU8::new(0);
         let subnet = process::id() as u8 ^ SUBNET.fetch_add(1, Ordering::Relaxed);
@@ -50,7 +49,7 @@ impl Network {
         if network.build() {
             return Some(network);
         }
-        eprintln!("left out: network namespaces need root and iproute2");
+        eprintln!("skipped: network namespaces need root and iproute2");
         None
     }
 
@@ -71,7 +70,7 @@ impl Network {
         })
     }
 
-    /// Where servers can be started, one on each host.
+    /// Returns one server spec per host.
     pub fn places(&self) -> Vec<Place> {
         let place = |host| Place {
             address: format!("{}:{PORT}", self.address(host)),
@@ -81,12 +80,12 @@ impl Network {
         (0..self.hosts).map(place).collect()
     }
 
-    /// Whether it is cut: not every kernel can make links slow or lossy.
+    /// Returns whether the fault was applied. Not every kernel supports slow or lossy links.
     pub fn cut(&self, cut: Cut) -> bool {
         let is_cut = self.change(cut, true);
         assert!(is_cut || matches!(cut, Cut::Slow(_) | Cut::Lossy(_)), "{cut:?}");
         if !is_cut {
-            eprintln!("left out, since this kernel or its tc cannot: {cut:?}");
+            eprintln!("skipped, not supported by this kernel or tc: {cut:?}");
         }
         is_cut
     }

@@ -1,4 +1,4 @@
-//! Files that are sent in parts: the last answer acknowledges them, before they are one file.
+//! Uploads in parts. The final response acknowledges the file before it is concatenated.
 
 use crate::{
     harness::{Cluster, token},
@@ -47,7 +47,7 @@ impl Sender {
         }
     }
 
-    /// The material, once it is acknowledged.
+    /// Returns the material id once the upload is acknowledged.
     async fn send(&self, file: &File, parts: usize) -> Option<MaterialId> {
         let bytes = file.bytes();
         let mut addresses = Vec::new();
@@ -59,7 +59,7 @@ impl Sender {
             addresses.push(place);
         }
         let (concat, key) = (format!("final;{}", addresses.join(" ")), format!("chaos-{}", file.seed));
-        // The same key: an answer that was lost is asked for again.
+        // The idempotency key makes it safe to retry after a lost response.
         let headers =
             [("Upload-Concat", concat.as_str()), ("Upload-Metadata", "population Mg=="), ("Idempotency-Key", &key)];
         let whole = id(&self.create(&headers).await?);
@@ -67,7 +67,7 @@ impl Sender {
         Some(whole)
     }
 
-    /// Asks one coordinator after the other; nothing where it is refused, or nobody answers for long.
+    /// Tries the coordinators in turn. Returns `None` on rejection or timeout.
     async fn create(&self, headers: &[(&str, &str)]) -> Option<String> {
         let started = Instant::now();
         for coordinator in self.coordinators.iter().cycle() {
@@ -85,7 +85,7 @@ impl Sender {
         None
     }
 
-    /// Sends a part's bytes, from where it stands on.
+    /// Uploads a part, resuming from the server's offset.
     async fn fill(&self, place: &str, bytes: &[u8]) -> Option<()> {
         let (started, mut offset) = (Instant::now(), 0);
         while offset < bytes.len() && started.elapsed() < PATIENCE {
@@ -111,7 +111,7 @@ fn id(place: &str) -> MaterialId {
     place.rsplit('/').next().unwrap().parse().unwrap()
 }
 
-/// Nobody takes up what is left of parts: it is deleted. Those that a file has taken up go with its end.
+/// Deletes leftover parts. Parts claimed by a final upload are deleted when its concatenation ends.
 pub async fn tidy(client: &Client, ledger: &Ledger, until: Instant) {
     let parts = ledger.parts.lock().unwrap().clone();
     for part in parts {
@@ -119,7 +119,7 @@ pub async fn tidy(client: &Client, ledger: &Ledger, until: Instant) {
             match client.delete_material(&part).await {
                 Ok(()) => break,
                 Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Gone)) => break,
-                Err(error) => assert!(Instant::now() < until, "{part} is not taken up and not freed: {error}"),
+                Err(error) => assert!(Instant::now() < until, "{part} is neither concatenated nor deleted: {error}"),
             }
             tokio::time::sleep(PAUSE).await;
         }

@@ -1,8 +1,8 @@
-//! Whether the control API behaves as one thing, whoever is asked and whatever fails: the population of a few materials is
-//! set and read by several clients at several coordinators, each call once, and every history must be linearizable: there is
-//! an order of its calls, each at a moment between its beginning and its end, that explains all that was read.
+//! Linearizability check of the control API under faults. Several clients set and read the population of a few
+//! materials through different coordinators, without retries. Each history must have an order that explains all reads,
+//! with every call taking effect between its start and its end.
 //!
-//! A call that ended without an answer may have acted at any time after it began, or never.
+//! A call without a response may take effect at any time after its start, or never.
 
 use crate::harness::{Cluster, token};
 use microtome_proto::{
@@ -19,7 +19,7 @@ use tokio::task::JoinSet;
 
 const CLIENTS: u64 = 5;
 const REGISTERS: u32 = 4;
-/// Calls of one register: what a check costs grows with those whose end is not known.
+/// Calls per register. The cost of the check grows with the number of calls without a response.
 const CALLS_MAX: usize = 150;
 const ANSWER_WITHIN: Duration = Duration::from_millis(1500);
 const FIRST: u32 = 1;
@@ -30,7 +30,7 @@ enum Call {
     Read(u32),
 }
 
-/// A call, from its beginning to its end, in microseconds; without an end where no answer came.
+/// A call with its start and end in microseconds. `end` is `None` if there was no response.
 #[derive(Debug, Clone, Copy)]
 struct Record {
     call: Call,
@@ -40,7 +40,7 @@ struct Record {
 
 type History = Arc<Mutex<Vec<Record>>>;
 
-/// Clients at work on registers.
+/// The running clients and their histories.
 pub struct Registers {
     histories: Vec<(MaterialId, History)>,
     tasks: JoinSet<()>,
@@ -64,13 +64,13 @@ impl Registers {
         Self { histories, tasks }
     }
 
-    /// How many calls were made, how many of them without an answer. Panics where a history has no order.
+    /// Returns the number of calls and how many got no response. Panics if a history is not linearizable.
     pub async fn judge(mut self, seed: u64) -> (usize, usize) {
         self.tasks.shutdown().await;
         let (mut calls, mut unknown) = (0, 0);
         for (id, history) in self.histories {
             let history = history.lock().unwrap().clone();
-            assert!(is_linearizable(&history, FIRST), "seed {seed}: the history of {id} has no order: {history:#?}");
+            assert!(is_linearizable(&history, FIRST), "seed {seed}: the history of {id} is not linearizable: {history:#?}");
             calls += history.len();
             unknown += history.iter().filter(|record| record.end.is_none()).count();
         }
@@ -102,7 +102,7 @@ async fn work(
             }
             _ => (http.get(url), false),
         };
-        // It is in the history from its beginning: the task may end before its answer.
+        // Record a write before sending it, because the task may be cancelled before the response.
         let begin = now();
         let place = set.then(|| {
             let mut history = history.lock().unwrap();
@@ -124,7 +124,7 @@ async fn work(
     }
 }
 
-/// Whether there is an order (the search of Wing and Gong, with memory of what was tried).
+/// Wing and Gong's search, with memoisation.
 fn is_linearizable(history: &[Record], first: u32) -> bool {
     let mut history = history.to_vec();
     history.sort_by_key(|record| record.begin);
@@ -132,7 +132,7 @@ fn is_linearizable(history: &[Record], first: u32) -> bool {
     let mut stack = vec![(vec![false; history.len()], first)];
     while let Some((done, value)) = stack.pop() {
         let open = || (0..history.len()).filter(|&nth| !done[nth]);
-        // What was never answered need not have acted.
+        // Calls without a response need not have taken effect.
         let Some(soonest_end) = open().filter_map(|nth| history[nth].end).min() else { return true };
         for nth in open().take_while(|&nth| history[nth].begin <= soonest_end) {
             let next = match history[nth].call {
@@ -160,17 +160,17 @@ mod tests {
     }
 
     #[test]
-    fn an_order_is_found_where_there_is_one_and_only_there() {
+    fn checker_accepts_exactly_the_linearizable_histories() {
         for (calls, expected) in [
             (vec![], true),
             (vec![(Read(1), 1, 2)], true),
             (vec![(Read(2), 1, 2)], false),
             (vec![(Set(2), 1, 2), (Read(2), 3, 4)], true),
             (vec![(Set(2), 1, 2), (Read(1), 3, 4)], false),
-            // Side by side both may be.
+            // A concurrent read may see either value.
             (vec![(Set(2), 1, 5), (Read(1), 2, 3), (Read(2), 4, 6)], true),
             (vec![(Set(2), 1, 5), (Read(2), 2, 3), (Read(1), 4, 6)], false),
-            // Without an answer it acts late, or never.
+            // A write without a response takes effect late or never.
             (vec![(Set(2), 1, 0), (Read(1), 2, 3), (Read(2), 8, 9)], true),
             (vec![(Set(2), 1, 0), (Read(1), 2, 3), (Read(1), 8, 9)], true),
             (vec![(Set(2), 1, 0), (Read(2), 2, 3), (Read(1), 8, 9)], false),

@@ -1,5 +1,4 @@
-//! Analyses while things go wrong: each that was submitted comes to its end, finds what it finds undisturbed, and is
-//! published once.
+//! Runs under faults. Every submitted run must finish, match the fault-free result and be published exactly once.
 
 use crate::{
     books,
@@ -20,10 +19,10 @@ use tokio::task::JoinHandle;
 
 /// Pause between two submissions.
 const PAUSE: Duration = Duration::from_millis(700);
-/// What reads the output that is the same each time.
+/// Name of the deterministic output.
 const MASK: &str = "mask";
 
-/// Runs on one slide, submitted until it is stopped.
+/// Submits runs on one slide until stopped.
 pub struct Runs {
     client: Client,
     undisturbed: Run,
@@ -33,7 +32,7 @@ pub struct Runs {
 }
 
 impl Runs {
-    /// Puts a slide into the cluster, on nearly all of its nodes, and has it analysed once before anything goes wrong.
+    /// Uploads a slide to most nodes and records a baseline run before any fault.
     pub async fn start(cluster: &Cluster, secret: &str) -> Self {
         let client = books::client(cluster, secret);
         let (_, bytes) = slides::drawn(cluster.dir.path(), 1200, 900);
@@ -68,13 +67,13 @@ impl Runs {
         Self { client, undisturbed, mask, submitted, submitting }
     }
 
-    /// After the last fault: all come to their end, and how many there were.
+    /// Checks all runs after the last fault and returns their number.
     pub async fn judge(self, seed: u64) -> usize {
         self.submitting.abort();
         let submitted = self.submitted.lock().unwrap().clone();
-        // Those, too, whose submission was not answered.
+        // Includes runs whose submission got no response.
         let all = eventually("all runs", || async { books::runs(&self.client).await.ok() }).await;
-        assert!(submitted.iter().all(|id| all.contains(id)), "seed {seed}: of {submitted:?} there are {all:?}");
+        assert!(submitted.iter().all(|id| all.contains(id)), "seed {seed}: submitted {submitted:?}, found {all:?}");
         let begin = Instant::now();
         for id in &all {
             let run = loop {
@@ -85,17 +84,17 @@ impl Runs {
                 tokio::time::sleep(load::PATIENCE / 100).await;
             };
             assert_eq!(run.state, RunState::Done, "seed {seed}: {run:?}");
-            assert_eq!(run.result, self.undisturbed.result, "seed {seed}: {id} found something else");
-            assert_eq!(mask(&self.client, &run).await, self.mask, "seed {seed}: {id} made another mask");
+            assert_eq!(run.result, self.undisturbed.result, "seed {seed}: {id} has a different result");
+            assert_eq!(mask(&self.client, &run).await, self.mask, "seed {seed}: {id} has a different mask");
         }
-        // What attempts left behind that did not come to their end is deleted.
+        // Outputs of unfinished attempts must be deleted.
         for material in eventually("all materials", || async { books::materials(&self.client).await.ok() }).await {
             let Some(origin) = material.origin.filter(|_| material.state != MaterialState::Deleting) else { continue };
             let run = eventually("a run", || async { self.client.run(&origin.run).await.ok() }).await;
             let is_published = run.outputs.iter().any(|output| output.material == material.id);
             assert!(
                 is_published,
-                "seed {seed}: {} is of {}, which did not publish it: {run:?}",
+                "seed {seed}: {} comes from {}, which did not publish it: {run:?}",
                 material.id, origin.run
             );
         }
@@ -111,7 +110,7 @@ async fn ended(client: &Client, id: &RunId) -> Option<Run> {
     client.run(id).await.ok().filter(|run| run.state.is_final())
 }
 
-/// The hash of the mask that a run made.
+/// Returns the hash of a run's mask.
 async fn mask(client: &Client, run: &Run) -> Option<String> {
     let output = run.outputs.iter().find(|output| output.name == MASK).expect("a mask");
     eventually("the mask", || async { client.material(&output.material).await.ok() }).await.blake3

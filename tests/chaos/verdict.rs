@@ -1,4 +1,4 @@
-//! After the last fault: what was acknowledged is there and right, what was deleted is not, and all is as it should be.
+//! Final checks: acknowledged files are intact and fully replicated, and deleted files are gone.
 
 use crate::{
     books,
@@ -32,7 +32,7 @@ pub async fn judge(cluster: &Cluster, secret: &str, seed: u64, ledger: &Ledger, 
                 Ok(settled) => break settled,
                 Err(reason) => reason,
             };
-            assert!(start.elapsed() < PATIENCE, "seed {seed}: {id} is not whole again: {reason}; {faults}");
+            assert!(start.elapsed() < PATIENCE, "seed {seed}: {id} did not recover: {reason}; {faults}");
             tokio::time::sleep(Duration::from_millis(50)).await;
         };
         match settled {
@@ -44,7 +44,7 @@ pub async fn judge(cluster: &Cluster, secret: &str, seed: u64, ledger: &Ledger, 
     let healed = start.elapsed();
     for (id, material) in &materials {
         let file = &files[id];
-        assert!(!file.deleted, "{id} was deleted, and is there: {material:?}");
+        assert!(!file.deleted, "{id} was deleted but still exists: {material:?}");
         for replica in &material.replicas {
             let holder = Client::new(vec![replica.url.clone()], Some(token(secret)));
             let mut bytes = Vec::new();
@@ -63,13 +63,13 @@ pub async fn judge(cluster: &Cluster, secret: &str, seed: u64, ledger: &Ledger, 
         if orphans.is_empty() {
             break;
         }
-        assert!(start.elapsed() < 2 * PATIENCE, "seed {seed}: on disks, and in no books: {orphans:?}; {faults}");
+        assert!(start.elapsed() < 2 * PATIENCE, "seed {seed}: on disk but not in the cluster state: {orphans:?}; {faults}");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     let (wrong, lost) = (ledger.wrong.lock().unwrap().clone(), ledger.lost.lock().unwrap().clone());
     eprintln!(
         "seed {seed}: acknowledged uploads {}, lost {}; wrong bytes served {}; reads {}, refused {}; uploads refused {}; \
-         {faults}; whole again after {:.1} s",
+         {faults}; recovered after {:.1} s",
         ledger.acknowledged(),
         lost.len(),
         wrong.len(),
@@ -82,7 +82,7 @@ pub async fn judge(cluster: &Cluster, secret: &str, seed: u64, ledger: &Ledger, 
     assert!(ledger.acknowledged() > 0, "seed {seed}: nothing was acknowledged");
 }
 
-/// A material as it should be, or that there is none; why not yet, where neither is so.
+/// Returns the material if it is fully replicated, `None` if it does not exist, and otherwise the reason to wait.
 async fn settled(client: &Client, id: &MaterialId) -> Result<Option<Material>, String> {
     match client.material(id).await {
         Ok(material) => {
@@ -96,7 +96,7 @@ async fn settled(client: &Client, id: &MaterialId) -> Result<Option<Material>, S
     }
 }
 
-/// Copies on disks that the cluster does not count there.
+/// Replicas on disk that the cluster state does not list for that node.
 async fn orphans(cluster: &Cluster) -> BTreeSet<String> {
     let mut counted = BTreeSet::new();
     for material in books::materials(&cluster.client).await.unwrap() {

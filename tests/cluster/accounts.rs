@@ -1,4 +1,4 @@
-//! People who log in, by the command line and by the API, on real servers: what they see ends with their rights.
+//! Logins and access control, through the command line and the API.
 
 mod people;
 mod providers;
@@ -16,13 +16,13 @@ use std::{fs, process::Command};
 const SECRET: &str = "a secret for stories about accounts";
 const PASSWORD: &str = "correct horse battery";
 
-/// A cluster that checks tokens, whose first user has the password of all.
+/// Starts a cluster with authentication whose first user has `PASSWORD`.
 async fn guarded(coordinators: usize, nodes: usize) -> Cluster {
     let places = loopback(coordinators + nodes);
     guarded_at(&places[..coordinators], &places[coordinators..], "").await
 }
 
-/// The same at these places, with more in its configuration, which begins under `[auth]`.
+/// Like `start_with_auth`, with server specs and extra configuration that continues the `[auth]` section.
 async fn guarded_at(coordinators: &[Place], nodes: &[Place], more: &str) -> Cluster {
     let folder = tempfile::tempdir().unwrap();
     let password = folder.path().join("password");
@@ -30,12 +30,12 @@ async fn guarded_at(coordinators: &[Place], nodes: &[Place], more: &str) -> Clus
     let auth = format!("secret = \"{SECRET}\"\nfirst_password_file = \"{}\"\n{more}", password.display());
     let cluster = Cluster::start_with(coordinators, nodes, &auth, Some(token(SECRET))).await;
     first_user(&cluster).await;
-    // It is read when a server starts.
+    // The password file is only read at startup.
     drop(folder);
     cluster
 }
 
-/// Waits until there is one: logins that come too early count as wrong ones.
+/// Waits for the first user. Earlier logins would count as failed attempts.
 async fn first_user(cluster: &Cluster) {
     eventually("the first user", || async {
         let users = cluster.client.users(&PageQuery::default()).await.ok()?;
@@ -68,14 +68,14 @@ async fn ask(cluster: &Cluster, token: &str, line: &str, body: Value) -> Value {
     serde_json::from_str(&text).unwrap_or_default()
 }
 
-/// A new user, logged in.
+/// Creates a user and returns an access token.
 async fn joined(cluster: &Cluster, name: &str) -> String {
     ask(cluster, &token(SECRET), "POST /v1/users", json!({ "name": name, "password": PASSWORD })).await;
     let login = ask(cluster, "", "POST /v1/login", json!({ "name": name, "password": PASSWORD })).await;
     login["access_token"].as_str().unwrap().to_owned()
 }
 
-/// Uploads with the token of somebody.
+/// Uploads with the given token.
 async fn put(cluster: &Cluster, who: &str, wanted: Value, bytes: &[u8]) -> MaterialId {
     let material = ask(cluster, who, "POST /v1/materials", wanted).await;
     let url = material["upload_url"].as_str().unwrap();
@@ -86,9 +86,9 @@ async fn put(cluster: &Cluster, who: &str, wanted: Value, bytes: &[u8]) -> Mater
     material["id"].as_str().unwrap().parse().unwrap()
 }
 
-/// A6: whoever is taken out of the team sees no next tile, by whichever server; a deleted case frees its bytes everywhere.
+/// A removed member loses tile access on every server. Deleting a case deletes all its replicas.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_team_shares_its_cases_until_somebody_is_taken_out() {
+async fn team_members_can_read_its_cases_until_removed() {
     let cluster = guarded(3, 2).await;
     let (head, member, stranger) =
         (joined(&cluster, "ada").await, joined(&cluster, "bob").await, joined(&cluster, "eve").await);
@@ -101,12 +101,12 @@ async fn a_team_shares_its_cases_until_somebody_is_taken_out() {
     let id = put(&cluster, &member, wanted, &slide).await;
     cluster.wait_until_whole(&id).await;
     let servers: Vec<&Server> = cluster.coordinators.iter().chain(&cluster.nodes).collect();
-    // As clients do, which keep their token where a server sends them on.
+    // API clients keep their token across redirects.
     let tile = async |server: &Server, who: &str| {
         let client = Client::new(vec![server.url.clone()], Some(who.to_owned())).with_deadline(PATIENCE);
         client.tile(Some(&server.url), &id, 0, 0, 0).await.map(|_| ()).map_err(|error| error.code())
     };
-    // As browsers do, which leave it behind.
+    // Browsers drop it.
     let plain = reqwest::Client::builder().no_proxy().tls_certs_only([]).build().unwrap();
     let looked = async |server: &Server, who: &str| {
         let tile = format!("{}/tiles/{id}/0/0_0.jpg", server.url);
@@ -121,14 +121,14 @@ async fn a_team_shares_its_cases_until_somebody_is_taken_out() {
         assert_eq!(looked(server, &stranger).await, refusal(403, "forbidden"), "{}", server.name);
         assert_eq!(tile(server, &stranger).await, forbidden, "{}", server.name);
     }
-    // Nodes check what the viewer puts into addresses by themselves, as long as it lasts: its life is short.
+    // Nodes verify the viewer's URL tokens locally until they expire, so these are short-lived.
     let short = ask(&cluster, &member, &format!("POST /v1/materials/{id}/tokens"), json!({ "expires_in_s": 1 })).await;
     let short = format!("{}/tiles/{id}/0/0_0.jpg?token={}", cluster.nodes[0].url, short["token"].as_str().unwrap());
     let shown = async || verdict(cluster.ask(&short).await).await;
     assert_eq!(shown().await.0, 200);
     ask(&cluster, &head, &format!("DELETE {members}/bob"), Value::Null).await;
     for server in &servers {
-        // Nodes believe for a moment what they were told.
+        // Nodes cache access decisions briefly.
         eventually("the next tile is refused", || async {
             (looked(server, &member).await == refusal(403, "forbidden")).then_some(())
         })
@@ -139,20 +139,20 @@ async fn a_team_shares_its_cases_until_somebody_is_taken_out() {
     let again = format!("{}/v1/materials/{id}/tokens", cluster.coordinators[0].url);
     let again = cluster.send(&cluster.http.post(again).bearer_auth(&member)).await;
     assert_eq!(verdict(again).await, refusal(403, "forbidden"));
-    eventually("the tile's token has ended", || async {
+    eventually("the tile's token has expired", || async {
         let told = shown().await;
         assert!(told.0 == 200 || told == refusal(403, "material_token_expired"), "{told:?}");
         (told.0 == 403).then_some(())
     })
     .await;
-    // With the case go its materials, and their bytes on every replica.
+    // Deleting the case deletes its materials and all their replicas.
     ask(&cluster, &head, &format!("DELETE /v1/cases/{}", case["id"].as_str().unwrap()), Value::Null).await;
     cluster.wait_until_gone(&id).await;
 }
 
-/// What a node does for somebody the trail tells of them, not of the node.
+/// The audit log names the user, not the node that acted for them.
 #[tokio::test(flavor = "multi_thread")]
-async fn who_ends_an_upload_at_its_node_stands_in_the_trail() {
+async fn audit_log_names_the_user_who_terminates_an_upload_at_a_node() {
     let cluster = guarded(1, 1).await;
     let ada = joined(&cluster, "ada").await;
     let material = ask(&cluster, &ada, "POST /v1/materials", json!({ "name": "half.bin", "size": 1000 })).await;
@@ -165,9 +165,9 @@ async fn who_ends_an_upload_at_its_node_stands_in_the_trail() {
     assert_eq!(deed["by"], me["user"]["id"]);
 }
 
-/// A token that got into the wrong hands: refused at once where it was taken back, and at the nodes with their next heartbeat.
+/// Coordinators reject a revoked token at once, nodes after their next heartbeat.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_token_that_is_taken_back_counts_no_more_at_coordinators_and_nodes() {
+async fn coordinators_and_nodes_reject_a_revoked_token() {
     let mut cluster = guarded(1, 1).await;
     let administrator = token(SECRET);
     let (_, slide) = slides::drawn(cluster.dir.path(), 300, 200);
@@ -179,7 +179,7 @@ async fn a_token_that_is_taken_back_counts_no_more_at_coordinators_and_nodes() {
         ask(&cluster, &administrator, &make, json!({ "expires_in_s": 900 })).await["token"].as_str().unwrap().to_owned()
     };
     let (stolen, other) = (made().await, made().await);
-    // Both are made in the same second, and are the same then.
+    // Tokens created in the same second are identical.
     let other = if other == stolen {
         eventually("another", || async { Some(made().await).filter(|new| *new != stolen) }).await
     } else {
@@ -196,26 +196,26 @@ async fn a_token_that_is_taken_back_counts_no_more_at_coordinators_and_nodes() {
         cluster.program(&["token", "revoke", &stolen]).env("MICROTOME_TOKEN", &administrator).output().unwrap();
     assert!(revoked.status.success(), "{}", String::from_utf8_lossy(&revoked.stderr));
     assert_eq!(get(&cluster, &control, &stolen).await, refusal(403, "token_revoked"));
-    eventually("the node has heard of it", || async {
+    eventually("the node rejects the token", || async {
         let told = get(&cluster, &tile, &stolen).await;
         (told == refusal(403, "token_revoked")).then_some(())
     })
     .await;
     assert_eq!(get(&cluster, &tile, &other).await.0, 200);
-    // A node that starts again hears of all.
+    // A restarted node receives all revocations.
     cluster.nodes[0].kill();
     cluster.nodes[0].start();
     cluster.wait_for_nodes(1).await;
-    eventually("the node has heard of it again", || async {
+    eventually("the restarted node rejects the token", || async {
         (get(&cluster, &tile, &stolen).await == refusal(403, "token_revoked")).then_some(())
     })
     .await;
     assert_eq!(get(&cluster, &tile, &other).await.0, 200);
 }
 
-/// From the first password to a case with a file in it, by the command line alone.
+/// From the first password to a case with a file, using only the command line.
 #[tokio::test(flavor = "multi_thread")]
-async fn people_work_by_the_command_line() {
+async fn accounts_work_from_the_command_line() {
     let cluster = guarded(1, 1).await;
     let file = |name: &str, text: &[u8]| {
         let path = cluster.dir.path().join(name);
@@ -262,7 +262,7 @@ async fn people_work_by_the_command_line() {
     assert!(ada(&["cases", "ls", case]).unwrap().contains(id));
     assert!(admin(&["audit"]).unwrap().contains("create_case"));
 
-    // An access token that has ended is refreshed by itself.
+    // An expired access token is refreshed automatically.
     let kept = cluster.dir.path().join("ada/.config/microtome/credentials.json");
     let mut document: Value = serde_json::from_slice(&fs::read(&kept).unwrap()).unwrap();
     let before = document["logins"][0].clone();
@@ -284,9 +284,9 @@ async fn people_work_by_the_command_line() {
     }
 }
 
-/// The leader that made the first user is killed again and again: there is one such user, and the password that is told is theirs.
+/// Despite repeated leader kills there is exactly one first user, and the password file is theirs.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_first_user_is_made_also_where_leaders_are_killed() {
+async fn first_user_is_created_once_despite_leader_kills() {
     let places = loopback(3);
     let auth = format!("secret = \"{SECRET}\"\n");
     let mut cluster = Cluster::start_with(&places, &[], &auth, Some(token(SECRET))).await;
@@ -296,7 +296,7 @@ async fn the_first_user_is_made_also_where_leaders_are_killed() {
     }
     let paths: Vec<_> = cluster.coordinators.iter().map(|one| one.data_dir.join("first-password")).collect();
     first_user(&cluster).await;
-    // Those that are nobody's go.
+    // Unused password files are deleted.
     let password = eventually("one password is left", || async {
         let kept: Vec<_> = paths.iter().filter_map(|path| fs::read_to_string(path).ok()).collect();
         kept.first().filter(|_| kept.len() == 1).cloned()

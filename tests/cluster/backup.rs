@@ -1,4 +1,4 @@
-//! What is left when the coordinators' folders are lost: a backup, one coordinator, or the nodes alone.
+//! Recovery after losing coordinator data: from a backup, from one survivor, or from the nodes only.
 
 use crate::harness::{Cluster, PATIENCE, eventually, loopback, noise, token};
 use microtome_proto::{MaterialId, page::PageQuery};
@@ -37,7 +37,7 @@ async fn post(cluster: &Cluster, path: &str, body: Value) -> reqwest::Response {
     cluster.send(&cluster.http.post(url).bearer_auth(token(SECRET)).json(&body)).await
 }
 
-/// The arguments that found coordinator 1 in its folder, from what `source` says.
+/// Arguments that restore coordinator 1 from `source`.
 fn founding(cluster: &Cluster, source: &[&str]) -> Vec<String> {
     let config = cluster.dir.path().join("cluster.toml");
     let folder = &cluster.coordinators[0].data_dir;
@@ -57,7 +57,7 @@ fn lose_coordinators(cluster: &mut Cluster) {
     });
 }
 
-/// Stores a file twice.
+/// Uploads a file with two replicas.
 async fn upload(cluster: &Cluster, bytes: &[u8]) -> MaterialId {
     let wanted = json!({ "name": "slide", "size": bytes.len(), "population": 2 });
     let made: Value = post(cluster, "/v1/materials", wanted).await.json().await.unwrap();
@@ -72,8 +72,8 @@ fn mode(path: &Path) -> u32 {
     fs::metadata(path).unwrap().permissions().mode() & 0o777
 }
 
-/// All coordinators' folders are lost. The backup, made through any of them, brings back files, users and their passwords; the
-/// others join again with empty folders.
+/// All coordinator data is lost. A backup taken through any coordinator restores files, users and passwords. The other
+/// coordinators rejoin with empty folders.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_is_restored_from_a_backup_and_its_nodes_join_with_their_files() {
     let mut cluster = guarded(2, 2).await;
@@ -105,7 +105,7 @@ async fn a_cluster_is_restored_from_a_backup_and_its_nodes_join_with_their_files
     let told: Value = serde_json::from_slice(&told).unwrap();
     assert_eq!((&told["materials"], &told["cluster"]), (&json!(1), &json!(before.id)));
     assert!(!cluster.coordinators[0].data_dir.exists());
-    // An empty one that is started first waits for the one that may have the state.
+    // An empty coordinator that starts first waits for one that may have the state.
     cluster.coordinators[1].start();
     let config = cluster.dir.path().join("restored.toml");
     found(&cluster, &[file, "--write-config", config.to_str().unwrap()]);
@@ -115,7 +115,7 @@ async fn a_cluster_is_restored_from_a_backup_and_its_nodes_join_with_their_files
     cluster.wait_for_nodes(2).await;
     let after = cluster.client.cluster().await.unwrap();
     assert_eq!((after.id, after.materials, after.coordinators.len()), (before.id, 1, 1));
-    // A login may have been ended since: all are.
+    // All sessions are revoked, because any of them may have been revoked after the backup.
     let again = post(&cluster, "/v1/login/refresh", json!({ "refresh_token": login["refresh_token"] })).await;
     assert_eq!(again.status(), 401);
     let login = post(&cluster, "/v1/login", json!({ "name": "ada", "password": PASSWORD })).await;
@@ -127,7 +127,7 @@ async fn a_cluster_is_restored_from_a_backup_and_its_nodes_join_with_their_files
         assert!(cluster.send(&list).await.text().await.unwrap().contains(name), "{path}");
     }
 
-    // What is newer than the backup is with the nodes.
+    // Files newer than the backup are recovered from the nodes.
     eventually("the newer file is found", || async {
         let output = cluster.program(&["recover", "--dry-run"]).env("MICROTOME_TOKEN", token(SECRET)).output().unwrap();
         (output.status.success() && String::from_utf8_lossy(&output.stdout).contains(newer.as_str())).then_some(())
@@ -159,15 +159,15 @@ async fn without_a_backup_nodes_join_an_empty_state_of_their_cluster_and_keep_th
     assert!(Cluster::holds(&cluster.nodes[0], &material.id));
 }
 
-/// Two of three coordinators are gone for good. The third has all that was written, alone, and takes others in; one of the lost
-/// ones that comes back after all is refused.
+/// Two of three coordinators are lost. The survivor keeps all writes and accepts new members. A lost coordinator that
+/// returns is rejected.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_survivor_of_a_lost_majority_becomes_the_only_coordinator_and_loses_nothing() {
     let mut cluster = Cluster::start(3, 1).await;
     let material = cluster.put("slide", &noise(100_000, 1), 1).await;
     let before = cluster.client.cluster().await.unwrap();
-    // It has everything once it follows without a lag.
-    eventually("all are level", || async {
+    // A follower without lag has all writes.
+    eventually("all followers have caught up", || async {
         let cluster = cluster.client.cluster().await.ok()?;
         cluster.coordinators.iter().all(|one| one.lag == Some(0)).then_some(())
     })
@@ -195,7 +195,7 @@ async fn the_survivor_of_a_lost_majority_becomes_the_only_coordinator_and_loses_
     .await;
     assert_eq!(cluster.client.cluster().await.unwrap().coordinators.len(), 2);
 
-    // The lost ones would be a majority, and outvote it.
+    // The lost coordinators would form a majority and outvote the survivor.
     cluster.coordinators[1].start();
     cluster.coordinators[2].start();
     eventually("the old ones are refused", || async {

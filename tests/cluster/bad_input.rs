@@ -1,4 +1,4 @@
-//! What is broken, absurd or hostile is answered in words.
+//! Malformed, absurd and hostile input gets a clear error.
 
 mod claims;
 mod crowd;
@@ -13,8 +13,8 @@ use crate::{
 };
 use std::{fs, process::Command};
 
-/// Not a slide, half a slide, a slide with a loop: each is kept and can be fetched, its pixels are refused with 422 and a
-/// code, and the node goes on.
+/// Non-slides, truncated slides and directory loops are stored and can be downloaded. Pixel requests get 422 with an
+/// error code, and the node keeps running.
 #[tokio::test(flavor = "multi_thread")]
 async fn broken_slides_are_kept_and_their_pixels_refused() {
     let cluster = Cluster::start(1, 1).await;
@@ -59,7 +59,7 @@ fn first_directory(tiff: &[u8]) -> (u32, usize) {
     (at, at as usize + 2 + 12 * usize::from(count))
 }
 
-/// A truncated slide: tiles that are there are served, tiles that are not are refused, never black.
+/// In a truncated slide, existing tiles are served and missing tiles are rejected.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_truncated_slide_is_never_black() {
     let cluster = Cluster::start(1, 1).await;
@@ -100,7 +100,7 @@ async fn a_flipped_byte_is_never_served() {
     let before = cluster.http.get(&url).header("Range", "bytes=0-99999").send().await.unwrap();
     assert_eq!(before.bytes().await.unwrap(), bytes[..100_000]);
     let damaged = cluster.http.get(&url).header("Range", "bytes=1234000-1235000").send().await;
-    // Either an error, or a body that breaks off: never 1001 bytes that are not the right ones.
+    // An error or a truncated body is acceptable. Wrong bytes are not.
     if let Ok(answer) = damaged
         && answer.status().is_success()
         && let Ok(body) = answer.bytes().await
@@ -109,9 +109,9 @@ async fn a_flipped_byte_is_never_served() {
     }
 }
 
-/// A wrong key, a wrong value, a port in use, no coordinator: one clear sentence and how to go on.
+/// A wrong key, a wrong value, a port in use or a missing coordinator gives a clear message with advice.
 #[tokio::test(flavor = "multi_thread")]
-async fn operators_mistakes_are_answered_in_a_sentence() {
+async fn operator_mistakes_get_clear_errors() {
     let cluster = Cluster::start(1, 1).await;
     let dir = cluster.dir.path();
     let fails = |arguments: &[&str], code: i32| {
@@ -145,7 +145,7 @@ async fn operators_mistakes_are_answered_in_a_sentence() {
     let text = fails(&["slide", "info", "missing.svs"], 1);
     assert!(text.contains("missing.svs"), "{text}");
     fails(&["no-such-command"], 2);
-    // What the file is does not matter where the command is wrong already.
+    // Usage errors are reported before the file is opened.
     let text = fails(&["slide", "region", "missing.svs", "0", "0", "0", "9", "9", "-o", "corner"], 2);
     assert!(text.contains("--format"), "{text}");
     let mut command = Command::new(env!("CARGO_BIN_EXE_microtome"));
@@ -160,14 +160,14 @@ async fn operators_mistakes_are_answered_in_a_sentence() {
     assert!(text.contains("MICROTOME_LOG") && text.contains("loud"), "{text}");
 }
 
-/// A node started before any coordinator waits for one and joins when it comes.
+/// A node started before any coordinator waits for one and joins when it appears.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_waits_for_its_coordinator() {
     let mut cluster = Cluster::start(1, 1).await;
     cluster.coordinators[0].kill();
     cluster.nodes[0].kill();
     cluster.nodes[0].start();
-    eventually("the node says what it waits for", || async {
+    eventually("the node logs the coordinator it waits for", || async {
         cluster.nodes[0].log().contains(&cluster.coordinators[0].url).then_some(())
     })
     .await;

@@ -12,9 +12,9 @@ use std::{
     process::Stdio,
 };
 
-/// put, ls, show, get, run, runs, nodes, cluster, rm: one after the other, as on a first day.
+/// A typical first session: put, ls, show, get, run, runs, nodes, cluster, rm.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_first_day() {
+async fn basic_commands_work() {
     let cluster = Cluster::start(1, 2).await;
     let (_, bytes) = slides::drawn(cluster.dir.path(), 1500, 1000);
     let put = cluster.command(&["put", "drawn.svs", "--population", "2"]);
@@ -28,7 +28,7 @@ async fn a_first_day() {
     assert!(list.to_string().contains(&id), "{list}");
     let shown = cluster.command_json(&["show", &id]);
     assert_eq!(shown["name"], "drawn.svs");
-    eventually("both copies are shown", || async {
+    eventually("both replicas are shown", || async {
         let human = String::from_utf8(cluster.command(&["show", &id]).stdout).unwrap();
         (human.contains("drawn.svs") && human.contains("copies      2 of 2")).then_some(())
     })
@@ -56,16 +56,16 @@ async fn a_first_day() {
     assert!(String::from_utf8(missing.stderr).unwrap().contains(&id));
 }
 
-/// A scanner writes on while its file is sent: 'put' fails, and the cluster keeps nothing of it.
+/// A scanner keeps writing during the upload: `put` fails and the cluster keeps nothing.
 #[tokio::test(flavor = "multi_thread")]
 async fn put_refuses_a_file_that_grows_while_it_is_sent() {
     let cluster = Cluster::start(1, 1).await;
     let path = cluster.dir.path().join("scan.svs");
-    // Where the machine sends faster than it is looked at, a longer file is tried.
+    // Retry with a larger file if the upload finishes before the test can pause it.
     for len in (27..33).map(|bits| 1 << bits) {
         File::create(&path).unwrap().set_len(len).unwrap();
         let put = cluster.program(&["put", "scan.svs"]).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-        let material = eventually("the upload has begun", || async {
+        let material = eventually("the upload has started", || async {
             cluster.client.materials(&PageQuery::default()).await.ok()?.items.pop()
         })
         .await;
@@ -87,9 +87,9 @@ async fn put_refuses_a_file_that_grows_while_it_is_sent() {
     panic!("every file was sent before it could be written to");
 }
 
-/// Scripts tell what went wrong by the exit status, and with --json by the last line of standard error.
+/// Scripts identify a failure by the exit status and, with `--json`, by the last line of standard error.
 #[tokio::test(flavor = "multi_thread")]
-async fn failures_have_their_own_exit_status_and_are_json_where_results_are() {
+async fn failures_have_distinct_exit_statuses_and_json_output() {
     let mut cluster = Cluster::start(1, 1).await;
     fs::write(cluster.dir.path().join("a.txt"), "a").unwrap();
     fs::create_dir(cluster.dir.path().join("folder")).unwrap();
@@ -115,7 +115,7 @@ async fn failures_have_their_own_exit_status_and_are_json_where_results_are() {
     assert_eq!(error(&["put", "folder"]), named(2, "wrong_usage"));
     assert_eq!(error(&["ls", "--server", "127.0.0.1:1"]), named(5, "unreachable"));
 
-    // The others are stored, and the summary names what is not.
+    // The other files are stored, and the summary lists the failures.
     let (status, out, err) = run(&["put", "missing.txt", "a.txt", "folder"]);
     assert_eq!((status, out.lines().count()), (6, 1), "{err}");
     assert!(err.ends_with("1 of 3 stored; failed: missing.txt, folder\n"), "{err}");
@@ -126,7 +126,7 @@ async fn failures_have_their_own_exit_status_and_are_json_where_results_are() {
     let err = String::from_utf8(output.stderr).unwrap();
     assert!(err.contains("MICROTOME_SEVER") && err.contains("MICROTOME_SERVER"), "{err}");
 
-    // What a silent node holds nobody knows.
+    // The contents of an unreachable node are unknown.
     cluster.nodes[0].kill();
     eventually("the node is named", || async {
         let output = cluster.command(&["recover", "--dry-run"]);
@@ -136,7 +136,6 @@ async fn failures_have_their_own_exit_status_and_are_json_where_results_are() {
     .await;
 }
 
-/// The slide reader alone, without a cluster.
 #[test]
 fn the_slide_reader_needs_no_cluster() {
     let dir = tempfile::tempdir().unwrap();
@@ -157,7 +156,7 @@ fn the_slide_reader_needs_no_cluster() {
     assert_eq!(fs::read(dir.path().join("region.rgb")).unwrap(), slide.region(100, 100, 0, 64, 48).unwrap().data);
 }
 
-/// The whole demonstration, with a node killed under the viewer.
+/// Runs the whole demo, which kills a node while tiles are being read.
 #[test]
 fn the_demonstration_checks_itself() {
     let dir = tempfile::tempdir().unwrap();

@@ -1,4 +1,4 @@
-//! Files that are put together from parts: sent at once by three senders, and there whatever dies meanwhile.
+//! Concatenation of upload parts, including crashes at each stage.
 
 use crate::harness::{Cluster, blake3, eventually, noise};
 use microtome_proto::{
@@ -8,7 +8,7 @@ use microtome_proto::{
 };
 use std::fs;
 
-/// A part is created by one of the coordinators.
+/// Creates a part through the given coordinator.
 async fn create_part(cluster: &Cluster, coordinator: usize, len: usize) -> String {
     let creation = cluster.http.post(format!("{}/v1/uploads", cluster.coordinators[coordinator].url));
     let creation = creation.header("Tus-Resumable", "1.0.0").header("Upload-Concat", "partial");
@@ -23,7 +23,7 @@ fn location(answer: &reqwest::Response) -> String {
 async fn join(cluster: &Cluster, coordinator: usize, parts: &[String]) -> String {
     let creation = cluster.http.post(format!("{}/v1/uploads", cluster.coordinators[coordinator].url));
     let creation = creation.header("Upload-Concat", format!("final;{}", parts.join(" ")));
-    // Population 2, as a file that is sent in one piece may ask.
+    // Population 2, as for a single-part upload.
     let creation = creation.header("Tus-Resumable", "1.0.0").header("Upload-Metadata", "population Mg==");
     location(&cluster.send(&creation).await)
 }
@@ -32,13 +32,13 @@ fn id(url: &str) -> MaterialId {
     url.rsplit('/').next().unwrap().parse().unwrap()
 }
 
-/// How far an upload is at its node; nothing while that does not answer.
+/// Returns the upload's offset, or `None` while its node does not respond.
 async fn offset(cluster: &Cluster, url: &str) -> Option<usize> {
     let answer = cluster.http.head(url).header("Tus-Resumable", "1.0.0").send().await.ok()?;
     (answer.status() == 200).then(|| answer.headers()["upload-offset"].to_str().unwrap().parse().unwrap())
 }
 
-/// It is whole, on two nodes, byte by byte; and nothing is left of its parts.
+/// Asserts that the file is intact on two nodes and that its parts are deleted.
 async fn is_whole(cluster: &Cluster, whole: &MaterialId, bytes: &[u8], parts: &[String]) {
     let material: Material = cluster.wait_until_whole(whole).await;
     assert_eq!(material.blake3.as_deref(), Some(blake3(bytes).as_str()));
@@ -54,14 +54,13 @@ async fn is_whole(cluster: &Cluster, whole: &MaterialId, bytes: &[u8], parts: &[
 async fn are_freed(cluster: &Cluster, parts: &[String]) {
     for part in parts {
         let is_left = || cluster.nodes.iter().any(|node| Cluster::holds(node, &id(part)));
-        eventually("the parts are freed", || async { (!is_left()).then_some(()) }).await;
+        eventually("the parts are deleted", || async { (!is_left()).then_some(()) }).await;
     }
 }
 
-/// The node is killed while parts arrive, and again while it puts them together; the coordinator that had acknowledged that is
-/// killed, too.
+/// The node is killed during the upload and again during concatenation. The acknowledging coordinator is killed too.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_acknowledged_is_put_together_whatever_is_killed() {
+async fn acknowledged_concatenation_survives_crashes() {
     let mut cluster = Cluster::start(3, 3).await;
     let bytes = noise(120_000_001, 1);
     let pieces = [&bytes[..40_000_000], &bytes[40_000_000..70_000_003], &bytes[70_000_003..]];
@@ -86,12 +85,12 @@ async fn what_is_acknowledged_is_put_together_whatever_is_killed() {
     let folder = cluster.node_at(&base).data_dir.clone();
     let joined = folder.join("incoming").join(id(&whole).as_str()).join("file");
     let published = folder.join("materials").join(id(&whole).as_str());
-    eventually("it has begun", || async {
+    eventually("concatenation has started", || async {
         (fs::metadata(&joined).is_ok_and(|file| file.len() > 1 << 20) || published.exists()).then_some(())
     })
     .await;
     cluster.node_at(&base).kill();
-    // 201 is kept by the books, not by whoever wrote it.
+    // The acknowledgement is in the replicated state, so it outlives this coordinator.
     cluster.coordinators[1].kill();
     cluster.node_at(&base).start();
     is_whole(&cluster, &id(&whole), &bytes, &parts).await;
@@ -101,9 +100,9 @@ async fn what_is_acknowledged_is_put_together_whatever_is_killed() {
     assert_eq!((header("upload-offset"), header("upload-length")), (bytes.len().to_string(), bytes.len().to_string()));
 }
 
-/// Parts end up on two nodes, since the first was drained in between: they come together.
+/// Parts land on two nodes, because the first node is cordoned in between.
 #[tokio::test(flavor = "multi_thread")]
-async fn parts_on_two_nodes_come_together() {
+async fn parts_on_two_nodes_are_concatenated() {
     let cluster = Cluster::start(1, 2).await;
     let bytes = noise(3_000_001, 2);
     let (first, second) = bytes.split_at(1_000_000);
@@ -114,7 +113,7 @@ async fn parts_on_two_nodes_come_together() {
     parts.push(create_part(&cluster, 0, second.len()).await);
     assert_eq!(cluster.patch(&parts[1], 0, second.to_vec()).await.status(), 204);
     assert_ne!(parts[0].split("/v1/").next(), parts[1].split("/v1/").next());
-    // Only the second node takes new work; the first part has to come there.
+    // Only the second node accepts new work, so the first part has to move there.
     let whole = join(&cluster, 0, &parts).await;
     let material = cluster.wait_until_arrived(&id(&whole)).await;
     assert_eq!(material.blake3.as_deref(), Some(blake3(&bytes).as_str()));
@@ -122,9 +121,8 @@ async fn parts_on_two_nodes_come_together() {
     is_whole(&cluster, &id(&whole), &bytes, &parts).await;
 }
 
-/// Whoever deletes what is put together has nothing left of it.
 #[tokio::test(flavor = "multi_thread")]
-async fn with_the_whole_its_parts_are_deleted() {
+async fn deleting_a_final_upload_deletes_its_parts() {
     let cluster = Cluster::start(1, 1).await;
     let bytes = noise(100_000, 3);
     let mut parts = Vec::new();

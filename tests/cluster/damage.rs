@@ -1,5 +1,4 @@
-//! The disk changes what was written: in a material's bytes, in its hash tree, in its manifest. Nobody reads a wrong byte,
-//! and everything comes right again.
+//! Disk corruption in a material's data, hash tree or manifest is never served and is repaired.
 
 use crate::harness::{Cluster, Server, eventually, noise};
 use microtome_proto::{MaterialId, material::ReplicaState};
@@ -17,9 +16,9 @@ fn file(url: &str, id: &MaterialId) -> String {
     format!("{url}/v1/materials/{id}/file")
 }
 
-/// While a node was away its disk changed bytes, another one's its hash tree.
+/// A node's data and hash tree are both corrupted while it is down.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_hash_tree_that_is_damaged_comes_from_the_other_copy() {
+async fn a_damaged_hash_tree_is_repaired_from_another_replica() {
     let mut cluster = Cluster::start(1, 2).await;
     let bytes = noise(500_000, 34);
     let id = cluster.put("slide.bin", &bytes, 2).await.id;
@@ -36,12 +35,12 @@ async fn a_hash_tree_that_is_damaged_comes_from_the_other_copy() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_damaged_copy_is_mended_from_another_one_before_its_reader_notices() {
+async fn a_damaged_replica_is_repaired_transparently_on_read() {
     let mut cluster = Cluster::start(1, 2).await;
     let bytes = noise(3_000_000, 31);
     let id = cluster.put("slide.bin", &bytes, 2).await.id;
     cluster.wait_until_whole(&id).await;
-    // Different places, so that each has what the other one lacks.
+    // Different offsets, so that each replica can repair the other.
     for (nth, node) in cluster.nodes.iter_mut().enumerate() {
         node.kill();
         flip(node, &id, "file", 100_000 + 500_000 * nth as u64);
@@ -57,10 +56,10 @@ async fn a_damaged_copy_is_mended_from_another_one_before_its_reader_notices() {
     cluster.wait_until_whole(&id).await;
 }
 
-/// The only other holder is away: what is damaged is said to be so, to reader and operator, and all else is served. With the
-/// other one it comes right by itself.
+/// While the other replica is down, damage is reported to the reader and the operator, and intact ranges are served.
+/// Repair is automatic once the other node returns.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_cannot_be_mended_is_told_and_mended_when_it_can_be() {
+async fn damage_is_reported_until_it_can_be_repaired() {
     let mut cluster = Cluster::start(1, 2).await;
     let bytes = noise(1_000_000, 32);
     let id = cluster.put("slide.bin", &bytes, 2).await.id;
@@ -71,10 +70,10 @@ async fn what_cannot_be_mended_is_told_and_mended_when_it_can_be() {
     cluster.wait_for_nodes(1).await;
     let url = file(&cluster.nodes[0].url, &id);
     let part = |range: &str| cluster.http.get(&url).header("Range", range.to_owned()).send();
-    // It is sent to the other one as long as that may answer.
-    let answer = eventually("a clear no", || async { part("bytes=999000-").await.ok() }).await;
+    // The reader is redirected to the other node until that is marked as down.
+    let answer = eventually("an error response", || async { part("bytes=999000-").await.ok() }).await;
     assert_eq!(answer.status(), 503, "no wrong byte");
-    let replica = eventually("the cluster knows", || async {
+    let replica = eventually("the replica is marked as damaged", || async {
         let material = cluster.client.material(&id).await.ok()?;
         material.replicas.into_iter().find(|replica| replica.state == ReplicaState::Damaged)
     })
@@ -90,9 +89,9 @@ async fn what_cannot_be_mended_is_told_and_mended_when_it_can_be() {
     assert!(cluster.get(&url).await == bytes);
 }
 
-/// A manifest that cannot be read is found at the start, and the copy is made anew.
+/// An unreadable manifest is detected at startup.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_copy_whose_manifest_is_damaged_is_set_aside_and_made_anew() {
+async fn a_replica_with_a_damaged_manifest_is_set_aside_and_cloned_again() {
     let mut cluster = Cluster::start(1, 2).await;
     let bytes = noise(400_000, 33);
     let id = cluster.put("slide.bin", &bytes, 2).await.id;
@@ -100,7 +99,7 @@ async fn a_copy_whose_manifest_is_damaged_is_set_aside_and_made_anew() {
     cluster.nodes[0].kill();
     flip(&cluster.nodes[0], &id, "manifest.json", 0);
     cluster.nodes[0].start();
-    eventually("a new copy", || async {
+    eventually("a new replica", || async {
         let now = cluster.client.material(&id).await.ok()?;
         let of_node = |material: &microtome_proto::material::Material| {
             let replica = material.replicas.iter().find(|replica| replica.url == cluster.nodes[0].url);

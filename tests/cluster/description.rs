@@ -1,5 +1,5 @@
-//! The description is true: what it tells of is served, with these methods and no others, and nothing is served that it
-//! does not tell of. That requests and answers are as it says is for `cargo xtask openapi`.
+//! The OpenAPI description lists exactly the served routes and methods. `cargo xtask openapi` checks the request and
+//! response schemas.
 
 use crate::harness::{Cluster, loopback, token};
 use reqwest::{Method, StatusCode, header};
@@ -7,12 +7,12 @@ use serde_json::Value;
 use std::{collections::BTreeSet, fs, path::Path};
 
 const SECRET: &str = "a secret for stories about the description";
-/// The console's, which is no API.
+/// Pages of the web console, which are not part of the API.
 const PAGES: [&str; 2] = ["/", "/view/{id}"];
-/// Where servers have their routes.
+/// Source folders that define routes.
 const SOURCES: [&str; 3] = ["coordinator/src/http", "node/src/http", "server/src"];
 
-/// A path with an example for each of its parameters.
+/// Fills the path parameters with their examples.
 fn filled(path: &str, operations: &Value) -> String {
     let operations = operations.as_object().unwrap();
     let parameters = operations.values().filter_map(|operation| operation["parameters"].as_array()).flatten();
@@ -23,11 +23,11 @@ fn filled(path: &str, operations: &Value) -> String {
 }
 
 #[tokio::test]
-async fn what_is_described_is_served_with_these_methods_and_no_others() {
+async fn described_paths_serve_exactly_the_described_methods() {
     let places = loopback(2);
     let cluster = Cluster::start_at(&places[..1], &places[1..], Some(SECRET)).await;
     let (coordinator, node) = (&cluster.coordinators[0].url, &cluster.nodes[0].url);
-    // It needs no token, and any server may be asked.
+    // The description is available from any server without a token.
     let description: Value = serde_json::from_slice(&cluster.get(&format!("{node}/openapi.json")).await).unwrap();
     assert_eq!(description["openapi"], "3.1.0");
     let paths = description["paths"].as_object().unwrap();
@@ -39,7 +39,7 @@ async fn what_is_described_is_served_with_these_methods_and_no_others() {
         let allowed = answer.headers()[header::ALLOW].to_str().unwrap().to_lowercase();
         let mut served: BTreeSet<_> = allowed.split(',').map(str::trim).collect();
         let described: BTreeSet<_> = operations.as_object().unwrap().keys().map(String::as_str).collect();
-        // Whoever answers GET answers HEAD likewise.
+        // Every GET route also serves HEAD.
         if described.contains("get") && !described.contains("head") {
             served.remove("head");
         }
@@ -48,7 +48,7 @@ async fn what_is_described_is_served_with_these_methods_and_no_others() {
 }
 
 #[tokio::test]
-async fn pages_for_people_are_served_to_everybody_and_list_every_code() {
+async fn documentation_pages_are_public_and_list_error_codes() {
     let places = loopback(2);
     let cluster = Cluster::start_at(&places[..1], &places[1..], Some(SECRET)).await;
     let (coordinator, node) = (&cluster.coordinators[0].url, &cluster.nodes[0].url);
@@ -59,7 +59,7 @@ async fn pages_for_people_are_served_to_everybody_and_list_every_code() {
         let again = cluster.http.get(format!("{coordinator}{path}")).header(header::IF_NONE_MATCH, tag);
         assert_eq!(cluster.send(&again).await.status(), StatusCode::NOT_MODIFIED, "{path}");
     }
-    // A problem's type is the place where it is told of.
+    // A problem's `type` links to its documentation.
     let (_, problem) = cluster.refused(&format!("{coordinator}/v1/cluster")).await;
     let (page, anchor) = problem["type"].as_str().unwrap().split_once('#').unwrap();
     let page = String::from_utf8(cluster.get(&format!("{coordinator}{page}")).await).unwrap();
@@ -67,7 +67,7 @@ async fn pages_for_people_are_served_to_everybody_and_list_every_code() {
 }
 
 #[tokio::test]
-async fn no_route_is_kept_quiet() {
+async fn every_route_is_described() {
     let cluster = Cluster::start(1, 0).await;
     let url = format!("{}/openapi.json", cluster.coordinators[0].url);
     let description: Value = serde_json::from_slice(&cluster.get(&url).await).unwrap();
@@ -83,7 +83,7 @@ async fn no_route_is_kept_quiet() {
     }
 }
 
-/// The addresses that the sources under a folder give to a router.
+/// Extracts the route patterns from the sources under `folder`.
 fn routes(folder: &Path) -> Vec<String> {
     let mut found = Vec::new();
     for entry in fs::read_dir(folder).unwrap() {
@@ -95,7 +95,7 @@ fn routes(folder: &Path) -> Vec<String> {
             found.extend(routes(&path));
         } else if path.extension().is_some_and(|extension| extension == "rs") {
             let source = fs::read_to_string(&path).unwrap();
-            // What tests serve is served to nobody else.
+            // Ignore routes in test code.
             let source = source.split("#[cfg(test)]\nmod tests {").next().unwrap();
             let named = [".route(", "const ROUTE: &str ="].iter().flat_map(|word| source.split(word).skip(1));
             let addresses = named.filter_map(|rest| rest.trim_start().strip_prefix('"')?.split('"').next());
@@ -105,7 +105,7 @@ fn routes(folder: &Path) -> Vec<String> {
     found
 }
 
-/// Whether a described path is one of a route.
+/// Whether a described path matches a route pattern.
 fn is_at(path: &str, route: &str) -> bool {
     let (mut parts, mut own) = (path.split('/'), route.split('/'));
     loop {
@@ -119,7 +119,7 @@ fn is_at(path: &str, route: &str) -> bool {
 }
 
 #[test]
-fn paths_are_found_at_their_routes() {
+fn paths_match_route_patterns() {
     assert!(is_at("/tiles/{id}/{level}/{column}_{row}.jpg", "/tiles/{id}/{*rest}"));
     assert!(is_at("/v1/nodes/{id}/cordon", "/v1/nodes/{id}/{act}"));
     assert!(!is_at("/v1/nodes/{id}", "/v1/nodes/{id}/{act}") && !is_at("/v1/nodes", "/v1/runs"));

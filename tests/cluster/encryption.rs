@@ -1,4 +1,4 @@
-//! What can be read on the way, and who is believed.
+//! TLS: confidentiality on the wire and certificate trust.
 
 use crate::{
     harness::{Cluster, PATIENCE, Place, blake3, eventually, loopback, noise, token},
@@ -27,7 +27,7 @@ fn secret() -> String {
     format!("secret = \"{SECRET}\"\n")
 }
 
-/// The cluster's authority as the program prints it, in a file.
+/// Writes the output of `microtome ca` to a file.
 fn authority(cluster: &Cluster) -> PathBuf {
     let printed = cluster.command(&["ca", "--config", "cluster.toml"]);
     assert!(printed.status.success(), "{}", String::from_utf8_lossy(&printed.stderr));
@@ -36,7 +36,7 @@ fn authority(cluster: &Cluster) -> PathBuf {
     path
 }
 
-/// Somebody who believes this authority alone, and follows no redirect.
+/// A client that trusts only this CA and does not follow redirects.
 fn https(authority: &Path) -> reqwest::Client {
     let certificate = Certificate::from_pem(&fs::read(authority).unwrap()).unwrap();
     let builder = reqwest::Client::builder().no_proxy().tls_certs_only([certificate]).redirect(Policy::none());
@@ -47,7 +47,7 @@ fn encrypted(url: &str) -> String {
     url.replacen("http://", "https://", 1)
 }
 
-/// A cluster between whose servers somebody listens: a file comes, is copied and read.
+/// Records the traffic between servers while a file is uploaded and cloned.
 async fn overheard(tls: &str) -> (Vec<Recorder>, Vec<u8>) {
     let mut places = loopback(5);
     let mut recorders = Vec::new();
@@ -61,7 +61,7 @@ async fn overheard(tls: &str) -> (Vec<Recorder>, Vec<u8>) {
     let bytes = noise(3_000_000, 5);
     let file = cluster.dir.path().join("noise.bin");
     fs::write(&file, &bytes).unwrap();
-    // By a client that speaks TLS, so that what is heard is the servers'.
+    // The client uses TLS, so any recorded plaintext comes from the servers.
     let servers: Vec<_> = cluster.coordinators.iter().map(|server| encrypted(&server.url)).collect();
     let (ca, servers) = (authority(&cluster), servers.join(","));
     let put = ["put", "noise.bin", "--server", &servers, "--ca", ca.to_str().unwrap(), "--token", &token(SECRET)];
@@ -73,12 +73,12 @@ async fn overheard(tls: &str) -> (Vec<Recorder>, Vec<u8>) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_servers_say_to_each_other_cannot_be_read() {
+async fn traffic_between_servers_is_encrypted() {
     let (recorders, bytes) = overheard("").await;
     for (number, recorder) in recorders.iter().enumerate() {
         let beginnings = recorder.beginnings();
-        assert!(!beginnings.is_empty(), "nobody called server {number}");
-        // A handshake of TLS 1.
+        assert!(!beginnings.is_empty(), "no connection to server {number}");
+        // A TLS handshake record.
         assert!(beginnings.iter().all(|begun| begun.starts_with(&[0x16, 3])), "{number}: {beginnings:?}");
         for words in
             [&b"HTTP/1.1"[..], b"/internal/", b"Bearer ", b"eyJhbGciOi", b"heartbeat", &bytes[500_000..500_032]]
@@ -88,17 +88,17 @@ async fn what_servers_say_to_each_other_cannot_be_read() {
     }
 }
 
-/// What hears nothing above hears all of it here.
+/// Control for the previous test: the recorder does see plaintext.
 #[tokio::test(flavor = "multi_thread")]
-async fn servers_that_are_told_to_do_without_can_be_read() {
+async fn traffic_is_plaintext_when_tls_is_off() {
     let (recorders, bytes) = overheard("[tls]\nbetween_servers = \"off\"\n").await;
     assert!(recorders.iter().all(|recorder| recorder.heard(b"/internal/v1/") && recorder.heard(b"Bearer eyJ")));
-    assert!(recorders.iter().any(|recorder| recorder.heard(&bytes[500_000..500_032])), "the copy");
+    assert!(recorders.iter().any(|recorder| recorder.heard(&bytes[500_000..500_032])), "the cloned bytes");
 }
 
-/// By every coordinator, one of which leads.
+/// Checked on the leader and on the followers.
 #[tokio::test(flavor = "multi_thread")]
-async fn whoever_comes_encrypted_is_led_on_encrypted_and_others_are_not() {
+async fn redirects_and_urls_keep_the_request_scheme() {
     let places = loopback(4);
     let cluster = Cluster::start_with(&places[..3], &places[3..], &secret(), Some(token(SECRET))).await;
     let (ca, token) = (authority(&cluster), token(SECRET));
@@ -129,7 +129,7 @@ async fn whoever_comes_encrypted_is_led_on_encrypted_and_others_are_not() {
             let place = led.headers()[header::LOCATION].to_str().unwrap();
             assert_eq!((led.status().as_u16(), place.split('?').next()), (307, Some(&*format!("{node}{tile}"))));
             assert_eq!(of(format!("{node}{tile}")).await.status(), 200);
-            // From the node back, and what names its own address.
+            // Redirects from a node, and responses that contain their own URL.
             let back = of(format!("{node}/v1/cluster")).await;
             let scheme = base.split_once("//").unwrap().0;
             assert!(back.headers()[header::LOCATION].to_str().unwrap().starts_with(scheme));
@@ -149,7 +149,7 @@ async fn whoever_comes_encrypted_is_led_on_encrypted_and_others_are_not() {
                 answer.text().await.unwrap()
             };
             let id_of = |made: &str| serde_json::from_str::<Value>(made).unwrap()["id"].as_str().unwrap().to_owned();
-            // A file that is there already, and what lies in a case.
+            // A deduplicated file, and the materials of a case.
             let whole: Value = of(format!("{base}/v1/materials/{id}")).await.json().await.unwrap();
             let same = json!({ "name": "again", "size": slide.len(), "blake3": whole["blake3"], "population": 1 });
             leads_on(&post("/v1/materials", same).await);
@@ -164,7 +164,7 @@ async fn whoever_comes_encrypted_is_led_on_encrypted_and_others_are_not() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_command_line_speaks_tls_to_whom_it_believes() {
+async fn the_command_line_verifies_server_certificates() {
     let places = loopback(3);
     let cluster = Cluster::start_with(&places[..1], &places[1..], &secret(), Some(token(SECRET))).await;
     let (ca, server, token) = (authority(&cluster), encrypted(&cluster.coordinators[0].url), token(SECRET));
@@ -193,7 +193,7 @@ async fn the_command_line_speaks_tls_to_whom_it_believes() {
     assert!(!output.status.success() && said.contains("cluster.toml"), "{said}");
 }
 
-/// A certificate for `host` and its key, and the certificate of their authority, which nobody knows.
+/// Creates a certificate and key for `host`, and the certificate of their new, untrusted CA.
 fn strangers(folder: &Path, host: &str) -> ((PathBuf, PathBuf), PathBuf) {
     let mut params = CertificateParams::new(Vec::new()).unwrap();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -210,7 +210,7 @@ fn strangers(folder: &Path, host: &str) -> ((PathBuf, PathBuf), PathBuf) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_operators_own_certificate_is_used_and_changed_without_a_start() {
+async fn an_operator_certificate_is_used_and_reloaded_without_a_restart() {
     let folder = tempfile::tempdir().unwrap();
     let ((certificate, key), ca) = strangers(folder.path(), "127.0.0.1");
     let auth = format!("{}[tls]\ncertificate_file = {certificate:?}\nkey_file = {key:?}\nca_file = {ca:?}\n", secret());
@@ -229,7 +229,7 @@ async fn an_operators_own_certificate_is_used_and_changed_without_a_start() {
         cluster.wait_until_whole(&material.id).await;
     };
     put(1, &ca).await;
-    // Another authority, of which only the files tell.
+    // Replace the files with those of a new CA.
     strangers(folder.path(), "127.0.0.1");
     let asked = |server: &str| https(&ca).get(format!("{}/healthz", encrypted(server))).send();
     for server in cluster.coordinators.iter().chain(&cluster.nodes) {
@@ -238,9 +238,8 @@ async fn an_operators_own_certificate_is_used_and_changed_without_a_start() {
     put(2, &ca).await;
 }
 
-/// Neither by a node nor by a coordinator.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_with_another_secret_is_not_believed() {
+async fn a_server_with_another_secret_is_not_trusted() {
     let places = loopback(2);
     let free = loopback(1).remove(0).address;
     let cluster = Cluster::start_with(&places[..1], &places[1..2], &secret(), Some(token(SECRET))).await;
@@ -254,7 +253,7 @@ async fn a_server_with_another_secret_is_not_believed() {
         .stderr(fs::File::create(&log).unwrap())
         .spawn()
         .unwrap();
-    eventually("a word of the stranger's", || async {
+    eventually("the foreign node logs the error", || async {
         fs::read_to_string(&log).unwrap().contains("certificate is not believed").then_some(())
     })
     .await;
@@ -263,18 +262,18 @@ async fn a_server_with_another_secret_is_not_believed() {
     assert_eq!(cluster.client.nodes(&Default::default()).await.unwrap().items.len(), 1);
 }
 
-/// An address of this machine that is not its loopback.
+/// A non-loopback address of this machine.
 fn outward() -> Option<IpAddr> {
     let socket = UdpSocket::bind("0.0.0.0:0").ok()?;
     socket.connect("192.0.2.1:9").ok()?;
     Some(socket.local_addr().ok()?.ip()).filter(|address| !address.is_loopback() && !address.is_unspecified())
 }
 
-/// As a cluster of version 0.3 comes to it: one server after another, twice, while files come, are copied and read.
+/// Two rolling restarts turn TLS on while files are uploaded and cloned.
 #[tokio::test(flavor = "multi_thread")]
-async fn encryption_is_turned_on_while_the_cluster_works() {
+async fn tls_can_be_enabled_by_rolling_restarts() {
     const BETWEEN: &str = "MICROTOME_TLS_BETWEEN_SERVERS";
-    // Only there plain words can be refused.
+    // Plaintext is only rejected on non-loopback addresses.
     let address = outward().unwrap_or(IpAddr::from([127, 0, 0, 1])).to_string();
     let place = |place: Place| Place {
         address: place.address.replace("127.0.0.1", &address),
@@ -303,15 +302,15 @@ async fn encryption_is_turned_on_while_the_cluster_works() {
     }
 }
 
-/// Two copies of some bytes.
+/// A creation request with population 2.
 fn wanted(size: u64) -> CreateMaterial {
     CreateMaterial { name: "noise".to_owned(), size, population: Some(2), ..CreateMaterial::default() }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_servers_say_is_refused_where_it_comes_plain_from_another_machine() {
+async fn plaintext_internal_requests_from_other_machines_are_rejected() {
     let Some(address) = outward() else {
-        eprintln!("left out: this machine has no address beside its loopback");
+        eprintln!("skipped: this machine has only a loopback address");
         return;
     };
     let away = |place: Place| Place { address: place.address.replace("127.0.0.1", &address.to_string()), ..place };
@@ -331,7 +330,7 @@ async fn what_servers_say_is_refused_where_it_comes_plain_from_another_machine()
         let answer = cluster.send(&https.get(encrypted(&url)).bearer_auth(&own)).await;
         assert_eq!(answer.status(), 404, "{}", answer.text().await.unwrap());
     }
-    // People may come plain.
+    // The public API still accepts plaintext.
     let asked = cluster.http.get(format!("{}/v1/cluster", cluster.coordinators[0].url)).bearer_auth(token(SECRET));
     let answer = cluster.send(&asked).await;
     assert_eq!(answer.status(), 200);

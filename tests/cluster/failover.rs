@@ -1,4 +1,4 @@
-//! Coordinators die; what they acknowledged does not.
+//! Acknowledged writes survive coordinator failures.
 
 use crate::harness::{Cluster, client, eventually, noise};
 use microtome_client::{ClientError, Cluster as Client};
@@ -19,7 +19,7 @@ async fn names(client: &Client) -> Result<BTreeSet<String>, ClientError> {
     Ok(page.items.into_iter().map(|material| material.name).collect())
 }
 
-/// Waits until the leader hears every coordinator and none lacks an entry of its log.
+/// Waits until every coordinator is live and has the whole log.
 async fn all_have_the_log(cluster: &Cluster) {
     eventually("every coordinator has the whole log", || async {
         let info = cluster.client.cluster().await.ok()?;
@@ -50,14 +50,14 @@ async fn no_acknowledged_write_is_lost_when_leaders_die() {
         cluster.coordinators[led].start();
     }
     assert_eq!(names(&cluster.client).await.unwrap(), written);
-    // A follower passes reads on to the leader, so asking each tells nothing of what it holds: each is left out instead.
+    // Followers forward reads to the leader, so test each coordinator's data by stopping each in turn.
     for missing in 0..cluster.coordinators.len() {
         all_have_the_log(&cluster).await;
         cluster.coordinators[missing].kill();
         let others = cluster.coordinators.iter().filter(|server| server.runs()).map(|server| server.url.clone());
         let others = client(others.collect(), None);
-        // Once the others miss it, what they tell of it next time is no memory of before its death.
-        eventually(&format!("coordinator {} is missed", missing + 1), || async {
+        // Wait until it is marked as down, so that the next iteration does not see its stale status.
+        eventually(&format!("coordinator {} is marked as down", missing + 1), || async {
             let info = others.cluster().await.ok()?;
             info.coordinators.iter().any(|one| one.id == missing as u64 + 1 && !one.live).then_some(())
         })
@@ -69,7 +69,7 @@ async fn no_acknowledged_write_is_lost_when_leaders_die() {
 
 /// All coordinators die at once, as in a power cut of the rack, and start again.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_starts_again_with_what_it_had() {
+async fn state_survives_a_restart_of_all_coordinators() {
     let mut cluster = Cluster::start(3, 2).await;
     let bytes = noise(50_000, 5);
     let material = cluster.put("kept.bin", &bytes, 2).await;
@@ -84,14 +84,13 @@ async fn a_cluster_starts_again_with_what_it_had() {
     let same = cluster.wait_until_whole(&material.id).await;
     assert_eq!((same.name.as_str(), same.blake3), ("kept.bin", material.blake3));
     assert_eq!(cluster.client.cluster().await.unwrap().id, id);
-    // Ids go on where they were.
+    // Ids are not reused.
     let next = cluster.put("next.bin", &bytes, 1).await;
     assert_ne!(next.id, material.id);
 }
 
-/// One coordinator alone is a cluster, too; killed at any moment it has what it acknowledged.
 #[tokio::test(flavor = "multi_thread")]
-async fn one_coordinator_alone_keeps_its_word() {
+async fn a_single_coordinator_keeps_acknowledged_writes_across_kills() {
     let mut cluster = Cluster::start(1, 1).await;
     let mut acknowledged: Vec<MaterialId> = Vec::new();
     for round in 0..4 {
@@ -105,9 +104,9 @@ async fn one_coordinator_alone_keeps_its_word() {
     }
 }
 
-/// A node that was told of one coordinator is started again while that one is dead: it has learnt of the others.
+/// The node has learnt the addresses of the other coordinators.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_comes_back_without_the_only_coordinator_that_it_was_told_of() {
+async fn a_node_restarts_while_its_only_configured_coordinator_is_down() {
     let mut cluster = Cluster::start(3, 1).await;
     cluster.coordinators[0].kill();
     cluster.nodes[0].kill();

@@ -1,4 +1,4 @@
-//! Whole folders by the command line.
+//! Uploading folders from the command line.
 
 use crate::harness::{Cluster, eventually, noise, signal};
 use microtome_proto::{page::PageQuery, space::FilesQuery};
@@ -27,7 +27,7 @@ fn write(folder: &Path, files: &[(&str, &[u8])]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_folder_is_stored_under_its_paths_and_again_only_as_far_as_it_has_changed() {
+async fn a_folder_is_stored_by_path_and_only_changes_are_uploaded_again() {
     let cluster = Cluster::start(1, 1).await;
     let folder = cluster.dir.path().join("scans");
     write(
@@ -54,7 +54,7 @@ async fn a_folder_is_stored_under_its_paths_and_again_only_as_far_as_it_has_chan
         (report["stored"].as_u64().unwrap(), report["already_there"].as_u64().unwrap())
     };
     assert_eq!(again(&[]), (0, 4));
-    // Without what the last run has written down, files are compared by their hashes.
+    // Without the previous run's local state, files are compared by hash.
     fs::remove_dir_all(cluster.dir.path().join(".local/state/microtome/sent")).unwrap();
     assert_eq!(again(&[]), (0, 4));
     fs::write(folder.join("a b.svs"), "other").unwrap();
@@ -62,7 +62,7 @@ async fn a_folder_is_stored_under_its_paths_and_again_only_as_far_as_it_has_chan
     let url = format!("{}/v1/spaces/lab/files/scans/a%20b.svs", cluster.coordinators[0].url);
     assert_eq!(cluster.get(&url).await, b"other");
 
-    // As 'cp -r' does with a folder that is there, and with a name that is not.
+    // Like `cp -r` with an existing folder and with a new name as the target.
     assert!(cluster.command(&["put", "scans", "--space", "second", "--key", "2026/"]).status.success());
     assert!(cluster.command(&["put", "scans/deep", "--space", "second", "--key", "renamed"]).status.success());
     assert!(cluster.command(&["put", "scans/a b.svs", "--space", "second", "--key", "one/"]).status.success());
@@ -73,7 +73,7 @@ async fn a_folder_is_stored_under_its_paths_and_again_only_as_far_as_it_has_chan
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn of_a_folder_what_cannot_be_stored_is_named_and_the_rest_is_stored() {
+async fn failed_files_are_listed_and_the_rest_of_the_folder_is_stored() {
     let cluster = Cluster::start(1, 1).await;
     let folder = cluster.dir.path().join("scans");
     write(&folder, &[("a", b"a"), ("line\nbreak", b"b"), ("Cafe\u{301}", b"c"), ("Caf\u{e9}", b"d")]);
@@ -86,9 +86,8 @@ async fn of_a_folder_what_cannot_be_stored_is_named_and_the_rest_is_stored() {
     assert_eq!(keys(&cluster, "lab").await.len(), 2);
 }
 
-/// An interrupted upload of many files goes on: none is there twice.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_interrupted_folder_is_gone_on_with() {
+async fn an_interrupted_folder_upload_resumes_without_duplicates() {
     let cluster = Cluster::start(1, 1).await;
     let folder = cluster.dir.path().join("many");
     fs::create_dir(&folder).unwrap();

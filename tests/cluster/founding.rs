@@ -1,4 +1,4 @@
-//! When a coordinator founds a cluster, and when it is ready.
+//! Cluster bootstrap and coordinator readiness.
 
 use crate::{
     failover::leader,
@@ -7,9 +7,10 @@ use crate::{
 };
 use std::{fs, os::unix::fs::PermissionsExt as _};
 
-/// A disk that is not mounted, or another working directory: version 0.6.0 founded a second cluster, and the nodes ended.
+/// Happens with an unmounted disk or a wrong working directory. Version 0.6.0 created a second cluster, and the nodes
+/// exited.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_coordinator_without_its_state_founds_nothing_while_nodes_belong_to_a_cluster() {
+async fn an_empty_coordinator_does_not_bootstrap_while_nodes_belong_to_a_cluster() {
     let mut cluster = Cluster::start(1, 1).await;
     let bytes = noise(100_000, 1);
     let material = cluster.put("slide.svs", &bytes, 1).await;
@@ -37,7 +38,7 @@ async fn a_coordinator_without_its_state_founds_nothing_while_nodes_belong_to_a_
     assert!(cluster.get(&file).await == bytes);
 }
 
-/// A load balancer must not send anybody to it. Version 0.6.0 answered 200.
+/// A load balancer must not route to it. Version 0.6.0 returned 200.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_coordinator_without_a_majority_is_not_ready() {
     let mut cluster = Cluster::start(3, 1).await;
@@ -57,7 +58,7 @@ async fn a_coordinator_without_a_majority_is_not_ready() {
 
 /// Version 0.6.0 left them readable by every account of the machine.
 #[tokio::test(flavor = "multi_thread")]
-async fn data_folders_are_closed_to_other_accounts_also_those_that_exist() {
+async fn new_and_existing_data_folders_are_private() {
     let mut cluster = Cluster::start(1, 1).await;
     let material = cluster.put("slide.svs", &noise(1000, 1), 1).await;
     let folders = [cluster.coordinators[0].data_dir.clone(), cluster.nodes[0].data_dir.clone()];

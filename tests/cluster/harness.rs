@@ -1,4 +1,4 @@
-//! Starting, killing and asking a cluster of real processes.
+//! Starts, kills and queries a cluster of real processes.
 
 use microtome_client::{Cluster as Client, Source};
 use microtome_proto::{
@@ -22,10 +22,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// How long a story waits for what must come; generous, since test machines are busy.
+/// Timeout for expected events. Generous, because test machines are busy.
 pub const PATIENCE: Duration = Duration::from_secs(240);
 
-/// This version's program.
+/// The binary under test.
 const PROGRAM: &str = env!("CARGO_BIN_EXE_microtome");
 
 /// One process of the cluster.
@@ -33,38 +33,37 @@ pub struct Server {
     pub name: String,
     pub url: String,
     pub data_dir: PathBuf,
-    /// What the program is started by, where that is not this process itself, and its arguments.
+    /// Command line, including any wrapper.
     words: Vec<String>,
     environment: Vec<(String, String)>,
     log: PathBuf,
-    /// Its listening socket, until it is started for the first time.
+    /// Pre-bound socket, handed over at the first start.
     listener: Option<TcpListener>,
     child: Option<Child>,
 }
 
-/// Where a server runs.
+/// Where and how a server runs.
 #[derive(Default)]
 pub struct Place {
     /// `HOST:PORT` to listen on.
     pub address: String,
-    /// The socket that is bound there already, so that no other program takes the port.
+    /// Socket already bound to `address`, so that no other process takes the port.
     pub listener: Mutex<Option<TcpListener>>,
-    /// `HOST:PORT` under which the other servers reach it, where that is another.
+    /// `HOST:PORT` advertised to other servers, if different.
     pub through: Option<String>,
-    /// Its data folder, where it is not beside the others'.
+    /// Overrides the data folder.
     pub data_dir: Option<PathBuf>,
-    /// What starts a program there, where it is not just started.
+    /// Wrapper command, such as `ip netns exec`.
     pub prefix: Vec<String>,
-    /// Variables for it.
     pub environment: Vec<(String, String)>,
-    /// The program, where it is not this version's.
+    /// Overrides the binary, to run another version.
     pub program: Option<PathBuf>,
 }
 
 impl Server {
-    /// Starts it, or starts it again with what its folder holds.
+    /// Starts the server with the data in its folder.
     pub fn start(&mut self) {
-        assert!(self.child.is_none(), "{} runs already", self.name);
+        assert!(self.child.is_none(), "{} is already running", self.name);
         let log = File::options().create(true).append(true).open(&self.log).unwrap();
         let stdin = self.listener.take().map_or_else(Stdio::null, |listener| Stdio::from(OwnedFd::from(listener)));
         let child = Command::new(&self.words[0])
@@ -78,7 +77,7 @@ impl Server {
         self.child = Some(child);
     }
 
-    /// SIGKILL: no chance to tidy up.
+    /// Sends SIGKILL.
     pub fn kill(&mut self) {
         if let Some(mut child) = self.child.take() {
             child.kill().unwrap();
@@ -88,54 +87,54 @@ impl Server {
 
     /// See [`signal`].
     pub fn signal(&self, name: &str) {
-        signal(self.child.as_ref().expect("it runs").id(), name);
+        signal(self.child.as_ref().expect("the server is running").id(), name);
     }
 
-    /// The same server with another data folder.
+    /// Changes the data folder for later starts.
     pub fn moved_to(&mut self, data_dir: PathBuf) {
         let place = self.words.iter().position(|word| word == "--data-dir").unwrap() + 1;
         self.words[place] = data_dir.to_str().unwrap().to_owned();
         self.data_dir = data_dir;
     }
 
-    /// The same server, started without variables of its own from now on.
+    /// Clears the extra environment for later starts.
     pub fn without_environment(&mut self) {
         self.environment.clear();
     }
 
-    /// The same server, started with this variable and no other from now on.
+    /// Replaces the extra environment with one variable for later starts.
     pub fn with_environment(&mut self, name: &str, value: &str) {
         self.environment = vec![(name.to_owned(), value.to_owned())];
     }
 
-    /// The same server, of this version from now on.
+    /// Uses the current binary for later starts.
     pub fn upgraded(&mut self) {
         PROGRAM.clone_into(&mut self.words[0]);
     }
 
-    /// Fails where it was started and has ended by itself: what it should do nobody needs to wait for.
+    /// Panics if the server exited unexpectedly, so that tests fail without waiting for a timeout.
     fn must_run(&self) {
         let Some(child) = &self.child else { return };
         let status = fs::read_to_string(format!("/proc/{}/stat", child.id())).unwrap_or_default();
         let has_ended = status.rsplit(')').next().is_some_and(|rest| rest.trim_start().starts_with('Z'));
-        assert!(!has_ended, "{} has ended", self.name);
+        assert!(!has_ended, "{} has exited", self.name);
     }
 
     pub fn runs(&self) -> bool {
         self.child.is_some()
     }
 
-    /// The exit code of one that has ended by itself.
+    /// Returns the exit code if the server has exited.
     pub fn ended(&mut self) -> Option<i32> {
         let status = self.child.as_mut()?.try_wait().unwrap()?;
         self.child = None;
         status.code()
     }
 
-    /// Bytes of memory that it has.
+    /// Resident memory in bytes.
     pub fn memory_bytes(&self) -> u64 {
         let status =
-            fs::read_to_string(format!("/proc/{}/status", self.child.as_ref().expect("it runs").id())).unwrap();
+            fs::read_to_string(format!("/proc/{}/status", self.child.as_ref().expect("the server is running").id())).unwrap();
         let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap();
         resident.trim().trim_end_matches(" kB").parse::<u64>().unwrap() << 10
     }
@@ -161,13 +160,13 @@ impl Cluster {
         Self::start_at(&places[..coordinators], &places[coordinators..], None).await
     }
 
-    /// The same at places of the caller's; beyond loopback a secret is needed.
+    /// Starts the servers from specs. Non-loopback addresses require a secret.
     pub async fn start_at(coordinators: &[Place], nodes: &[Place], secret: Option<&str>) -> Self {
         let auth = secret.map(|secret| format!("secret = \"{secret}\"\n")).unwrap_or_default();
         Self::start_with(coordinators, nodes, &auth, secret.map(token)).await
     }
 
-    /// The same with what stands under `[auth]`, and with the token of an administrator.
+    /// Starts the servers with the given `[auth]` section and administrator token.
     pub async fn start_with(coordinators: &[Place], nodes: &[Place], auth: &str, token: Option<String>) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let places: Vec<&Place> = coordinators.iter().chain(nodes).collect();
@@ -192,7 +191,7 @@ impl Cluster {
             }
             let log = dir.path().join(format!("{name}.log"));
             let environment = places[at].environment.clone();
-            // Other versions do not take a socket that is passed to them.
+            // Other versions do not accept an inherited socket.
             let listener = places[at].listener.lock().unwrap().take().filter(|_| places[at].program.is_none());
             Server { name, url: urls[at].clone(), data_dir, words, environment, log, listener, child: None }
         };
@@ -222,17 +221,17 @@ impl Cluster {
         cluster
     }
 
-    /// A client that has no connection yet.
+    /// A client without pooled connections.
     pub fn fresh_http() -> reqwest::Client {
         reqwest::Client::builder().no_proxy().tls_certs_only([]).timeout(PATIENCE).build().unwrap()
     }
 
-    /// Waits until the nodes that were started answer, and `count` are up and take uploads.
+    /// Waits until all running nodes respond and `count` nodes are up and accept uploads.
     pub async fn wait_for_nodes(&self, count: usize) {
         for node in self.nodes.iter().filter(|node| node.runs()) {
-            // One that was killed and started again may still count as up from before.
+            // A restarted node may still be listed as up from before the restart.
             let health = format!("{}/healthz", node.url);
-            eventually(&format!("{} answers", node.name), || async {
+            eventually(&format!("{} responds", node.name), || async {
                 node.must_run();
                 self.http.get(&health).send().await.ok()
             })
@@ -249,8 +248,8 @@ impl Cluster {
         .await;
     }
 
-    /// Uploads bytes as a new material with the tus protocol and returns it once the coordinators know of its copy, too:
-    /// it is acknowledged when it is durable, also where they are slow to hear of it.
+    /// Uploads a new material by tus and waits until the coordinators know about its replica. The node acknowledges a
+    /// durable upload even if its report is delayed.
     pub async fn put(&self, name: &str, bytes: &[u8], population: u32) -> Material {
         let wanted = CreateMaterial {
             name: name.to_owned(),
@@ -261,7 +260,7 @@ impl Cluster {
             ..CreateMaterial::default()
         };
         let material = self.client.create_material(&wanted).await.unwrap();
-        // What is empty has arrived when it is made.
+        // An empty material is complete on creation.
         if !bytes.is_empty() {
             let answer = self.patch(material.upload_url.as_ref().unwrap(), 0, bytes.to_vec()).await;
             assert_eq!(answer.status(), 204, "{}", answer.text().await.unwrap());
@@ -269,7 +268,7 @@ impl Cluster {
         self.wait_until_arrived(&material.id).await
     }
 
-    /// Waits until the coordinators know of the first copy.
+    /// Waits until the coordinators know about the first replica.
     pub async fn wait_until_arrived(&self, id: &MaterialId) -> Material {
         eventually(&format!("{id} arrived"), || async {
             let material = self.client.material(id).await.ok()?;
@@ -291,9 +290,9 @@ impl Cluster {
             .unwrap()
     }
 
-    /// Waits until the material is `ready`: as many verified copies live as are wanted, and no others.
+    /// Waits until the material is `ready` with exactly `population` replicas, all verified.
     pub async fn wait_until_whole(&self, id: &MaterialId) -> Material {
-        eventually(&format!("{id} whole"), || async {
+        eventually(&format!("{id} is fully replicated"), || async {
             let material = self.client.material(id).await.ok()?;
             let settled = material.replicas.len() == material.population as usize
                 && material.replicas.iter().all(|replica| replica.state == ReplicaState::Verified);
@@ -302,7 +301,7 @@ impl Cluster {
         .await
     }
 
-    /// Waits until a deleted material is forgotten: that is when every holder has said that its bytes are gone.
+    /// Waits until a deleted material's record is removed, which happens after all nodes confirm the deletion.
     pub async fn wait_until_gone(&self, id: &MaterialId) {
         eventually(&format!("{id} gone"), || async {
             self.client.material(id).await.is_err_and(|error| error.code() == Some(Code::NotFound)).then_some(())
@@ -311,21 +310,21 @@ impl Cluster {
         assert!(!self.nodes.iter().any(|node| Self::holds(node, id)));
     }
 
-    /// GET as a patient client asks.
+    /// GET that retries on 503.
     pub async fn ask(&self, url: &str) -> reqwest::Response {
         self.send(&self.http.get(url)).await
     }
 
-    /// Sends a request as a patient client does: where a server says to come again (503), it does.
+    /// Sends a request, retrying on 503.
     pub async fn send(&self, request: &reqwest::RequestBuilder) -> reqwest::Response {
-        eventually("an answer", || async {
+        eventually("a response other than 503", || async {
             let answer = request.try_clone().unwrap().send().await.unwrap();
             (answer.status() != 503).then_some(answer)
         })
         .await
     }
 
-    /// GET that must answer 200.
+    /// GET that must return 200.
     pub async fn get(&self, url: &str) -> Vec<u8> {
         let answer = self.ask(url).await;
         let status = answer.status();
@@ -334,7 +333,7 @@ impl Cluster {
         bytes.to_vec()
     }
 
-    /// GET that must be refused: status and problem.
+    /// GET that must be rejected. Returns the status and the problem document.
     pub async fn refused(&self, url: &str) -> (u16, Value) {
         let answer = self.ask(url).await;
         let status = answer.status().as_u16();
@@ -354,7 +353,7 @@ impl Cluster {
         self.program(arguments).output().unwrap()
     }
 
-    /// The same, not started yet.
+    /// Builds the command without running it.
     pub fn program(&self, arguments: &[&str]) -> Command {
         let servers: Vec<_> = self.coordinators.iter().map(|server| server.url.as_str()).collect();
         let mut program = Command::new(PROGRAM);
@@ -369,7 +368,7 @@ impl Cluster {
         program
     }
 
-    /// The same with `--json`, which must succeed: what it printed.
+    /// Runs a command with `--json`, asserts success and parses the output.
     pub fn command_json(&self, arguments: &[&str]) -> Value {
         let output = self.command(&[arguments, &["--json"]].concat());
         let (out, err) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
@@ -377,7 +376,7 @@ impl Cluster {
         serde_json::from_str(&out).unwrap_or_else(|error| panic!("{arguments:?}: {error}: {out}"))
     }
 
-    /// Whether any file of the node's folder below `materials` belongs to the material.
+    /// Whether the node has the material on disk.
     pub fn holds(node: &Server, id: &MaterialId) -> bool {
         node.data_dir.join("materials").join(id.as_str()).exists()
     }
@@ -388,7 +387,7 @@ impl Drop for Cluster {
         let failed = std::thread::panicking();
         if failed {
             self.dir.disable_cleanup(true);
-            eprintln!("logs, books and files are kept in {}", self.dir.path().display());
+            eprintln!("logs, state and files are kept in {}", self.dir.path().display());
         }
         for server in self.coordinators.iter_mut().chain(&mut self.nodes) {
             if let Some(child) = &mut server.child {
@@ -401,25 +400,25 @@ impl Drop for Cluster {
                 let tail = lines[lines.len().saturating_sub(40)..].join("\n");
                 eprintln!("---- {} ----\n{tail}", server.name);
             } else {
-                // A panic in a server is a failure of the story, whatever the story saw.
+                // A server panic fails the test even if all assertions passed.
                 assert!(!log.contains("panicked at"), "{} panicked:\n{log}", server.name);
             }
         }
     }
 }
 
-/// A client that is patient, too.
+/// A client with the long test timeout.
 pub fn client(coordinators: Vec<String>, secret: Option<&str>) -> Client {
     Client::new(coordinators, secret.map(token)).with_deadline(PATIENCE)
 }
 
-/// An administrator's token for as long as a story lasts.
+/// An administrator token that outlasts any test.
 pub fn token(secret: &str) -> String {
     let claims = Claims::new("story", Role::Administrator, now_s(), 86_400);
     Signer::from_secret(secret).unwrap().sign(&claims).unwrap()
 }
 
-/// Silence is noticed soon, but not where a busy machine stands still for a moment.
+/// Returns a configuration that detects failures quickly but tolerates short stalls of a busy machine.
 pub fn configuration(coordinators: &[String], auth: &str) -> String {
     let mut text = String::from(
         "[cluster]\nname = \"test\"\npopulation = 2\nheartbeat_ms = 200\nunreachable_after_ms = 2000\n\
@@ -432,7 +431,7 @@ pub fn configuration(coordinators: &[String], auth: &str) -> String {
     text
 }
 
-/// So many places on this machine's loopback.
+/// Returns specs for `count` servers on loopback.
 pub fn loopback(count: usize) -> Vec<Place> {
     let place = |listener: TcpListener| Place {
         address: listener.local_addr().unwrap().to_string(),
@@ -442,26 +441,26 @@ pub fn loopback(count: usize) -> Vec<Place> {
     (0..count).map(|_| place(listen_on_free_port())).collect()
 }
 
-/// A port that the system gives to no outgoing connection: a server that is started again finds it free.
+/// Binds a port below the ephemeral range, so that it is still free when a server restarts.
 fn listen_on_free_port() -> TcpListener {
     const PORTS: std::ops::Range<u16> = 10_240..32_768;
     let free = (0..1000).find_map(|_| TcpListener::bind(("127.0.0.1", rand::random_range(PORTS))).ok());
     free.expect("a free port")
 }
 
-/// Sends a process a signal, `STOP` and `CONT` say.
+/// Sends a signal such as `STOP` or `CONT`.
 pub fn signal(process: u32, name: &str) {
     assert!(Command::new("kill").args([&format!("-{name}"), &process.to_string()]).status().unwrap().success());
 }
 
-/// Asks again and again until there is an answer.
+/// Polls until it gets a value. Panics on timeout.
 pub async fn eventually<T, F: Future<Output = Option<T>>>(what: &str, mut ask: impl FnMut() -> F) -> T {
     let start = Instant::now();
     loop {
         if let Some(answer) = ask().await {
             return answer;
         }
-        assert!(start.elapsed() < PATIENCE, "waited {} s in vain: {what}", PATIENCE.as_secs());
+        assert!(start.elapsed() < PATIENCE, "timed out after {} s: {what}", PATIENCE.as_secs());
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
@@ -471,7 +470,7 @@ pub fn blake3(bytes: &[u8]) -> String {
     blake3::hash(bytes).to_hex().to_string()
 }
 
-/// Bytes that look random and are the same each time.
+/// Deterministic pseudorandom bytes.
 pub fn noise(len: usize, seed: u64) -> Vec<u8> {
     let mut bytes = vec![0; len];
     let mut hasher = blake3::Hasher::new();
@@ -480,7 +479,7 @@ pub fn noise(len: usize, seed: u64) -> Vec<u8> {
     bytes
 }
 
-/// Bytes in memory, as a file to be sent.
+/// An in-memory upload source.
 pub struct Bytes(pub Vec<u8>);
 
 impl Source for Bytes {
@@ -500,7 +499,7 @@ impl Source for Bytes {
     }
 }
 
-/// The folder of real slides, where it is there with what the stories need of it.
+/// Returns the folder of real slides if it has the files that the tests need.
 pub fn real_slides() -> Option<PathBuf> {
     let beside = Path::new(env!("CARGO_MANIFEST_DIR")).join("../shared/data");
     let folder = std::env::var_os("MICROTOME_TEST_DATA").map_or(beside, PathBuf::from);
@@ -509,6 +508,6 @@ pub fn real_slides() -> Option<PathBuf> {
         return Some(folder);
     }
     let needed = needed.join(" and ");
-    eprintln!("left out: no {needed} in {} (MICROTOME_TEST_DATA names another folder)", folder.display());
+    eprintln!("skipped: no {needed} in {} (MICROTOME_TEST_DATA names another folder)", folder.display());
     None
 }

@@ -1,4 +1,4 @@
-//! The life of a material: it ends by age or because nobody reads it, and an upload counts when its check allows it.
+//! Material lifecycle: expiry, idle expiry and upload checks.
 
 use crate::harness::{Cluster, Place, blake3, eventually, loopback, noise};
 use microtome_proto::{
@@ -17,9 +17,9 @@ fn soon(seconds: u64) -> PatchMaterial {
     PatchMaterial { expires_in_s: Some(Some(seconds)), ..PatchMaterial::default() }
 }
 
-/// A holder is away when the time has come: the others free their bytes at once, it when it is back.
+/// One node is down at expiry. The others delete their replicas at once; it does so when it returns.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_has_expired_is_freed_also_on_a_holder_that_comes_back_later() {
+async fn an_expired_material_is_also_deleted_on_a_node_that_returns_later() {
     let mut cluster = Cluster::start(1, 3).await;
     let material = cluster.put("short.svs", &noise(300_000, 1), 2).await;
     let whole = cluster.wait_until_whole(&material.id).await;
@@ -27,22 +27,21 @@ async fn what_has_expired_is_freed_also_on_a_holder_that_comes_back_later() {
     cluster.node_at(&away).kill();
     let patched = cluster.client.patch_material(&material.id, &soon(1)).await.unwrap();
     assert!(patched.terms.expires_at.is_some());
-    eventually("the copies that answer are freed", || async {
+    eventually("the reachable replicas are deleted", || async {
         let here = cluster.nodes.iter().filter(|node| node.url != away);
         let is_gone = !here.into_iter().any(|node| Cluster::holds(node, &material.id));
         let state = cluster.client.material(&material.id).await.ok()?.state;
         (is_gone && state == MaterialState::Deleting).then_some(())
     })
     .await;
-    assert!(Cluster::holds(cluster.node_at(&away), &material.id), "it was not there to free it");
+    assert!(Cluster::holds(cluster.node_at(&away), &material.id), "the stopped node still has its replica");
     assert_eq!(cluster.ask(&format!("{other}/v1/materials/{}/file", material.id)).await.status(), 404);
     cluster.node_at(&away).start();
     cluster.wait_until_gone(&material.id).await;
 }
 
-/// Readers keep it, whoever leads; then nobody reads it any more.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_read_stays_whoever_leads_and_what_lies_idle_ends() {
+async fn reads_prevent_idle_expiry_across_leader_changes() {
     const IDLE: Duration = Duration::from_secs(6);
     let mut cluster = Cluster::start(3, 2).await;
     let bytes = noise(100_000, 2);
@@ -59,7 +58,7 @@ async fn what_is_read_stays_whoever_leads_and_what_lies_idle_ends() {
     let begun = material.used_at.unwrap();
     let file = format!("{}/v1/materials/{}/file", material.replicas[1].url, material.id);
     let read_until = async |cluster: &Cluster, ms: u64| {
-        eventually("the books know that it is read", || async {
+        eventually("the read is recorded", || async {
             assert_eq!(cluster.get(&file).await, bytes, "it is in use");
             let used_at = cluster.client.material(&material.id).await.ok()?.used_at?;
             (used_at.millis_since(begun) >= ms).then_some(())
@@ -74,19 +73,19 @@ async fn what_is_read_stays_whoever_leads_and_what_lies_idle_ends() {
     read_until(&cluster, 4 * idle_ms).await;
     assert_eq!(cluster.get(&file).await, bytes);
     let last = Instant::now();
-    eventually("its end", || async {
+    eventually("the material expires", || async {
         match cluster.client.material(&material.id).await {
             Ok(material) => (material.state == MaterialState::Deleting).then_some(()),
             Err(error) => (error.code() == Some(Code::NotFound)).then_some(()),
         }
     })
     .await;
-    assert!(last.elapsed() >= IDLE, "it ended {:?} after it was read", last.elapsed());
+    assert!(last.elapsed() >= IDLE, "it expired {:?} after it was read", last.elapsed());
     cluster.wait_until_gone(&material.id).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_end_is_said_changed_and_taken_back() {
+async fn expiry_can_be_set_changed_and_cleared() {
     let cluster = Cluster::start(1, 1).await;
     fs::write(cluster.dir.path().join("a.svs"), noise(1000, 1)).unwrap();
     let put = ["put", "a.svs", "--population", "1", "--expires-in", "30m", "--idle", "10m"];
@@ -96,13 +95,13 @@ async fn an_end_is_said_changed_and_taken_back() {
     let material = cluster.wait_until_arrived(&id).await;
     let lives_ms = material.terms.expires_at.unwrap().millis_since(material.created_at);
     assert!((1_790_000..=1_800_000).contains(&lives_ms), "{lives_ms}");
-    assert!(material.used_at.is_some(), "that it arrived is a use");
+    assert!(material.used_at.is_some(), "the upload counts as a use");
     for (arguments, word) in [(vec!["ls"], "unread for 10m"), (vec!["show", id.as_str()], "last read")] {
         let output = cluster.command(&arguments);
         let text = String::from_utf8_lossy(&output.stdout);
         assert!(text.contains(word), "{text}");
     }
-    // What is left out stays as it was; null takes it back.
+    // Omitted fields are unchanged; null clears them.
     let url = format!("{}/v1/materials/{id}", cluster.coordinators[0].url);
     let patch = async |body: &str| {
         let request = cluster.http.patch(&url).header("content-type", "application/json").body(body.to_owned());
@@ -120,9 +119,9 @@ async fn an_end_is_said_changed_and_taken_back() {
     }
 }
 
-/// An upload that nobody goes on with ends, and its room is free again where the coordinators look for room.
+/// An abandoned upload expires, and the coordinators see its reservation released.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_abandoned_upload_gives_back_its_room() {
+async fn an_abandoned_upload_releases_its_reservation() {
     let mut places = loopback(2);
     places[1].environment = vec![("MICROTOME_NODE_UPLOADS_EXPIRE_AFTER".to_owned(), "3s".to_owned())];
     let cluster = Cluster::start_at(&places[..1], &places[1..], None).await;
@@ -135,14 +134,14 @@ async fn an_abandoned_upload_gives_back_its_room() {
         let nodes = cluster.client.nodes(&PageQuery::default()).await.ok()?.items;
         nodes[0].report.as_ref().map(|report| report.disk_promised)
     };
-    eventually("its room is promised", || async { promised().await.filter(|bytes| *bytes > size / 2) }).await;
-    eventually("its room is free", || async { promised().await.filter(|bytes| *bytes == 0) }).await;
+    eventually("space is reserved", || async { promised().await.filter(|bytes| *bytes > size / 2) }).await;
+    eventually("the reservation is released", || async { promised().await.filter(|bytes| *bytes == 0) }).await;
     cluster.wait_until_gone(&material.id).await;
     let late = cluster.patch(&url, 1000, noise(1000, 1)).await.status();
     assert!([404, 410].contains(&late.as_u16()), "{late}");
 }
 
-/// A check that refuses what has this in it, and says nothing while a file stands beside it.
+/// Writes a check script that rejects files containing `VIRUS` and is unavailable while the file `away` exists.
 fn script(folder: &Path) -> String {
     let path = folder.join("check.sh");
     let away = folder.join("away");
@@ -169,7 +168,7 @@ async fn checked() -> (Cluster, tempfile::TempDir) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_the_check_refuses_is_never_published_and_its_sender_hears_why() {
+async fn an_upload_rejected_by_the_check_is_not_published_and_reports_why() {
     let (cluster, _folder) = checked().await;
     let good = cluster.put("good.svs", &noise(100_000, 1), 2).await;
     cluster.wait_until_whole(&good.id).await;
@@ -187,7 +186,7 @@ async fn what_the_check_refuses_is_never_published_and_its_sender_hears_why() {
     cluster.wait_until_gone(&material.id).await;
     assert!(!cluster.nodes.iter().any(|node| node.data_dir.join("incoming").join(material.id.as_str()).exists()));
 
-    // With the creation, and by our own client.
+    // Creation-with-upload, then the command line.
     let creation = cluster.http.post(format!("{}/v1/uploads", cluster.coordinators[0].url));
     let creation = creation.header("Tus-Resumable", "1.0.0").header("Upload-Length", bad.len());
     let creation = creation.header("Content-Type", "application/offset+octet-stream").body(bad.clone());
@@ -201,9 +200,9 @@ async fn what_the_check_refuses_is_never_published_and_its_sender_hears_why() {
     assert_eq!(all.iter().map(|material| &material.id).collect::<Vec<_>>(), [&good.id]);
 }
 
-/// The scanner is away: nothing is published, nothing is sent again, and what it waits for is told.
+/// While the scanner is unavailable the upload stays unpublished and shows the reason. It need not be sent again.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_cannot_be_checked_waits_until_it_can_also_over_a_restart() {
+async fn an_upload_waits_for_an_unavailable_check_across_a_restart() {
     let (mut cluster, folder) = checked().await;
     fs::write(folder.path().join("away"), "").unwrap();
     let bytes = noise(100_000, 3);
@@ -218,7 +217,7 @@ async fn what_cannot_be_checked_waits_until_it_can_also_over_a_restart() {
         material.state == MaterialState::Receiving && check.starts_with("cannot be checked: ")
     };
     let told = async |cluster: &Cluster| {
-        eventually("what it waits for", || async { cluster.client.material(&material.id).await.ok().filter(is_told) })
+        eventually("the pending check is reported", || async { cluster.client.material(&material.id).await.ok().filter(is_told) })
             .await
     };
     told(&cluster).await;

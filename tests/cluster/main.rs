@@ -1,8 +1,8 @@
-//! The cluster from outside: real processes of the program, real sockets, real disks, real kills.
+//! End-to-end tests with real processes, sockets, disks and kills.
 //!
-//! Each story starts a cluster of its own on free ports and in a folder of its own, so that all of them run at once. A
-//! story waits for what it wants to see, never for a time; [`harness::Cluster`] kills what it started, also when a story
-//! fails, and then prints the ends of the servers' logs.
+//! Each test starts a separate cluster on free ports in a temporary folder, so all can run in parallel. Tests wait for
+//! conditions, never for a fixed time. [`harness::Cluster`] kills its processes on drop and prints the tails of their
+//! logs if the test failed.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr, missing_docs, unreachable_pub)]
 
 #[path = "../../proto/src/token/tests/forge.rs"]
@@ -11,7 +11,7 @@ mod forge;
 mod harness;
 mod preload;
 mod provider;
-// The environments that 'cargo xtask' makes, too.
+// Shares its Python environments with `cargo xtask`.
 #[allow(dead_code)]
 #[path = "../../xtask/src/python.rs"]
 mod python;
@@ -48,7 +48,7 @@ mod tokens;
 mod upgrade;
 mod upload;
 
-/// Cargo's folder for all that is built.
+/// Cargo's target folder.
 fn target() -> std::path::PathBuf {
     std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).parent().unwrap().to_owned()
 }

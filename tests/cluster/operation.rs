@@ -1,4 +1,4 @@
-//! Everyday operation: nodes that are away for a while, and clocks that are wrong.
+//! Everyday operations: temporary node outages and clock skew.
 
 #[path = "../chaos/clocks.rs"]
 mod clocks;
@@ -24,9 +24,9 @@ async fn availability(cluster: &Cluster, node: &NodeId, wanted: Availability) {
     .await;
 }
 
-/// A switch that is started anew takes half a minute. The node was emptied by that.
+/// Regression test: a switch reboot of half a minute used to empty the node.
 #[tokio::test]
-async fn a_node_that_is_halted_for_a_while_keeps_its_copies() {
+async fn a_briefly_frozen_node_keeps_its_replicas() {
     let cluster = Cluster::start(1, 4).await;
     let (thrice, twice) = (
         cluster.put("thrice.bin", &noise(100_000, 1), 3).await.id,
@@ -40,20 +40,20 @@ async fn a_node_that_is_halted_for_a_while_keeps_its_copies() {
 
     server.signal("STOP");
     availability(&cluster, &away, Availability::Down).await;
-    eventually("the single copy is copied", || async {
+    eventually("the sole replica is cloned", || async {
         let verified = cluster.client.material(&twice).await.ok()?.population_live;
         (verified == 2).then_some(())
     })
     .await;
     let waiting = cluster.client.material(&thrice).await.unwrap();
-    assert_eq!(holders(&waiting), before[0], "two copies are left, and the third is waited for");
+    assert_eq!(holders(&waiting), before[0], "with two replicas left, repair waits for the third");
     assert!(cluster.client.node(&away).await.unwrap().repair_starts_at.is_some());
 
     server.signal("CONT");
     availability(&cluster, &away, Availability::Up).await;
     for (id, before) in [&thrice, &twice].into_iter().zip(&before) {
         let after = cluster.wait_until_whole(id).await;
-        assert_eq!(holders(&after), *before, "what was made in its place is gone again");
+        assert_eq!(holders(&after), *before, "the replacement replica is deleted again");
         assert!(Cluster::holds(server, id));
     }
     let log = cluster.coordinators[0].log();
@@ -88,7 +88,7 @@ async fn a_coordinator_whose_clock_jumps_ahead_deletes_nothing() {
     })
     .await;
     clocks.set(0, 0);
-    eventually("it is right again", || async {
+    eventually("the clock is reported as correct", || async {
         coordinator.log().contains("the clock of coordinator 1 is right again").then_some(())
     })
     .await;
@@ -96,7 +96,7 @@ async fn a_coordinator_whose_clock_jumps_ahead_deletes_nothing() {
 }
 
 #[tokio::test]
-async fn a_node_in_maintenance_is_silent_and_nothing_is_copied() {
+async fn no_repair_starts_for_a_node_in_maintenance() {
     let cluster = Cluster::start(1, 3).await;
     let id = cluster.put("slide.bin", &noise(100_000, 3), 2).await.id;
     let before = holders(&cluster.wait_until_whole(&id).await);
@@ -107,13 +107,13 @@ async fn a_node_in_maintenance_is_silent_and_nothing_is_copied() {
     let server = cluster.nodes.iter().find(|node| node.url == url).unwrap();
     server.signal("STOP");
     availability(&cluster, away, Availability::Down).await;
-    // Another one is copied meanwhile: so there were rounds of planning.
+    // Cloning another material proves that the planner has run.
     let other = cluster.put("other.bin", &noise(100_000, 4), 2).await.id;
     assert!(!holders(&cluster.wait_until_whole(&other).await).contains(away));
     assert_eq!(holders(&cluster.client.material(&id).await.unwrap()), before);
 
     cluster.command_json(&["maintenance", away.as_str(), "--end"]);
-    eventually("the single copy is copied", || async {
+    eventually("the sole replica is cloned", || async {
         (cluster.client.material(&id).await.ok()?.population_live == 2).then_some(())
     })
     .await;
@@ -121,7 +121,7 @@ async fn a_node_in_maintenance_is_silent_and_nothing_is_copied() {
     assert_eq!(holders(&cluster.wait_until_whole(&id).await), before);
 }
 
-/// The others refuse its tokens until it goes by their time.
+/// The others reject its tokens until it adopts their time.
 #[tokio::test]
 async fn a_coordinator_whose_clock_is_an_hour_ahead_takes_part_in_a_new_cluster() {
     let mut places = loopback(3);
@@ -136,7 +136,7 @@ async fn a_coordinator_whose_clock_is_an_hour_ahead_takes_part_in_a_new_cluster(
     .await;
 }
 
-/// It was shut out, and refused the tokens of its readers.
+/// Regression test: such a node used to be rejected, and rejected its readers' tokens.
 #[tokio::test]
 async fn a_node_whose_clock_is_two_minutes_behind_takes_part() {
     const SECRET: &str = "a secret of some length";
@@ -156,7 +156,7 @@ async fn a_node_whose_clock_is_two_minutes_behind_takes_part() {
     let read = cluster.http.get(format!("{}/v1/materials/{id}/file", wrong.url)).bearer_auth(token(SECRET));
     assert_eq!(cluster.send(&read).await.status(), 200, "{}", wrong.log());
     assert!(wrong.log().contains("this machine's clock is 1"), "{}", wrong.log());
-    eventually("it is shown", || async {
+    eventually("the offset is reported", || async {
         let nodes = cluster.client.nodes(&PageQuery::default()).await.ok()?.items;
         let worst = nodes.iter().filter_map(|node| node.clock_offset_ms).min()?;
         (-130_000..-110_000).contains(&worst).then_some(())

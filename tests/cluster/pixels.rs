@@ -1,4 +1,4 @@
-//! Slides are shown from the original file.
+//! Pixels are served from the original file.
 
 use crate::{
     harness::{Cluster, real_slides},
@@ -14,8 +14,7 @@ async fn info(cluster: &Cluster, id: &str) -> SlideInfo {
     serde_json::from_slice(&bytes).unwrap()
 }
 
-/// Every native tile of the smaller levels, and the corners of the largest: the answer is the file's own bytes with
-/// tables in front, and no decoder sees a difference.
+/// Checks the corner tiles of each level: the response is the file's own bytes with the JPEG tables prepended.
 #[tokio::test(flavor = "multi_thread")]
 async fn native_tiles_are_the_files_own_bytes() {
     let cluster = Cluster::start(1, 2).await;
@@ -27,7 +26,7 @@ async fn native_tiles_are_the_files_own_bytes() {
     check_native(&cluster, material.id.as_str(), &slide, &bytes).await;
 }
 
-/// Asks for the tiles through the coordinator, as a link that was given out would, and follows to the node.
+/// Requests tiles through the coordinator, as a shared link would, and follows the redirect.
 async fn check_native(cluster: &Cluster, id: &str, slide: &Slide, file: &[u8]) {
     for (level, grid) in slide.levels().iter().enumerate() {
         assert!(grid.native);
@@ -40,7 +39,7 @@ async fn check_native(cluster: &Cluster, id: &str, slide: &Slide, file: &[u8]) {
             let etag = answer.headers()["etag"].clone();
             let node = answer.url().clone();
             let tile = answer.bytes().await.unwrap();
-            // The scan's entropy-coded data stands in the file as it was answered.
+            // The entropy-coded data appears unchanged in the file.
             let scan = &tile[tile.windows(2).position(|pair| pair == [0xff, 0xda]).expect("a scan")..];
             assert!(file.windows(scan.len()).any(|window| window == scan), "{url}");
             let mut own = Vec::new();
@@ -57,9 +56,9 @@ async fn check_native(cluster: &Cluster, id: &str, slide: &Slide, file: &[u8]) {
     assert_eq!((status, &problem["code"]), (404, &Value::from("outside_slide")));
 }
 
-/// Regions through the cluster are the reader's own, in all three formats; nonsense is refused.
+/// Regions match the slide reader and come in all three formats. Invalid queries are rejected.
 #[tokio::test(flavor = "multi_thread")]
-async fn regions_are_cut_in_place() {
+async fn regions_match_the_slide_reader() {
     let cluster = Cluster::start(1, 1).await;
     let (slide, bytes) = slides::drawn(cluster.dir.path(), 2500, 1800);
     let material = cluster.put("drawn.svs", &bytes, 1).await;
@@ -112,9 +111,9 @@ fn jpeg_size(bytes: &[u8]) -> (u32, u32) {
     (number(at + 7), number(at + 5))
 }
 
-/// The real slide: uploaded, byte-checked, and its regions against what OpenSlide read from it.
+/// Compares a real slide's tiles with the file and its regions with OpenSlide's reference values.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_real_slide_agrees_with_its_truth() {
+async fn a_real_slide_matches_its_reference_values() {
     let Some(folder) = real_slides() else { return };
     let name = "CMU-1-Small-Region.svs";
     let bytes = fs::read(folder.join(name)).unwrap();

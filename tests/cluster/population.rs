@@ -1,4 +1,4 @@
-//! The wanted number of copies comes about, comes back, and is trimmed.
+//! Replicas are created, repaired and trimmed to match the population.
 
 use crate::harness::{Cluster, blake3, eventually, noise};
 use microtome_proto::{
@@ -7,10 +7,10 @@ use microtome_proto::{
     page::PageQuery,
 };
 
-/// A holder dies while readers read: no reader meets an error or a wrong byte, the third node takes a copy, and when the
-/// dead one returns, one copy too many is given up.
+/// A node dies during reads. No wrong byte is served, the third node clones the material, and the surplus replica is
+/// deleted when the dead node returns.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lost_copy_is_made_again_and_a_surplus_one_is_trimmed() {
+async fn a_lost_replica_is_replaced_and_a_surplus_one_is_trimmed() {
     let mut cluster = Cluster::start(1, 3).await;
     let bytes = noise(5_000_000, 1);
     let material = cluster.put("tissue.bin", &bytes, 2).await;
@@ -21,15 +21,15 @@ async fn a_lost_copy_is_made_again_and_a_surplus_one_is_trimmed() {
     let lost = before.replicas[0].clone();
     cluster.node_at(&lost.url).kill();
     let file = format!("{}/v1/materials/{}/file", cluster.coordinators[0].url, material.id);
-    let healed = eventually("two live copies without the dead node", || async {
-        // Any reader that starts now is sent to a live copy, or hears that it should come back.
+    let healed = eventually("two live replicas without the dead node", || async {
+        // A new reader is redirected to a live replica or has to retry.
         if let Ok(answer) = cluster.http.get(&file).send().await
             && answer.status() == 200
         {
             assert_eq!(answer.bytes().await.unwrap(), bytes);
         }
         let now = cluster.client.material(&material.id).await.ok()?;
-        // Until its silence is noticed, the dead one counts too.
+        // The dead node counts as live until its failure is detected.
         let is_lost = now.replicas.iter().any(|replica| replica.live && replica.url == lost.url);
         (!is_lost && now.population_live == 2 && now.state == MaterialState::Ready).then_some(now)
     })
@@ -38,20 +38,19 @@ async fn a_lost_copy_is_made_again_and_a_surplus_one_is_trimmed() {
 
     cluster.node_at(&lost.url).start();
     cluster.wait_for_nodes(3).await;
-    let trimmed = eventually("two copies of three", || async {
+    let trimmed = eventually("two replicas of three", || async {
         let now = cluster.client.material(&material.id).await.ok()?;
         (now.replicas.len() == 2 && now.population_live == 2).then_some(now)
     })
     .await;
     let holders = || cluster.nodes.iter().filter(|node| Cluster::holds(node, &material.id)).count();
-    eventually("the bytes of the third copy are freed", || async { (holders() == 2).then_some(()) }).await;
+    eventually("the third replica is deleted from disk", || async { (holders() == 2).then_some(()) }).await;
     for replica in &trimmed.replicas {
         let url = format!("{}/v1/materials/{}/file", replica.url, material.id);
         assert_eq!(cluster.get(&url).await, bytes);
     }
 }
 
-/// A node that stands still is unreachable, then down, then up again, and loses nothing by it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_silent_node_is_unreachable_then_down_then_back() {
     let cluster = Cluster::start(1, 2).await;
@@ -66,15 +65,14 @@ async fn a_silent_node_is_unreachable_then_down_then_back() {
     eventually("up", || async { (availability().await? == Availability::Up).then_some(()) }).await;
 }
 
-/// More copies, fewer copies, none: as the user says.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_population_follows_its_owner() {
+async fn replicas_follow_population_changes_and_deletion() {
     let cluster = Cluster::start(1, 3).await;
     let material = cluster.put("a.bin", &noise(300_000, 2), 1).await;
     for wanted in [3, 2] {
         let patch = PatchMaterial { population: Some(wanted), ..PatchMaterial::default() };
         cluster.client.patch_material(&material.id, &patch).await.unwrap();
-        eventually(&format!("{wanted} copies"), || async {
+        eventually(&format!("{wanted} replicas"), || async {
             let now = cluster.client.material(&material.id).await.ok()?;
             (now.replicas.len() == wanted as usize && now.population_live == wanted).then_some(())
         })
@@ -84,8 +82,7 @@ async fn the_population_follows_its_owner() {
     cluster.wait_until_gone(&material.id).await;
 }
 
-/// A material is deleted while one of its holders is away. When the node returns with its copy, the copy goes, and the
-/// material does not rise from the dead.
+/// A material is deleted while one of its nodes is down. That node deletes its replica when it returns.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deleted_material_does_not_return_with_its_node() {
     let mut cluster = Cluster::start(1, 2).await;
@@ -93,13 +90,13 @@ async fn a_deleted_material_does_not_return_with_its_node() {
     cluster.wait_until_whole(&material.id).await;
     cluster.nodes[1].kill();
     cluster.client.delete_material(&material.id).await.unwrap();
-    eventually("freed on the node that is there", || async {
+    eventually("deleted on the running node", || async {
         (!Cluster::holds(&cluster.nodes[0], &material.id)).then_some(())
     })
     .await;
-    assert!(Cluster::holds(&cluster.nodes[1], &material.id), "the node that is away still has its copy");
+    assert!(Cluster::holds(&cluster.nodes[1], &material.id), "the stopped node still has its replica");
     cluster.nodes[1].start();
-    eventually("freed on the node that returned", || async {
+    eventually("deleted on the node that returned", || async {
         (!Cluster::holds(&cluster.nodes[1], &material.id)).then_some(())
     })
     .await;

@@ -1,10 +1,9 @@
-//! Libraries that servers are started with, before the system's own (`LD_PRELOAD`): for faults that no file system, network
-//! or signal can bring about.
+//! `LD_PRELOAD` libraries for faults that cannot be injected through the file system, the network or signals.
 
 use std::{path::Path, process::Command};
 
-/// Has the system's C compiler build `source` into `dir`: the variable that loads it. Nothing, and a word, where there is no
-/// such compiler or the system has no such variable.
+/// Compiles `source` into `dir` and returns the environment variable that loads it. Prints a message and returns `None`
+/// without a C compiler or glibc.
 pub fn build(source: &str, dir: &Path) -> Option<(String, String)> {
     let name = Path::new(source).file_stem().unwrap().to_str().unwrap();
     let library = dir.join(format!("{name}.so"));
@@ -13,7 +12,7 @@ pub fn build(source: &str, dir: &Path) -> Option<(String, String)> {
     compiler.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join(source));
     match compiler.output() {
         _ if !cfg!(all(target_os = "linux", target_env = "gnu")) => {
-            eprintln!("left out: {source} is for Linux with glibc");
+            eprintln!("skipped: {source} is for Linux with glibc");
             None
         }
         Ok(output) => {
@@ -21,7 +20,7 @@ pub fn build(source: &str, dir: &Path) -> Option<(String, String)> {
             Some(("LD_PRELOAD".to_owned(), library.to_str().unwrap().to_owned()))
         }
         Err(error) => {
-            eprintln!("left out: {source} wants the C compiler: {error}");
+            eprintln!("skipped: {source} needs a C compiler: {error}");
             None
         }
     }

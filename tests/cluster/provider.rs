@@ -1,4 +1,4 @@
-//! An identity provider: its keys over TLS, under a certificate of an authority of its own.
+//! A mock identity provider that serves its keys over TLS, with a private CA.
 
 use crate::forge::Forge;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
@@ -20,11 +20,11 @@ use tokio::{
 };
 use tokio_rustls::TlsAcceptor;
 
-/// A provider that answers until it is dropped.
+/// Serves until dropped.
 pub struct Provider {
-    /// Where its keys are.
+    /// JWKS URL.
     pub url: String,
-    /// The certificate of its authority.
+    /// Path of the CA certificate.
     pub authority: PathBuf,
     asked: Arc<AtomicUsize>,
     serving: tokio::task::JoinHandle<()>,
@@ -72,7 +72,7 @@ impl Provider {
         Self { url, authority: path, asked, serving }
     }
 
-    /// How often it was asked for its keys.
+    /// Number of key requests received.
     pub fn asked(&self) -> usize {
         self.asked.load(Ordering::SeqCst)
     }

@@ -1,4 +1,4 @@
-//! Behind reverse proxies: what they say of clients, and the examples in docs/proxies.md with the real programs.
+//! Reverse proxies: forwarded headers, and the examples of docs/proxies.md run with the real programs.
 
 use crate::{
     harness::{Cluster, PATIENCE, eventually, loopback, noise, token},
@@ -19,7 +19,7 @@ use std::{
 
 const SECRET: &str = "a secret for stories about proxies";
 const PASSWORD: &str = "correct horse battery";
-/// Where proxies are trusted, and where a client comes from that none stands before.
+/// Address of the trusted proxy. `STRANGER` is a client that connects directly.
 const PROXY: &str = "127.0.0.1";
 const STRANGER: &str = "127.0.0.9";
 
@@ -35,7 +35,7 @@ async fn behind_a_proxy(public: [&str; 2]) -> Cluster {
     let password = folder.path().join("password");
     fs::write(&password, PASSWORD).unwrap();
     let auth = format!("secret = \"{SECRET}\"\nfirst_password_file = \"{}\"\n", password.display());
-    // The client of the harness is led to where nobody listens: it is asked for nothing but lists.
+    // Nothing listens on the public URLs, so the harness client is only used for lists.
     let cluster = Cluster::start_with(&places[..1], &places[1..], &auth, Some(token(SECRET))).await;
     eventually("the first user", || async {
         let users = cluster.client.users(&PageQuery::default()).await.ok()?;
@@ -61,12 +61,12 @@ async fn restore_coordinator(cluster: &mut Cluster) {
     cluster.wait_for_nodes(1).await;
 }
 
-/// A client with this address.
+/// A client with this source address.
 fn from(address: &str) -> ClientBuilder {
     Client::builder().no_proxy().tls_certs_only([]).timeout(PATIENCE).local_address(address.parse::<IpAddr>().unwrap())
 }
 
-/// Sends an upload's creation with a proxy's headers; its `Location`, and the addresses in the material.
+/// Creates an upload with proxy headers. Returns its `Location` and the material.
 async fn created(client: &Client, base: &str, headers: &[(&str, &str)]) -> (String, Value) {
     let asked = |method, path: &str| {
         let request = client.request(method, format!("{base}{path}")).bearer_auth(token(SECRET));
@@ -82,7 +82,7 @@ async fn created(client: &Client, base: &str, headers: &[(&str, &str)]) -> (Stri
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn addresses_are_the_clients_behind_a_trusted_proxy_and_nobody_else_changes_them() {
+async fn forwarded_headers_are_accepted_only_from_trusted_proxies() {
     let cluster = behind_a_proxy(["https://slides.example", "https://node.example:7501"]).await;
     let (base, node) = (&cluster.coordinators[0].url, "https://node.example:7501");
     let headers =
@@ -99,15 +99,15 @@ async fn addresses_are_the_clients_behind_a_trusted_proxy_and_nobody_else_change
         let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
         request.send().await.unwrap().json().await.unwrap()
     };
-    // The server that was asked is called as the client calls it.
+    // The responding server is listed under the URL that the client used.
     assert_eq!(asked(&proxy, base).await["coordinators"][0]["url"], "https://other.example:8443");
     assert_eq!(asked(&stranger, base).await["coordinators"][0]["url"], "https://slides.example");
 
-    // A node leads to the coordinators by their public address.
+    // Nodes redirect to the coordinator's public URL.
     let page = proxy.get(format!("{}/docs", cluster.nodes[0].url)).send().await.unwrap();
     assert_eq!(page.headers()["location"], "https://slides.example/docs");
 
-    // The trail has the client's address, and a stranger's own.
+    // The audit log has the forwarded address for the proxy and the socket address for a direct client.
     let login = async |client: &Client, name: &str, password: &str, through: &str| {
         let request = client.post(format!("{base}/v1/login")).header("X-Forwarded-For", through);
         request.json(&json!({ "name": name, "password": password })).send().await.unwrap().status().as_u16()
@@ -122,7 +122,7 @@ async fn addresses_are_the_clients_behind_a_trusted_proxy_and_nobody_else_change
 
 /// Wrong passwords are counted for each client's address, not for the proxy's.
 #[tokio::test(flavor = "multi_thread")]
-async fn wrong_passwords_behind_a_proxy_lock_out_nobody_else() {
+async fn login_lockout_behind_a_proxy_is_per_client() {
     let cluster = behind_a_proxy(["https://slides.example", "https://node.example"]).await;
     let client = from(PROXY).build().unwrap();
     let login = async |name: &str, password: &str, from: &str| {
@@ -132,20 +132,20 @@ async fn wrong_passwords_behind_a_proxy_lock_out_nobody_else() {
     let mut guessed = 0;
     while login(&format!("nobody-{guessed}"), "a wrong password", "192.0.2.7").await == 401 {
         guessed += 1;
-        assert!(guessed <= 100, "nobody is locked out");
+        assert!(guessed <= 100, "the client was never locked out");
     }
     assert_eq!(login("admin", PASSWORD, "192.0.2.7").await, 429);
     assert_eq!(login("admin", PASSWORD, "192.0.2.8").await, 200);
 }
 
-/// The block of this language in the page, the `nth` of them.
+/// Returns the `nth` code block of this language in docs/proxies.md.
 fn example(language: &str, nth: usize) -> String {
     let page = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/proxies.md")).unwrap();
     let blocks: Vec<&str> = page.split(&format!("```{language}\n")).skip(1).collect();
     blocks[nth].split("\n```").next().unwrap().to_owned() + "\n"
 }
 
-/// A proxy before a coordinator and a node, which ends with this.
+/// A proxy process, killed on drop.
 struct Proxy(Child);
 
 impl Drop for Proxy {
@@ -155,11 +155,11 @@ impl Drop for Proxy {
     }
 }
 
-/// A program that a test needs and may miss.
+/// Whether an optional program is installed.
 fn has(program: &str) -> bool {
     let found = Command::new(program).arg("version").stdout(Stdio::null()).stderr(Stdio::null()).status().is_ok();
     if !found {
-        eprintln!("left out: {program} is not installed");
+        eprintln!("skipped: {program} is not installed");
     }
     found
 }
@@ -185,10 +185,9 @@ fn start(folder: &Path, examples: &[(&str, String)], changes: &[(&str, String)],
     Proxy(child)
 }
 
-/// A restored cluster behind a real proxy: people log in, send files by both ways, look at a tile, hear of changes, and run an
-/// analysis.
+/// Tests a restored cluster behind a real proxy: login, tus and PUT uploads, tiles, events and a run.
 async fn works_through(begin: impl FnOnce(&Path, &[(&str, String)]) -> Proxy) {
-    // Their sockets are closed again: the proxy listens there.
+    // Dropping the sockets frees the ports for the proxy.
     let addresses = [(); 2].map(|()| loopback(1).remove(0).address);
     let [front, storage] = addresses.each_ref().map(|address| format!("https://{address}"));
     let mut cluster = behind_a_proxy([&front, &storage]).await;
@@ -216,9 +215,9 @@ async fn works_through(begin: impl FnOnce(&Path, &[(&str, String)]) -> Proxy) {
     );
     let log = folder.join("proxy.log");
     let authority = Certificate::from_pem(certificate.pem().as_bytes()).unwrap();
-    // As most clients do, it leaves its token behind where it is sent to another port.
+    // Like most clients, it drops its token on a redirect to another port.
     let client = from("127.0.0.2").tls_certs_only([authority]).build().unwrap();
-    eventually("the proxy answers", || async {
+    eventually("the proxy responds", || async {
         let answer = client.get(format!("{front}/healthz")).send().await;
         answer.ok().filter(|answer| answer.status() == 200)
     })
@@ -227,7 +226,7 @@ async fn works_through(begin: impl FnOnce(&Path, &[(&str, String)]) -> Proxy) {
     let login = client.post(format!("{front}/v1/login")).json(&json!({ "name": "admin", "password": PASSWORD }));
     let login: Value = login.send().await.unwrap().json().await.unwrap();
     let user = login["access_token"].as_str().unwrap();
-    // What an identity provider's token may be long.
+    // An identity provider's token can be this long.
     let long = "x".repeat(32_000);
     let me = client.get(format!("{front}/v1/me")).bearer_auth(user).header("X-Long", &long).send().await.unwrap();
     assert_eq!(me.status(), 200, "{}", fs::read_to_string(&log).unwrap());
@@ -236,7 +235,7 @@ async fn works_through(begin: impl FnOnce(&Path, &[(&str, String)]) -> Proxy) {
     assert_eq!(events.status(), 200);
     let create = client.post(format!("{front}/v1/uploads")).bearer_auth(user).header("Tus-Resumable", "1.0.0");
     let (_, mut slide) = slides::drawn(folder, 700, 500);
-    // Behind the slide's own bytes nobody looks: it is made longer than 1 MB.
+    // Pad the file beyond 1 MB. The slide reader ignores trailing bytes.
     slide.extend(noise(3 << 20, 1));
     let created = create.header("Upload-Length", slide.len()).send().await.unwrap();
     let upload = created.headers()["location"].to_str().unwrap().to_owned();
@@ -326,9 +325,9 @@ async fn the_example_for_traefik_works() {
     .await;
 }
 
-/// nginx takes 1 MB of a body unless it is told otherwise.
+/// nginx limits request bodies to 1 MB by default.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_proxys_refusal_is_told_as_the_proxys_with_its_setting() {
+async fn a_proxy_rejection_names_the_proxy_and_its_setting() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     tokio::spawn(async move {

@@ -1,4 +1,4 @@
-//! Somebody on the way between two servers, who hears all that they say.
+//! A TCP proxy that records the traffic between servers.
 
 use std::{
     io,
@@ -9,20 +9,19 @@ use tokio::{
     net::{TcpListener, TcpStream},
 };
 
-/// What one end of a connection said.
+/// Bytes sent in one direction of a connection.
 type Said = Arc<Mutex<Vec<u8>>>;
 
-/// A way to a server.
 pub struct Recorder {
-    /// `HOST:PORT` where it begins.
+    /// `HOST:PORT` that the proxy listens on.
     pub address: String,
-    /// What came from callers, and what was answered, by connection.
+    /// Client and server bytes of each connection.
     heard: Arc<Mutex<Vec<(Said, Said)>>>,
     passing: tokio::task::JoinHandle<()>,
 }
 
 impl Recorder {
-    /// The way to `server`, `HOST:PORT`.
+    /// Starts a proxy to `server` (`HOST:PORT`).
     pub async fn start(server: &str) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
@@ -46,14 +45,14 @@ impl Recorder {
         Self { address, heard, passing }
     }
 
-    /// What was said first by callers, by connection.
+    /// Returns the first bytes that the client sent on each connection.
     pub fn beginnings(&self) -> Vec<Vec<u8>> {
         let all = self.heard.lock().unwrap();
         let begun = all.iter().map(|(asked, _)| asked.lock().unwrap().iter().take(3).copied().collect::<Vec<u8>>());
         begun.filter(|begun| !begun.is_empty()).collect()
     }
 
-    /// Whether somebody has said this, in these words.
+    /// Whether any stream contains these bytes.
     pub fn heard(&self, words: &[u8]) -> bool {
         let all = self.heard.lock().unwrap();
         let mut said = all.iter().flat_map(|(asked, answered)| [asked, answered]);

@@ -1,4 +1,4 @@
-//! Coordinators are restored from an older copy, or lost: what nodes hold is kept, and comes back.
+//! Files on the nodes are kept and recovered when coordinators are rolled back or lost.
 
 use crate::harness::{Cluster, eventually, noise};
 use microtome_proto::{
@@ -10,7 +10,7 @@ use serde_json::Value;
 use std::{collections::BTreeSet, fs, path::Path, process::Command};
 
 async fn speaks_recovery(cluster: &Cluster) {
-    eventually("the protocol that brings recovery", || async {
+    eventually("the protocol that supports recovery", || async {
         (cluster.client.cluster().await.ok()?.protocol >= RECOVERY).then_some(())
     })
     .await;
@@ -43,12 +43,12 @@ async fn has_bytes(cluster: &Cluster, material: &Material, bytes: &[u8]) {
     assert_eq!(whole.blake3, material.blake3);
     for replica in &whole.replicas {
         let url = format!("{}/v1/materials/{}/file", replica.url, material.id);
-        assert!(cluster.get(&url).await == bytes, "{} has other bytes at {}", material.id, replica.node);
+        assert!(cluster.get(&url).await == bytes, "{} has different bytes at {}", material.id, replica.node);
     }
 }
 
-/// As a virtual machine is restored from yesterday's backup. Version 0.6.0 gave out the ids of the files since a second time, and
-/// nodes deleted these files.
+/// Like restoring a virtual machine from yesterday's backup. Version 0.6.0 reused the ids of newer files, and the nodes
+/// deleted those files.
 #[tokio::test(flavor = "multi_thread")]
 async fn files_that_are_newer_than_a_restored_coordinator_are_kept_and_recovered() {
     let mut cluster = Cluster::start(1, 2).await;
@@ -62,7 +62,7 @@ async fn files_that_are_newer_than_a_restored_coordinator_are_kept_and_recovered
     }
     let deleted = cluster.put("deleted.bin", &noise(100_000, 9), 2).await;
     cluster.wait_until_whole(&deleted.id).await;
-    // One node does not hear of the deletion before the copy is taken.
+    // One node misses the deletion until after the backup.
     cluster.nodes[1].kill();
     cluster.client.delete_material(&deleted.id).await.unwrap();
     cluster.coordinators[0].kill();
@@ -86,7 +86,7 @@ async fn files_that_are_newer_than_a_restored_coordinator_are_kept_and_recovered
         .iter()
         .map(|node| node.data_dir.join("materials").join(new[0].0.id.as_str()).join("manifest.json"));
     for manifest in manifests {
-        eventually("the new name beside each copy", || async {
+        eventually("the new name in each manifest", || async {
             fs::read_to_string(&manifest).ok()?.contains("renamed.bin").then_some(())
         })
         .await;
@@ -123,9 +123,9 @@ async fn files_that_are_newer_than_a_restored_coordinator_are_kept_and_recovered
     cluster.wait_until_gone(&deleted.id).await;
 }
 
-/// There is no backup: a new coordinator is founded for the nodes, and their copies tell all that is known of the files.
+/// Without a backup, a new coordinator is bootstrapped and all file metadata comes from the replicas.
 #[tokio::test(flavor = "multi_thread")]
-async fn all_files_come_back_from_the_nodes_alone() {
+async fn all_files_are_recovered_from_the_nodes_alone() {
     let mut cluster = Cluster::start(1, 2).await;
     speaks_recovery(&cluster).await;
     let mut stored = Vec::new();
@@ -162,7 +162,7 @@ async fn all_files_come_back_from_the_nodes_alone() {
         server.start();
     }
     cluster.wait_for_nodes(2).await;
-    eventually("the copies of all files", || async {
+    eventually("the replicas of all files", || async {
         let report = cluster.command_json(&["recover", "--dry-run"]);
         (report["recovered"].as_array()?.len() == stored.len() + 1).then_some(())
     })

@@ -1,4 +1,4 @@
-//! Coordinators send readers to nodes, and HTTP clients leave their token behind on the way: whoever may read reads all the same.
+//! Authorised reads must work although HTTP clients drop their token on the redirect from a coordinator to a node.
 
 use crate::{
     harness::{Cluster, eventually, loopback, token},
@@ -15,7 +15,7 @@ use std::fs;
 const SECRET: &str = "a secret for stories about redirects";
 const PASSWORD: &str = "correct horse battery";
 
-/// `cluster.http` follows redirects as curl and python-requests do: without `Authorization` where host or port are others.
+/// Like curl and python-requests, `cluster.http` drops `Authorization` when the host or port changes.
 #[tokio::test(flavor = "multi_thread")]
 async fn every_token_that_reads_a_file_reads_it_behind_a_redirect() {
     let places = loopback(3);
@@ -64,7 +64,7 @@ async fn every_token_that_reads_a_file_reads_it_behind_a_redirect() {
         ("a viewer", Some(text(&viewer, "token"))),
         ("nobody", None),
     ];
-    // The node that has no copy sends readers on, too.
+    // A node without a replica also redirects.
     let holder = cluster.client.material(&id.parse().unwrap()).await.unwrap().replicas[0].url.clone();
     let other = &cluster.nodes.iter().find(|node| node.url != holder).unwrap().url;
     let strict = Client::builder().no_proxy().tls_certs_only([]).redirect(Policy::none()).build().unwrap();
@@ -83,7 +83,7 @@ async fn every_token_that_reads_a_file_reads_it_behind_a_redirect() {
             };
             let read = cluster.send(&with_token(&cluster.http)).await;
             assert_eq!(read.status(), 200, "{who} at {url}: {}", read.text().await.unwrap());
-            // What stands in the address is not the token itself, reads this material alone, and leads to a node.
+            // The redirect points to a node and carries a separate token that only reads this material.
             let led = cluster.send(&with_token(&strict)).await;
             let location = led.headers()["location"].to_str().unwrap().to_owned();
             assert!(location.starts_with(&format!("{holder}/")), "{who} at {url}: {location}");

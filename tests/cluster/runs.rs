@@ -1,4 +1,4 @@
-//! Analyses go to the data.
+//! Runs execute on the nodes that hold their input.
 
 use crate::{
     harness::{Cluster, eventually},
@@ -21,7 +21,8 @@ fn tissue(input: &microtome_proto::MaterialId) -> CreateRun {
     CreateRun::of("tissue", vec![input.clone()])
 }
 
-/// A tissue run finds what was drawn, on a node that holds the slide, moves no bytes, and its mask is a material.
+/// A tissue run finds the generated tissue on a node that holds the slide, transfers no bytes and stores its mask as a
+/// material.
 #[tokio::test(flavor = "multi_thread")]
 async fn tissue_is_found_where_the_slide_is() {
     let cluster = Cluster::start(1, 3).await;
@@ -44,7 +45,7 @@ async fn tissue_is_found_where_the_slide_is() {
     assert_eq!(&png[..8], b"\x89PNG\r\n\x1a\n");
 }
 
-/// A run waits for an input that is still arriving, and starts by itself.
+/// A run starts automatically when the upload of its input completes.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_run_waits_for_its_input() {
     let cluster = Cluster::start(1, 1).await;
@@ -64,7 +65,7 @@ async fn a_run_waits_for_its_input() {
     assert_eq!(ended(&cluster, &run).await.state, RunState::Done);
 }
 
-/// The node that carries out a run is killed: another holder does it again, and its outputs appear once.
+/// The run's node is killed. Another node with a replica retries, and the outputs are published once.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_run_outlives_its_node() {
     let mut cluster = Cluster::start(1, 3).await;
@@ -73,13 +74,13 @@ async fn a_run_outlives_its_node() {
     cluster.wait_until_whole(&material.id).await;
     let (run, first) = loop {
         let run = cluster.client.create_run(&tissue(&material.id)).await.unwrap();
-        let first = eventually("a node has it", || async { cluster.client.run(&run.id).await.ok()?.node }).await;
+        let first = eventually("the run is assigned", || async { cluster.client.run(&run.id).await.ok()?.node }).await;
         let url = cluster.client.node(&first).await.unwrap().url;
         cluster.node_at(&url).kill();
         if cluster.client.run(&run.id).await.unwrap().state != RunState::Done {
             break (run, first);
         }
-        // It was over before its node could be killed: the next one tells.
+        // The run finished before the kill. Try again.
         cluster.node_at(&url).start();
         cluster.wait_for_nodes(3).await;
     };
@@ -89,7 +90,7 @@ async fn a_run_outlives_its_node() {
     assert_eq!(done.attempts, 2);
     assert_eq!(done.bytes_moved, 0);
     let page = cluster.client.materials(&microtome_proto::page::PageQuery::default()).await.unwrap();
-    // What the killed node had begun to publish is deleted, and forgotten when it returns.
+    // Partial outputs of the killed node stay in `Deleting` until it returns.
     let is_made = |m: &&Material| {
         m.state != MaterialState::Deleting && m.origin.as_ref().is_some_and(|origin| origin.run == run.id)
     };
@@ -97,9 +98,8 @@ async fn a_run_outlives_its_node() {
     assert_eq!(made.len(), done.outputs.len(), "published once: {made:?}");
 }
 
-/// What is no slide cannot be analysed, and the run says so.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_run_over_no_slide_fails_with_a_reason() {
+async fn a_run_on_a_non_slide_fails_with_a_reason() {
     let cluster = Cluster::start(1, 1).await;
     let material = cluster.put("notes.txt", b"no slide at all", 1).await;
     let run = cluster.client.create_run(&tissue(&material.id)).await.unwrap();

@@ -1,4 +1,4 @@
-//! Nodes come and go as an operator wants it.
+//! Adding, draining, removing and rebalancing nodes.
 
 mod node_start;
 
@@ -23,7 +23,7 @@ use std::{
     },
 };
 
-/// Runs a command that must succeed: what it printed, results and messages.
+/// Runs a command that must succeed and returns its standard output and standard error.
 fn done(cluster: &Cluster, arguments: &[&str]) -> String {
     let output = cluster.command(arguments);
     let (out, err) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
@@ -31,7 +31,7 @@ fn done(cluster: &Cluster, arguments: &[&str]) -> String {
     format!("{out}{err}")
 }
 
-/// Runs a command that must fail: its message.
+/// Runs a command that must fail and returns its standard error.
 fn refused(cluster: &Cluster, arguments: &[&str]) -> String {
     let output = cluster.command(arguments);
     assert!(!output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stdout));
@@ -42,17 +42,17 @@ async fn nodes(cluster: &Cluster) -> Vec<Node> {
     eventually("the nodes", || async { Some(cluster.client.nodes(&PageQuery::default()).await.ok()?.items) }).await
 }
 
-/// The member of that name.
+/// Returns the id of the member with this name.
 async fn id_of(cluster: &Cluster, name: &str) -> NodeId {
     let found = nodes(cluster).await.into_iter().find(|node| node.name == name && node.lifecycle == Lifecycle::Member);
     found.expect("it has joined").id
 }
 
-/// The node that holds a slide, and a material that is nowhere else, is emptied while a viewer looks at the slide. No tile
-/// fails, no byte is lost. Then it is removed: its program ends and says why, does not come back as it was, and joins
-/// with an empty folder as another node.
+/// A node with a slide and the only replica of another material is drained while tiles are read. No tile fails and no
+/// data is lost. After removal the node exits with a reason, cannot restart, and rejoins as a new node with an empty
+/// folder.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_is_emptied_under_a_viewer_removed_and_joins_anew() {
+async fn a_node_is_drained_during_reads_then_removed_and_rejoins() {
     let mut cluster = Cluster::start(1, 3).await;
     let (_, slide_bytes) = slides::drawn(cluster.dir.path(), 3000, 2000);
     let only_bytes = noise(3_000_000, 1);
@@ -84,7 +84,7 @@ async fn a_node_is_emptied_under_a_viewer_removed_and_joins_anew() {
         tokio::spawn(async move {
             while !is_over.load(Ordering::SeqCst) {
                 let answer = http.get(&url).send().await.unwrap();
-                // A machine that stands still for a moment may have no leader: a viewer comes again.
+                // A stalled machine may briefly have no leader. Viewers retry.
                 assert!([200, 503].contains(&answer.status().as_u16()), "{answer:?}");
                 tiles.fetch_add(u32::from(answer.status() == 200), Ordering::SeqCst);
             }
@@ -98,11 +98,11 @@ async fn a_node_is_emptied_under_a_viewer_removed_and_joins_anew() {
     })
     .await;
     assert!(done(&cluster, &["remove", "node-1", "--wait"]).contains("removed from the cluster"));
-    let code = eventually("its program ends", || std::future::ready(cluster.nodes[0].ended())).await;
+    let code = eventually("the node exits", || std::future::ready(cluster.nodes[0].ended())).await;
     assert_eq!(code, 1);
     assert!(cluster.nodes[0].log().contains("an operator removed this node"), "{}", cluster.nodes[0].log());
     let seen = tiles.load(Ordering::SeqCst);
-    eventually("tiles go on", || std::future::ready((tiles.load(Ordering::SeqCst) > seen + 10).then_some(()))).await;
+    eventually("tiles are still served", || std::future::ready((tiles.load(Ordering::SeqCst) > seen + 10).then_some(()))).await;
     is_over.store(true, Ordering::SeqCst);
     viewer.await.unwrap();
     for (id, bytes) in [(&slide, &slide_bytes), (&only, &only_bytes)] {
@@ -112,21 +112,21 @@ async fn a_node_is_emptied_under_a_viewer_removed_and_joins_anew() {
     }
 
     cluster.nodes[0].start();
-    let code = eventually("it ends again", || std::future::ready(cluster.nodes[0].ended())).await;
+    let code = eventually("the node exits again", || std::future::ready(cluster.nodes[0].ended())).await;
     assert_eq!(code, 1);
     fs::remove_dir_all(&cluster.nodes[0].data_dir).unwrap();
     cluster.nodes[0].start();
     cluster.wait_for_nodes(3).await;
     let anew = id_of(&cluster, "node-1").await;
     assert_ne!(anew, first);
-    // All nodes lie on one disk here, so they are equally full.
+    // All nodes share one disk here, so they are equally full.
     assert!(done(&cluster, &["rebalance", "--wait"]).contains("equally full"));
     assert!(done(&cluster, &["rebalance", "--cancel"]).contains("not moved"));
     assert!(done(&cluster, &["rebalance", "--cancel", "--json"]).contains(r#""goes_on": false"#));
 }
 
-/// A disk died and was replaced: the machine comes back under its old name and address, as another node. The old one's
-/// copies are made anew, and it is taken out by its id.
+/// After a disk replacement the machine returns as a new node with the old name and address. The old node's replicas
+/// are replaced, and it is removed by id.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wiped_node_is_another_node() {
     let mut cluster = Cluster::start(1, 2).await;
@@ -140,7 +140,7 @@ async fn a_wiped_node_is_another_node() {
     fs::remove_dir_all(&cluster.nodes[1].data_dir).unwrap();
     cluster.nodes[1].start();
     cluster.wait_for_nodes(2).await;
-    let healed = eventually("a copy on the new node", || async {
+    let healed = eventually("a replica on the new node", || async {
         let material = cluster.client.material(&material).await.ok()?;
         let is_anew = |node: &NodeId| *node != old && *node != other;
         (material.population_live == 2).then_some(material.replicas.into_iter().find(|it| is_anew(&it.node))?)
@@ -154,17 +154,16 @@ async fn a_wiped_node_is_another_node() {
     })
     .await;
     done(&cluster, &["remove", old.as_str()]);
-    assert!(done(&cluster, &["cordon", "node-2"]).contains(healed.node.as_str()), "the name is its own now");
+    assert!(done(&cluster, &["cordon", "node-2"]).contains(healed.node.as_str()), "the name is unambiguous now");
     let whole = cluster.wait_until_whole(&material).await;
     assert!(whole.replicas.iter().all(|replica| replica.node != old), "{whole:?}");
     check_file(&cluster, &material, &bytes).await;
 }
 
-/// Three nodes have disks of their own, the third a larger one that is empty. Rebalancing tells what it will move, moves that
-/// and no more while files are read and written, and ends by itself; how full the disks are then is counted by the
-/// kernel, not by us.
+/// Three nodes have separate disks; the third is larger and empty. Rebalancing moves what the dry run predicted, during
+/// reads and writes, and then stops. Disk usage is checked against the kernel's figures.
 #[tokio::test(flavor = "multi_thread")]
-async fn copies_are_moved_until_real_disks_are_equally_full() {
+async fn rebalancing_evens_out_real_disks() {
     const FILE_LEN: usize = 4 << 20;
     let folder = tempfile::tempdir().unwrap();
     let sizes = [128 << 20, 128 << 20, 256 << 20];
@@ -213,7 +212,7 @@ async fn copies_are_moved_until_real_disks_are_equally_full() {
     assert!(nodes_replicas(&cluster, "node-3").await.abs_diff(copies) <= 1, "{foreseen}");
     let levels: Vec<f64> = on_disks.iter().map(|place| level(place.data_dir.as_ref().unwrap())).collect();
     let mean = levels.iter().sum::<f64>() / levels.len() as f64;
-    // Two per cent of the mean, and logs and books that are no copies.
+    // Within two per cent of the mean, plus a margin for logs and metadata.
     assert!(levels.iter().all(|level| (level - mean).abs() < 0.03), "{levels:?}");
     for (id, bytes) in &files {
         let material = cluster.wait_until_whole(id).await;
@@ -236,8 +235,8 @@ fn level(folder: &Path) -> f64 {
     numbers[0] / numbers[1]
 }
 
-/// With two nodes and two copies wanted a drain comes to no end. Who waits for it may stop waiting, or is told, and may
-/// cancel it.
+/// A drain cannot finish with two nodes and population 2. The wait can be interrupted, reports the cause, and the drain
+/// can be cancelled.
 async fn an_interrupted_wait_leaves_the_drain_going(cluster: &Cluster, node: &NodeId) {
     let mut program = cluster.program(&["drain", node.as_str(), "--wait"]);
     let waiting = program.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();

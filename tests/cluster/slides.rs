@@ -1,4 +1,4 @@
-//! Slides for the stories: drawn ones always, real ones where they are there.
+//! Test slides.
 
 use microtome_slide::{
     FileSource, Slide,
@@ -6,14 +6,14 @@ use microtome_slide::{
 };
 use std::{path::Path, sync::Arc};
 
-/// A drawn slide of a few megabytes and its bytes.
+/// Generates a synthetic slide and returns it with its bytes.
 pub fn drawn(folder: &Path, width: u32, height: u32) -> (Slide, Vec<u8>) {
     let path = folder.join("drawn.svs");
     synthetic::write(&path, &Options { width, height, seed: 7 }, &mut |_| {}).unwrap();
     (open(&path), std::fs::read(&path).unwrap())
 }
 
-/// Opens a slide file with the reader alone.
+/// Opens a slide file directly, without a cluster.
 pub fn open(path: &Path) -> Slide {
     Slide::open(Arc::new(FileSource::open(path).unwrap())).unwrap()
 }

@@ -1,4 +1,4 @@
-// A disk that takes 400 ms to make something durable.
+// Simulates a disk on which each sync takes 400 ms.
 #define _GNU_SOURCE
 #include <sys/syscall.h>
 #include <time.h>

@@ -1,4 +1,4 @@
-//! Who may ask what, by which token, and that no token is told to anybody.
+//! Token authentication and authorisation, and protection against token leaks.
 
 use crate::{
     forge::{Forge, Kind},
@@ -19,14 +19,13 @@ use std::{collections::BTreeMap, fs, time::Duration};
 const SECRET: &str = "a secret for stories about tokens";
 const ISSUER: &str = "https://login.lab.example";
 
-/// What an administrator `ada`, and others, are told by [`ISSUER`].
+/// Claims from [`ISSUER`] for the administrator `ada`, with overrides.
 fn claims(changes: &Value) -> Value {
     let mut claims = json!({ "iss": ISSUER, "aud": "microtome", "sub": "ada", "iat": now_s(), "exp": now_s() + 600 });
     claims.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
     claims
 }
 
-/// Status and code of an answer.
 async fn verdict(answer: Response) -> (u16, String) {
     let status = answer.status().as_u16();
     let code = answer.json::<Value>().await.ok().and_then(|body| body["code"].as_str().map(str::to_owned));
@@ -41,7 +40,7 @@ fn refusal(status: u16, code: &str) -> (u16, String) {
     (status, code.to_owned())
 }
 
-/// Uploads in the administrator's name.
+/// Uploads as the administrator.
 async fn put(cluster: &Cluster, name: &str, bytes: &[u8]) -> MaterialId {
     let size = bytes.len() as u64;
     let wanted = CreateMaterial {
@@ -66,9 +65,9 @@ async fn send(cluster: &Cluster, url: &str, offset: u64, bytes: &[u8], token: &s
     request.body(bytes.to_vec()).send().await.unwrap()
 }
 
-/// Coordinator and node fetch the provider's keys themselves, over TLS, and check what it signs by any of them.
+/// Coordinators and nodes each fetch the provider's keys over TLS and accept tokens signed with any of them.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_identity_providers_tokens_are_taken_by_coordinators_and_nodes() {
+async fn coordinators_and_nodes_accept_identity_provider_tokens() {
     let folder = tempfile::tempdir().unwrap();
     let (ours, other) = (Forge::shared(), Forge::other());
     let provider = Provider::start(folder.path(), ours).await;
@@ -105,17 +104,17 @@ async fn an_identity_providers_tokens_are_taken_by_coordinators_and_nodes() {
             assert_eq!(of(other, json!({})).await, refusal(401, "unauthorized"), "{url} {kind:?}");
         }
     }
-    // One of them each, of which both asked at their start and once more for a key that nobody has.
+    // Each of the two servers fetches the keys at startup and at most once more for the unknown key.
     assert!((2..=4).contains(&provider.asked()), "{}", provider.asked());
 
-    // A partner who drops files off, and reads nothing back.
+    // A partner may upload but not read.
     let partner = ours.sign(Kind::Es256, &claims(&json!({ "sub": "bob", "goup_path": "partners/bob" })));
     let created = cluster.http.post(format!("{}/v1/uploads", cluster.coordinators[0].url)).bearer_auth(&partner);
     let created = cluster.send(&created.header("Tus-Resumable", "1.0.0").header("Upload-Length", 3)).await;
     assert_eq!(created.status(), 201);
     let url = created.headers()[header::LOCATION].to_str().unwrap().to_owned();
     assert_eq!(send(&cluster, &url, 0, b"abc", &partner).await.status(), 204);
-    // What has arrived is the laboratory's: it is not deleted by this road, in either form.
+    // The partner cannot delete a completed upload, with DELETE or with the method override.
     let end = cluster.http.delete(&url).bearer_auth(&partner).header("Tus-Resumable", "1.0.0").send().await.unwrap();
     assert_eq!(verdict(end).await, refusal(403, "forbidden"));
     let end = cluster.http.post(&url).bearer_auth(&partner).header("Tus-Resumable", "1.0.0");
@@ -133,7 +132,7 @@ async fn an_identity_providers_tokens_are_taken_by_coordinators_and_nodes() {
     }
 }
 
-/// For everybody else it is not there, under way or whole; its owner goes on with it by any token, and ends it.
+/// Others get 404 for an upload. Its owner can resume or terminate it with any of their tokens.
 async fn an_upload_is_its_owners(cluster: &Cluster, ours: &Forge, partner: &str) {
     let create = async |token: &str| {
         let request = cluster.http.post(format!("{}/v1/uploads", cluster.coordinators[0].url)).bearer_auth(token);
@@ -165,9 +164,9 @@ async fn an_upload_is_its_owners(cluster: &Cluster, ours: &Forge, partner: &str)
     assert!([404, 410].contains(&ask(Method::HEAD, &own, &later).await.status().as_u16()));
 }
 
-/// A partner's token of an hour ends before the upload of a day does; what has arrived is not sent again.
+/// An upload can outlast its token. Bytes already received are not sent again.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_upload_goes_on_with_a_new_token_where_the_old_one_has_expired() {
+async fn an_upload_resumes_with_a_new_token_after_expiry() {
     let places = loopback(2);
     let mut cluster = Cluster::start_at(&places[..1], &places[1..], Some(SECRET)).await;
     let signer = Signer::from_secret(SECRET).unwrap();
@@ -196,9 +195,9 @@ async fn an_upload_goes_on_with_a_new_token_where_the_old_one_has_expired() {
     assert_eq!(arrived.blake3.as_deref(), Some(blake3(&bytes).as_str()));
 }
 
-/// The page asks for one, puts it into addresses, and whoever finds it there has this slide for a few minutes.
+/// The web page puts these tokens into URLs, so a leak must expose only one slide, for a few minutes.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_token_for_a_material_reads_its_tiles_and_nothing_else_and_ends() {
+async fn a_material_token_reads_only_its_material_and_expires() {
     let places = loopback(3);
     let cluster = Cluster::start_at(&places[..1], &places[1..], Some(SECRET)).await;
     let (_, bytes) = slides::drawn(cluster.dir.path(), 700, 500);
@@ -230,7 +229,7 @@ async fn a_token_for_a_material_reads_its_tiles_and_nothing_else_and_ends() {
                 ("header", cluster.http.get(of(&id)).bearer_auth(&made.token)),
                 ("cookie", cluster.http.get(of(&id)).header(header::COOKIE, format!("microtome_token={}", made.token))),
             ] {
-                // Through a redirect to another port a client keeps the query alone.
+                // Only the query token survives a redirect to another port.
                 let moved = server.url != cluster.client.material(&id).await.unwrap().replicas[0].url;
                 if moved && way != "query" {
                     continue;
@@ -255,33 +254,33 @@ async fn a_token_for_a_material_reads_its_tiles_and_nothing_else_and_ends() {
             let request = cluster.http.request(method.clone(), format!("{}{path}", server.url)).body("{}");
             let answer = request.try_clone().unwrap().bearer_auth(&made.token).send().await.unwrap();
             assert_eq!(verdict(answer).await, refusal(403, "forbidden"), "{method} {path}");
-            // Nor does a browser, which sends cookies along by itself, act for an administrator.
+            // Browsers send cookies automatically, so a cookie must not authorise changes.
             let cookie = format!("microtome_token={}", token(SECRET));
             let answer = request.header(header::COOKIE, cookie).send().await.unwrap();
             assert_eq!(verdict(answer).await, refusal(401, "unauthorized"), "{method} {path}");
         }
     }
 
-    // One that ends while it is looked at, clocks' differences and all.
+    // A token that expires during the test, allowing for the clock skew tolerance.
     let mut ending = Claims::new("page", Role::Viewer, now_s() - 300, 300 - 24);
     ending.material = Some(id.clone());
     let ending = Signer::from_secret(SECRET).unwrap().sign(&ending).unwrap();
     let holder = cluster.client.material(&id).await.unwrap().replicas[0].url.clone();
     let tile = format!("{holder}/tiles/{id}/0/0_0.jpg?token={ending}");
     assert_eq!(cluster.ask(&tile).await.status(), 200);
-    let ended = eventually("the token has ended", || async {
+    let ended = eventually("the token has expired", || async {
         let answer = cluster.ask(&tile).await;
         (answer.status() != 200).then_some(answer)
     })
     .await;
-    // Whoever has logged in need not do so again: they ask for another one, and get it if they still may.
+    // No login challenge: the user only needs to request another material token.
     assert!(!ended.headers().contains_key(header::WWW_AUTHENTICATE));
     assert_eq!(verdict(ended).await, refusal(403, "material_token_expired"));
 }
 
-/// What is in an address ends up in logs: of servers, of what stands between them, and in what people copy from there.
+/// URLs end up in server and proxy logs, and in excerpts that people copy.
 #[tokio::test(flavor = "multi_thread")]
-async fn no_token_stands_in_a_log_or_an_answer() {
+async fn tokens_never_appear_in_logs_or_responses() {
     let loud = "debug,microtome=trace,microtome_server=trace,microtome_node=trace,microtome_coordinator=trace,hyper=trace,\
                 hyper_util=trace,reqwest=trace,openraft=warn,sled=warn";
     let chatty = |place: Place| Place { environment: vec![("MICROTOME_LOG".to_owned(), loud.to_owned())], ..place };
@@ -339,7 +338,7 @@ async fn no_token_stands_in_a_log_or_an_answer() {
         }
     };
     every(&cluster, &mut answers).await;
-    // Servers that ask each other for what they were asked, and fail: the leader and the node do not answer any more.
+    // Make forwarded requests fail by stopping the leader and a node.
     let leader = cluster.client.cluster().await.unwrap().leader as usize - 1;
     cluster.coordinators[leader].signal("STOP");
     cluster.nodes[0].kill();
@@ -360,7 +359,7 @@ async fn no_token_stands_in_a_log_or_an_answer() {
     for (path, answer) in answers {
         *statuses.entry(answer.status().as_u16()).or_default() += 1;
         for (name, value) in answer.headers() {
-            // Where it has to be: on the way to whom the asker is sent.
+            // A redirect has to carry the token.
             if name != header::LOCATION {
                 assert!(
                     !parts.iter().any(|part| String::from_utf8_lossy(value.as_bytes()).contains(part)),
@@ -386,8 +385,8 @@ async fn no_token_stands_in_a_log_or_an_answer() {
     }
 }
 
-/// Servers are restarted one after another: first all take both secrets, then all sign with the new one, then none takes the
-/// old one any more. Those that differ understand each other all the time.
+/// Three rolling restarts: accept both secrets, sign with the new one, drop the old one. Servers in different stages
+/// must keep working together.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_secret_is_rotated_while_the_cluster_works() {
     let places = loopback(2);
@@ -408,10 +407,10 @@ async fn a_secret_is_rotated_while_the_cluster_works() {
             let server = if restarted { &mut cluster.coordinators[0] } else { &mut cluster.nodes[0] };
             server.kill();
             server.start();
-            // The node's heartbeats are taken, and what it has is asked of it.
+            // The coordinator must accept the node's heartbeats and inventory.
             cluster.wait_for_nodes(1).await;
             if stage < 2 {
-                // A node that was not restarted yet knows the old one alone.
+                // A node that has not restarted yet only knows the old secret.
                 let known = if stage == 0 && restarted { vec![SECRET] } else { vec![SECRET, new] };
                 for secret in known {
                     let url = format!("{}/v1/materials/{id}/file", cluster.nodes[0].url);
@@ -426,9 +425,8 @@ async fn a_secret_is_rotated_while_the_cluster_works() {
     }
 }
 
-/// With a key of its own a cluster signs by that, and tokens come from the command line.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_signs_with_its_key_and_the_command_line_makes_tokens() {
+async fn a_cluster_uses_its_signing_key_and_the_command_line_issues_tokens() {
     let folder = tempfile::tempdir().unwrap();
     let key = folder.path().join("key.pem");
     fs::write(&key, Forge::ed25519_pem()).unwrap();
@@ -467,9 +465,8 @@ async fn a_cluster_signs_with_its_key_and_the_command_line_makes_tokens() {
     assert_eq!(get(&cluster, &url, &token(SECRET)).await, refusal(401, "unauthorized"));
 }
 
-/// Nobody should find out by accident that nothing is checked.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_open_cluster_says_so() {
+async fn a_cluster_without_authentication_warns_about_it() {
     let cluster = Cluster::start(1, 1).await;
     assert_eq!(cluster.command_json(&["cluster"])["auth"], "off");
     let shown = String::from_utf8(cluster.command(&["cluster"]).stdout).unwrap();
@@ -482,9 +479,9 @@ async fn an_open_cluster_says_so() {
     assert_eq!(verdict(answer).await, refusal(404, "not_found"));
 }
 
-/// Identity providers list the groups and roles of somebody in their token.
+/// Identity providers include a user's groups and roles in the token.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_token_of_thirty_kilobytes_is_taken_by_coordinators_and_nodes() {
+async fn coordinators_and_nodes_accept_a_30_kb_token() {
     let places = loopback(2);
     let cluster = Cluster::start_at(&places[..1], &places[1..], Some(SECRET)).await;
     let signed = |len: usize| {

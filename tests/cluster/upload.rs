@@ -6,7 +6,7 @@ use crate::harness::{Cluster, Server, blake3, eventually, noise, signal};
 use microtome_proto::material::{CreateMaterial, MaterialState};
 use std::{fs, process::Command};
 
-/// Plain tus, as any client speaks it: creation at the coordinator, bytes to the node, in pieces.
+/// Standard tus: creation at the coordinator, then several PATCH requests to the node.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_plain_tus_client_uploads_in_pieces() {
     let cluster = Cluster::start(1, 1).await;
@@ -50,10 +50,10 @@ async fn a_plain_tus_client_uploads_in_pieces() {
     assert_eq!(cluster.get(&format!("{endpoint}/../materials/{id}/file").replace("uploads/../", "")).await, bytes);
 }
 
-/// What a client said of its file it is told again, and gets the file where it sent it: before and after it is whole, and
-/// after its node was killed.
+/// The upload URL returns the metadata before and after completion and after a node crash. It serves the file once
+/// complete.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_upload_tells_its_metadata_and_gives_its_bytes() {
+async fn an_upload_url_returns_its_metadata_and_contents() {
     let mut cluster = Cluster::start(1, 1).await;
     let bytes = noise(100_001, 1);
     let metadata = "number MTAw,filename YS5zdnM=,nonlatin c8WCb8WEY2U=,flag";
@@ -89,9 +89,9 @@ async fn problem_code(answer: reqwest::Response) -> String {
     problem["code"].as_str().unwrap().to_owned()
 }
 
-/// The first bytes, or all of them, come with the creation, at any coordinator: they reach the node.
+/// Any coordinator forwards a partial or complete creation body to the node.
 #[tokio::test(flavor = "multi_thread")]
-async fn bytes_may_come_with_the_creation() {
+async fn creation_with_upload_works_at_any_coordinator() {
     let cluster = Cluster::start(3, 1).await;
     let bytes = noise(5_000_000, 3);
     let create = |coordinator: &Server, body: &[u8]| {
@@ -129,8 +129,8 @@ async fn bytes_may_come_with_the_creation() {
     assert_eq!(cluster.patch(&url, 0, bytes.clone()).await.status(), 204, "it can be sent once more");
 }
 
-/// The node is killed at 40 % of an upload. It comes back, offers no more than what is durable, and the client goes on
-/// from there; the hash is right.
+/// The node is killed at 40 % of an upload. After the restart it reports only durable bytes, the client resumes, and
+/// the hash matches.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_upload_outlives_its_node() {
     let mut cluster = Cluster::start(1, 1).await;
@@ -158,15 +158,14 @@ async fn an_upload_outlives_its_node() {
     assert_eq!(cluster.patch(&url, offset as u64, bytes[offset..].to_vec()).await.status(), 204);
     let whole = cluster.wait_until_whole(&material.id).await;
     assert_eq!(whole.blake3, wanted.blake3);
-    // Acknowledged is durable: the same after one more kill, from the plain file on the disk.
+    // Acknowledged data is durable: check the file on disk after another kill.
     cluster.nodes[0].kill();
     let file = cluster.nodes[0].data_dir.join("materials").join(material.id.as_str()).join("file");
     assert_eq!(fs::read(file).unwrap(), bytes);
 }
 
-/// `microtome put` is killed in the middle and started again: it goes on instead of starting anew.
 #[tokio::test(flavor = "multi_thread")]
-async fn put_goes_on_after_it_was_killed() {
+async fn put_resumes_after_it_was_killed() {
     let cluster = Cluster::start(1, 2).await;
     let path = cluster.dir.path().join("slide.bin");
     let bytes = noise(200_000_000, 3);
@@ -186,15 +185,15 @@ async fn put_goes_on_after_it_was_killed() {
     };
     let (node, id) =
         eventually("some megabytes have arrived", || async { cluster.nodes.iter().find_map(arriving) }).await;
-    // Stopped first: the node ends a sender that has fallen silent, and tells what is durable of it.
+    // Freeze the sender first, so that the node drops it and reports the durable offset.
     signal(put.id(), "STOP");
-    let offset = eventually("the node tells how far it is", || async {
+    let offset = eventually("the node reports its offset", || async {
         let head = cluster.http.head(format!("{node}/v1/uploads/{id}")).header("Tus-Resumable", "1.0.0").send().await;
         let offset: usize = head.ok()?.headers().get("upload-offset")?.to_str().ok()?.parse().ok()?;
         (offset > 0).then_some(offset)
     })
     .await;
-    assert!(offset < bytes.len(), "it was over before it could be killed");
+    assert!(offset < bytes.len(), "the upload finished before the kill");
     put.kill().unwrap();
     put.wait().unwrap();
     let again = cluster.command_json(&["put", path.to_str().unwrap()]);
@@ -205,9 +204,8 @@ async fn put_goes_on_after_it_was_killed() {
     assert_eq!(page.items.len(), 1);
 }
 
-/// The bytes are not those that were announced: nothing is published.
 #[tokio::test(flavor = "multi_thread")]
-async fn other_bytes_than_announced_are_refused() {
+async fn an_upload_with_the_wrong_hash_is_rejected_and_not_published() {
     let cluster = Cluster::start(1, 1).await;
     let wanted = CreateMaterial {
         name: "other.bin".to_owned(),

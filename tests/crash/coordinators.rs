@@ -1,4 +1,4 @@
-//! A coordinator's power fails: each change that it acknowledged is there.
+//! Every change that a coordinator acknowledged survives a power failure.
 
 use crate::{
     harness::Cluster,
@@ -14,12 +14,12 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 const CLIENTS: u64 = 4;
 
-/// The last thing that a client was told of a material.
+/// The last acknowledged state of a material.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Last {
     Population(u32),
     Deleted,
-    /// Asked for, and not answered yet.
+    /// A change was requested but not acknowledged.
     Open,
 }
 
@@ -39,7 +39,7 @@ async fn change(client: microtome_client::Cluster, told: Arc<Told<Last>>, nth: u
                     ..CreateMaterial::default()
                 };
                 if let Ok(material) = client.create_material(&wanted).await {
-                    assert!(!told.knows(&material.id), "{} was given to two materials", material.id);
+                    assert!(!told.knows(&material.id), "{} was assigned to two materials", material.id);
                     told.say(&material.id, Last::Population(1));
                     own.push(material.id);
                 }
@@ -66,7 +66,7 @@ async fn change(client: microtome_client::Cluster, told: Arc<Told<Last>>, nth: u
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_coordinator_keeps_what_it_acknowledged_when_the_power_fails_and_whichever_call_does() {
+async fn acknowledged_changes_survive_power_failures_and_io_errors() {
     for fault in faults(&["read:short:1+2", "write:short:1+2", "sync:5:40+90", "sync:die:30+40"]) {
         let Some(recorder) = Recorder::new(fault) else { return };
         story(&recorder).await;
@@ -99,9 +99,9 @@ async fn story(recorder: &Arc<Recorder>) {
             let material = found.get(id);
             match last {
                 Last::Population(population) => {
-                    assert_eq!(material, Some(population), "{what}: its population was acknowledged, and is not this");
+                    assert_eq!(material, Some(population), "{what}: the acknowledged population was lost");
                 }
-                Last::Deleted => assert_eq!(material, None, "{what}: its deletion was acknowledged, and it is there"),
+                Last::Deleted => assert_eq!(material, None, "{what}: the acknowledged deletion was lost"),
                 Last::Open => {}
             }
             checked += 1;
@@ -109,14 +109,14 @@ async fn story(recorder: &Arc<Recorder>) {
         cluster.coordinators[0].kill();
     }
     let sums = format!(
-        "{} crashes, {struck} calls gone wrong, told {} times: {checked} acknowledged changes are there",
+        "{} crashes, {struck} injected faults, {} acknowledgements: {checked} acknowledged changes verified",
         crashes.len(),
         told.count(),
     );
     eprintln!("{}", recorder.named(&sums));
 }
 
-/// The populations of all materials that are not deleted. No two copies have one generation.
+/// Returns the populations of all undeleted materials. Asserts that replica generations are unique.
 async fn materials(cluster: &Cluster, what: &str) -> BTreeMap<MaterialId, u32> {
     let (mut found, mut generations) = (BTreeMap::new(), BTreeMap::new());
     let mut query = PageQuery { limit: Some(1000), cursor: None };
@@ -126,7 +126,7 @@ async fn materials(cluster: &Cluster, what: &str) -> BTreeMap<MaterialId, u32> {
             for replica in &material.replicas {
                 let has = format!("{} on {}", material.id, replica.node);
                 let had = generations.insert(replica.generation, has.clone());
-                assert!(had.is_none(), "{what}: generation {} was given to {had:?} and {has}", replica.generation);
+                assert!(had.is_none(), "{what}: generation {} was assigned to {had:?} and {has}", replica.generation);
             }
         }
         let there = page.items.into_iter().filter(|material| material.state != MaterialState::Deleting);

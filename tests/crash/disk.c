@@ -1,13 +1,12 @@
-/* What a server does to its data folder: each call that changes it is recorded, in order, and calls fail or do less than they
- * were asked. Loaded before the system's library (LD_PRELOAD).
+/* LD_PRELOAD library that records every change to a server's data folder, in order, and injects I/O faults.
  *
- * MICROTOME_DISK_FOLDER   the folder; calls elsewhere are let through
- * MICROTOME_DISK_JOURNAL  the file of records, which disk.rs reads
- * MICROTOME_DISK_FAULT    CALL:HOW:FIRST+STEP, where CALL is read, write, sync, open, rename, truncate, mkdir or remove. HOW is
- *                         short or the number of an error, for the FIRST such call of the process and each STEP further on; or
- *                         die, at one of STEP calls from the FIRST on, another one in each life. Left out, nothing goes wrong
+ * MICROTOME_DISK_FOLDER   the data folder; calls on other paths pass through
+ * MICROTOME_DISK_JOURNAL  the journal file, read by disk.rs
+ * MICROTOME_DISK_FAULT    optional, CALL:HOW:FIRST+STEP. CALL is read, write, sync, open, rename, truncate, mkdir or
+ *                         remove. HOW is "short" or an errno, applied to call number FIRST and then every STEP calls,
+ *                         or "die", applied to one of the STEP calls from FIRST on (a different one in each process)
  *
- * A sync does nothing but be recorded: what is on a disk after the power failed is worked out from the records. */
+ * A sync is only recorded, not executed. The disk contents after a power failure are derived from the journal. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -27,7 +26,7 @@
 static const char *folder;
 static size_t folder_len;
 static int journal = -1;
-/* Calls and their records have one order, and whoever locks the journal's file may end the process between them only. */
+/* Serialises calls with their records. A test that holds the journal's file lock can kill the process between calls. */
 static pthread_mutex_t turn = PTHREAD_MUTEX_INITIALIZER;
 
 static struct {
@@ -60,7 +59,7 @@ static void lock(void) {
     while (flock(journal, LOCK_EX) != 0 && folder) {}
 }
 
-/* Nothing changes the folder behind the last record. */
+/* Prevents changes to the folder after the last record. */
 __attribute__((destructor)) static void end(void) {
     if (folder) lock();
 }
@@ -69,7 +68,7 @@ static int is_inside(const char *path) {
     return strncmp(path, folder, folder_len) == 0 && (path[folder_len] == '/' || path[folder_len] == 0);
 }
 
-/* Where an open file is now; 0 where that is none of ours. */
+/* Finds the current path of an open file. Returns 0 if it is outside the data folder. */
 static int path_of(int fd, char *path) {
     char link[40];
     static const char gone[] = " (deleted)";
@@ -82,7 +81,7 @@ static int path_of(int fd, char *path) {
     return is_inside(path) && ((size_t)len < tail || strcmp(path + len - tail, gone) != 0);
 }
 
-/* The path of a name in a folder; 0 where that is none of ours. */
+/* Resolves a name relative to a folder. Returns 0 if it is outside the data folder. */
 static int path_at(int dir, const char *name, char *path) {
     if (!folder) return 0;
     if (name[0] == '/') return snprintf(path, PATH_MAX, "%s", name) < PATH_MAX && is_inside(path);
@@ -90,7 +89,7 @@ static int path_at(int dir, const char *name, char *path) {
     return dir != AT_FDCWD && path_of(dir, at) && snprintf(path, PATH_MAX, "%s/%s", at, name) < PATH_MAX;
 }
 
-/* One record: kind, two paths, a place, data. The paths begin behind the folder's. */
+/* Writes one record: kind, two paths, offset, data. Paths are relative to the data folder. */
 static void record(char kind, const char *path, const char *other, uint64_t at, const void *data, size_t len) {
     path += folder_len;
     other = other ? other + folder_len : "";
@@ -103,7 +102,7 @@ static void record(char kind, const char *path, const char *other, uint64_t at, 
     errno = kept;
 }
 
-/* Whether it is this call's turn to go wrong. */
+/* Whether to inject a fault into this call. */
 static int is_struck(const char *call, const char *path) {
     if (!fault.first || strcmp(call, fault.call) != 0) return 0;
     long nth = ++fault.seen;
@@ -119,7 +118,7 @@ static int fails(const char *call, const char *path) {
     return 1;
 }
 
-/* How many bytes a call is to move: fewer than it was asked, or none and an error. */
+/* Number of bytes to transfer. An injected fault shortens the call or fails it. */
 static ssize_t allowed(const char *call, const char *path, size_t len) {
     if (!is_struck(call, path)) return len;
     if (fault.is_short) return (len + 1) / 2;

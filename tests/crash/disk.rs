@@ -1,10 +1,11 @@
-//! What a disk may hold after the power failed, worked out from the record of what a server did (`disk.c`).
+//! Computes possible disk contents after a power failure from a server's I/O journal (`disk.c`).
 //!
-//! A disk as servers must expect it, and as no file system should be worse: what was written before a sync of the file that
-//! succeeded is there; of later writes each is there or not, or some of its sectors are. A name is there since a sync of its
-//! folder: a sync of the file alone does not make one, and of later names any may be missing, but each folder gets them in
-//! order. A rename takes place at once in both folders, and is there since a sync of the one it leads to. What was written
-//! before a sync that failed may be lost whatever sync succeeds later.
+//! The model is the worst behaviour that servers must tolerate from a file system:
+//! - Writes before a successful sync of the file are durable. Each later write may be kept, lost or torn by sector.
+//! - A directory entry is durable after a sync of its folder, not of the file. Later entries may be lost, but each
+//!   folder persists them in order.
+//! - A rename is atomic across both folders and durable after a sync of the target folder.
+//! - Writes before a failed sync may be lost even if a later sync succeeds.
 
 use rand::{Rng as _, rngs::StdRng};
 use std::{
@@ -14,7 +15,7 @@ use std::{
     str,
 };
 
-/// What a disk writes whole.
+/// Unit of atomic writes.
 const SECTOR: usize = 512;
 const ROOT: usize = 0;
 
@@ -28,7 +29,7 @@ struct Call<'a> {
     data: &'a [u8],
 }
 
-/// The calls of a record, with the place behind each. A last one may be cut off.
+/// Parses the journal into calls with their end offsets. The last call may be truncated.
 fn calls(mut bytes: &[u8]) -> impl Iterator<Item = (usize, Call<'_>)> {
     let all = bytes.len();
     std::iter::from_fn(move || {
@@ -50,17 +51,17 @@ fn take<'a>(bytes: &mut &'a [u8], len: usize) -> Option<&'a [u8]> {
     Some(taken)
 }
 
-/// How many calls were made to fail or to do less.
+/// Number of injected failures and short transfers.
 pub fn faults(record: &[u8]) -> usize {
     calls(record).filter(|(_, call)| call.kind == b'!').count()
 }
 
-/// What becomes of that which no sync covers.
+/// Probabilities that decide the outcome of unsynced writes.
 #[derive(Debug, Clone, Copy)]
 pub struct Fate {
-    /// Share of the writes that are there nevertheless, and of the sectors of those that are there in part.
+    /// Fraction of writes that survive, and of surviving sectors in a torn write.
     pub kept: f64,
-    /// Share of the writes that are there in part.
+    /// Fraction of writes that are torn.
     pub torn: f64,
 }
 
@@ -68,7 +69,6 @@ impl Fate {
     pub const KEPT: Self = Self { kept: 1.0, torn: 0.0 };
     pub const LOST: Self = Self { kept: 0.0, torn: 0.0 };
 
-    /// Chosen by chance.
     pub fn any(chance: &mut StdRng) -> Self {
         let mut one_of = |all: [f64; 4]| all[chance.random_range(0..4)];
         Self { kept: one_of([0.0, 0.3, 0.7, 0.95]), torn: one_of([0.0, 0.3, 0.6, 1.0]) }
@@ -79,7 +79,7 @@ impl Fate {
 #[derive(Debug)]
 struct Change<'a> {
     at: usize,
-    /// Nothing where the file was cut.
+    /// `None` for a truncation.
     data: Option<&'a [u8]>,
     is_durable: bool,
     /// A sync that should have covered it failed.
@@ -116,7 +116,7 @@ impl Contents<'_> {
     }
 }
 
-/// Makes a change, of a write only the sectors that are chosen.
+/// Applies a change. For a write, only the sectors selected by `is_kept`.
 fn apply(bytes: &mut Vec<u8>, change: &Change<'_>, mut is_kept: impl FnMut(usize) -> bool) {
     let Some(data) = change.data else { return bytes.resize(change.at, 0) };
     let end = change.at + data.len();
@@ -131,10 +131,10 @@ fn apply(bytes: &mut Vec<u8>, change: &Change<'_>, mut is_kept: impl FnMut(usize
     }
 }
 
-/// What is in a folder, by name.
+/// Inode numbers of a folder's entries, by name.
 type Names = BTreeMap<String, usize>;
 
-/// A change of names: what loses its name, and what gets one.
+/// A change of directory entries: a removal, an addition, or both for a rename.
 #[derive(Debug)]
 struct Naming<'a> {
     lost: Option<(usize, &'a str)>,
@@ -158,7 +158,7 @@ impl Naming<'_> {
     }
 }
 
-/// A disk at a moment. Files and folders are counted from the root on.
+/// Disk state at one point of the journal. Inodes are numbered from the root.
 #[derive(Debug, Default)]
 pub struct Disk<'a> {
     count: usize,
@@ -168,7 +168,7 @@ pub struct Disk<'a> {
 }
 
 impl<'a> Disk<'a> {
-    /// As the first `upto` bytes of a record tell.
+    /// Replays the first `upto` bytes of the journal.
     pub fn at(record: &'a [u8], upto: usize) -> Self {
         let mut disk = Self { folders: BTreeMap::from([(ROOT, Names::new())]), ..Self::default() };
         for (_, call) in calls(record).take_while(|(end, _)| *end <= upto) {
@@ -209,7 +209,7 @@ impl<'a> Disk<'a> {
                 let changes = contents.into_iter().flat_map(|contents| &mut contents.changes);
                 changes.for_each(|change| change.is_given_up |= !change.is_durable);
             }
-            // The folder itself is there.
+            // The root folder already exists.
             b'm' | b'c' if path.is_empty() => {}
             b'm' | b'c' => {
                 self.count += 1;
@@ -238,7 +238,7 @@ impl<'a> Disk<'a> {
         self.namings.push(naming);
     }
 
-    /// Lays out at `to` what is there after the power failed.
+    /// Writes one possible post-crash state to `to`.
     pub fn after_crash(&self, fate: Fate, chance: &mut StdRng, to: &Path) {
         let mut folders = BTreeMap::new();
         let mut behind = BTreeSet::new();
@@ -270,7 +270,7 @@ impl<'a> Disk<'a> {
     }
 }
 
-/// All files and folders below `at`, by path: of files their contents.
+/// Reads all files and folders under `at`, by path. Folders map to `None`.
 pub fn tree(at: &Path) -> BTreeMap<String, Option<Vec<u8>>> {
     let mut found = BTreeMap::new();
     let mut folders = vec![at.to_owned()];

@@ -1,12 +1,13 @@
-//! What a disk does to servers: it loses what was not synced when the power fails, keeps writes in part, and its calls fail
-//! or do less than they were asked. After each crash the server is started again on what was left, and what had been
-//! acknowledged must be there.
+//! Crash consistency tests. The simulated disk loses unsynced data on power failure, tears writes, and fails or
+//! shortens calls. After each crash the server restarts on the remaining data and must have everything that it
+//! acknowledged.
 //!
-//! A server's calls are recorded (`disk.c`); whatever a disk may hold after any of them is worked out from that (`disk.rs`).
-//! `kill -9` alone proves nothing here: the system keeps what a killed process has written.
+//! `disk.c` records the server's calls, and `disk.rs` derives the possible disk states. `kill -9` alone would prove
+//! nothing, because the kernel keeps a killed process's writes.
 //!
 //! ```sh
-//! MICROTOME_CRASHES=200 MICROTOME_CRASH_SEED=7 MICROTOME_CRASH_SECONDS=20 MICROTOME_CRASH_ALL=1 cargo test --test crash -- --nocapture
+//! MICROTOME_CRASHES=200 MICROTOME_CRASH_SEED=7 MICROTOME_CRASH_SECONDS=20 MICROTOME_CRASH_ALL=1 \
+//!   cargo test --test crash -- --nocapture
 //! ```
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr, missing_docs, unreachable_pub)]
 

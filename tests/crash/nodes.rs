@@ -1,4 +1,4 @@
-//! A node's power fails: what it told of uploads and of copies is there.
+//! Upload offsets and replicas that a node acknowledged survive a power failure.
 
 use crate::{
     harness::{Cluster, Server, eventually, noise},
@@ -19,7 +19,7 @@ const LEN_MAX: usize = 2_000_000;
 /// The seeds of files that are sent in parts.
 const SENT_IN_PARTS_FROM: u64 = 500_000_000;
 
-/// Bytes of a file that somebody was told of, of how many, from which seed.
+/// A file's seed, length and acknowledged offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Sent {
     seed: u64,
@@ -27,7 +27,7 @@ struct Sent {
     offset: usize,
 }
 
-/// Sends one file after the other, each in pieces; notes what the node at `base` told.
+/// Uploads files in several requests each and records the acknowledgements of the node at `base`.
 async fn send(http: reqwest::Client, client: Client, base: String, told: Arc<Told<Sent>>, nth: u64) {
     let mut chance = StdRng::seed_from_u64(seed() * 1000 + nth);
     for seed in (0..).map(|count| nth * 1_000_000 + count) {
@@ -44,7 +44,7 @@ async fn send(http: reqwest::Client, client: Client, base: String, told: Arc<Tol
         let Ok(material) = client.create_material(&wanted).await else { continue };
         let (id, url) = (material.id, material.upload_url.unwrap());
         let mut offset = 0;
-        // Where calls fail it is tried again a few times.
+        // Retry a few times, because of the injected faults.
         let mut patience = 5;
         while offset < len && patience > 0 {
             let end = (offset + 1 + chance.random_range(0..len)).min(len);
@@ -71,8 +71,7 @@ async fn send(http: reqwest::Client, client: Client, base: String, told: Arc<Tol
     }
 }
 
-/// Sends one file after the other, each in two parts that are put together: when that is so, [`watch`] notes it, and the
-/// parts are freed.
+/// Uploads files in two parts each. [`watch`] records them after concatenation, when the parts are deleted.
 async fn send_in_parts(http: reqwest::Client, coordinator: String) {
     let mut chance = StdRng::seed_from_u64(seed() * 1000 + 500);
     let tus = |request: reqwest::RequestBuilder| request.header("Tus-Resumable", "1.0.0").send();
@@ -92,7 +91,7 @@ async fn send_in_parts(http: reqwest::Client, coordinator: String) {
                 parts.push(part);
             }
         }
-        // Where calls fail some parts do not come, and nobody takes up the others.
+        // Injected faults can fail a part. The other part is then abandoned.
         if parts.len() == 2 {
             let name = format_metadata([("filename", seed.to_string().as_str()), ("population", "2")]);
             create(&format!("final;{}", parts.join(" ")), "Upload-Metadata", &name).await;
@@ -107,7 +106,7 @@ async fn upload_offset(http: &reqwest::Client, url: &str) -> Option<usize> {
     head.headers().get("upload-offset")?.to_str().ok()?.parse().ok()
 }
 
-/// Notes copies that the coordinators count on the node at `base`.
+/// Records the replicas that the coordinators list as verified on the node at `base`.
 async fn watch(client: Client, base: String, told: Arc<Told<Sent>>) {
     let mut seen = BTreeSet::new();
     loop {
@@ -125,7 +124,7 @@ async fn watch(client: Client, base: String, told: Arc<Told<Sent>>) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_keeps_what_it_told_when_the_power_fails_and_whichever_call_does() {
+async fn acknowledged_data_survives_power_failures_and_io_errors() {
     for fault in
         faults(&["read:short:1+2", "write:short:1+2", "sync:5:20+5", "write:28:20+9", "rename:5:6+4", "sync:die:15+40"])
     {
@@ -143,7 +142,7 @@ async fn story(recorder: &Arc<Recorder>) {
     let mut sending: Vec<_> = (0..SENDERS).map(|nth| tokio::spawn(send(nth))).collect();
     sending.push(tokio::spawn(send_in_parts(cluster.http.clone(), cluster.coordinators[0].url.clone())));
     recorder.work(&mut cluster.nodes[0]).await;
-    // That is no power failure; what it finds then must outlive one.
+    // A kill is not a power failure. Data that the node finds after this restart must still survive one.
     recorder.kill(&mut cluster.nodes[0]);
     cluster.nodes[0].start();
     recorder.work(&mut cluster.nodes[0]).await;
@@ -151,7 +150,7 @@ async fn story(recorder: &Arc<Recorder>) {
     sending.iter().chain([&watching]).for_each(tokio::task::JoinHandle::abort);
     let struck = recorder.struck();
     let crashes = recorder.crashes(&told);
-    // It serves what it holds, whether or not a coordinator answers; and nobody mends it.
+    // The node serves its data without a coordinator, and no repair can hide a loss.
     cluster.coordinators[0].kill();
     cluster.nodes[0].without_environment();
     let (mut whole, mut begun, mut joined) = (0, 0, 0);
@@ -165,28 +164,28 @@ async fn story(recorder: &Arc<Recorder>) {
         cluster.nodes[0].kill();
     }
     let sums = format!(
-        "{} crashes, {struck} calls gone wrong, told {} times: {whole} copies, {joined} of them put together, and {begun} \
-         begun uploads are there",
+        "{} crashes, {struck} injected faults, {} acknowledgements: verified {whole} replicas ({joined} \
+         concatenated) and {begun} partial uploads",
         crashes.len(),
         told.count(),
     );
     eprintln!("{}", recorder.named(&sums));
 }
 
-/// What was told of a material is so, on the node or, where its disk does not read, on the other one.
+/// Checks that acknowledged data is on the node or, with injected read errors, on the other node.
 async fn check(cluster: &Cluster, recorder: &Recorder, crash: &Crash<Sent>, id: &MaterialId, sent: Sent) {
     let what = format!("{}: {id} {sent:?}", crash.name);
     let bytes = noise(sent.len, sent.seed);
     let file = |node: &Server| format!("{}/v1/materials/{id}/file", node.url);
     let upload = format!("{}/v1/uploads/{id}", cluster.nodes[0].url);
-    // An upload that all bytes had reached may have become a copy.
+    // An upload that received all bytes may have become a replica.
     if sent.offset < sent.len
         && let Some(offset) = upload_offset(&cluster.http, &upload).await
     {
-        assert!(offset >= sent.offset, "{what}: the resume offset is {offset}, before what was told to be durable");
+        assert!(offset >= sent.offset, "{what}: the resume offset {offset} is below the acknowledged one");
         if offset < sent.len {
             let file = fs::read(crash.folder.join("incoming").join(id.as_str()).join("file")).unwrap();
-            assert!(file[..offset] == bytes[..offset], "{what}: what lies before {offset} is not what was sent");
+            assert!(file[..offset] == bytes[..offset], "{what}: the first {offset} bytes differ from the upload");
             return;
         }
     }
@@ -196,7 +195,7 @@ async fn check(cluster: &Cluster, recorder: &Recorder, crash: &Crash<Sent>, id: 
     };
     let gives_up = recorder.fault().is_some_and(|fault| fault.starts_with("read:") || fault.starts_with("open:"));
     let found = match read(&cluster.nodes[0]).await {
-        // Its upload had all bytes and could not be made a copy, which it is made after the start; or the other one has it.
+        // A complete upload that could not be published is published after the restart, or the other node has it.
         Err(_) if gives_up => {
             let either = async || match read(&cluster.nodes[0]).await {
                 Ok(bytes) => Some(bytes),
@@ -206,5 +205,5 @@ async fn check(cluster: &Cluster, recorder: &Recorder, crash: &Crash<Sent>, id: 
         }
         other => other.unwrap_or_else(|answer| panic!("{what}: it is lost: {answer}")),
     };
-    assert!(found == bytes, "{what}: its bytes are not those that were sent");
+    assert!(found == bytes, "{what}: the contents differ from the upload");
 }

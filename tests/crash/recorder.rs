@@ -1,4 +1,4 @@
-//! A server whose disk is recorded and goes wrong, what its clients were told meanwhile, and the crashes that follow.
+//! Records a server's disk I/O and acknowledgements, injects faults and generates crash states.
 
 use crate::{
     disk::{self, Disk, Fate},
@@ -16,28 +16,26 @@ use std::{
 };
 use tokio::time::timeout;
 
-/// How long the servers have to start.
 const START_WITHIN: Duration = Duration::from_secs(10);
 
-/// Crashes in a story; `MICROTOME_CRASHES` asks for more.
+/// Crashes per scenario. Override with `MICROTOME_CRASHES`.
 fn crashes() -> usize {
     env::var("MICROTOME_CRASHES").ok().and_then(|text| text.parse().ok()).unwrap_or(8)
 }
 
-/// How long a server works before and after it is killed and started again; `MICROTOME_CRASH_SECONDS` asks for more: a
-/// coordinator takes its first snapshot after some 5000 changes.
+/// Load duration before and after the restart. Raise it with `MICROTOME_CRASH_SECONDS` to cover a coordinator's first
+/// snapshot, after about 5000 changes.
 fn works() -> Duration {
     let asked = env::var("MICROTOME_CRASH_SECONDS").ok().and_then(|text| text.parse().ok());
     asked.map_or(Duration::from_millis(1200), Duration::from_secs)
 }
 
-/// Chance begins here; `MICROTOME_CRASH_SEED` names another seed.
+/// Random seed. Override with `MICROTOME_CRASH_SEED`.
 pub fn seed() -> u64 {
     env::var("MICROTOME_CRASH_SEED").ok().and_then(|text| text.parse().ok()).unwrap_or(1)
 }
 
-/// How calls go wrong in a story, as `disk.c` has it: not at all, and in a few ways of many; with `MICROTOME_CRASH_ALL` in
-/// all of them.
+/// Fault specifications for `disk.c`: no fault, then `few`, or all combinations with `MICROTOME_CRASH_ALL`.
 pub fn faults(few: &[&str]) -> Vec<Option<String>> {
     let mut faults = vec![None];
     if env::var_os("MICROTOME_CRASH_ALL").is_none() {
@@ -66,15 +64,15 @@ pub struct Recorder {
 }
 
 impl Recorder {
-    /// Nothing where this machine cannot have one.
+    /// Returns `None` if the preload library cannot be built.
     pub fn new(fault: Option<String>) -> Option<Arc<Self>> {
         let dir = tempfile::tempdir().unwrap();
         let preload = preload::build("tests/crash/disk.c", dir.path())?;
         Some(Arc::new(Self { dir, preload, fault }))
     }
 
-    /// A coordinator and nodes, `count` in all, of which the `nth` is the recorded one. Where calls fail it may not start, and
-    /// say so or not: then that is told, and there is no story.
+    /// Starts `count` servers, a coordinator first, and records the `nth`. If injected faults prevent startup, prints a
+    /// message and returns `None`.
     pub async fn start(&self, count: usize, nth: usize) -> Option<Cluster> {
         let places = self.places(count, nth);
         let starting = tokio::spawn(async move {
@@ -83,8 +81,8 @@ impl Recorder {
         });
         let started = starting.await.ok().and_then(Result::ok);
         if started.is_none() {
-            assert!(self.fault.is_some(), "it does not start on a disk without a fault");
-            eprintln!("{}", self.named("it does not start"));
+            assert!(self.fault.is_some(), "the server failed to start without injected faults");
+            eprintln!("{}", self.named("the server failed to start"));
         }
         started
     }
@@ -111,19 +109,19 @@ impl Recorder {
         self.dir.path().join("journal")
     }
 
-    /// How long the record is now: what was done before is in it.
+    /// Current journal length, which covers all completed calls.
     fn len(&self) -> usize {
         fs::metadata(self.journal()).map_or(0, |meta| meta.len() as usize)
     }
 
-    /// Ways that a disk may be after the power failed, each with its folder and what had been told by then: at the moments
-    /// when something was told, with all lost that can be, and at any moment, with some of it lost and torn.
+    /// Generates post-crash folders, each with the acknowledgements up to its crash. Half crash at an acknowledgement
+    /// and lose all unsynced data. The others crash at a random point, with some writes lost or torn.
     pub fn crashes<T: Copy>(&self, told: &Told<T>) -> Vec<Crash<T>> {
         let record = fs::read(self.journal()).unwrap();
         let mut chance = StdRng::seed_from_u64(seed());
         self.is_complete(&record);
         let told = told.history.lock().unwrap().clone();
-        assert!(!told.is_empty() || self.fault.is_some(), "nothing was told");
+        assert!(!told.is_empty() || self.fault.is_some(), "nothing was acknowledged");
         let crash = |nth: usize| {
             let (upto, fate) = match told.choose(&mut chance).filter(|_| nth.is_multiple_of(2)) {
                 Some((at, ..)) => (*at, Fate::LOST),
@@ -138,7 +136,7 @@ impl Recorder {
         (0..crashes()).map(crash).collect()
     }
 
-    /// Lets the recorded server work; where it ends, it is started again.
+    /// Lets the server run for a while and restarts it if it exits.
     pub async fn work(&self, server: &mut Server) {
         let until = Instant::now() + works();
         while Instant::now() < until {
@@ -149,36 +147,35 @@ impl Recorder {
         }
     }
 
-    /// Kills the recorded server, not between a call and its record.
+    /// Kills the server, but never between a call and its journal entry.
     pub fn kill(&self, server: &mut Server) {
         let journal = fs::File::open(self.journal()).unwrap();
         journal.lock().unwrap();
         server.kill();
     }
 
-    /// `what`, and which calls went wrong.
+    /// Prefixes a message with the fault specification.
     pub fn named(&self, what: &str) -> String {
         self.fault.as_ref().map_or_else(|| what.to_owned(), |fault| format!("{fault}: {what}"))
     }
 
-    /// How the calls go wrong.
     pub fn fault(&self) -> Option<&str> {
         self.fault.as_deref()
     }
 
-    /// How many calls went wrong.
+    /// Number of injected faults so far.
     pub fn struck(&self) -> usize {
         disk::faults(&fs::read(self.journal()).unwrap())
     }
 
-    /// A record that lacks a call would prove nothing: all of it together is what the folder holds.
+    /// Asserts that replaying the whole journal reproduces the folder. An incomplete journal would prove nothing.
     fn is_complete(&self, record: &[u8]) {
         let all = self.dir.path().join("all");
         Disk::at(record, record.len()).after_crash(Fate::KEPT, &mut StdRng::seed_from_u64(0), &all);
         let (told, found) = (disk::tree(&all), disk::tree(&self.folder()));
         assert!(told.keys().eq(found.keys()), "recorded {:?}, found {:?}", told.keys(), found.keys());
         for (path, bytes) in &found {
-            assert!(told[path] == *bytes, "{path} is not as it was recorded");
+            assert!(told[path] == *bytes, "{path} differs from the journal");
         }
     }
 }
@@ -187,24 +184,24 @@ impl Recorder {
 pub struct Crash<T> {
     pub name: String,
     pub folder: PathBuf,
-    /// What was told last.
+    /// The last acknowledgement for each material.
     pub known: BTreeMap<MaterialId, T>,
 }
 
 impl<T> Crash<T> {
-    /// Starts the server again on what is left.
+    /// Restarts the server on the post-crash folder.
     pub async fn start(&self, server: &mut Server, http: &reqwest::Client) {
         server.moved_to(self.folder.clone());
         server.start();
         let health = format!("{}/healthz", server.url);
         while http.get(&health).send().await.is_err() {
-            assert_eq!(server.ended(), None, "{}: it does not start again:\n{}", self.name, server.log());
+            assert_eq!(server.ended(), None, "{}: the server failed to restart:\n{}", self.name, server.log());
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }
 }
 
-/// What clients were told, each with the length of the record then.
+/// Acknowledgements, each with the journal length at that time.
 pub struct Told<T> {
     recorder: Arc<Recorder>,
     history: Mutex<Vec<(usize, MaterialId, T)>>,
@@ -215,13 +212,11 @@ impl<T> Told<T> {
         Arc::new(Self { recorder: Arc::clone(recorder), history: Mutex::default() })
     }
 
-    /// It has been told just now.
     pub fn say(&self, id: &MaterialId, what: T) {
         let mut history = self.history.lock().unwrap();
         history.push((self.recorder.len(), id.clone(), what));
     }
 
-    /// Whether anything was told of it.
     pub fn knows(&self, id: &MaterialId) -> bool {
         self.history.lock().unwrap().iter().any(|(_, known, _)| known == id)
     }

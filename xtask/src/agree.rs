@@ -1,10 +1,9 @@
-//! Whether the slide reader agrees with OpenSlide: `tests/agreement/agree.py` on slides that it makes, with packages of
-//! its own.
+//! Compares the slide reader with OpenSlide by running `tests/agreement/agree.py` on generated slides.
 
 use crate::{Outcome, linted, python, root, step, target};
 use std::{fs, path::PathBuf, process::Command};
 
-/// What the script needs, from PyPI. The first two are OpenSlide.
+/// The script's PyPI dependencies. The first two are OpenSlide.
 const PACKAGES: &[&str] = &[
     "openslide-python==1.4.7",
     "openslide-bin==4.0.1.2",
@@ -13,13 +12,13 @@ const PACKAGES: &[&str] = &[
     "tifffile==2026.3.3",
 ];
 
-/// Compares all kinds of slides, hundreds of regions each, and what files there are besides: real ones, and those that
-/// the reader's tests make of other makers.
+/// Compares hundreds of regions of every kind of generated slide, of any available real slides, and of the other
+/// vendors' files that the reader's tests generate.
 pub fn all(arguments: &[String]) -> Outcome {
     let made = target().join("agreement");
-    fs::create_dir_all(&made).map_err(|error| format!("cannot make {}: {error}", made.display()))?;
+    fs::create_dir_all(&made).map_err(|error| format!("cannot create {}: {error}", made.display()))?;
     let files = ["test", "--package", "microtome-slide", "--test", "it", "--locked", "agreement"];
-    step("files of other makers", linted().args(files).env("MICROTOME_MADE_FILES", &made))?;
+    step("files of other vendors", linted().args(files).env("MICROTOME_MADE_FILES", &made))?;
     let mut arguments = arguments.to_vec();
     for folder in [made, data()].into_iter().filter(|folder| folder.is_dir()) {
         arguments.extend(["--also".to_owned(), folder.display().to_string()]);
@@ -27,10 +26,10 @@ pub fn all(arguments: &[String]) -> Outcome {
     compare(&arguments)
 }
 
-/// A share that a test run has time for; left out, said aloud, where there is no Python.
+/// Runs a quick subset. Skipped with a message if Python is missing.
 pub fn short() -> Outcome {
     if !python::is_there() {
-        eprintln!("\n== agreement with OpenSlide: left out; it needs python3 with its venv module");
+        eprintln!("\n== agreement with OpenSlide: skipped; it needs python3 with its venv module");
         return Ok(());
     }
     compare(&["--short".to_owned()])
@@ -38,7 +37,7 @@ pub fn short() -> Outcome {
 
 fn compare(arguments: &[String]) -> Outcome {
     let example = ["build", "--package", "microtome-slide", "--example", "regions", "--locked"];
-    step("the reader that is compared", linted().args(example))?;
+    step("slide reader example", linted().args(example))?;
     let python = python::venv(PACKAGES)?;
     let mut script = Command::new(python);
     script.current_dir(root()).arg("tests/agreement/agree.py").arg(target().join("debug/examples/regions"));
@@ -48,12 +47,12 @@ fn compare(arguments: &[String]) -> Outcome {
     step("agreement with OpenSlide", script.args(arguments))
 }
 
-/// The collection of real slides, which need not be there.
+/// Folder of the optional collection of real slides.
 fn data() -> PathBuf {
     std::env::var_os("MICROTOME_TEST_DATA").map_or_else(|| root().join("../shared/data"), PathBuf::from)
 }
 
-/// The program beside it that makes large slides of real ones.
+/// Optional script that builds large slides from real ones.
 fn tool() -> Option<PathBuf> {
     let tool = data().join("../tools/make_big_svs.py");
     tool.is_file().then_some(tool)

@@ -1,13 +1,14 @@
-"""Runs all checks of iiif-validator-ng that apply and says how many passed; its own command never fails.
+"""Runs all applicable iiif-validator-ng checks and prints how many passed. The validator's CLI never fails.
 
-Usage: iiif_ng.py BASE_URL IDENTIFIER VERSION"""
+Usage: iiif_ng.py BASE_URL IDENTIFIER VERSION
+"""
 
 import importlib.util
 import pathlib
 import sys
 
 package = pathlib.Path(importlib.util.find_spec("iiif_validator").origin).parent
-# Spelt for Python 3.12 and newer; older ones get the spelling that means the same.
+# The package uses Python 3.12 syntax. Patch in the equivalent for older versions.
 source = package / "validate.py"
 text = source.read_text()
 older = text.replace("class SizedGenerator[T]:", "from typing import Generic, TypeVar\n\nT = TypeVar('T')\n\n\nclass SizedGenerator(Generic[T]):")

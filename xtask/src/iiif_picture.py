@@ -1,5 +1,8 @@
-"""Writes the validator's picture as an Aperio-style slide: a grid of flat squares of 100 pixels in the validator's own
-colours, JPEG tiles of quality 95 without subsampling, a level of a quarter beside the first."""
+"""Writes the validator's test image as an Aperio-style slide.
+
+The image is a grid of 100-pixel squares in the validator's colours. The slide has JPEG tiles of quality 95 without
+subsampling, and a second level at a quarter of the size.
+"""
 
 import io
 import struct

@@ -1,9 +1,9 @@
-//! The API's description against the built program: a public validator reads it, and schemathesis tries each operation with
-//! sound and unsound requests, with all of its checks. Both with and without tokens.
+//! Checks the built program against its OpenAPI description, with and without authentication. A public validator checks
+//! the document, and schemathesis sends valid and invalid requests to each operation with all checks enabled.
 //!
-//! A node is tried by itself with what it holds; then a coordinator, which leads there, and where all else is done: where tokens
-//! are checked first as a user who has logged in, then with a token of the cluster's secret, which nothing that is tried can take
-//! away. What a check cannot know is in `openapi/*.toml`.
+//! The node is tested first, then the coordinator. With authentication, the coordinator is tested as a logged-in user
+//! and then with a token signed by the cluster secret, which no request can revoke. `openapi/*.toml` holds the
+//! exceptions to the checks.
 
 use crate::{
     Outcome, python, root,
@@ -20,48 +20,48 @@ use std::{
 };
 
 const TOOLS: &[&str] = &["schemathesis==4.32.5", "openapi-spec-validator==0.9.0"];
-/// Reads the description as one of OpenAPI 3.1.
+/// Validates the description as OpenAPI 3.1.
 const VALIDATE: &str = "\
 import sys; \
 from openapi_spec_validator import OpenAPIV31SpecValidator, validate_url; \
 validate_url(sys.argv[1], cls=OpenAPIV31SpecValidator)";
-/// Requests of each kind that are made up for each operation, beside those that its description itself brings about.
+/// Random requests of each kind per operation, in addition to those derived from the description.
 const EXAMPLES: &str = "5";
 const SEED: &str = "1";
 
-/// What would end the login of whoever tries it.
+/// Operations that would end the caller's session.
 const ENDS_OWN_LOGIN: &[&str] = &["logout", "changePassword", "updateUser", "deleteUser", "endSession"];
 
-/// What one call of schemathesis tries.
+/// One schemathesis invocation.
 struct Part<'a> {
     name: &'a str,
-    /// Its configuration.
+    /// Name of the configuration file.
     config: &'a str,
     url: &'a str,
     token: Option<&'a str>,
-    /// What is put in place of words of the configuration.
+    /// Placeholders in the configuration and their values.
     words: &'a [(&'a str, &'a str)],
     only: Vec<&'a str>,
     phases: &'a str,
 }
 
-/// How it is tried: `--examples N`, `--seed N`.
+/// `--examples N` and `--seed N`.
 struct How {
     examples: String,
     seed: String,
 }
 
-/// What `arguments` narrow or widen; left out where there is no Python.
+/// Runs all checks. Skipped if Python is missing.
 pub fn check(arguments: &[String]) -> Outcome {
     let how = How { examples: option(arguments, "--examples", EXAMPLES), seed: option(arguments, "--seed", SEED) };
     if !python::is_there() {
-        eprintln!("\n== the API's description: left out; it needs python3 with its venv module");
+        eprintln!("\n== OpenAPI description: skipped; it needs python3 with its venv module");
         return Ok(());
     }
     let python = python::venv(TOOLS)?;
     for secret in [None, Some("a secret of this run alone")] {
         let kind = if secret.is_some() { "with tokens" } else { "without tokens" };
-        eprintln!("\n== the API's description, {kind}");
+        eprintln!("\n== OpenAPI description, {kind}");
         tried(&python, secret, &how)?;
     }
     Ok(())
@@ -83,17 +83,17 @@ fn tried(python: &Path, secret: Option<&str>, how: &How) -> Outcome {
     let node = Server::start(folder.path(), "node", &arguments)?;
     let token = match secret {
         Some(_) => {
-            let said = succeed(ours(folder.path()).args(["token", "--json", "--config", &config]), "making a token")?;
-            Some(field(&said, "token").ok_or_else(|| format!("'token' names none: {said}"))?)
+            let said = succeed(ours(folder.path()).args(["token", "--json", "--config", &config]), "creating a token")?;
+            Some(field(&said, "token").ok_or_else(|| format!("'token' printed no token: {said}"))?)
         }
         None => None,
     };
     let description = format!("{}/openapi.json", coordinator.url);
     succeed(Command::new(python).args(["-c", VALIDATE, &description]), "openapi-spec-validator")?;
-    eprintln!("openapi-spec-validator: it is one of OpenAPI 3.1");
+    eprintln!("openapi-spec-validator: valid OpenAPI 3.1");
 
     let picture = folder.path().join("slide.png");
-    succeed(Command::new(python).arg(root().join("xtask/src/openapi/slide.py")).arg(&picture), "drawing a slide")?;
+    succeed(Command::new(python).arg(root().join("xtask/src/openapi/slide.py")).arg(&picture), "generating a slide")?;
     let slide = put(&coordinator.url, folder.path(), &picture, token.as_deref())?;
     let upload = create_upload(&coordinator.url, token.as_deref())?;
     let token = token.as_deref();
@@ -136,7 +136,7 @@ fn tried(python: &Path, secret: Option<&str>, how: &How) -> Outcome {
             phases: "examples,coverage,fuzzing",
         });
     }
-    // It deletes what it finds.
+    // Runs last, because it deletes whatever it finds.
     parts.push(Part {
         name: "coordinator",
         config: "coordinator",
@@ -154,7 +154,7 @@ fn tried(python: &Path, secret: Option<&str>, how: &How) -> Outcome {
         let started = Instant::now();
         let said = succeed(&mut command, &format!("schemathesis, {}", part.name))?;
         let cases = said.lines().find(|line| line.contains(" generated, ")).map(str::trim);
-        let cases = cases.ok_or_else(|| format!("schemathesis, {}, counts no cases:\n{said}", part.name))?;
+        let cases = cases.ok_or_else(|| format!("schemathesis, {}, reported no cases:\n{said}", part.name))?;
         eprintln!("schemathesis, {}: {cases}, in {} s", part.name, started.elapsed().as_secs());
     }
     Ok(())
@@ -184,13 +184,13 @@ fn schemathesis(
         .arg(&config_here)
         .args(["run", description, "--url", part.url, "--checks", "all", "--phases", part.phases])
         .args(["--max-examples", &how.examples, "--seed", &how.seed, "--no-color", "--continue-on-failure"])
-        // Test machines are busy: what is slow is not wrong.
+        // Test machines are busy, so slowness is not a failure.
         .args(["--suppress-health-check", "all", "--warnings", "off", "--request-timeout", "120"])
         .args(&part.only);
     Ok(command)
 }
 
-/// Stores the picture by the program's own command; its material's id.
+/// Uploads the image with `microtome put` and returns the material id.
 fn put(coordinator: &str, folder: &Path, picture: &Path, token: Option<&str>) -> Result<String, String> {
     let started = Instant::now();
     loop {
@@ -198,15 +198,15 @@ fn put(coordinator: &str, folder: &Path, picture: &Path, token: Option<&str>) ->
         command.args(["put", "--json", "--population", "1", "--server", coordinator]).arg(picture);
         command.args(token.into_iter().flat_map(|token| ["--token", token]));
         match succeed(&mut command, "storing the slide") {
-            Ok(said) => return field(&said, "id").ok_or_else(|| format!("'put' names no id: {said}")),
-            // The node may not have told its room yet.
+            Ok(said) => return field(&said, "id").ok_or_else(|| format!("'put' printed no id: {said}")),
+            // The node may not have reported its free space yet.
             Err(_) if started.elapsed() < READY_WITHIN => thread::sleep(Duration::from_millis(300)),
             Err(error) => return Err(error),
         }
     }
 }
 
-/// Logs the first user in, who administers the cluster; their access token.
+/// Logs in as the initial administrator and returns the access token.
 fn log_in(coordinator: &str, folder: &Path) -> Result<String, String> {
     let file = folder.join("coordinator/first-password");
     let password = fs::read_to_string(&file).map_err(|error| format!("cannot read {}: {error}", file.display()))?;
@@ -215,17 +215,17 @@ fn log_in(coordinator: &str, folder: &Path) -> Result<String, String> {
     answer.lines().last().and_then(|said| field(said, "access_token")).ok_or_else(|| format!("logging in:\n{answer}"))
 }
 
-/// An upload that waits for its bytes; its id.
+/// Creates an empty upload and returns its id.
 fn create_upload(coordinator: &str, token: Option<&str>) -> Result<String, String> {
     let token = token.map(|token| format!("Authorization: Bearer {token}\r\n")).unwrap_or_default();
     let headers = format!("Tus-Resumable: 1.0.0\r\nUpload-Length: 100000\r\n{token}");
     let answer = post(coordinator, "/v1/uploads", &headers, "")?;
     let location = answer.lines().find_map(|line| line.strip_prefix("location: "));
     let id = location.and_then(|location| location.trim().rsplit('/').next());
-    id.map(str::to_owned).ok_or_else(|| format!("creating an upload: it is not said where it is:\n{answer}"))
+    id.map(str::to_owned).ok_or_else(|| format!("creating an upload: no Location header:\n{answer}"))
 }
 
-/// The whole answer to a POST, with its head.
+/// Sends a POST and returns the raw response, including the head.
 fn post(server: &str, path: &str, headers: &str, body: &str) -> Result<String, String> {
     let host = server.trim_start_matches("http://");
     let length = body.len();

@@ -1,17 +1,17 @@
-//! Reverse proxies for the tests of docs/proxies.md: nginx and Caddy out of Debian's packages, Traefik from conda-forge. Nothing
+//! Reverse proxies for the tests of docs/proxies.md: nginx and Caddy from Debian's packages, Traefik from conda-forge. Nothing
 //! is installed outside the target folder, and no service starts.
 
 use crate::{has, step, target};
 use std::{env, ffi::OsString, fs, path::PathBuf, process::Command};
 
-/// How a program is fetched into the folder.
+/// Downloads a program into the proxies folder.
 type Fetch = fn(&str) -> Result<(), String>;
 
-/// Programs, where each lies in the folder then, and how it gets there.
+/// Name, subfolder and download function of each program.
 const PROGRAMS: [(&str, &str, Fetch); 3] =
     [("nginx", "usr/sbin", from_debian), ("caddy", "usr/bin", from_debian), ("traefik", "conda/bin", from_conda_forge)];
 
-/// Fetches those that this machine lacks. Without them their tests say that they are left out.
+/// Downloads missing proxies. Tests of unavailable proxies are skipped with a message.
 pub(crate) fn fetch() {
     for (program, place, fetch) in PROGRAMS {
         if has(program) || folder().join(place).join(program).is_file() {
@@ -23,7 +23,7 @@ pub(crate) fn fetch() {
     }
 }
 
-/// The path on which tests find programs.
+/// `PATH` for the tests, including the downloaded proxies.
 pub(crate) fn path() -> OsString {
     let known = env::var_os("PATH").unwrap_or_default();
     let own = PROGRAMS.map(|(_, place, _)| folder().join(place));
@@ -42,7 +42,7 @@ fn from_conda_forge(program: &str) -> Result<(), String> {
 
 fn from_debian(program: &str) -> Result<(), String> {
     let folder = folder();
-    fs::create_dir_all(&folder).map_err(|error| format!("cannot make {}: {error}", folder.display()))?;
+    fs::create_dir_all(&folder).map_err(|error| format!("cannot create {}: {error}", folder.display()))?;
     step(program, Command::new("apt-get").args(["download", program]).current_dir(&folder))?;
     let files = fs::read_dir(&folder).map_err(|error| error.to_string())?.filter_map(Result::ok);
     let is_package = |name: &str| name.starts_with(&format!("{program}_")) && name.ends_with(".deb");
@@ -50,5 +50,5 @@ fn from_debian(program: &str) -> Result<(), String> {
         .map(|file| file.path())
         .find(|path| path.file_name().and_then(|name| name.to_str()).is_some_and(is_package));
     let package = package.ok_or_else(|| format!("{program} was not downloaded"))?;
-    step("its files", Command::new("dpkg-deb").arg("--extract").arg(package).arg(&folder))
+    step("extracting the package", Command::new("dpkg-deb").arg("--extract").arg(package).arg(&folder))
 }

@@ -1,6 +1,6 @@
-//! Tools that come from PyPI: each set of them in a virtual environment of its own below cargo's target folder, made once.
+//! Cached virtual environments for PyPI tools, one per package set, in cargo's target folder.
 //!
-//! Callers name exact versions: a checker that changes by itself would make yesterday's green red.
+//! Callers pin exact versions, so that a new release cannot break a passing build.
 
 use crate::target;
 use std::{
@@ -9,7 +9,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-/// Whether there is a Python that can make virtual environments.
+/// Whether there is a Python that can create virtual environments.
 pub fn is_there() -> bool {
     let python = |arguments: &[&str]| {
         Command::new("python3").args(arguments).stdout(Stdio::null()).stderr(Stdio::null()).status()
@@ -17,14 +17,14 @@ pub fn is_there() -> bool {
     python(&["-c", "import venv, ensurepip"]).is_ok_and(|status| status.success())
 }
 
-/// The Python of an environment that has these packages, `NAME==VERSION` each; made where it is not there yet.
+/// Returns the interpreter of an environment with these `NAME==VERSION` packages, creating it if needed.
 ///
 /// # Errors
-/// A sentence that says which step failed, and what pip said.
+/// Names the failed step and includes its error output.
 pub fn venv(packages: &[&str]) -> Result<PathBuf, String> {
     let folder = target().join("python").join(name(packages));
     let python = folder.join("bin/python");
-    // Written last: an environment that was not finished has none.
+    // Written last, to mark the environment as complete.
     let finished = folder.join("finished");
     if finished.is_file() && python.is_file() {
         return Ok(python);
@@ -40,7 +40,7 @@ pub fn venv(packages: &[&str]) -> Result<PathBuf, String> {
     Ok(python)
 }
 
-/// A folder's name that no other set of packages has.
+/// Unique folder name for a package set.
 fn name(packages: &[&str]) -> String {
     let plain = |letter: char| if letter.is_ascii_alphanumeric() || ".-".contains(letter) { letter } else { '_' };
     packages.join("+").chars().map(plain).collect()
@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_set_of_packages_has_a_folder_of_its_own() {
+    fn package_sets_get_distinct_folders() {
         assert_eq!(name(&["iiif-validator==1.0.5"]), "iiif-validator__1.0.5");
         assert_ne!(name(&["a==1", "b==2"]), name(&["a==1"]));
         assert!(!name(&["../a", "b/c"]).contains('/'));

@@ -1,4 +1,4 @@
-//! Servers of the built program on loopback, for other people's programs to be tried on.
+//! Runs the built program on loopback for tests with third-party tools.
 
 use crate::target;
 use std::{
@@ -11,10 +11,10 @@ use std::{
     time::Duration,
 };
 
-/// How long a server gets to be ready, and what it does to be seen.
+/// Time allowed for a server to start or for a change to become visible.
 pub const READY_WITHIN: Duration = Duration::from_secs(120);
 
-/// The program, without what the caller's environment says of other clusters.
+/// Returns a `microtome` command isolated from the caller's environment.
 pub fn ours(folder: &Path) -> Command {
     let mut command = Command::new(target().join("debug/microtome"));
     let others = env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("MICROTOME_"));
@@ -25,23 +25,23 @@ pub fn ours(folder: &Path) -> Command {
     command
 }
 
-/// A server of ours; it ends when this is dropped.
+/// A server process, killed on drop.
 pub struct Server {
     child: Child,
-    /// Its base URL.
+    /// Base URL.
     pub url: String,
 }
 
 impl Server {
-    /// Starts one on a port that the system chooses, with its data and log in `folder`.
+    /// Starts a server on an ephemeral port, with its data and log in `folder`.
     ///
     /// # Errors
-    /// What it said, where it does not get ready.
+    /// Returns the server's output if it does not become ready.
     pub fn start(folder: &Path, name: &str, arguments: &[&str]) -> Result<Self, String> {
         Self::start_at("127.0.0.1:0", folder, name, arguments)
     }
 
-    /// Kills it and starts it anew at the same address, on the same data.
+    /// Kills the server and restarts it at the same address, on the same data.
     ///
     /// # Errors
     /// As for [`start`](Self::start).
@@ -73,7 +73,7 @@ impl Server {
         });
         let line = told.recv_timeout(READY_WITHIN).unwrap_or_default();
         let log = || fs::read_to_string(&log).unwrap_or_default();
-        server.url = field(&line, "url").ok_or_else(|| format!("the {name} does not get ready: {line}\n{}", log()))?;
+        server.url = field(&line, "url").ok_or_else(|| format!("the {name} did not become ready: {line}\n{}", log()))?;
         Ok(server)
     }
 }
@@ -85,21 +85,21 @@ impl Drop for Server {
     }
 }
 
-/// A folder for one run of a chore.
+/// A task's temporary folder, deleted on drop.
 pub struct Folder(PathBuf);
 
 impl Folder {
-    /// Makes it.
+    /// Creates the folder.
     ///
     /// # Errors
-    /// Where there is no room for it.
+    /// Fails on I/O errors.
     pub fn new(chore: &str) -> Result<Self, String> {
         let folder = env::temp_dir().join(format!("microtome-{chore}-{}", std::process::id()));
-        fs::create_dir_all(&folder).map_err(|error| format!("cannot make {}: {error}", folder.display()))?;
+        fs::create_dir_all(&folder).map_err(|error| format!("cannot create {}: {error}", folder.display()))?;
         Ok(Self(folder))
     }
 
-    /// Where it is.
+    /// Returns the folder's path.
     pub fn path(&self) -> &Path {
         &self.0
     }
@@ -111,17 +111,17 @@ impl Drop for Folder {
     }
 }
 
-/// What a command said that has to succeed, on both of its outputs.
+/// Runs a command and returns its standard output and standard error.
 ///
 /// # Errors
-/// The same, where it does not.
+/// Includes the same output if the command fails.
 pub fn succeed(command: &mut Command, what: &str) -> Result<String, String> {
     let output = command.output().map_err(|error| format!("{what}: cannot start: {error}"))?;
     let said = format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     if output.status.success() { Ok(said) } else { Err(format!("{what} failed ({}):\n{said}", output.status)) }
 }
 
-/// A text of a JSON object, for keys and values without escapes: enough for ids and URLs.
+/// Extracts a string field from JSON. Does not handle escapes, which ids and URLs do not need.
 pub fn field(json: &str, key: &str) -> Option<String> {
     let (_, rest) = json.split_once(&format!("\"{key}\""))?;
     let value = rest.trim_start().strip_prefix(':')?.trim_start().strip_prefix('"')?;

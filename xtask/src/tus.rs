@@ -1,6 +1,6 @@
-//! Unmodified tus clients against the built program: files are sent in several ways; then a sender is broken off at 40 %, the
-//! node is killed, and another sender goes on from what the node has kept. What is sent in parts is broken off likewise, and
-//! the node is killed while it puts them together.
+//! Runs unmodified tus clients against the built program. Each client uploads in several modes. Then an upload is
+//! interrupted at 40 %, the node is killed, and a new process resumes it. Parallel uploads are interrupted the same
+//! way, and the node is also killed during concatenation.
 
 use crate::{
     Outcome, python, root,
@@ -16,21 +16,19 @@ use std::{
 
 /// The reference implementation's client in Python.
 const TUSPY: &[&str] = &["tuspy==1.1.0"];
-/// Bytes of the file that is sent.
 const FILE_LEN: usize = 40_000_000;
 const NODE: &str = "node";
 
-/// A client, as a program that is told where to create uploads, what to send and in which way. It prints the upload's
-/// address, also where it breaks off by itself.
+/// A client script. It takes the creation URL, a file and a mode, and prints the upload URL even if it stops early.
 struct Client<'a> {
     name: &'a str,
     command: &'a dyn Fn() -> Command,
     ways: &'a [&'a str],
-    /// Whether it can send a file in parts at once.
+    /// Whether the client supports parallel uploads.
     in_parts: bool,
 }
 
-/// All of it; tuspy is left out where there is no Python.
+/// Tests all clients. Skips tuspy if Python is missing.
 pub fn check() -> Outcome {
     eprintln!("\n== tus clients");
     let folder = Folder::new("tus")?;
@@ -64,7 +62,7 @@ pub fn check() -> Outcome {
         let ways = &["whole", "pieces", "sums"];
         clients.push(Client { name: "tuspy", command: &in_python, ways, in_parts: false });
     } else {
-        eprintln!("tuspy: left out; it needs python3 with its venv module");
+        eprintln!("tuspy: skipped; it needs python3 with its venv module");
     }
     for client in clients {
         let sending = |way: &str| {
@@ -74,7 +72,7 @@ pub fn check() -> Outcome {
         };
         let send = |way: &str| {
             let said = succeed(&mut sending(way), &format!("{}, {way}", client.name))?;
-            said.lines().last().map(str::to_owned).ok_or_else(|| format!("{}, {way}: it names no upload", client.name))
+            said.lines().last().map(str::to_owned).ok_or_else(|| format!("{}, {way}: no upload URL printed", client.name))
         };
         for way in client.ways {
             let upload = send(way)?;
@@ -84,10 +82,10 @@ pub fn check() -> Outcome {
         node = node.killed(folder.path(), NODE, &arguments)?;
         let gone_on = send("resume")?;
         if gone_on != broken_off {
-            return Err(format!("{}: it went on at {gone_on}, not at {broken_off}", client.name));
+            return Err(format!("{}: resumed at {gone_on}, not at {broken_off}", client.name));
         }
         arrived(folder.path(), &gone_on, &bytes).map_err(|error| format!("{}, resumed: {error}", client.name))?;
-        eprintln!("{}: {}, and broken off at 40 %, the node killed, resumed", client.name, client.ways.join(", "));
+        eprintln!("{}: {}, and interrupted at 40 %, the node killed, resumed", client.name, client.ways.join(", "));
         if !client.in_parts {
             continue;
         }
@@ -96,7 +94,7 @@ pub fn check() -> Outcome {
             arrived(folder.path(), upload, &bytes).map_err(|error| format!("{}, {how}: {error}", client.name))
         };
         whole(&send("parallel")?, "in parts")?;
-        // It has no address of its own yet.
+        // The final upload has no URL yet.
         send("break-parallel")?;
         node = node.killed(folder.path(), NODE, &arguments)?;
         whole(&send("resume-parallel")?, "in parts, resumed")?;
@@ -104,32 +102,32 @@ pub fn check() -> Outcome {
         let sender = thread::spawn(move || succeed(&mut sender, "sending in parts"));
         begins_to_join(folder.path())?;
         node = node.killed(folder.path(), NODE, &arguments)?;
-        let said = sender.join().map_err(|_| "the sender's thread ended early".to_owned())??;
-        whole(said.lines().last().unwrap_or_default(), "in parts, the node killed while it joined them")?;
-        eprintln!("{}: in 3 parts at once, and the node killed under them, and while it joined them", client.name);
+        let said = sender.join().map_err(|_| "the sender's thread panicked".to_owned())??;
+        whole(said.lines().last().unwrap_or_default(), "in parts, node killed during concatenation")?;
+        eprintln!("{}: 3 parallel parts, with the node killed during the upload and during concatenation", client.name);
     }
     drop(node);
     Ok(())
 }
 
-/// The plain file on the node's disk, which is there when the upload is acknowledged.
+/// Checks the file on the node's disk, which must exist once the upload is acknowledged.
 fn arrived(folder: &Path, upload: &str, expected: &[u8]) -> Outcome {
     let id = upload.rsplit('/').next().unwrap_or_default();
     let file = folder.join(NODE).join("materials").join(id).join("file");
     let found = fs::read(&file).map_err(|error| format!("{}: {error}", file.display()))?;
-    if found == expected { Ok(()) } else { Err(format!("{upload} has other bytes than were sent")) }
+    if found == expected { Ok(()) } else { Err(format!("{upload} differs from the uploaded file")) }
 }
 
-/// Waits until what was sent in parts is one file: that is acknowledged before it is so.
+/// Waits for concatenation, which finishes after the acknowledgement.
 fn is_joined(folder: &Path, upload: &str) -> Outcome {
     let id = upload.rsplit('/').next().unwrap_or_default();
     let file = folder.join(NODE).join("materials").join(id).join("file");
-    within(&format!("{upload} is put together"), || file.exists())
+    within(&format!("{upload} is concatenated"), || file.exists())
 }
 
-/// Waits until the node has room for something that it puts together.
+/// Waits until the node has reserved space for a concatenation.
 fn begins_to_join(folder: &Path) -> Outcome {
-    within("the node begins to put parts together", || {
+    within("concatenation starts", || {
         let incoming = fs::read_dir(folder.join(NODE).join("incoming")).into_iter().flatten().flatten();
         let mut notes = incoming.filter_map(|folder| fs::read_to_string(folder.path().join("incoming.json")).ok());
         notes.any(|note| note.contains("\"final;"))
@@ -140,14 +138,14 @@ fn within(what: &str, holds: impl Fn() -> bool) -> Outcome {
     let started = Instant::now();
     while !holds() {
         if started.elapsed() > READY_WITHIN {
-            return Err(format!("waited in vain: {what}"));
+            return Err(format!("timed out waiting until {what}"));
         }
         thread::sleep(Duration::from_millis(2));
     }
     Ok(())
 }
 
-/// Waits until the node has told its room.
+/// Waits until the node has reported its free space.
 fn wait_for_room(folder: &Path, coordinator: &str) -> Outcome {
     let started = Instant::now();
     let empty = folder.join("empty.bin");
@@ -163,7 +161,7 @@ fn wait_for_room(folder: &Path, coordinator: &str) -> Outcome {
     }
 }
 
-/// Bytes that no two places of the file have alike for long.
+/// Pseudorandom bytes.
 fn noise() -> Vec<u8> {
     let mut state = 0x9e37_79b9_7f4a_7c15_u64;
     let next = || {

@@ -1,4 +1,4 @@
-// @tus/server with its own file store, as its documentation starts it: node server.mjs HOST PORT FOLDER
+// @tus/server with its file store, set up as in its documentation: node server.mjs HOST PORT FOLDER
 
 import { FileStore } from "@tus/file-store";
 import { Server } from "@tus/server";

@@ -1,4 +1,4 @@
-//! The heartbeats of many nodes: each has a connection of its own and speaks once a second, spread over the second.
+//! Heartbeat load. Each simulated node has one connection and sends once per second, evenly staggered.
 
 use std::io;
 use std::net::SocketAddr;
@@ -18,17 +18,15 @@ use crate::load::{self, Connection};
 use crate::stats::percentile;
 
 const EVERY: Duration = Duration::from_secs(1);
-/// How long it takes until all notice that they are to stop.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// Nodes that heartbeat until this is dropped.
+/// Sends heartbeats until dropped.
 pub(super) struct Beating {
     stopped: Arc<AtomicBool>,
     answered: mpsc::Receiver<(Instant, io::Result<Duration>)>,
     thread: Option<thread::JoinHandle<io::Result<()>>>,
 }
 
-/// How heartbeats were answered.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 pub(super) struct Beats {
     pub(super) answered: u64,
@@ -62,7 +60,7 @@ impl Beating {
         Ok(Beating { stopped, answered, thread: Some(thread) })
     }
 
-    /// How those were answered that have come since the last call and were sent after `since`.
+    /// Drains the results and summarises the heartbeats sent after `since`.
     pub(super) fn take(&self, since: Instant) -> Beats {
         let (mut times, mut failed) = (Vec::new(), 0);
         for (_, answer) in self.answered.try_iter().filter(|(sent, _)| *sent >= since) {
@@ -87,13 +85,13 @@ impl Drop for Beating {
     fn drop(&mut self) {
         self.stopped.store(true, Ordering::Relaxed);
         if let Some(thread) = self.thread.take() {
-            // It failed or ended: either way no more heartbeats are sent.
+            // Heartbeats have stopped even if the thread failed.
             let _ = thread.join();
         }
     }
 }
 
-/// One node: speaks every second from `first` on.
+/// Sends one node's heartbeat every second, starting at `first`.
 async fn beat(
     address: SocketAddr,
     request: Vec<u8>,

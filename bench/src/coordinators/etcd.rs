@@ -1,4 +1,4 @@
-//! etcd as a peer: three members with its own defaults, asked by gRPC as its clients ask.
+//! The etcd baseline: three members with default settings, accessed over gRPC like etcd's own clients.
 
 use std::env;
 use std::fs::File;
@@ -19,15 +19,14 @@ use crate::load::{self, Client};
 use crate::process::Process;
 use crate::report::note;
 
-/// How long an answer may take.
 const ANSWER_WITHIN: Duration = Duration::from_secs(60);
 
-/// Where it is installed.
+/// Looks up `program` in `PATH`.
 pub(super) fn find(program: &Path) -> Option<PathBuf> {
     let path = env::var_os("PATH").unwrap_or_default();
     let found = env::split_paths(&path).map(|folder| folder.join(program)).find(|program| program.is_file());
     if found.is_none() {
-        note("etcd is not there and is left out: apt-get install etcd-server, or --etcd FILE");
+        note("etcd not found, skipping it: apt-get install etcd-server, or --etcd FILE");
     }
     found
 }
@@ -59,7 +58,7 @@ pub(super) fn start(program: &Path, folder: &Path, places: &[Place], which: usiz
     Process::spawn(&name(which), &mut command)
 }
 
-/// Who leads.
+/// Returns the index of the leader.
 pub(super) fn leader(places: &[Place]) -> io::Result<Option<usize>> {
     for (which, place) in places.iter().enumerate() {
         let metrics = load::once(place.clients, b"GET /metrics HTTP/1.1\r\nHost: bench\r\n\r\n")?;
@@ -70,13 +69,13 @@ pub(super) fn leader(places: &[Place]) -> io::Result<Option<usize>> {
     Ok(None)
 }
 
-/// Messages that put values, each another one than the message before for the same key.
+/// Builds `Put` messages. Consecutive writes to a key have different values.
 pub(super) fn puts() -> Arc<Vec<Bytes>> {
     let one = |number: usize| put(format!("/materials/{:012}", number % KEYS).as_bytes(), value(number).as_bytes());
     Arc::new((0..KEYS * VALUES).map(one).collect())
 }
 
-/// A `PutRequest` as it travels: protobuf within gRPC's frame.
+/// Encodes a `PutRequest` as protobuf in a gRPC frame.
 fn put(key: &[u8], value: &[u8]) -> Bytes {
     let mut message = BytesMut::new();
     for (number, field) in [(1, key), (2, value)] {
@@ -96,7 +95,7 @@ fn put(key: &[u8], value: &[u8]) -> Bytes {
     framed.freeze()
 }
 
-/// A connection of HTTP/2 that is kept open. Only in [`load::alone`].
+/// A persistent HTTP/2 connection. Must be used in [`load::block_on_local`].
 pub(super) struct Putting {
     send: SendRequest<Bytes>,
     messages: Arc<Vec<Bytes>>,
@@ -108,7 +107,7 @@ impl Putting {
         let stream = load::connect(address).await?;
         let (send, connection) = h2::client::handshake(stream).await.map_err(io::Error::other)?;
         tokio::task::spawn_local(async move {
-            // Whoever asks hears of a failure.
+            // Requests report connection errors.
             let _ = connection.await;
         });
         Ok(Self { send, messages, url: format!("http://{address}/etcdserverpb.KV/Put") })
@@ -151,7 +150,7 @@ impl Client for Putting {
     async fn ask(&mut self, number: usize) -> io::Result<usize> {
         let message = self.messages[number % self.messages.len()].clone();
         let answered = tokio::time::timeout(ANSWER_WITHIN, self.put(message)).await;
-        answered.map_err(|_| io::Error::other("no answer in time"))?.map_err(io::Error::other)
+        answered.map_err(|_| io::Error::other("request timed out"))?.map_err(io::Error::other)
     }
 }
 
@@ -160,7 +159,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_put_travels_as_protobuf_in_a_frame() {
+    fn put_is_encoded_as_framed_protobuf() {
         assert_eq!(&put(b"k", b"vw")[..], b"\0\0\0\0\x07\x0a\x01k\x12\x02vw");
         let long = put(b"", &[b'x'; 300]);
         assert_eq!(&long[..10], b"\0\0\0\x01\x31\x0a\0\x12\xac\x02");

@@ -1,4 +1,4 @@
-//! Three servers on loopback that agree on writes, ours or etcd's, behind one face.
+//! A three-member consensus group on loopback, with one interface for Microtome and etcd.
 
 use std::fmt;
 use std::io;
@@ -14,15 +14,13 @@ use super::ours::{self, Ours};
 use super::writes::Writes;
 use crate::process::{Process, Usage};
 
-/// How many of them there are.
 pub(super) const MEMBERS: usize = 3;
-/// How long a group may take to form, or to be whole again.
+/// Time allowed for a group to form or recover.
 const WHOLE_WITHIN: Duration = Duration::from_secs(60);
 const ASK_EVERY: Duration = Duration::from_millis(200);
-/// A member that has just come back catches up meanwhile.
+/// Time for a restarted member to catch up.
 const REST: Duration = Duration::from_secs(2);
 
-/// Whose group it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum Kind {
@@ -39,30 +37,27 @@ impl fmt::Display for Kind {
     }
 }
 
-/// Where a member listens.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Place {
-    /// For its clients.
     pub(super) clients: SocketAddr,
-    /// For the other members, where that is another address.
+    /// Address for traffic between members (etcd only).
     pub(super) members: SocketAddr,
 }
 
-/// A running group; it ends when this is dropped.
+/// A running group, stopped on drop.
 pub(super) struct Group {
     pub(super) kind: Kind,
     program: PathBuf,
     folder: PathBuf,
     places: Vec<Place>,
     members: Vec<Process>,
-    /// The writes that it is asked for.
     pub(super) writes: Writes,
-    /// What our group needs besides; it is not counted.
+    /// The storage node of a Microtome group. Not included in resource usage.
     _beside: Option<Process>,
 }
 
 impl Group {
-    /// Three coordinators of ours, and a node, since materials that are written about are on one.
+    /// Starts three coordinators, and a node to hold the materials that the writes update.
     pub(super) async fn ours(program: &Path, folder: &Path) -> anyhow::Result<Self> {
         std::fs::create_dir_all(folder)?;
         let places = places()?;
@@ -80,7 +75,7 @@ impl Group {
         })
     }
 
-    /// Three members of etcd; none where it is not installed.
+    /// Starts three etcd members. Returns `None` if etcd is not installed.
     pub(super) fn etcd(program: &Path, folder: &Path) -> anyhow::Result<Option<Self>> {
         let Some(program) = etcd::find(program) else { return Ok(None) };
         std::fs::create_dir_all(folder)?;
@@ -91,19 +86,19 @@ impl Group {
         Ok(Some(Group { kind: Kind::Etcd, program, folder: folder.to_owned(), places, members, writes, _beside: None }))
     }
 
-    /// The number and the address of the member that leads.
+    /// Returns the leader's index and address.
     pub(super) async fn leader(&self) -> anyhow::Result<(usize, SocketAddr)> {
         let (kind, places) = (self.kind, self.places.clone());
         let found = tokio::task::spawn_blocking(move || match kind {
             Kind::Microtome => ours::leader(&places),
             Kind::Etcd => etcd::leader(&places),
         });
-        let which = found.await??.with_context(|| format!("nobody leads {kind}"))?;
-        let place = self.places.get(which).context("a member that is not one of the group leads")?;
+        let which = found.await??.with_context(|| format!("{kind} has no leader"))?;
+        let place = self.places.get(which).context("the leader is not a member of the group")?;
         Ok((which, place.clients))
     }
 
-    /// Waits until each member brings a write through.
+    /// Waits until a write succeeds through every member.
     pub(super) async fn wait_until_whole(&self) -> anyhow::Result<()> {
         let started = Instant::now();
         for place in &self.places {
@@ -111,7 +106,7 @@ impl Group {
                 let (writes, address) = (self.writes.clone(), place.clients);
                 let Err(error) = tokio::task::spawn_blocking(move || writes.once(address)).await? else { break };
                 if started.elapsed() > WHOLE_WITHIN {
-                    bail!("{} at {address} takes no writes: {error}", self.kind);
+                    bail!("{} at {address} accepts no writes: {error}", self.kind);
                 }
                 tokio::time::sleep(ASK_EVERY).await;
             }
@@ -120,12 +115,12 @@ impl Group {
         Ok(())
     }
 
-    /// The members but one.
+    /// Client addresses of all other members.
     pub(super) fn all_but(&self, which: usize) -> Vec<SocketAddr> {
         self.places.iter().enumerate().filter(|(at, _)| *at != which).map(|(_, place)| place.clients).collect()
     }
 
-    /// Ends a member without warning; answers with the moment before.
+    /// Kills a member and returns the time just before the kill.
     pub(super) fn kill(&mut self, which: usize) -> io::Result<Instant> {
         let killed = Instant::now();
         self.members[which].child.kill()?;
@@ -133,7 +128,7 @@ impl Group {
         Ok(killed)
     }
 
-    /// Starts a member that was killed on what it has left.
+    /// Restarts a killed member with its existing data.
     pub(super) fn revive(&mut self, which: usize) -> anyhow::Result<()> {
         self.members[which] = match self.kind {
             Kind::Microtome => ours::start(&self.program, &self.folder, &self.places, which)?,
@@ -142,15 +137,15 @@ impl Group {
         Ok(())
     }
 
-    /// What its members have used until now.
+    /// Total resource usage of the members so far.
     pub(super) fn usage(&self) -> anyhow::Result<Usage> {
         self.members.iter().try_fold(Usage::default(), |sum, member| Ok(sum + member.usage()?))
     }
 }
 
-/// Addresses that are free just now.
+/// Finds free ports.
 fn places() -> io::Result<Vec<Place>> {
-    // All are held until the last is found, so that none comes twice.
+    // Keep all listeners open until the end, so that no port is returned twice.
     let bind = |_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
     let listeners = (0..2 * MEMBERS).map(bind).collect::<io::Result<Vec<_>>>()?;
     let addresses = listeners.iter().map(TcpListener::local_addr).collect::<io::Result<Vec<_>>>()?;

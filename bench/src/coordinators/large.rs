@@ -1,5 +1,5 @@
-//! A coordinator with large books: its memory, how soon it answers after a start, what heartbeats cost it, and its
-//! snapshots, with what they do to writes and heartbeats meanwhile.
+//! A coordinator with a large state: memory, startup time, heartbeat cost, and the effect of snapshots on writes and
+//! heartbeats.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -28,54 +28,49 @@ use crate::process::Usage;
 use crate::report::note;
 
 const SEED: u64 = 7;
-/// A new leader calls nobody down for so long, and has seen all nodes by then.
+/// Grace period in which a new leader marks no node as down. All nodes have reported by then.
 pub(super) const SETTLED_AFTER: Duration = Duration::from_secs(15);
-/// How long heartbeats are counted.
 const BEATS_FOR: Duration = Duration::from_secs(20);
-/// How long is written at the least, and in one go: until a snapshot was taken.
+/// Minimum write duration. Writing continues in steps of `WRITE_STEP` until a snapshot has been taken.
 const WRITE_FOR: Duration = Duration::from_secs(60);
 const WRITE_GO: Duration = Duration::from_secs(10);
-/// A snapshot that has not come by then does not come.
 const SNAPSHOT_WITHIN: Duration = Duration::from_secs(600);
 const CONNECTIONS: usize = 8;
 const ANSWER_WITHIN: Duration = Duration::from_secs(300);
 pub(super) const NAME: &str = "coordinator";
 
-/// What was measured.
 #[derive(Debug, Serialize)]
 pub(super) struct Large {
     pub(super) nodes: u32,
     pub(super) materials: u32,
-    /// From a snapshot alone, as one starts whose state was lost.
+    /// Startup from a snapshot only, as after losing the state database.
     pub(super) first_start: Started,
     pub(super) second_start: Started,
-    /// Heartbeats of all nodes, and nothing else.
+    /// Heartbeats without other load.
     pub(super) beats: Beats,
     pub(super) beats_cpu_s_per_1000: f64,
     pub(super) snapshots: Vec<Taken>,
-    /// Writes of eight connections while a snapshot was taken, and while none was.
+    /// Writes on eight connections during a snapshot.
     pub(super) writes_beside: Option<Seen>,
     pub(super) writes_else: Option<Seen>,
-    /// Heartbeats while there were writes and snapshots.
+    /// Heartbeats during writes and snapshots.
     pub(super) beats_beside: Beats,
-    /// The most memory, all the time.
+    /// Peak memory over the whole measurement.
     pub(super) peak_mb: f64,
     /// Memory at the end.
     pub(super) resident_mb: f64,
 }
 
-/// A start.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub(super) struct Started {
-    /// Until it has told all that it knows.
+    /// Time until the coordinator reports all nodes and materials.
     pub(super) seconds: f64,
     pub(super) cpu_s: f64,
-    /// Afterwards.
+    /// Memory after startup.
     pub(super) resident_mb: f64,
     pub(super) peak_mb: f64,
 }
 
-/// A snapshot.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub(super) struct Taken {
     pub(super) seconds: f64,
@@ -85,11 +80,11 @@ pub(super) struct Taken {
 pub(super) async fn measure(program: &Path, folder: &Path, size: Size) -> anyhow::Result<Large> {
     fs::create_dir_all(folder)?;
     let data = folder.join(NAME);
-    note(&format!("writing the books of {} nodes and {} materials", size.nodes, size.materials));
+    note(&format!("generating a state with {} nodes and {} materials", size.nodes, size.materials));
     let seeding = data.clone();
     let (nodes, materials) = tokio::task::spawn_blocking(move || seed(seeding, size)).await??;
 
-    note("a coordinator starts with them");
+    note("starting the coordinator");
     let (server, first_start) = start(program, folder, size).await?;
     let beating = Beating::start(server.address()?, &nodes, size.disk_total())?;
     tokio::time::sleep(SETTLED_AFTER).await;
@@ -97,7 +92,7 @@ pub(super) async fn measure(program: &Path, folder: &Path, size: Size) -> anyhow
     tokio::time::sleep(BEATS_FOR).await;
     let (beats, after) = (beating.take(since), server.process.usage()?);
 
-    note("it is written to");
+    note("measuring writes");
     let (since, address, snapshots) = (Instant::now(), server.address()?, data.join("snapshots"));
     let written = tokio::task::spawn_blocking(move || write(address, &materials, snapshots)).await?;
     let (answers, intervals) = written?;
@@ -106,7 +101,7 @@ pub(super) async fn measure(program: &Path, folder: &Path, size: Size) -> anyhow
     drop(beating);
     drop(server);
 
-    note("it starts again");
+    note("restarting the coordinator");
     let (server, second_start) = start(program, folder, size).await?;
     drop(server);
     let (beside, rest) = parted(&answers, &intervals);
@@ -126,21 +121,21 @@ pub(super) async fn measure(program: &Path, folder: &Path, size: Size) -> anyhow
     })
 }
 
-/// Fills the data folder; answers with the nodes, and some materials to write about.
+/// Fills the data folder. Returns the nodes and a sample of materials to update.
 pub(super) fn seed(data_dir: PathBuf, size: Size) -> anyhow::Result<(Vec<NodeId>, Vec<MaterialId>)> {
     let (books, nodes) = books::found(size, &mut StdRng::seed_from_u64(SEED))?;
     microtome_coordinator::seed(&Config { data_dir, ..Config::default() }, &books)?;
-    // Far apart from one another.
+    // Spread the sample evenly.
     let step = (size.materials as usize / KEYS).max(1);
     let all = books.scan_records::<MaterialsByAge>(&[], None).step_by(step).take(KEYS);
     let materials = all.map(|entry| entry.map(|(_, id)| id)).collect::<Result<_, _>>()?;
     Ok((nodes, materials))
 }
 
-/// Starts the coordinator and waits until it tells how many materials it has.
+/// Starts the coordinator and waits until it reports how many materials it has.
 pub(super) async fn start(program: &Path, folder: &Path, size: Size) -> anyhow::Result<(Server, Started)> {
     let started = Instant::now();
-    // It ends with the thread that starts it, so that has to be one which stays.
+    // The process exits with the thread that spawned it, so spawn it from a long-lived thread.
     let server = fleet::start(program, NAME, ANYWHERE, folder, |command| command.arg("coordinator"))?;
     let address = server.address()?;
     loop {
@@ -149,12 +144,12 @@ pub(super) async fn start(program: &Path, folder: &Path, size: Size) -> anyhow::
         if let Ok(answer) = answer {
             let cluster: Cluster = serde_json::from_slice(&answer)?;
             if cluster.materials != u64::from(size.materials) || cluster.nodes != u64::from(size.nodes) {
-                bail!("it knows {} materials on {} nodes", cluster.materials, cluster.nodes);
+                bail!("unexpected state: {} materials on {} nodes", cluster.materials, cluster.nodes);
             }
             break;
         }
         if started.elapsed() > ANSWER_WITHIN {
-            bail!("the coordinator does not answer");
+            bail!("the coordinator does not respond");
         }
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
@@ -171,14 +166,14 @@ struct Interval {
     taken: Taken,
 }
 
-/// Writes until a snapshot was taken, and watches the folder of snapshots meanwhile. Blocks.
+/// Writes until a snapshot appears in `folder`. Blocks.
 fn write(address: SocketAddr, materials: &[MaterialId], folder: PathBuf) -> anyhow::Result<(Answers, Vec<Interval>)> {
     let (stopped, taken) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicBool::new(false)));
     let (told, tell) = (Arc::clone(&stopped), Arc::clone(&taken));
     let watching = std::thread::Builder::new().name("watch".to_owned()).spawn(move || watch(&folder, &told, &tell))?;
     let written = write_until(address, &renamings(materials), &taken);
     stopped.store(true, Ordering::Relaxed);
-    let intervals = watching.join().ok().context("the folder of snapshots was not watched")?;
+    let intervals = watching.join().ok().context("the snapshot watcher panicked")?;
     Ok((written?, intervals))
 }
 
@@ -198,7 +193,7 @@ fn write_until(address: SocketAddr, requests: &Arc<Vec<Vec<u8>>>, taken: &Atomic
     }
 }
 
-/// Sees unfinished files come and go, and tells so. Those that are there at the end are waited for.
+/// Times snapshots by their temporary files and sets `taken`. Waits for a snapshot in progress before returning.
 fn watch(folder: &Path, stopped: &AtomicBool, taken: &AtomicBool) -> Vec<Interval> {
     let (mut intervals, mut from) = (Vec::new(), None);
     loop {
@@ -225,7 +220,7 @@ fn watch(folder: &Path, stopped: &AtomicBool, taken: &AtomicBool) -> Vec<Interva
     }
 }
 
-/// Writes that were under way while a snapshot was taken, and the others.
+/// Splits the writes into those that overlap a snapshot and the rest.
 fn parted(answers: &Answers, intervals: &[Interval]) -> (Option<Seen>, Option<Seen>) {
     let span = |interval: &Interval| {
         let since = |moment: Instant| moment.saturating_duration_since(answers.began).as_nanos() as u64;

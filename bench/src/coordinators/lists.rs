@@ -1,4 +1,4 @@
-//! Lists of materials: what a page costs a coordinator whose books are small, and one whose books are large.
+//! Cost of listing a page of materials, with a small and a large cluster state.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -14,21 +14,20 @@ use crate::books::Size;
 use crate::load::{self, Seen, Wanted};
 use crate::report::note;
 
-/// Materials of small books.
+/// Number of materials in the small state.
 const SMALL: u32 = 1_000;
-/// Entries of a page: as many as one has whose asker names no number.
+/// The API's default page size.
 const PAGE: u32 = 100;
 const CONNECTIONS: usize = 8;
 const ASK_FOR: Duration = Duration::from_secs(3);
-/// Pages that are asked for in turn.
+/// Number of distinct pages requested.
 const PAGES: u32 = 64;
 
-/// Pages of one list, asked for over and over.
 #[derive(Debug, Serialize)]
 pub(super) struct Listed {
     pub(super) materials: u32,
     pub(super) round: u32,
-    /// Pages from anywhere in the list; the first one otherwise.
+    /// Whether pages are spread over the list. Otherwise only the first page is requested.
     pub(super) is_anywhere: bool,
     pub(super) pages_per_s: f64,
     pub(super) seen: Seen,
@@ -43,7 +42,7 @@ pub(super) async fn measure(program: &Path, folder: &Path, size: Size, rounds: u
         let data = folder.join(super::large::NAME);
         let (nodes, _) = tokio::task::spawn_blocking(move || seed(data, size)).await??;
         let (server, _) = start(program, &folder, size).await?;
-        // Else it is busy with the loss of all nodes.
+        // Without heartbeats the coordinator would be busy handling the loss of all nodes.
         let beating = Beating::start(server.address()?, &nodes, size.disk_total())?;
         servers.push((materials, server, beating));
     }
@@ -66,7 +65,7 @@ pub(super) async fn measure(program: &Path, folder: &Path, size: Size, rounds: u
     Ok(all)
 }
 
-/// The first page, or pages whose cursors lie evenly over the list.
+/// The first page, or pages whose cursors are spread evenly over the list.
 fn pages(materials: u32, is_anywhere: bool) -> Box<dyn Iterator<Item = Wanted>> {
     let first = format!("/v1/materials?limit={PAGE}");
     if !is_anywhere {

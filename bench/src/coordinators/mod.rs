@@ -1,5 +1,5 @@
-//! Coordinators: what a write of a group of three costs and how long it is without a leader, beside etcd in the same
-//! minutes; and what one costs that keeps books of a million materials and hears a thousand nodes.
+//! Coordinator benchmarks: write cost and failover time of a group of three, compared with etcd, and the cost of a
+//! million materials and a thousand nodes.
 
 mod beats;
 mod etcd;
@@ -27,23 +27,23 @@ use writes::Written;
 
 #[derive(Debug, Args)]
 pub(crate) struct Coordinators {
-    /// What is measured [default: all]
+    /// Benchmarks to run [default: all]
     #[arg(long, value_delimiter = ',', value_name = "NAME,…")]
     only: Vec<What>,
-    /// An etcd [default: the one that is installed]
+    /// The etcd binary [default: the installed one]
     #[arg(long, value_name = "FILE", default_value = "etcd")]
     etcd: PathBuf,
     /// Numbers of connections to write with
     #[arg(long, default_values_t = [1, 8, 64], value_delimiter = ',', value_name = "N,…",
           value_parser = clap::value_parser!(u16).range(1..=512))]
     connections: Vec<u16>,
-    /// How long each measurement of writes takes
+    /// Duration of each write measurement
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=600))]
     seconds: u64,
-    /// Nodes in the large books, each of which heartbeats every second
+    /// Nodes in the large cluster state, each sending one heartbeat per second
     #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(40..=10_000))]
     nodes: u32,
-    /// Materials in the large books
+    /// Materials in the large cluster state
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(1_000..=10_000_000))]
     materials: u32,
     #[command(flatten)]
@@ -55,11 +55,11 @@ pub(crate) struct Coordinators {
 enum What {
     /// Durable writes
     Writes,
-    /// The time without a leader
+    /// Failover time
     Leader,
-    /// A coordinator with large books
+    /// A coordinator with a large cluster state
     Large,
-    /// Lists of materials, of small and of large books
+    /// Listing materials in a small and a large cluster state
     Lists,
 }
 
@@ -87,7 +87,7 @@ pub(crate) async fn run(options: &Coordinators) -> anyhow::Result<()> {
         }
         if is_wanted(What::Leader) {
             for round in 0..options.common.rounds {
-                note(&format!("a leader is killed, round {} of {}", round + 1, options.common.rounds));
+                note(&format!("failover, round {} of {}", round + 1, options.common.rounds));
                 for group in &mut groups {
                     report.leader.push(silence::measure(group, round).await?);
                 }

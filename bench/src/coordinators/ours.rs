@@ -1,4 +1,4 @@
-//! Our coordinators, and the smallest write of theirs that says something: a material's new name.
+//! Microtome's coordinators and their smallest meaningful write: renaming a material.
 
 use std::io;
 use std::path::Path;
@@ -15,10 +15,8 @@ use crate::fleet;
 use crate::load;
 use crate::process::Process;
 
-/// How long the node may take to be known.
 const JOINED_WITHIN: Duration = Duration::from_secs(30);
 
-/// What our group needs to be written to.
 pub(super) struct Ours {
     pub(super) node: Process,
     pub(super) writes: Writes,
@@ -35,7 +33,7 @@ pub(super) fn start(program: &Path, folder: &Path, places: &[Place], which: usiz
     Ok(server.process)
 }
 
-/// Starts a node and announces materials to it.
+/// Starts a node and creates the materials to rename.
 pub(super) async fn stock(program: &Path, folder: &Path, places: &[Place]) -> anyhow::Result<Ours> {
     let urls: Vec<String> = places.iter().map(|place| format!("http://{}", place.clients)).collect();
     let node = fleet::start_node(program, 1, folder, &urls[0])?.process;
@@ -61,7 +59,7 @@ pub(super) async fn stock(program: &Path, folder: &Path, places: &[Place]) -> an
     Ok(Ours { node, writes: Writes::Patch(renamings(&materials)) })
 }
 
-/// Requests that give materials new names, each another one than the request before for the same material.
+/// Builds rename requests. Consecutive requests for a material use different names.
 pub(super) fn renamings(materials: &[MaterialId]) -> Arc<Vec<Vec<u8>>> {
     let one = |(number, material): (usize, &MaterialId)| {
         let body = format!("{{\"name\":\"{}\"}}", value(number));
@@ -76,7 +74,7 @@ pub(super) fn renamings(materials: &[MaterialId]) -> Arc<Vec<Vec<u8>>> {
     Arc::new(all.map(one).collect())
 }
 
-/// Who leads, as the first member says that answers.
+/// Returns the index of the leader, according to the first member.
 pub(super) fn leader(places: &[Place]) -> io::Result<Option<usize>> {
     let request = b"GET /v1/cluster HTTP/1.1\r\nHost: bench\r\n\r\n";
     let answer = load::once(places[0].clients, request)?;

@@ -1,4 +1,4 @@
-//! What was measured, as tables or as JSON.
+//! Prints the results as tables or JSON.
 
 use super::Report;
 use super::group::Kind;
@@ -89,7 +89,7 @@ fn large(large: &Large) -> anyhow::Result<()> {
         let figures = seen.map_or_else(
             || "–".to_owned(),
             |Seen { requests, seconds, p50_ms, p99_ms, max_ms, .. }| {
-                format!("{:.0}/s, p50 {p50_ms:.1} p99 {p99_ms:.1} most {max_ms:.0} ms", requests as f64 / seconds)
+                format!("{:.0}/s, p50 {p50_ms:.1} p99 {p99_ms:.1} max {max_ms:.0} ms", requests as f64 / seconds)
             },
         );
         vec![name.to_owned(), figures]
@@ -98,21 +98,21 @@ fn large(large: &Large) -> anyhow::Result<()> {
         let super::beats::Beats { answered, failed, p50_ms, p99_ms, max_ms } = beats;
         vec![
             name.to_owned(),
-            format!("{answered} ({failed} failed), p50 {p50_ms:.1} p99 {p99_ms:.1} most {max_ms:.0} ms"),
+            format!("{answered} ({failed} failed), p50 {p50_ms:.1} p99 {p99_ms:.1} max {max_ms:.0} ms"),
         ]
     };
     let of = |values: fn(&super::large::Taken) -> f64, digits| spread(large.snapshots.iter().map(values), digits);
     let rows = vec![
-        start("start from a snapshot alone", &large.first_start),
-        start("start again", &large.second_start),
+        start("start from a snapshot", &large.first_start),
+        start("restart", &large.second_start),
         beats("heartbeats", &large.beats),
         vec!["CPU s for 1000 heartbeats".to_owned(), format!("{:.3}", large.beats_cpu_s_per_1000)],
         vec!["snapshots".to_owned(), large.snapshots.len().to_string()],
-        vec!["a snapshot's s".to_owned(), of(|taken| taken.seconds, 2)],
-        vec!["a snapshot's MB".to_owned(), of(|taken| taken.mb, 0)],
-        seen("writes beside a snapshot", &large.writes_beside),
-        seen("writes else", &large.writes_else),
-        beats("heartbeats beside writes", &large.beats_beside),
+        vec!["snapshot s".to_owned(), of(|taken| taken.seconds, 2)],
+        vec!["snapshot MB".to_owned(), of(|taken| taken.mb, 0)],
+        seen("writes during a snapshot", &large.writes_beside),
+        seen("other writes", &large.writes_else),
+        beats("heartbeats during writes", &large.beats_beside),
         vec!["memory MB at the end (peak)".to_owned(), format!("{:.0} ({:.0})", large.resident_mb, large.peak_mb)],
     ];
     let header = format!("{} nodes, {} materials", large.nodes, large.materials);

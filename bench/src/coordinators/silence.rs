@@ -1,4 +1,4 @@
-//! The time without a leader: from the kill of the one that leads to the first write that a survivor acknowledges.
+//! Failover time: from killing the leader to the first write that a survivor acknowledges.
 
 use std::io;
 use std::net::SocketAddr;
@@ -11,12 +11,10 @@ use super::group::{Group, Kind};
 use super::writes::Writes;
 use crate::load;
 
-/// Each survivor is asked for another write so often, however long the earlier ones wait.
+/// Interval between writes to each survivor, regardless of pending ones.
 const ASK_EVERY: Duration = Duration::from_millis(20);
-/// How long there may be no leader.
 const LEADER_WITHIN: Duration = Duration::from_secs(60);
 
-/// One measurement.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct Silence {
     pub(super) group: Kind,
@@ -24,7 +22,7 @@ pub(super) struct Silence {
     pub(super) seconds: f64,
 }
 
-/// Kills the one that leads; the group is whole again afterwards.
+/// Kills the leader, measures the failover and restores the group.
 pub(super) async fn measure(group: &mut Group, round: u32) -> anyhow::Result<Silence> {
     let (leader, _) = group.leader().await?;
     let (writes, survivors) = (group.writes.clone(), group.all_but(leader));
@@ -36,7 +34,7 @@ pub(super) async fn measure(group: &mut Group, round: u32) -> anyhow::Result<Sil
     Ok(Silence { group: group.kind, round, seconds })
 }
 
-/// When the first of all attempts is acknowledged. Blocks.
+/// Returns the time of the first acknowledged write. Blocks.
 fn first_acknowledged(writes: &Writes, survivors: &[SocketAddr]) -> io::Result<Instant> {
     load::alone(async {
         let (tell, mut told) = mpsc::unbounded_channel();
@@ -46,7 +44,7 @@ fn first_acknowledged(writes: &Writes, survivors: &[SocketAddr]) -> io::Result<I
                     let (attempt, tell) = (writes.clone().attempt(address, number), tell.clone());
                     tokio::task::spawn_local(async move {
                         if attempt.await.is_ok() {
-                            // Only the first one is heard.
+                            // Only the first message is received.
                             let _ = tell.send(Instant::now());
                         }
                     });
@@ -57,7 +55,7 @@ fn first_acknowledged(writes: &Writes, survivors: &[SocketAddr]) -> io::Result<I
         tokio::select! {
             Some(first) = told.recv() => Ok(first),
             () = attempts => Err(io::Error::other("no more attempts")),
-            () = tokio::time::sleep(LEADER_WITHIN) => Err(io::Error::other("no survivor takes writes")),
+            () = tokio::time::sleep(LEADER_WITHIN) => Err(io::Error::other("no survivor accepts writes")),
         }
     })
 }

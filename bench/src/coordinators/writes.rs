@@ -1,4 +1,4 @@
-//! Durable writes: as many as some connections bring through, each waiting for its answer.
+//! Throughput of durable writes, with one request in flight per connection.
 
 use std::io;
 use std::net::SocketAddr;
@@ -15,16 +15,15 @@ use crate::load::{self, Answers, Client, Seen};
 use crate::process::Usage;
 use crate::report::note;
 
-/// How many things are written about, in turn.
+/// Number of keys written in rotation.
 pub(super) const KEYS: usize = 64;
-/// How many values each gets, in turn.
+/// Number of values that each key cycles through.
 pub(super) const VALUES: usize = 16;
-/// Bytes of a value: a name may have no more.
+/// Value size in bytes: the maximum length of a name.
 const VALUE_LEN: usize = 255;
-/// Writes of each measurement's beginning that are not counted.
+/// Warm-up before each measurement.
 const WARM: Duration = Duration::from_millis(500);
 
-/// The value of a write.
 pub(super) fn value(number: usize) -> String {
     format!("{number:x>VALUE_LEN$}")
 }
@@ -32,9 +31,9 @@ pub(super) fn value(number: usize) -> String {
 /// Writes, ready to be sent.
 #[derive(Clone, Debug)]
 pub(super) enum Writes {
-    /// Requests of HTTP/1.1.
+    /// HTTP/1.1 requests.
     Patch(Arc<Vec<Vec<u8>>>),
-    /// Messages of gRPC.
+    /// gRPC messages.
     Put(Arc<Vec<Bytes>>),
 }
 
@@ -53,12 +52,12 @@ impl Writes {
         }
     }
 
-    /// Writes once, on a connection of its own. Blocks.
+    /// Writes once on a new connection. Blocks.
     pub(super) fn once(&self, address: SocketAddr) -> io::Result<()> {
         load::alone(self.clone().attempt(address, 0))
     }
 
-    /// The write of this number, on a connection of its own. Only in [`load::alone`].
+    /// Sends write `number` on a new connection. Must run in [`load::block_on_local`].
     pub(super) async fn attempt(self, address: SocketAddr, number: usize) -> io::Result<()> {
         match self {
             Writes::Patch(requests) => {
@@ -70,7 +69,6 @@ impl Writes {
     }
 }
 
-/// One measurement.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct Written {
     pub(super) group: Kind,
@@ -81,20 +79,20 @@ pub(super) struct Written {
     pub(super) p50_ms: f64,
     pub(super) p99_ms: f64,
     pub(super) max_ms: f64,
-    /// Of all three servers.
+    /// Total for all three servers.
     pub(super) cpu_s_per_1000: f64,
     pub(super) resident_mb: f64,
-    /// Of the load generator.
+    /// CPU time of the load generator.
     pub(super) asking_cpu_s_per_1000: f64,
 }
 
-/// Writes to each group in turn, by its leader.
+/// Measures each group in turn, writing to its leader.
 pub(super) async fn measure(groups: &[Group], options: &Coordinators) -> anyhow::Result<Vec<Written>> {
     let mut measured = Vec::new();
     for round in 0..options.common.rounds {
         note(&format!("writes, round {} of {}", round + 1, options.common.rounds));
         for &connections in &options.connections {
-            // Who is first changes from round to round.
+            // Rotate the order between rounds.
             for at in 0..groups.len() {
                 let group = &groups[(at + round as usize) % groups.len()];
                 measured.push(one(group, connections, round, Duration::from_secs(options.seconds)).await?);

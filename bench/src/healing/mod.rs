@@ -1,5 +1,5 @@
-//! Healing: the coordinator's real planning over a simulated cluster of many nodes and materials, on a virtual clock. Bytes
-//! are only counted, so hours pass in seconds, and the same seed makes the same hours again.
+//! Runs the coordinator's real planner on a large simulated cluster with a virtual clock. Bytes are only counted, so
+//! hours pass in seconds. The simulation is deterministic for a given seed.
 
 mod cluster;
 mod nodes;
@@ -21,13 +21,13 @@ pub(crate) struct Healing {
     /// Nodes, a tenth of them in each zone
     #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(40..=10_000))]
     nodes: u32,
-    /// Materials, most of them with two copies, every tenth with three
+    /// Materials; a tenth have three replicas, the rest two
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(1_000..=10_000_000))]
     materials: u32,
-    /// Where all chance comes from: the same seed, the same hours
+    /// Random seed; the same seed gives the same simulation
     #[arg(long, default_value_t = 7)]
     seed: u64,
-    /// What happens to the cluster [default: one after the other]
+    /// Failure scenario [default: all]
     #[arg(long)]
     scenario: Vec<Kind>,
     /// Results as JSON
@@ -43,14 +43,14 @@ struct Results {
     outcomes: Vec<Outcome>,
 }
 
-/// Plays the scenarios, and fails where one broke a rule.
+/// Runs the scenarios. Fails if an invariant is violated.
 pub(crate) fn run(options: &Healing) -> anyhow::Result<()> {
     let Healing { nodes, materials, seed, .. } = *options;
     let kinds = if options.scenario.is_empty() { Kind::ALL.to_vec() } else { options.scenario.clone() };
     let mut outcomes = Vec::new();
     for kind in kinds {
         report::note(&format!("{kind}: {nodes} nodes, {materials} materials, seed {seed}"));
-        outcomes.push(scenario::play(kind, Size { nodes, materials }, seed).context("the books cannot be read")?);
+        outcomes.push(scenario::play(kind, Size { nodes, materials }, seed).context("cannot read the cluster state")?);
     }
     let broken: Vec<_> = outcomes.iter().flat_map(|outcome| outcome.tally.broken.clone()).collect();
     if options.json {
@@ -58,7 +58,7 @@ pub(crate) fn run(options: &Healing) -> anyhow::Result<()> {
     } else {
         report::table(HEADER, outcomes.iter().map(row).collect())?;
     }
-    ensure!(broken.is_empty(), "rules were broken: {}", broken.join("; "));
+    ensure!(broken.is_empty(), "invariants violated: {}", broken.join("; "));
     Ok(())
 }
 
@@ -113,14 +113,14 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
 
-    /// Plays a scenario, in which no rule may be broken.
+    /// Runs a scenario and asserts that no invariant is violated.
     fn play(kind: Kind, size: Size, seed: u64) -> Outcome {
         let outcome = scenario::play(kind, size, seed).unwrap();
         assert_eq!(outcome.tally.broken, [""; 0], "{kind} from seed {seed}");
         outcome
     }
 
-    /// Hardly a byte is moved that need not be, nothing is dropped, and it is done in good time.
+    /// Asserts that repair finishes in time, copies little more than necessary and deletes no replica.
     fn heals_well(kind: Kind, size: Size, seed: u64, within_s: f64) {
         let outcome = play(kind, size, seed);
         let tally = &outcome.tally;
@@ -130,19 +130,19 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_node_is_healed_with_what_it_takes() {
+    fn a_lost_node_is_repaired_with_minimal_copying() {
         let size = Size { nodes: 60, materials: 20_000 };
         heals_well(Kind::Node, size, 1, 90.0);
         heals_well(Kind::Node, size, 2, 90.0);
     }
 
     #[test]
-    fn a_lost_zone_is_healed_with_what_it_takes() {
+    fn a_lost_zone_is_repaired_with_minimal_copying() {
         heals_well(Kind::Zone, Size { nodes: 60, materials: 3_000 }, 1, 120.0);
     }
 
     #[test]
-    fn nodes_that_flap_have_their_copies_made_no_more_than_once() {
+    fn replicas_of_flapping_nodes_are_cloned_at_most_once() {
         let size = Size { nodes: 60, materials: 3_000 };
         let outcome = play(Kind::Flap, size, 1);
         let copies_of_ten = 10 * u64::from(size.materials) * 21 / 10 / u64::from(size.nodes);
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn the_same_seed_makes_the_same_hours() {
+    fn simulation_is_deterministic() {
         let size = Size { nodes: 40, materials: 1_000 };
         let play = |seed| {
             let outcome = play(Kind::Node, size, seed);

@@ -1,4 +1,4 @@
-//! Virtual nodes: disks that are counters, and copies that take the time which disks and network would.
+//! Virtual nodes: disks are counters, and clones take as long as disk and network bandwidth dictate.
 
 use std::collections::BTreeMap;
 
@@ -6,12 +6,12 @@ use microtome_proto::internal::{Heartbeat, Incoming};
 use microtome_proto::node::NodeReport;
 use microtome_proto::{Generation, MaterialId, NodeId};
 
-/// Bytes a second that a node's disk and network carry in each direction, shared by all copies that use them.
+/// Bytes per second of a node in each direction, shared by its clones.
 pub(crate) const PACE: u64 = 256 << 20;
 /// How much slower a slow node is.
 pub(crate) const SLOWER: u64 = 10;
 
-/// A copy under way.
+/// A clone in progress.
 #[derive(Debug)]
 pub(crate) struct Pull {
     pub(crate) generation: Generation,
@@ -24,21 +24,21 @@ pub(crate) struct Pull {
 #[derive(Debug)]
 pub(crate) struct VirtualNode {
     pub(crate) id: NodeId,
-    /// Whether it runs and is heard.
+    /// Whether the node is running and reachable.
     pub(crate) is_up: bool,
-    /// Bytes a second.
+    /// Bytes per second.
     pub(crate) pace: u64,
     pub(crate) disk_total: u64,
-    /// Bytes of whole copies.
+    /// Bytes in complete replicas.
     pub(crate) stored: u64,
     pub(crate) materials: u64,
     pub(crate) pulls: BTreeMap<MaterialId, Pull>,
-    /// Whether the books may say something of it that it has not been told.
+    /// Whether the node's orders may have changed since it last fetched them.
     pub(crate) is_owed_orders: bool,
 }
 
 impl VirtualNode {
-    /// The fraction of its disk that whole copies use.
+    /// Fraction of the disk used by complete replicas.
     pub(crate) fn used(&self) -> f64 {
         self.stored as f64 / self.disk_total as f64
     }
@@ -72,7 +72,6 @@ impl VirtualNode {
     }
 }
 
-/// A copy that has just become whole.
 pub(crate) struct Arrived {
     pub(crate) nth: usize,
     pub(crate) material: MaterialId,
@@ -80,13 +79,13 @@ pub(crate) struct Arrived {
     pub(crate) size: u64,
 }
 
-/// All copies go on for so many milliseconds. What has arrived whole, and how many bytes moved.
+/// Advances all clones by `elapsed_ms`. Returns the completed clones and the bytes transferred.
 pub(crate) fn carry(nodes: &mut [VirtualNode], elapsed_ms: u64) -> (Vec<Arrived>, u64) {
     let mut readers = vec![0u64; nodes.len()];
     for pull in nodes.iter().filter(|node| node.is_up).flat_map(|node| node.pulls.values()) {
         pull.sources.iter().for_each(|&source| readers[source] += 1);
     }
-    // What each node gives to each of those who read there.
+    // Bandwidth that each node offers per reader.
     let gives: Vec<u64> = nodes
         .iter()
         .zip(&readers)
@@ -134,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn copies_share_the_pace_of_both_ends() {
+    fn clones_share_the_bandwidth_of_both_ends() {
         let mut nodes = [node(1, 100), node(2, 100), node(3, 10)];
         let mut pull = |nth: usize, id: &str, size| {
             let pull = Pull { generation: Generation(1), size, offset: 0, sources: vec![0] };
@@ -149,6 +148,6 @@ mod tests {
         assert_eq!((arrived.len(), moved), (0, 100));
         nodes[0].is_up = false;
         assert_eq!(carry(&mut nodes, 1_000).1, 0);
-        assert!(nodes[1].is_owed_orders, "it asks whom else it may read from");
+        assert!(nodes[1].is_owed_orders, "the node should request new sources");
     }
 }

@@ -1,4 +1,4 @@
-//! What happens to the cluster, and when it is over.
+//! Failure scenarios and the simulation loop.
 
 use std::fmt;
 use std::time::Duration;
@@ -14,20 +14,19 @@ use super::nodes::SLOWER;
 use super::tally::{Fullness, Tally};
 use crate::books::{Size, ZONES};
 
-/// When the first fault comes.
+/// Time of the first fault.
 const FAULT_MS: u64 = 10_000;
-/// So long after it what a second of heartbeats costs is measured: in the midst of healing.
+/// Delay after the fault at which heartbeat cost is measured, while repair is in progress.
 const HEARTBEATS_MS: u64 = 20_000;
-/// It is over when so long nothing has happened and nothing was planned: longer than a node may be silent and than all
-/// delays of planning.
+/// Idle time after which a scenario ends. Longer than the node timeout and all planner delays.
 const CALM_MS: u64 = 30_000;
-/// No scenario takes longer.
+/// Time limit of a scenario.
 const END_MS: u64 = 24 * 3_600_000;
-/// Nodes that flap are silent for so long, longer than it takes to be called down...
+/// Downtime of a flapping node: long enough to be marked as down.
 const AWAY_MS: u64 = 15_000;
-/// ... and then answer for so long ...
+/// Uptime of a flapping node between outages.
 const BACK_MS: u64 = 30_000;
-/// ... so many times.
+/// Number of outages per flapping node.
 const FLAPS: u64 = 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize)]
@@ -39,9 +38,9 @@ pub(crate) enum Kind {
     Zone,
     /// Ten nodes die at once
     Ten,
-    /// Ten nodes come and go for some minutes
+    /// Ten nodes flap for several minutes
     Flap,
-    /// A node dies where every tenth disk is ten times slower than the others
+    /// A node dies, and every tenth disk is ten times slower than the others
     Slow,
 }
 
@@ -61,22 +60,20 @@ impl fmt::Display for Kind {
     }
 }
 
-/// How a scenario went.
 #[derive(Debug, Serialize)]
 pub(crate) struct Outcome {
     pub(crate) kind: Kind,
     pub(crate) tally: Tally,
     pub(crate) before: Fullness,
     pub(crate) after: Fullness,
-    /// From the fault until every material that can be healed has its population again.
+    /// Time from the fault until every repairable material is fully replicated.
     pub(crate) healed_s: Option<f64>,
-    /// From the fault until nothing happens any more.
+    /// Time from the fault until the cluster is idle.
     pub(crate) calm_s: f64,
-    /// CPU time of what a second's heartbeats of all nodes ask of the core.
+    /// CPU time that the core spends on one heartbeat from every node.
     pub(crate) heartbeats: Duration,
 }
 
-/// Something that happens to nodes.
 struct Event {
     at_ms: u64,
     nodes: Vec<usize>,
@@ -85,15 +82,15 @@ struct Event {
 
 #[derive(Clone, Copy, PartialEq)]
 enum What {
-    /// They die.
+    /// Permanent failure.
     Death,
-    /// They fall silent, and will be back.
+    /// Temporary outage.
     Silence,
-    /// They answer again.
+    /// End of an outage.
     Return,
 }
 
-/// Plays a scenario to its end.
+/// Runs a scenario to completion.
 pub(crate) fn play(kind: Kind, size: Size, seed: u64) -> Result<Outcome, ViewError> {
     let mut chance = StdRng::seed_from_u64(seed);
     let mut cluster = Cluster::found(size, &mut chance)?;

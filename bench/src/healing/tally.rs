@@ -1,4 +1,4 @@
-//! What is measured, and the rules that healing must keep.
+//! Metrics and invariant violations of a simulation.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -7,19 +7,19 @@ use std::time::Duration;
 use microtome_proto::MaterialId;
 use serde::Serialize;
 
-/// Rules broken that are told: one story is enough to look for its cause.
+/// Maximum number of violations reported. A few are enough to find the cause.
 const BROKEN_MAX: usize = 10;
 
 /// Sums over a scenario.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Tally {
-    /// Bytes that copies moved, also those of copies that never became whole.
+    /// Bytes transferred, including clones that never completed.
     pub(crate) copied: u64,
-    /// The least bytes with which every material that can be healed has its population again.
+    /// Minimum bytes needed to fully replicate every repairable material.
     pub(crate) least: u64,
-    /// Copies that were made or begun, and dropped.
+    /// Replicas that were started or completed and then deleted.
     pub(crate) in_vain: u64,
-    /// Materials of which no copy was left on a node that answers.
+    /// Materials with no replica left on a reachable node.
     pub(crate) out_of_reach: u64,
     pub(crate) commands: u64,
     pub(crate) rounds: u32,
@@ -27,16 +27,16 @@ pub(crate) struct Tally {
     pub(crate) planning: Duration,
     pub(crate) planning_worst: Duration,
     pub(crate) broken: Vec<String>,
-    /// Copies that lack for good, by material.
+    /// Number of permanently lost replicas still to replace, by material.
     #[serde(skip)]
     lacking: BTreeMap<MaterialId, usize>,
-    /// When the last of them was there again.
+    /// Time at which the last one was replaced.
     #[serde(skip)]
     pub(crate) healed_ms: Option<u64>,
 }
 
 impl Tally {
-    /// Bytes copied beside the least.
+    /// Ratio of bytes copied to the minimum.
     pub(crate) fn ratio(&self) -> Option<f64> {
         (self.least > 0).then(|| self.copied as f64 / self.least as f64)
     }
@@ -48,7 +48,7 @@ impl Tally {
         self.commands += commands as u64;
     }
 
-    /// Copies of a material are lost for good, and so many others answer.
+    /// Records the permanent loss of replicas. `others` is the number still reachable.
     pub(crate) fn lost(&mut self, material: MaterialId, size: u64, copies: usize, others: usize) {
         if others == 0 {
             self.out_of_reach += 1;
@@ -57,7 +57,7 @@ impl Tally {
         }
     }
 
-    /// A copy has become whole.
+    /// Records a completed clone.
     pub(crate) fn arrived(&mut self, material: &MaterialId, now_ms: u64) {
         let Some(lacking) = self.lacking.get_mut(material) else { return };
         *lacking -= 1;
@@ -69,7 +69,7 @@ impl Tally {
         }
     }
 
-    /// A rule that must hold.
+    /// Records a violation unless `holds` is true.
     pub(crate) fn rule(&mut self, holds: bool, broken: impl FnOnce() -> String) {
         if !holds && self.broken.len() < BROKEN_MAX {
             self.broken.push(broken());
@@ -77,7 +77,7 @@ impl Tally {
     }
 }
 
-/// How full the disks of the nodes that answer are.
+/// Disk utilisation of the reachable nodes.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub(crate) struct Fullness {
     least: f64,

@@ -1,4 +1,4 @@
-//! Many slides open in one node at once: that all of them stay open, and what each adds to the node's memory.
+//! Opens many slides in one node and measures how many stay open and their memory cost.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -13,37 +13,36 @@ use crate::load::{self, Wanted};
 use crate::report::note;
 use crate::servers::{Ours, Server as _, put};
 
-/// A slide of little pixels, as its memory does not depend on them.
+/// Small, because the memory per slide does not depend on the pixel count.
 const SMALL: Options = Options { width: 1200, height: 900, seed: 7 };
-/// Uploads, and questions, under way at once.
+/// Concurrent uploads and requests.
 const AT_ONCE: usize = 16;
-/// How long all slides together may take to be opened.
+/// Time limit for opening all slides.
 const OPENED_WITHIN: Duration = Duration::from_secs(600);
 
-/// What was seen of them.
 pub(super) struct Many {
-    /// Slides that the node says it has open.
+    /// Number of open slides according to the node's metrics.
     pub(super) open: u32,
     pub(super) bytes_per_slide: f64,
 }
 
-/// Uploads `count` slides to the node, starts it anew, and asks for one tile of each.
+/// Uploads `count` slides, restarts the node and requests one tile of each.
 pub(super) async fn hold(ours: &mut Ours, folder: &Path, count: u32) -> anyhow::Result<Many> {
     let path = folder.join("small.svs");
-    synthetic::write(&path, &SMALL, &mut |_| {}).context("cannot draw a small slide")?;
+    synthetic::write(&path, &SMALL, &mut |_| {}).context("cannot generate a small slide")?;
     let slides = upload(ours, &path, count).await?;
     ours.restart()?;
     let address = ours.address();
     let tile = |id: &MaterialId| Wanted::from(format!("/tiles/{id}/0/0_0.jpg")).request(address);
     let requests: Arc<Vec<_>> = Arc::new(slides.iter().map(tile).collect());
     let metrics = || tokio::task::spawn_blocking(move || metric(address, "microtome_slides_open"));
-    ensure!(metrics().await?? == 0, "the node has slides open before it was asked for any");
-    note(&format!("asking for a tile of each of {count} slides"));
+    ensure!(metrics().await?? == 0, "the node has open slides before the first request");
+    note(&format!("requesting a tile of each of {count} slides"));
     let before = ours.usage()?.resident_bytes;
     let all = 0..requests.len();
     let seen =
         tokio::task::spawn_blocking(move || load::run(address, &requests, all, AT_ONCE, OPENED_WITHIN)).await??;
-    ensure!(seen.requests == u64::from(count), "only {} of {count} slides were asked for in time", seen.requests);
+    ensure!(seen.requests == u64::from(count), "only {} of {count} slides were requested in time", seen.requests);
     let after = ours.usage()?.resident_bytes;
     Ok(Many { open: metrics().await??, bytes_per_slide: after.saturating_sub(before) as f64 / f64::from(count) })
 }
@@ -59,12 +58,12 @@ async fn upload(ours: &Ours, path: &Path, count: u32) -> anyhow::Result<Vec<Mate
         if slides.len() % 1000 == 0 {
             note(&format!("uploading small slides: {} of {count}", slides.len()));
         }
-        slides.push(uploads.join_next().await.context("no upload is under way")???);
+        slides.push(uploads.join_next().await.context("no upload is in progress")???);
     }
     Ok(slides)
 }
 
-/// A number among the node's metrics.
+/// Reads one of the node's metrics.
 fn metric(address: std::net::SocketAddr, name: &str) -> anyhow::Result<u32> {
     let text = load::once(address, &Wanted::from("/metrics".to_owned()).request(address))?;
     let text = String::from_utf8(text)?;

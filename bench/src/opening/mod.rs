@@ -1,5 +1,5 @@
-//! Opening a slide: how long until its first tile, what is read for it, and what each slide that stays open costs.
-//! The reader by itself, the node just started, and openslide-python, on the same file in a warm page cache.
+//! Cost of opening a slide: time to first tile, bytes read, and memory per open slide. Compares the bare reader, a
+//! freshly started node and openslide-python on the same file with a warm page cache.
 
 mod many;
 
@@ -27,34 +27,33 @@ const PEER: &str = include_str!("../../peers/openslide_open.py");
 
 #[derive(Debug, Args)]
 pub(crate) struct Opening {
-    /// An Aperio slide, as big as there is [default: a synthetic one, drawn first]
+    /// An Aperio slide, as large as possible [default: a generated one]
     #[arg(long, value_name = "FILE")]
     slide: Option<PathBuf>,
     /// A Python with openslide-python and openslide-bin
     #[arg(long, value_name = "FILE", default_value = "python3")]
     python: PathBuf,
-    /// How many slides are held open: in the reader, and in one node, to which so many small ones are uploaded
+    /// Number of slides kept open in the reader and in one node (small slides are uploaded for this)
     #[arg(long, default_value_t = 10_000, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     open: u32,
-    /// How many slides openslide-python holds open
+    /// Number of slides kept open in openslide-python
     #[arg(long, default_value_t = 100, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     peer_open: u32,
     #[command(flatten)]
     common: Common,
 }
 
-/// What opening took.
 #[derive(Debug, Serialize, Deserialize)]
 struct Opened {
     #[serde(default)]
     who: String,
-    /// Until the slide was open, in milliseconds; nothing where that is not seen from outside.
+    /// Time to open the slide. Empty if it cannot be observed.
     open_ms: Vec<f64>,
-    /// Until its first tile was there.
+    /// Time to first tile.
     tile_ms: Vec<f64>,
     /// Bytes read from the file until then.
     read_bytes: Vec<f64>,
-    /// What each slide that is held open adds to the process, in bytes.
+    /// Memory per open slide.
     #[serde(default)]
     bytes_per_slide: Option<f64>,
     #[serde(default)]
@@ -74,7 +73,7 @@ pub(crate) async fn run(options: &Opening) -> anyhow::Result<()> {
     if options.common.json {
         return report::json(&all);
     }
-    report::line(&format!("Slide: {}, warm page cache. Median (least–most).\n", asked.describe()))?;
+    report::line(&format!("Slide: {}, warm page cache. Median (min–max).\n", asked.describe()))?;
     let rows = all.iter().map(|one| {
         let spread = |values: &[f64], digits| {
             Spread::of(values.iter().copied()).map_or_else(String::new, |spread| spread.show(digits))
@@ -93,7 +92,7 @@ pub(crate) async fn run(options: &Opening) -> anyhow::Result<()> {
     report::table(&header, rows.collect())
 }
 
-/// A file that counts what is read of it.
+/// A file that counts the bytes read.
 struct Counting {
     file: FileSource,
     bytes: AtomicU64,
@@ -110,10 +109,10 @@ impl ReadAt for Counting {
     }
 }
 
-/// The reader by itself. All slides share one open file, as far as the system is concerned: descriptors are the node's
-/// to bound, memory is what is measured.
+/// Measures the bare reader. All slides share one file descriptor: only memory is measured here, and limiting
+/// descriptors is the node's job.
 async fn reader(options: &Opening, asked: &Asked) -> anyhow::Result<Opened> {
-    note("opening by the reader itself");
+    note("opening with the slide reader");
     let mut opened = Opened {
         who: "reader".into(),
         open_ms: vec![],
@@ -123,7 +122,7 @@ async fn reader(options: &Opening, asked: &Asked) -> anyhow::Result<Opened> {
         held_open: options.open,
     };
     let (column, row) = middle(asked)?;
-    // The first one is not measured: it finds the code and the file's tables cold.
+    // Round 0 warms up the code and the file's tables.
     for round in 0..=options.common.rounds {
         let source = Arc::new(Counting { file: FileSource::open(&asked.path)?, bytes: AtomicU64::new(0) });
         let (started, mut tile) = (Instant::now(), Vec::new());
@@ -141,7 +140,7 @@ async fn reader(options: &Opening, asked: &Asked) -> anyhow::Result<Opened> {
     let before = Usage::own()?.resident_bytes;
     for _ in 0..options.open {
         held.push(Slide::open(Arc::clone(&source))?);
-        // Signals are heard meanwhile.
+        // Allow signal handling.
         tokio::task::yield_now().await;
     }
     let after = Usage::own()?.resident_bytes;
@@ -149,7 +148,7 @@ async fn reader(options: &Opening, asked: &Asked) -> anyhow::Result<Opened> {
     Ok(opened)
 }
 
-/// The node after each of its starts: a connection, opening and the tile.
+/// Measures connecting, opening and fetching a tile after each restart of the node.
 async fn node(options: &Opening, program: &Path, folder: &Path, asked: &Asked) -> anyhow::Result<Opened> {
     let mut ours = Ours::start(program, folder, std::slice::from_ref(asked)).await?;
     let id = ours.material(Which::Aperio).context("no material")?.clone();
@@ -165,7 +164,7 @@ async fn node(options: &Opening, program: &Path, folder: &Path, asked: &Asked) -
     for _ in 0..options.common.rounds {
         ours.restart()?;
         let address = ours.address();
-        // Without a question before, the server's own beginning would be counted.
+        // A health check first keeps server startup out of the measurement.
         let health = Wanted::from("/healthz".to_owned()).request(address);
         let tile = Wanted::from(format!("/tiles/{id}/0/{column}_{row}.jpg")).request(address);
         let process = &ours.fleet.nodes[0].process;
@@ -174,9 +173,9 @@ async fn node(options: &Opening, program: &Path, folder: &Path, asked: &Asked) -
         let (before, started) = (process.read_bytes()?, Instant::now());
         let body = asked(tile).await??;
         opened.tile_ms.push(started.elapsed().as_secs_f64() * 1e3);
-        // The tile itself is among it.
+        // Includes the tile itself.
         opened.read_bytes.push(process.read_bytes()?.saturating_sub(before) as f64);
-        ensure!(body.starts_with(b"\xff\xd8"), "the node's answer is no JPEG");
+        ensure!(body.starts_with(b"\xff\xd8"), "the node's response is not a JPEG");
     }
     let many = many::hold(&mut ours, folder, options.open).await?;
     opened.bytes_per_slide = Some(many.bytes_per_slide);
@@ -184,9 +183,9 @@ async fn node(options: &Opening, program: &Path, folder: &Path, asked: &Asked) -
     Ok(opened)
 }
 
-/// openslide-python: a program of its own, which measures itself.
+/// Runs the openslide-python script, which times itself.
 fn peer(options: &Opening, folder: &Path, asked: &Asked) -> anyhow::Result<Opened> {
-    note("opening by openslide-python");
+    note("opening with openslide-python");
     let file = folder.join("openslide_open.py");
     fs::write(&file, PEER)?;
     let output = Command::new(&options.python)
@@ -196,7 +195,7 @@ fn peer(options: &Opening, folder: &Path, asked: &Asked) -> anyhow::Result<Opene
         .stderr(Stdio::inherit())
         .output()?;
     ensure!(output.status.success(), "openslide-python cannot open the slide");
-    let opened: Opened = serde_json::from_slice(&output.stdout).context("what openslide_open.py says")?;
+    let opened: Opened = serde_json::from_slice(&output.stdout).context("invalid output from openslide_open.py")?;
     Ok(Opened { who: "openslide-python".into(), held_open: options.peer_open, ..opened })
 }
 

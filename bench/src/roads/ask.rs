@@ -1,4 +1,4 @@
-//! What is asked for, whichever server answers; the servers translate it into their own addresses.
+//! Server-independent image requests. Each server translates them into its own URLs.
 
 use microtome_slide::deep_zoom::DeepZoom;
 use rand::rngs::StdRng;
@@ -7,10 +7,9 @@ use rand::{Rng as _, SeedableRng as _};
 
 use crate::slides::Asked;
 
-/// Any fixed number: every run asks for the same in the same order.
+/// Fixed seed, so that every run sends the same requests in the same order.
 const SHUFFLE: u64 = 20;
 
-/// A picture's form.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Form {
     Png,
@@ -27,7 +26,7 @@ impl Form {
     }
 }
 
-/// A tile of level 0 of the file, with what addresses of it are made from.
+/// A level 0 tile, with the geometry needed to build its URLs.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct FileTile {
     pub(crate) column: u32,
@@ -38,18 +37,17 @@ pub(crate) struct FileTile {
     pub(crate) side: u32,
     /// The Deep Zoom level of the file's level 0.
     pub(crate) deep_zoom_level: usize,
-    /// How many levels the file has.
+    /// Number of levels in the file.
     pub(crate) levels: usize,
 }
 
 impl FileTile {
-    /// Its number in the file, row by row.
+    /// Row-major index of the tile.
     pub(crate) fn index(self) -> u32 {
         self.row * self.columns + self.column
     }
 }
 
-/// One thing that is asked for.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Ask {
     /// A tile of the file's own grid.
@@ -63,14 +61,14 @@ pub(crate) enum Ask {
         column: u32,
         row: u32,
     },
-    /// A square of level 0, scaled to another side.
+    /// A square of level 0, scaled to side length `to`.
     Iiif {
         x: u64,
         y: u64,
         side: u32,
         to: u32,
     },
-    /// A square of a level; its corner in pixels of level 0, its side in those of the level.
+    /// A square region. The corner is in level 0 pixels, the side in pixels of `level`.
     Region {
         level: usize,
         x: u64,
@@ -80,23 +78,23 @@ pub(crate) enum Ask {
     },
 }
 
-/// A kind of things to ask for.
+/// A family of image requests.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Asks {
     /// All tiles of level 0 in the file's own grid.
     Native,
     /// The same, to be decoded and encoded again.
     Recoded,
-    /// All Deep Zoom tiles of a level: so many below the largest, with the file's own tile size where none is told.
+    /// All Deep Zoom tiles `below` levels under full resolution. The tile size defaults to the file's.
     DeepZoom { tile_size: Option<u32>, overlap: u32, below: usize },
-    /// Squares anywhere.
+    /// Squares at random positions.
     Iiif { side: u32, to: u32 },
-    /// Squares anywhere in a level.
+    /// Squares at random positions in a level.
     Region { level: usize, side: u32, form: Form },
 }
 
 impl Asks {
-    /// At most so many in an order of chance, none twice; none where the slide has nothing of the kind.
+    /// Returns up to `count_max` distinct requests in random order. Empty if the slide cannot serve this workload.
     pub(crate) fn list(self, asked: &Asked, count_max: usize) -> Vec<Ask> {
         let mut chance = StdRng::seed_from_u64(SHUFFLE);
         let mut list = match self {
@@ -145,8 +143,8 @@ fn deep_zoom(asked: &Asked, tile_size: Option<u32>, overlap: u32, below: usize) 
     list
 }
 
-/// Corners in pixels of level 0 of squares that lie inside the level, each on a whole pixel of it: between two pixels
-/// OpenSlide would have to resample, which few ask it for.
+/// Random squares inside `level`, with corners in level 0 pixels. Corners align with the level's pixels, because
+/// OpenSlide would otherwise resample, which is not typical use.
 fn places(
     asked: &Asked,
     level: usize,
@@ -176,7 +174,7 @@ mod tests {
     use microtome_slide::synthetic::{self, Options};
 
     #[test]
-    fn nothing_is_asked_for_twice_and_nothing_beyond_the_slide() {
+    fn requests_are_distinct_and_inside_the_slide() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("slide.svs");
         synthetic::write(&path, &Options { width: 3000, height: 2500, seed: 3 }, &mut |_| {}).unwrap();
@@ -197,7 +195,7 @@ mod tests {
                     assert!(*x <= 3000 - 1000 && *y <= 2500 - 1000, "{ask:?}");
                 }
             }
-            assert_eq!(kind.list(&asked, 40), list, "another run asks otherwise");
+            assert_eq!(kind.list(&asked, 40), list, "the list is not deterministic");
         }
         assert!(Asks::Region { level: 9, side: 10, form: Form::Png }.list(&asked, 40).is_empty());
     }

@@ -1,8 +1,8 @@
-//! Every road from the file to the asker: ours and its peers are asked for the same, in turn, round after round.
+//! The `roads` command: image serving scenarios. Microtome and its peers get the same requests, in turn, in each round.
 //!
-//! *Cold* asks for nothing twice within a road, so that no cache of answers helps (the file itself is in the page cache);
-//! *hot* asks for a few things over and over. Where a list is used more than once, *first* is its first use: then our
-//! node checks the bytes against their hash, and nginx opens its files.
+//! - *Cold* never repeats a request within a scenario, so response caches do not help. The file is in the page cache.
+//! - *Hot* repeats a small set of requests.
+//! - *First* is the first pass over a reused list, in which the node verifies hashes and nginx opens its files.
 
 pub(crate) mod ask;
 mod show;
@@ -27,9 +27,9 @@ use ask::Asks;
 use table::Road;
 use target::Load;
 
-/// How many things are asked for over and over.
+/// Size of the hot set.
 const HOT: usize = 64;
-/// How long the first use of a list may take.
+/// Time limit of the first pass.
 const FIRST_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Args)]
@@ -38,27 +38,26 @@ pub(crate) struct Roads {
     files: Files,
     #[command(flatten)]
     peers: Peers,
-    /// Only roads whose names begin so [default: all]
+    /// Only scenarios whose names have one of these prefixes [default: all]
     #[arg(long, value_delimiter = ',', value_name = "NAME,…")]
     only: Vec<String>,
-    /// The most that is asked for on each road, by chance
+    /// Maximum number of distinct, randomly chosen requests per scenario
     #[arg(long, default_value_t = 200_000, value_name = "N", value_parser = clap::value_parser!(u32).range(200..=2_000_000))]
     addresses: u32,
-    /// The most native tiles: each is a file for nginx
+    /// Maximum number of native tiles; each becomes a file for nginx
     #[arg(long, default_value_t = 40_000, value_name = "N", value_parser = clap::value_parser!(u32).range(200..=2_000_000))]
     native: u32,
     /// Numbers of connections to measure with
     #[arg(long, default_values_t = [1, 8, 32], value_delimiter = ',', value_name = "N,…",
           value_parser = clap::value_parser!(u16).range(1..=512))]
     connections: Vec<u16>,
-    /// How long each measurement takes
+    /// Duration of each measurement
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=600))]
     seconds: u64,
     #[command(flatten)]
     common: Common,
 }
 
-/// Whether things are asked for again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 enum Mode {
@@ -67,7 +66,6 @@ enum Mode {
     Hot,
 }
 
-/// One measurement.
 #[derive(Clone, Debug, Serialize)]
 struct Measurement {
     server: String,
@@ -103,13 +101,12 @@ impl Measurement {
     }
 }
 
-/// What was measured on a road.
 #[derive(Debug, Serialize)]
 struct Measured {
     name: String,
     title: String,
     slide: String,
-    /// Ours first.
+    /// Server names, Microtome first.
     servers: Vec<String>,
     measurements: Vec<Measurement>,
 }
@@ -135,7 +132,7 @@ pub(crate) async fn run(options: &Roads) -> anyhow::Result<()> {
         match measure(options, road, slide, &servers).await {
             Ok(one) => measured.push(one),
             // The others can still be measured.
-            Err(error) => note(&format!("{} is left out: {error:#}", road.name)),
+            Err(error) => note(&format!("skipping {}: {error:#}", road.name)),
         }
     }
     if measured.is_empty() {
@@ -152,18 +149,18 @@ impl Roads {
         roads.retain(|road| self.only.is_empty() || self.only.iter().any(|only| road.name.starts_with(only)));
         roads.retain(|road| slides.iter().any(|slide| slide.which == road.slide));
         if roads.is_empty() {
-            bail!("no such road; there are: {}", known.join(", "));
+            bail!("no such scenario; available: {}", known.join(", "));
         }
         Ok(roads)
     }
 }
 
 async fn measure(options: &Roads, road: &Road, slide: &Asked, servers: &[Arc<dyn Server>]) -> anyhow::Result<Measured> {
-    // All of these are files, too.
+    // Each of these tiles is also written as a file.
     let most = if road.servers.contains(&Kind::CutFiles) { options.native } else { options.addresses };
     let asks = road.asks.list(slide, most as usize);
     if asks.len() < 2 * HOT {
-        bail!("the slide has only {} of what is asked for", asks.len());
+        bail!("the slide yields only {} distinct requests", asks.len());
     }
     let targets = target::targets(road, &asks, servers).await?;
     let modes: &[Mode] = if road.hot { &[Mode::Cold, Mode::Hot] } else { &[Mode::Cold] };
@@ -185,7 +182,7 @@ async fn measure(options: &Roads, road: &Road, slide: &Asked, servers: &[Arc<dyn
     for round in 0..rounds {
         for (index, &connections) in counts.iter().enumerate() {
             for &mode in modes {
-                // Who is first changes from round to round.
+                // Rotate the order between rounds.
                 for turn in 0..targets.len() {
                     let target = &targets[(turn + round) % targets.len()];
                     let part = Part { number: round * counts.len() + index, of: rounds * counts.len() };
@@ -208,7 +205,7 @@ async fn measure(options: &Roads, road: &Road, slide: &Asked, servers: &[Arc<dyn
     })
 }
 
-/// One of some equal parts of a list.
+/// One of several equal slices of a list.
 #[derive(Clone, Copy)]
 struct Part {
     number: usize,
@@ -216,7 +213,7 @@ struct Part {
 }
 
 impl Part {
-    /// The same for all servers, so that they are asked for the same; once round where it may go on behind its end.
+    /// Returns the slice's indexes, which are the same for all servers. With `wraps` they cover the whole list once.
     fn of(self, len: usize, goes_round: bool) -> Range<usize> {
         let budget = len / self.of;
         let from = self.number * budget;
@@ -229,7 +226,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_parts_of_a_list_have_nothing_in_common() {
+    fn slices_are_disjoint() {
         let parts: Vec<_> = (0..3).map(|number| Part { number, of: 3 }.of(10, false)).collect();
         assert_eq!(parts, [0..3, 3..6, 6..9]);
         assert_eq!(Part { number: 1, of: 3 }.of(10, true), 3..13);

@@ -1,4 +1,4 @@
-//! The roads' figures as tables for a note: what each server needs, and ours by each peer's of the same round.
+//! Result tables: each server's cost, and Microtome's ratio to each peer in the same round.
 
 use serde::Serialize;
 
@@ -6,7 +6,7 @@ use super::{Measured, Measurement, Mode};
 use crate::report;
 use crate::stats::Spread;
 
-/// Ours by a peer's, round by round.
+/// Microtome's figures divided by a peer's, per round.
 #[derive(Debug, Serialize)]
 struct Ratio {
     peer: String,
@@ -29,7 +29,8 @@ pub(super) fn show(measured: &[Measured], json: bool) -> anyhow::Result<()> {
         return report::json(&roads);
     }
     report::line(
-        "CPU seconds of the server's processes for 1000 requests. Median (least–most) of the rounds; ratios are ours by the peer's, round by round.\n",
+        "CPU seconds of the server's processes per 1000 requests. Median (min–max) of the rounds; ratios are \
+         Microtome / peer, per round.\n",
     )?;
     summary(&roads)?;
     for road in &roads {
@@ -82,7 +83,7 @@ fn ratios(measured: &Measured) -> Vec<Ratio> {
     settings.iter().flat_map(|&setting| peers.iter().map(move |peer| ratio(peer, setting))).collect()
 }
 
-/// All roads in one table: the CPU for cold requests over the connections in the middle.
+/// Prints one table for all scenarios: CPU time of cold requests at the median connection count.
 fn summary(roads: &[Road]) -> anyhow::Result<()> {
     let mut rows = Vec::new();
     for Road { measured, ratios } in roads {
@@ -149,7 +150,7 @@ fn table(Road { measured, ratios }: &Road) -> anyhow::Result<()> {
     report::table(&header, rows)
 }
 
-/// With three digits that count.
+/// Formats with three significant digits.
 fn significant(spread: &Spread) -> String {
     let digits = match spread.median.abs() {
         median if median >= 100.0 => 0,

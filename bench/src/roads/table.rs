@@ -1,10 +1,9 @@
-//! The roads that are measured: what is asked for, on which slide, of whom.
+//! The serving scenarios: workload, slide and servers.
 
 use super::ask::{Asks, Form};
 use crate::servers::Kind;
 use crate::slides::Which;
 
-/// One road from the file to the asker.
 #[derive(Clone, Debug)]
 pub(crate) struct Road {
     /// For `--only`.
@@ -12,17 +11,17 @@ pub(crate) struct Road {
     pub(crate) title: String,
     pub(crate) slide: Which,
     pub(crate) asks: Asks,
-    /// Ours is the first; others that are not there are left out.
+    /// Microtome comes first. Peers that are not installed are skipped.
     pub(crate) servers: &'static [Kind],
-    /// Nobody keeps what was answered, so the list may go round between measurements (never within one).
+    /// No server caches these responses, so requests may repeat between measurements (never within one).
     pub(crate) goes_round: bool,
-    /// Whether it is asked for a few things over and over, too.
+    /// Whether the hot mode is measured too.
     pub(crate) hot: bool,
 }
 
 const SIDE: u32 = 1024;
 
-/// All of them, for an Aperio slide with so many levels.
+/// Returns all scenarios for an Aperio slide with `levels` levels.
 pub(crate) fn roads(levels: usize) -> Vec<Road> {
     use Kind::{CutFiles, Iipsrv, Microtome, OpenSlide, Range};
     let road = |name: &str, title: &str, slide, asks, servers| Road {
@@ -48,7 +47,7 @@ pub(crate) fn roads(levels: usize) -> Vec<Road> {
         },
         road(
             "between",
-            "Deep Zoom tile of the level between: four native tiles make one",
+            "Deep Zoom tile of an intermediate level, built from four native tiles",
             Which::Aperio,
             own(1),
             &[Microtome, OpenSlide],
@@ -76,7 +75,7 @@ pub(crate) fn roads(levels: usize) -> Vec<Road> {
         ),
         road(
             "iiif-aperio",
-            "IIIF region 1000×1000 scaled to 500×500, from levels far apart",
+            "IIIF region 1000×1000 scaled to 500×500, from widely spaced levels",
             Which::Aperio,
             Asks::Iiif { side: 1000, to: 500 },
             &[Microtome, OpenSlide],
@@ -88,7 +87,7 @@ pub(crate) fn roads(levels: usize) -> Vec<Road> {
             let (name, suffix) = (format!("region-{}-{level}", form.suffix()), form.suffix());
             let title = format!("region of {SIDE}×{SIDE} of level {level} as {suffix}");
             let asks = Asks::Region { level, side: SIDE, form };
-            // No server here keeps regions.
+            // None of the servers caches regions.
             Road { hot: false, ..road(&name, &title, Which::Aperio, asks, &[Microtome, OpenSlide]) }
         }));
     }
@@ -100,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_road_has_its_own_name_and_begins_with_ours() {
+    fn scenarios_have_unique_names_and_list_microtome_first() {
         let roads = roads(3);
         let mut names: Vec<_> = roads.iter().map(|road| road.name.as_str()).collect();
         names.sort_unstable();

@@ -1,4 +1,4 @@
-//! A server on a road: the road's requests as it wants them, tried out before they are measured.
+//! Encodes a scenario's requests for each server and checks the responses before measuring.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -14,17 +14,16 @@ use crate::load;
 use crate::report::note;
 use crate::servers::Server;
 
-/// Answers that are looked at before a road is measured.
+/// Number of responses checked before measuring.
 const TRIED: usize = 4;
 
-/// A server, and the requests of a road as it wants them.
+/// A server with its encoded requests.
 pub(super) struct Target {
     pub(super) server: Arc<dyn Server>,
     pub(super) hot: Arc<Vec<Vec<u8>>>,
     pub(super) cold: Arc<Vec<Vec<u8>>>,
 }
 
-/// What is asked for, and how long.
 pub(super) struct Load<'a> {
     pub(super) requests: &'a Arc<Vec<Vec<u8>>>,
     pub(super) numbers: Range<usize>,
@@ -38,12 +37,12 @@ impl Target {
         let (address, requests, before) = (server.address(), Arc::clone(requests), server.usage()?);
         let run = move || load::run(address, &requests, numbers, at.1.into(), duration);
         let seen = tokio::task::spawn_blocking(run).await?;
-        let seen = seen.with_context(|| format!("while asking {}", server.name()))?;
+        let seen = seen.with_context(|| format!("while measuring {}", server.name()))?;
         Ok(Measurement::new(server, at, seen, before, server.usage()?))
     }
 }
 
-/// Those that take the road and answer with pictures of the sizes that ours have.
+/// Returns the servers that support the scenario and produce the same image sizes as Microtome.
 pub(super) async fn targets(road: &Road, asks: &[Ask], servers: &[Arc<dyn Server>]) -> anyhow::Result<Vec<Target>> {
     let mut targets: Vec<Target> = Vec::new();
     let mut sizes = Vec::new();
@@ -56,7 +55,7 @@ pub(super) async fn targets(road: &Road, asks: &[Ask], servers: &[Arc<dyn Server
                 let target = Target { server: Arc::clone(server), hot: Arc::new(requests), cold };
                 try_out(&target).await.map(|seen| (target, seen))
             }
-            None => Err(anyhow::anyhow!("it does not have that")),
+            None => Err(anyhow::anyhow!("unsupported request")),
         };
         match tried {
             Ok((target, seen)) if targets.is_empty() || seen == sizes => {
@@ -65,17 +64,17 @@ pub(super) async fn targets(road: &Road, asks: &[Ask], servers: &[Arc<dyn Server
             }
             Ok((_, seen)) => {
                 let name = server.name();
-                note(&format!("{}: {name} is left out: it answers with {seen:?}, ours {sizes:?}", road.name));
+                note(&format!("{}: skipping {name}: it returns sizes {seen:?}, Microtome {sizes:?}", road.name));
             }
-            // Without ours there is nothing to compare with.
-            Err(error) if targets.is_empty() => return Err(error.context("ours does not answer")),
-            Err(error) => note(&format!("{}: {} is left out: {error:#}", road.name, server.name())),
+            // Without Microtome there is nothing to compare with.
+            Err(error) if targets.is_empty() => return Err(error.context("Microtome does not respond")),
+            Err(error) => note(&format!("{}: skipping {}: {error:#}", road.name, server.name())),
         }
     }
     Ok(targets)
 }
 
-/// Asks for the hot ones once, and answers with the sizes of the first pictures; bytes where it is none.
+/// Requests the hot set once and returns the sizes of the first images, or `(bytes, 1)` for raw data.
 async fn try_out(target: &Target) -> anyhow::Result<Vec<(u32, u32)>> {
     let (address, hot) = (target.server.address(), Arc::clone(&target.hot));
     let tried = tokio::task::spawn_blocking(move || {

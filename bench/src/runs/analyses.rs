@@ -1,4 +1,4 @@
-//! Analyses of a large slide, beside the same in Python: both read the node's own file, and both from the disk.
+//! Analyses of a large slide, compared with Python. Both read the node's file from disk.
 
 use std::path::Path;
 use std::time::Instant;
@@ -16,16 +16,15 @@ use crate::slides::Asked;
 
 const OURS: &str = "microtome";
 const PEER: &str = "Python";
-/// The analyses, with what of their results is compared.
+/// Each analysis and the result key that is compared.
 const ANALYSES: [(&str, &str); 2] = [("tissue", "fraction"), ("nuclei", "nuclei")];
 
-/// What was measured.
 #[derive(Debug, Serialize)]
 pub(super) struct Analysed {
     slide: String,
     bytes: u64,
     pixels: u64,
-    /// In Python nuclei were counted in one of so many tiles.
+    /// Python counted nuclei in one of every `sample` tiles.
     sample: u32,
     rounds: Vec<Measured>,
 }
@@ -41,9 +40,9 @@ struct Measured {
 
 #[derive(Debug, Serialize, Deserialize)]
 struct Cost {
-    /// Tissue's share of the slide, or how many nuclei there are.
+    /// Tissue fraction or number of nuclei.
     found: f64,
-    /// Ours: from submission to the end of the run.
+    /// For Microtome: from submission to the end of the run.
     seconds: f64,
     cpu_s: f64,
     peak_bytes: u64,
@@ -101,10 +100,10 @@ impl Analysed {
         };
         let sampled = match self.sample {
             1 => String::new(),
-            sample => format!(" In Python nuclei were counted in one tile of {sample}, which stands for all."),
+            sample => format!(" Python counted nuclei in one tile of {sample}; its figures are extrapolated."),
         };
         report::line(&format!(
-            "\nAnalyses of a slide, read from the disk: {}. Median (least–most) of the rounds.{sampled}\n",
+            "\nAnalyses of a slide, read from the disk: {}. Median (min–max) of the rounds.{sampled}\n",
             self.slide
         ))?;
         let (mut rows, mut ratios) = (Vec::new(), Vec::new());

@@ -1,5 +1,5 @@
-//! Runs: what one costs beside its work, how fast the work is, what it gains where it is parted among nodes, and what those
-//! cost that wait. Beside a queue of tasks and analyses as laboratories write them in Python.
+//! Run benchmarks: overhead, analysis speed, the gain from splitting, and the cost of a long queue. The baselines are a
+//! task queue and typical analysis scripts in Python.
 
 mod analyses;
 mod overhead;
@@ -21,30 +21,30 @@ use crate::slides::{Asked, Which};
 use crate::stats::Spread;
 use python::Python;
 
-/// A slide that is drawn to learn how many bytes a pixel takes.
+/// Sample slide used to estimate bytes per pixel.
 const SAMPLE: synthetic::Options = synthetic::Options { width: 8_000, height: 6_000, seed: 1 };
 
 #[derive(Debug, Args)]
 pub(crate) struct Runs {
-    /// What is measured [default: all]
+    /// Benchmarks to run [default: all]
     #[arg(long, value_delimiter = ',', value_name = "NAME,…")]
     only: Vec<What>,
-    /// A slide to analyse, as big as there is [default: a synthetic one, drawn first]
+    /// A slide to analyse, as large as possible [default: a generated one]
     #[arg(long, value_name = "FILE")]
     slide: Option<PathBuf>,
-    /// How large a slide is drawn where none is given, in MB
+    /// Size of the generated slide in MB
     #[arg(long, default_value_t = 200, conflicts_with = "slide", value_parser = clap::value_parser!(u32).range(10..=100_000))]
     size_mb: u32,
-    /// A Python with what the peers need [default: a virtual environment that is made for them, from PyPI]
+    /// A Python with the peers' dependencies [default: a new virtual environment, from PyPI]
     #[arg(long, value_name = "FILE")]
     python: Option<PathBuf>,
-    /// In Python nuclei are counted in one of so many tiles, and what that takes is multiplied: 20 GB take most of an hour else
+    /// In Python, count nuclei in every Nth tile and extrapolate; 20 GB otherwise take most of an hour
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000))]
     sample: u32,
-    /// How many runs with next to no work are submitted one after the other, and then at once
+    /// Number of trivial runs, submitted first sequentially, then all at once
     #[arg(long, default_value_t = 100, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=5_000))]
     count: u32,
-    /// How many runs wait, in thousands
+    /// Number of queued runs, in thousands
     #[arg(long, default_value_t = 10, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10))]
     thousands: u32,
     #[command(flatten)]
@@ -54,13 +54,13 @@ pub(crate) struct Runs {
 /// The parts of this benchmark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum What {
-    /// Runs with next to no work
+    /// Trivial runs
     Overhead,
     /// Analyses of a slide
     Analyses,
-    /// The same analysis, parted among nodes
+    /// The same analysis, split across nodes
     Parts,
-    /// Runs that wait
+    /// Queued runs
     Queue,
 }
 
@@ -81,7 +81,7 @@ pub(crate) async fn run(options: &Runs) -> anyhow::Result<()> {
         false => None,
     };
     let mut report = Report::default();
-    // Each part has a folder of its own, which is gone before the next one needs the room.
+    // Each benchmark's folder is deleted before the next one needs the disk space.
     if is_wanted(What::Overhead) {
         let folder = options.common.temporary()?;
         report.overhead = overhead::measure(&program, folder.path(), python.as_ref(), options).await?;
@@ -110,29 +110,29 @@ pub(crate) async fn run(options: &Runs) -> anyhow::Result<()> {
     queue::show(&report.queue)
 }
 
-/// The slide that was named, or one of about the size that was wanted.
+/// Opens the given slide, or generates one of about the requested size.
 fn slide(options: &Runs, folder: &Path) -> anyhow::Result<Asked> {
     if let Some(path) = &options.slide {
         return Asked::open(Which::Aperio, path);
     }
-    note(&format!("drawing a slide of {} MB", options.size_mb));
+    note(&format!("generating a slide of {} MB", options.size_mb));
     let path = folder.join("synthetic.svs");
-    let draw = |options| synthetic::write(&path, &options, &mut |_| {}).context("cannot draw a slide");
+    let draw = |options| synthetic::write(&path, &options, &mut |_| {}).context("cannot generate a slide");
     let times = f64::from(options.size_mb) * 1e6 / draw(SAMPLE)?.bytes as f64;
     let side = |pixels: u32| (f64::from(pixels) * times.sqrt()) as u32;
     draw(synthetic::Options { width: side(SAMPLE.width), height: side(SAMPLE.height), ..SAMPLE })?;
     Asked::open(Which::Aperio, &path)
 }
 
-/// Refuses to begin what would fill the disk.
+/// Fails if the replicas would not fit on the disk.
 fn check_room(folder: &Path, copies: u64, size: u64) -> anyhow::Result<()> {
     let disk = rustix::fs::statvfs(folder)?;
-    // Nodes keep a part of the disk back.
+    // Nodes keep part of the disk in reserve.
     let (free, needed) = (disk.f_bavail * disk.f_frsize, copies * size + disk.f_blocks * disk.f_frsize / 40);
     let gigabytes = |bytes: u64| bytes as f64 / 1e9;
     ensure!(
         free >= needed,
-        "{} has {:.0} GB left, and {copies} copies of the slide need {:.0}: --folder names another disk",
+        "{} has {:.0} GB free, but {copies} replicas of the slide need {:.0}: choose another disk with --folder",
         folder.display(),
         gigabytes(free),
         gigabytes(needed)
@@ -140,12 +140,12 @@ fn check_room(folder: &Path, copies: u64, size: u64) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// "median (least–most)" of a figure over the rounds; nothing where it was not measured.
+/// Formats "median (min–max)" over the rounds. Empty without measurements.
 fn over_rounds(figures: impl IntoIterator<Item = f64>, digits: usize) -> String {
     Spread::of(figures).map_or_else(String::new, |spread| spread.show(digits))
 }
 
-/// The same of the rounds' quotients.
+/// Formats the spread of the per-round ratios.
 fn ratio(of: impl IntoIterator<Item = f64>, to: impl IntoIterator<Item = f64>) -> String {
     Spread::of_ratios(of.into_iter().zip(to)).map_or_else(String::new, |spread| spread.show(2))
 }

@@ -1,5 +1,5 @@
-//! Runs with next to no work: `tissue` over a tiny slide, and a program that tells the time. What is left is what it takes to
-//! take one on, give it to a node, confine it and publish what it made. Beside a queue of tasks that does the same two things.
+//! Run overhead, measured with `tissue` on a tiny slide and a program that prints the time. This covers submission,
+//! assignment, sandboxing and publishing outputs. The baseline is a task queue with the same two jobs.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -18,13 +18,12 @@ use super::{Runs, over_rounds, ratio};
 use crate::report::{self, note};
 use crate::stats::percentile;
 
-/// A slide that costs nothing.
 const TINY: synthetic::Options = synthetic::Options { width: 700, height: 500, seed: 1 };
 const NODES: usize = 3;
 const SLOTS: usize = 2;
-/// Submissions under way at once.
+/// Concurrent submissions.
 const AT_ONCE: usize = 16;
-/// As empty as a program can be that tells when it began.
+/// The smallest program that reports its start time.
 const EMPTY: [&str; 2] = ["date", "+%s%N"];
 
 const TISSUE: &str = "tissue";
@@ -34,19 +33,18 @@ const THREE: &str = "3 coordinators";
 const CELERY: &str = "Celery";
 const RATIOS: [(&str, &str); 2] = [(ONE, CELERY), (THREE, ONE)];
 
-/// What was measured in one round.
 #[derive(Debug, Serialize)]
 pub(super) struct Measured {
     who: &'static str,
     what: &'static str,
     round: u32,
-    /// From submission until it began.
+    /// Time from submission to start.
     start_p50_ms: f64,
     start_p99_ms: f64,
-    /// From submission until its end was known.
+    /// Time from submission to recorded completion.
     end_p50_ms: f64,
     end_p99_ms: f64,
-    /// How many ended in a second of those that were submitted at once.
+    /// Runs per second when all are submitted at once.
     per_s: f64,
 }
 
@@ -77,7 +75,7 @@ impl Times {
     }
 }
 
-/// A cluster with what it is to carry out.
+/// A cluster and the runs to submit to it.
 struct Side {
     who: &'static str,
     servers: Servers,
@@ -91,20 +89,20 @@ pub(super) async fn measure(
     options: &Runs,
 ) -> anyhow::Result<Vec<Measured>> {
     let slide = folder.join("tiny.svs");
-    synthetic::write(&slide, &TINY, &mut |_| {}).context("cannot draw a small slide")?;
+    synthetic::write(&slide, &TINY, &mut |_| {}).context("cannot generate a small slide")?;
     let can_confine = can_confine();
     let mut sides = Vec::new();
     for (who, coordinators) in [(ONE, 1), (THREE, 3)] {
         let size = Size { coordinators, nodes: NODES, slots: SLOTS };
         let servers = Servers::start(program, &folder.join(format!("of-{coordinators}")), size).await?;
         let input = servers.put(&slide, NODES as u32).await?;
-        // Not parted: there is nothing to part.
+        // Too small to split.
         let whole = |pipeline: &str| CreateRun { parts: Some(1), ..CreateRun::of(pipeline, vec![input.clone()]) };
         let mut runs = vec![(TISSUE, whole(TISSUE))];
         if can_confine {
             runs.push((PROGRAM, whole(&servers.install("empty", &EMPTY).await?)));
         }
-        // Each node has unpacked the program and found out what its machine offers before anything is measured.
+        // Warm up, so that each node has unpacked the package and probed its sandbox.
         for (_, wanted) in &runs {
             at_once(&servers, wanted, 4 * (NODES * SLOTS) as u32).await?;
         }
@@ -137,12 +135,12 @@ pub(super) async fn measure(
 fn is_there(program: &str) -> bool {
     let is_there = std::process::Command::new(program).arg("--version").output().is_ok();
     if !is_there {
-        note(&format!("no {program}: Celery is left out (apt-get install {program})"));
+        note(&format!("{program} not found, skipping Celery (apt-get install {program})"));
     }
     is_there
 }
 
-/// One after the other, and then as many at once.
+/// Submits `count` runs sequentially, then `count` at once.
 async fn times(servers: &Servers, wanted: &CreateRun, count: u32) -> anyhow::Result<Times> {
     let mut times = Times::default();
     for _ in 0..count {
@@ -156,7 +154,7 @@ async fn times(servers: &Servers, wanted: &CreateRun, count: u32) -> anyhow::Res
     Ok(times)
 }
 
-/// Submits so many at once; how many ended in a second.
+/// Submits `count` runs at once and returns the runs completed per second.
 async fn at_once(servers: &Servers, wanted: &CreateRun, count: u32) -> anyhow::Result<f64> {
     let submitted = now_ms()?;
     let submissions = stream::iter(0..count).map(|_| servers.cluster.create_run(wanted));
@@ -169,11 +167,11 @@ async fn at_once(servers: &Servers, wanted: &CreateRun, count: u32) -> anyhow::R
     Ok(f64::from(count) * 1e3 / (last - submitted))
 }
 
-/// When a run began: as its program says, or else when it was given to its node.
+/// Start time as printed by the program, or else the time of assignment to a node.
 fn began_ms(run: &Run) -> anyhow::Result<f64> {
     match run.logs.stdout.trim().parse::<f64>() {
         Ok(nanoseconds) => Ok(nanoseconds / 1e6),
-        Err(_) => Ok(run.started_at.context("a run has not begun")?.as_millis() as f64),
+        Err(_) => Ok(run.started_at.context("a run has not started")?.as_millis() as f64),
     }
 }
 
@@ -193,9 +191,9 @@ pub(super) fn show(all: &[Measured]) -> anyhow::Result<()> {
         all.iter().filter(move |one| one.what == what && one.who == who).map(figure)
     };
     report::line(&format!(
-        "\nRuns with next to no work, {NODES} nodes with {SLOTS} slots each: milliseconds since their submission, one after \
-         the other, and how many a second when all are submitted at once. 'tissue' starts when it is given to a node, \
-         the program when it says so. Median (least–most) of the rounds.\n"
+        "\nTrivial runs on {NODES} nodes with {SLOTS} slots each: milliseconds since submission for sequential runs, \
+         and runs per second when all are submitted at once. 'tissue' starts when it is assigned to a node; the \
+         program reports its own start. Median (min–max) of the rounds.\n"
     ))?;
     let (mut rows, mut ratios) = (Vec::new(), Vec::new());
     for what in [TISSUE, PROGRAM] {

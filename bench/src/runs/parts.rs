@@ -1,5 +1,5 @@
-//! The same run in one piece and parted among nodes that all hold the slide. All nodes are on this machine, so the time that
-//! passes says little; what the dearest part costs is what machines of their own would take.
+//! One run, unsplit and split across nodes that all hold the slide. The nodes share this machine, so wall time says
+//! little. The CPU time of the slowest shard predicts the time on separate machines.
 
 use std::path::Path;
 use std::time::Instant;
@@ -16,7 +16,6 @@ use crate::slides::Asked;
 const NODES: u32 = 3;
 const ANALYSIS: &str = "nuclei";
 
-/// What was measured.
 #[derive(Debug, Serialize)]
 pub(super) struct Parted {
     slide: String,
@@ -29,9 +28,9 @@ struct Measured {
     round: u32,
     /// From submission to the end of the run.
     seconds: f64,
-    /// Of all nodes.
+    /// Total for all nodes.
     cpu_s: f64,
-    /// Of the node that had the dearest part.
+    /// CPU time of the node with the slowest shard.
     largest_cpu_s: f64,
 }
 
@@ -44,7 +43,7 @@ pub(super) async fn measure(program: &Path, folder: &Path, slide: &Asked, rounds
     let (mut measured, mut found) = (Vec::new(), None);
     for round in 0..rounds {
         for parts in 1..=NODES {
-            note(&format!("{ANALYSIS} in {parts} parts, round {} of {rounds}", round + 1));
+            note(&format!("{ANALYSIS} in {parts} shards, round {} of {rounds}", round + 1));
             (0..servers.nodes.len()).try_for_each(|node| forget(&servers.stored(node, &input)))?;
             let (before, started) = (usage()?, Instant::now());
             let wanted = CreateRun { parts: Some(parts), ..CreateRun::of(ANALYSIS, vec![input.clone()]) };
@@ -53,10 +52,10 @@ pub(super) async fn measure(program: &Path, folder: &Path, slide: &Asked, rounds
             let seconds = started.elapsed().as_secs_f64();
             let used: Vec<f64> = usage()?.iter().zip(&before).map(|(after, before)| after - before).collect();
             let was_parted = run.parts.len().max(1);
-            ensure!(was_parted == parts as usize, "the run was to have {parts} parts and had {was_parted}");
+            ensure!(was_parted == parts as usize, "expected {parts} shards, got {was_parted}");
             ensure!(
                 *found.get_or_insert_with(|| run.result.clone()) == run.result,
-                "{parts} parts find something else"
+                "the result differs with {parts} shards"
             );
             let largest_cpu_s = used.iter().copied().fold(0.0, f64::max);
             measured.push(Measured { parts, round, seconds, cpu_s: used.iter().sum(), largest_cpu_s });
@@ -70,8 +69,8 @@ impl Parted {
         let of =
             |parts, figure: fn(&Measured) -> f64| self.rounds.iter().filter(move |one| one.parts == parts).map(figure);
         report::line(&format!(
-            "\nOne run of '{ANALYSIS}' parted among {NODES} nodes on this one machine: {}. Median (least–most) of the \
-             rounds; the last column is how many times faster machines of their own would be.\n",
+            "\nOne run of '{ANALYSIS}' split across {NODES} nodes on this machine: {}. Median (min–max) of the \
+             rounds; the last column is the expected speedup on separate machines.\n",
             self.slide
         ))?;
         let rows = (1..=NODES).map(|parts| {

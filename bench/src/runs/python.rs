@@ -1,4 +1,4 @@
-//! The peers in Python: their environment, and their programs, each of which measures itself.
+//! The Python baselines: their environment and their scripts, which time themselves.
 
 use std::ffi::OsStr;
 use std::fs::{self, File};
@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 use crate::process::Process;
 use crate::report::note;
 
-/// What they need, from PyPI. Exact versions, so that figures of different days are of the same peers.
+/// PyPI dependencies, pinned so that results stay comparable.
 const PACKAGES: [&str; 7] = [
     "openslide-python==1.4.7",
     "openslide-bin==4.0.1.2",
@@ -24,7 +24,6 @@ const PACKAGES: [&str; 7] = [
 ];
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
-/// One of the programs.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Script {
     /// `bench/peers/slide_analyses.py`
@@ -36,7 +35,7 @@ pub(super) enum Script {
 impl Script {
     const ALL: [Self; 2] = [Self::SlideAnalyses, Self::TaskQueue];
 
-    /// Its file's name, and its text.
+    /// Returns the file name and source.
     fn file(self) -> (&'static str, &'static str) {
         match self {
             Self::SlideAnalyses => ("slide_analyses.py", include_str!("../../peers/slide_analyses.py")),
@@ -45,15 +44,15 @@ impl Script {
     }
 }
 
-/// A Python that has all that they need.
+/// A Python interpreter with all dependencies.
 pub(super) struct Python {
     program: PathBuf,
     folder: PathBuf,
 }
 
 impl Python {
-    /// The one that was named, or one of a virtual environment that is made in `folder`; none, with a word on it, where that
-    /// cannot be made.
+    /// Uses the given interpreter or creates a virtual environment in `folder`. If that fails, prints a note and
+    /// returns `None`.
     pub(super) async fn find(named: Option<&Path>, folder: &Path) -> anyhow::Result<Option<Self>> {
         let folder = folder.join("peers");
         fs::create_dir_all(&folder)?;
@@ -63,7 +62,7 @@ impl Python {
         if let Some(named) = named {
             return Ok(Some(Self { program: named.to_owned(), folder }));
         }
-        note("installing the peers in Python");
+        note("installing the Python peers");
         let environment = folder.join("environment");
         let program = environment.join("bin/python");
         let mut make = Command::new("python3");
@@ -72,24 +71,24 @@ impl Python {
         install.args(["-m", "pip", "install", "--quiet", "--disable-pip-version-check"]).args(PACKAGES);
         for mut step in [make, install] {
             if let Err(error) = carry_out("the installation", &mut step, &folder).await {
-                note(&format!("no peers in Python: {error:#}"));
+                note(&format!("skipping the Python peers: {error:#}"));
                 return Ok(None);
             }
         }
         Ok(Some(Self { program, folder }))
     }
 
-    /// What a program says of itself.
+    /// Runs a script and parses its JSON output.
     pub(super) async fn run<T: DeserializeOwned>(&self, script: Script, arguments: &[&OsStr]) -> anyhow::Result<T> {
         let (name, _) = script.file();
         let mut command = Command::new(&self.program);
         command.arg(self.folder.join(name)).args(arguments);
         let told = carry_out(name, &mut command, &self.folder).await?;
-        serde_json::from_str(&told).with_context(|| format!("what {name} says: {told}"))
+        serde_json::from_str(&told).with_context(|| format!("invalid output from {name}: {told}"))
     }
 }
 
-/// What a program prints until it ends. It is ended where nobody waits for it any more.
+/// Runs a command and returns its standard output. Dropping the future stops the process.
 async fn carry_out(name: &str, command: &mut Command, folder: &Path) -> anyhow::Result<String> {
     let (said, complained) = (folder.join("stdout"), folder.join("stderr"));
     command.stdin(Stdio::null()).stdout(File::create(&said)?).stderr(File::create(&complained)?);

@@ -1,5 +1,4 @@
-//! Runs that wait: what thousands of them cost a coordinator, beside one that has the same books and none. Both are asked in
-//! the same seconds.
+//! Cost of thousands of queued runs, compared with an otherwise identical coordinator measured at the same time.
 
 use std::fs;
 use std::path::Path;
@@ -21,36 +20,34 @@ use super::{Runs, over_rounds, ratio};
 use crate::report::{self, note};
 use crate::stats::percentile;
 
-/// Uploads under way at once.
+/// Concurrent uploads.
 const AT_ONCE: usize = 16;
-/// What was submitted has been looked at, and written, by then.
+/// Time for the submissions to be planned and written.
 const SETTLED_AFTER: Duration = Duration::from_secs(10);
 const ROUND: Duration = Duration::from_secs(10);
 const BEAT_EVERY: Duration = Duration::from_millis(100);
-/// What the node is busy with.
+/// Keeps the node busy.
 const SLEEPER: [&str; 2] = ["sleep", "86400"];
 
-/// What a coordinator took in one round.
 #[derive(Debug, Serialize)]
 pub(super) struct Measured {
     waiting: u32,
     round: u32,
-    /// CPU seconds in a second.
+    /// CPU seconds per second.
     cpu: f64,
     resident_bytes: u64,
-    /// How soon heartbeats are answered.
+    /// Heartbeat latency.
     beat_p50_ms: f64,
     beat_p99_ms: f64,
 }
 
-/// One number of them.
 type Figure = fn(&Measured) -> f64;
 
 /// A cluster of one coordinator, and one node that is busy.
 struct Side {
     servers: Servers,
     waiting: u32,
-    /// A node that only says that it is alive.
+    /// A fake node that only sends heartbeats.
     node: NodeId,
 }
 
@@ -65,7 +62,7 @@ pub(super) async fn measure(program: &Path, folder: &Path, options: &Runs) -> an
     tokio::time::sleep(SETTLED_AFTER).await;
     let mut measured = Vec::new();
     for round in 0..options.common.rounds {
-        note(&format!("runs that wait, round {} of {}", round + 1, options.common.rounds));
+        note(&format!("queued runs, round {} of {}", round + 1, options.common.rounds));
         measured.extend(self::round(&sides, round).await?);
     }
     Ok(measured)
@@ -94,7 +91,7 @@ async fn side(program: &Path, folder: &Path, thousands: u32) -> anyhow::Result<S
         instance: instance(),
         cluster: None,
         name: "asks".to_owned(),
-        // Nobody calls it: there is never anything for it.
+        // Never contacted, because the node never gets orders.
         url: "http://127.0.0.1:9".to_owned(),
         zone: None,
         labels: Default::default(),
@@ -111,12 +108,12 @@ fn instance() -> String {
     format!("{:032x}", 7)
 }
 
-/// Of a node that has room for nothing, and takes no runs.
+/// Report of a node with no free space and no run slots.
 fn report_of_none() -> NodeReport {
     NodeReport { protocol: PROTOCOL, runs_max: Some(0), ..NodeReport::default() }
 }
 
-/// All of them in the same seconds.
+/// Measures all setups at the same time.
 async fn round(sides: &[Side], round: u32) -> anyhow::Result<Vec<Measured>> {
     let beat = Heartbeat { instance: instance(), report: report_of_none(), ..Heartbeat::default() };
     let usage = |side: &Side| side.servers.coordinators[0].process.usage();
@@ -125,11 +122,11 @@ async fn round(sides: &[Side], round: u32) -> anyhow::Result<Vec<Measured>> {
     let (mut ticks, mut first) = (tokio::time::interval(BEAT_EVERY), 0);
     while started.elapsed() < ROUND {
         ticks.tick().await;
-        // Who is asked first finds the processor asleep: that changes.
+        // Rotate the order, because the first request has to wake the CPU.
         first += 1;
         for at in (0..sides.len()).map(|nth| (first + nth) % sides.len()) {
             let (Side { servers, node, .. }, sent) = (&sides[at], Instant::now());
-            servers.cluster.heartbeat(node, &beat).await.context("a heartbeat was not answered")?;
+            servers.cluster.heartbeat(node, &beat).await.context("a heartbeat failed")?;
             beats[at].push(sent.elapsed().as_nanos() as u64);
         }
     }
@@ -154,7 +151,7 @@ pub(super) fn show(all: &[Measured]) -> anyhow::Result<()> {
     let Some(most) = all.iter().map(|one| one.waiting).max() else { return Ok(()) };
     let of = |waiting, figure: Figure| all.iter().filter(move |one| one.waiting == waiting).map(figure);
     report::line(
-        "\nA coordinator while runs wait for a node, beside one with none, in the same seconds. Median (least–most) of the \
+        "\nA coordinator with queued runs and one without, measured at the same time. Median (min–max) of the \
          rounds.\n",
     )?;
     let figures: [(Figure, usize); 4] = [

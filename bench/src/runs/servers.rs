@@ -1,4 +1,4 @@
-//! A cluster that carries out runs: as many coordinators, nodes and slots as are wanted, and what a benchmark does with it.
+//! A cluster for the run benchmarks, with configurable coordinators, nodes and slots.
 
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -15,23 +15,21 @@ use microtome_proto::{MaterialId, RunId};
 use crate::fleet::{self, ANYWHERE, Server};
 
 const JOINED_WITHIN: Duration = Duration::from_secs(60);
-/// How long nothing may be heard of a copy that is made.
 const COPIED_WITHIN: Duration = Duration::from_secs(1800);
-/// How often is asked whether a run has ended: when it did is told to the millisecond.
+/// Does not affect the results, because the cluster reports end times to the millisecond.
 const ASK_EVERY: Duration = Duration::from_millis(20);
 
-/// How large a cluster is.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Size {
     pub(super) coordinators: usize,
     pub(super) nodes: usize,
-    /// Runs that each node carries out at once.
+    /// Concurrent runs per node.
     pub(super) slots: usize,
 }
 
-/// All servers of one; they end when this is dropped.
+/// A running cluster, stopped on drop.
 pub(super) struct Servers {
-    // Nodes are dropped first, so that the coordinators hear of it.
+    // Nodes are dropped first, so that they can notify the coordinators.
     pub(super) nodes: Vec<Server>,
     pub(super) coordinators: Vec<Server>,
     pub(super) cluster: Cluster,
@@ -40,7 +38,7 @@ pub(super) struct Servers {
 }
 
 impl Servers {
-    /// Starts them in `folder`, which is made, and waits until all nodes are known.
+    /// Creates `folder`, starts the servers in it and waits until all nodes have joined.
     pub(super) async fn start(program: &Path, folder: &Path, size: Size) -> anyhow::Result<Self> {
         fs::create_dir_all(folder)?;
         let addresses = free_addresses(size.coordinators)?;
@@ -70,7 +68,7 @@ impl Servers {
         Ok(Self { nodes, coordinators, cluster, program: program.to_owned(), folder: folder.to_owned() })
     }
 
-    /// Uploads a file, and waits until so many nodes have it.
+    /// Uploads a file and waits until it is fully replicated.
     pub(super) async fn put(&self, file: &Path, copies: u32) -> anyhow::Result<MaterialId> {
         let name = file.file_name().map_or("slide".into(), |name| name.to_string_lossy().into_owned());
         let size = file.metadata()?.len();
@@ -80,18 +78,18 @@ impl Servers {
         uploaded.with_context(|| format!("cannot upload {}", file.display()))?;
         let started = Instant::now();
         while self.cluster.material(&material.id).await?.population_live < copies {
-            ensure!(started.elapsed() < COPIED_WITHIN, "there are not {copies} copies of {}", file.display());
+            ensure!(started.elapsed() < COPIED_WITHIN, "timed out waiting for {copies} replicas of {}", file.display());
             tokio::time::sleep(ASK_EVERY).await;
         }
         Ok(material.id)
     }
 
-    /// Where a node, counted from 0, has the file of a material.
+    /// Path of a material's file on the node with index `node`.
     pub(super) fn stored(&self, node: usize, material: &MaterialId) -> PathBuf {
         self.folder.join(format!("node-{}", node + 1)).join("materials").join(material.as_str()).join("file")
     }
 
-    /// Installs a program as a pipeline; returns what it is run by.
+    /// Installs a command as a pipeline and returns the pipeline's reference.
     pub(super) async fn install(&self, name: &str, command: &[&str]) -> anyhow::Result<String> {
         let package = self.folder.join(name);
         fs::create_dir_all(&package)?;
@@ -108,7 +106,7 @@ impl Servers {
         install.env("MICROTOME_SERVER", servers.join(",")).env("HOME", &self.folder);
         let output = install.kill_on_drop(true).output().await?;
         let told = String::from_utf8_lossy(&output.stderr);
-        ensure!(output.status.success(), "the pipeline '{name}' is not installed: {}", told.trim());
+        ensure!(output.status.success(), "cannot install the pipeline '{name}': {}", told.trim());
         Ok(String::from_utf8(output.stdout)?.trim().to_owned())
     }
 
@@ -138,25 +136,25 @@ impl Servers {
     }
 }
 
-/// Addresses that are free just now.
+/// Finds free ports.
 fn free_addresses(count: usize) -> std::io::Result<Vec<SocketAddr>> {
-    // All are held until the last is found, so that none comes twice.
+    // Keep all listeners open until the end, so that no port is returned twice.
     let bind = |_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
     let listeners = (0..count).map(bind).collect::<std::io::Result<Vec<_>>>()?;
     listeners.iter().map(TcpListener::local_addr).collect()
 }
 
-/// Whether programs can be confined here; says how to get what they need where not.
+/// Returns whether bubblewrap is installed. Prints installation advice if not.
 pub(super) fn can_confine() -> bool {
     let tried = std::process::Command::new("bwrap").arg("--version").output();
     let can = tried.is_ok_and(|output| output.status.success());
     if !can {
-        crate::report::note("no bwrap, which confines programs: theirs are left out (apt-get install bubblewrap)");
+        crate::report::note("bwrap not found, skipping sandboxed programs (apt-get install bubblewrap)");
     }
     can
 }
 
-/// Has the system forget what it has of a file in memory, so that whoever reads it next reads it from the disk.
+/// Evicts a file from the page cache.
 pub(super) fn forget(file: &Path) -> anyhow::Result<()> {
     let file = fs::File::open(file).with_context(|| format!("cannot open {}", file.display()))?;
     Ok(rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed)?)

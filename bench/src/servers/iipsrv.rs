@@ -1,4 +1,4 @@
-//! iipsrv: two processes behind nginx, as its documentation has it.
+//! iipsrv: two processes behind nginx, as its documentation recommends.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -19,25 +19,25 @@ use crate::slides::{Asked, Which};
 const DEBIANS: &str = "/usr/lib/iipimage-server/iipsrv.fcgi";
 /// One for each processor that the other servers use.
 const PROCESSES: usize = 2;
-/// Decoded and encoded tiles that each process keeps, in megabytes; the node has 256 for all.
+/// Tile cache per process in MB. The node has 256 MB in total.
 const CACHE_MB: usize = 128;
 
 pub(super) struct Iipsrv {
     name: String,
     nginx: Nginx,
     processes: Vec<Process>,
-    /// Where the slides are linked to, without their names.
+    /// Folder with links to the slides.
     slides: PathBuf,
 }
 
 impl Iipsrv {
-    /// One for each program that is there.
+    /// Starts one server for each binary that exists.
     pub(super) fn start_all(programs: &[PathBuf], slides: &[Asked], folder: &Path) -> anyhow::Result<Vec<Self>> {
         let debians = [PathBuf::from(DEBIANS)];
         let programs = if programs.is_empty() { &debians[..] } else { programs };
         let there: Vec<_> = programs.iter().filter(|program| program.is_file()).collect();
         if there.is_empty() {
-            note("iipsrv is not there and is left out: apt-get install iipimage-server, or --iipsrv FILE");
+            note("iipsrv not found, skipping it: apt-get install iipimage-server, or --iipsrv FILE");
         }
         let Some(front) = nginx::find() else { return Ok(Vec::new()) };
         let started = there.iter().enumerate();
@@ -50,7 +50,7 @@ impl Iipsrv {
         let links = folder.join("slides");
         fs::create_dir_all(&links)?;
         for slide in slides {
-            // It goes by the suffix.
+            // iipsrv detects the format by the extension.
             std::os::unix::fs::symlink(&slide.path, links.join(format!("{}.tif", slide.which.name())))?;
         }
         let log = folder.join("log");
@@ -66,7 +66,7 @@ impl Iipsrv {
                 .env("JPEG_QUALITY", JPEG_QUALITY.to_string())
                 .env("MAX_IMAGE_CACHE_SIZE", CACHE_MB.to_string())
                 .env("MAX_CVT", "5000")
-                // The roads here are those of tiles that have to be made.
+                // These scenarios measure rendered tiles.
                 .env("CODEC_PASSTHROUGH", "0")
                 .stdin(Stdio::null())
                 .stdout(Stdio::null())
@@ -89,7 +89,8 @@ impl Iipsrv {
     }
 }
 
-/// Each process takes one connection at a time, so none is kept open towards it; which one is chosen by chance.
+/// Builds the nginx site. Each process serves one connection at a time, so there is no upstream keep-alive and the
+/// process is chosen at random.
 fn site(sockets: &[PathBuf]) -> String {
     let share = 100 / sockets.len().max(1);
     let last = sockets.len().saturating_sub(1);
@@ -118,7 +119,7 @@ fn site(sockets: &[PathBuf]) -> String {
     )
 }
 
-/// From the first lines of its log.
+/// Reads the version from the log.
 fn version(log: &Path) -> Option<String> {
     let text = fs::read_to_string(log).ok()?;
     let rest = text.split_once("Server. Version ")?.1;

@@ -1,5 +1,5 @@
-//! Ours and its peers behind one face: where each listens, what it has used, and how it is asked for a thing.
-//! A peer that is not installed is left out, with a word on how to get it.
+//! A common interface to Microtome and its peers: address, resource usage and request URLs. Peers that are not
+//! installed are skipped with installation advice.
 
 mod iipsrv;
 mod nginx;
@@ -25,17 +25,16 @@ pub(crate) use openslide::python;
 pub(crate) use ours::{Ours, put};
 pub(crate) use tus::TusServer;
 
-/// Quality of the JPEGs that peers make, on libjpeg's scale: the one that the node has.
+/// JPEG quality of the peers on libjpeg's scale. Same as the node's.
 const JPEG_QUALITY: u8 = 85;
 const READY_WITHIN: Duration = Duration::from_secs(20);
 
-/// What kind of server it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     Microtome,
     /// nginx, with ranges of the original file.
     Range,
-    /// nginx, with the tiles cut beforehand.
+    /// nginx, with pre-cut tiles.
     CutFiles,
     /// openslide-python.
     OpenSlide,
@@ -46,34 +45,34 @@ pub(crate) enum Kind {
 pub(crate) trait Server {
     fn kind(&self) -> Kind;
 
-    /// As the tables call it.
+    /// Name shown in the tables.
     fn name(&self) -> &str;
 
     fn address(&self) -> SocketAddr;
 
-    /// What all its processes have used until now.
+    /// Total resource usage of its processes so far.
     fn usage(&self) -> anyhow::Result<Usage>;
 
-    /// The request for a thing; none where it cannot give it.
+    /// Returns the request for an image, or `None` if the server does not support it.
     fn wanted(&self, slide: Which, ask: &Ask) -> Option<Wanted>;
 }
 
-/// Where the peers are.
+/// Locations of the peers.
 #[derive(Debug, Args)]
 pub(crate) struct Peers {
     /// A Python with openslide-python, openslide-bin and gunicorn
     #[arg(long, value_name = "FILE", default_value = "python3")]
     python: PathBuf,
-    /// An iipsrv.fcgi; several may be named [default: Debian's]
+    /// An iipsrv.fcgi; may be repeated [default: Debian's]
     #[arg(long, value_name = "FILE")]
     iipsrv: Vec<PathBuf>,
-    /// Where the tiles that nginx serves from files are kept for another run [default: nowhere]
+    /// Keep the pre-cut tiles for nginx in this folder for later runs [default: not kept]
     #[arg(long, value_name = "FOLDER")]
     cut: Option<PathBuf>,
 }
 
 impl Peers {
-    /// Starts those of the kinds that are wanted and there.
+    /// Starts the requested peers that are installed.
     pub(crate) async fn start(
         &self,
         wanted: &[Kind],
@@ -106,12 +105,12 @@ impl Peers {
     }
 }
 
-/// An address that is free just now.
+/// Finds a free port.
 fn free_address() -> io::Result<SocketAddr> {
     TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).and_then(|listener| listener.local_addr())
 }
 
-/// Waits until the process listens there; tells `said` where it does not.
+/// Waits until the process listens on `address`. Errors include the output of `read_log`.
 fn wait_for(process: &mut Process, address: SocketAddr, said: impl Fn() -> String) -> anyhow::Result<()> {
     let started = Instant::now();
     while TcpStream::connect(address).is_err() {
@@ -119,7 +118,7 @@ fn wait_for(process: &mut Process, address: SocketAddr, said: impl Fn() -> Strin
             return Err(error.context(said().trim().to_owned()));
         }
         if started.elapsed() > READY_WITHIN {
-            bail!("nobody listens at {address}: {}", said().trim());
+            bail!("nothing is listening on {address}: {}", said().trim());
         }
         std::thread::sleep(Duration::from_millis(20));
     }

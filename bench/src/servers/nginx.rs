@@ -1,4 +1,4 @@
-//! nginx as a peer, set up as fast as it goes: with ranges of the original, with tiles cut beforehand, and taking files.
+//! nginx baselines, tuned for speed: ranges of the original file, pre-cut tiles, and uploads.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -22,19 +22,19 @@ pub(super) struct Nginx {
     address: SocketAddr,
 }
 
-/// Where nginx is installed, also where only root's PATH leads.
+/// Finds nginx in `PATH` or the `sbin` folders.
 pub(super) fn find() -> Option<PathBuf> {
     let path = env::var_os("PATH").unwrap_or_default();
     let folders = env::split_paths(&path).chain([PathBuf::from("/usr/sbin"), PathBuf::from("/usr/local/sbin")]);
     let found = folders.map(|folder| folder.join("nginx")).find(|program| program.is_file());
     if found.is_none() {
-        note("nginx is not there and is left out: apt-get install nginx-light");
+        note("nginx not found, skipping it: apt-get install nginx-light");
     }
     found
 }
 
 impl Nginx {
-    /// Serves as `site` says, with up to `files` files open; its own files lie in `folder`.
+    /// Starts nginx in `folder` with the `site` configuration and up to `files` open files.
     pub(super) fn start(program: &Path, site: &str, folder: &Path, files: usize) -> anyhow::Result<Self> {
         fs::create_dir_all(folder)?;
         let address = free_address()?;
@@ -58,7 +58,7 @@ impl Nginx {
     }
 }
 
-/// Serves the bytes of tiles from the original file: the floor, since nothing is put in front of them.
+/// Serves raw tile bytes from the original file. This is the minimum cost, as no JPEG tables are prepended.
 pub(super) struct Range {
     nginx: Nginx,
     ranges: Vec<ops::Range<u64>>,
@@ -101,7 +101,7 @@ impl Server for Range {
     }
 }
 
-/// Serves the tiles from a file each, which has the same bytes as our answers.
+/// Serves one file per tile, with the same bytes as Microtome's responses.
 pub(super) struct CutFiles {
     nginx: Nginx,
 }
@@ -116,7 +116,7 @@ impl CutFiles {
         folder: &Path,
     ) -> anyhow::Result<Self> {
         let name = slide.path.file_name().unwrap_or_default().to_string_lossy();
-        // Not another slide's tiles.
+        // The folder name keeps the tiles of different slides apart.
         fs::create_dir_all(cut)?;
         let root = cut.canonicalize()?.join(format!("cut-{name}-{}", slide.bytes));
         note(&format!("cutting {} tiles", tiles.len()));
@@ -127,23 +127,23 @@ impl CutFiles {
     }
 }
 
-/// Writes the tiles as files, but those that are there.
+/// Writes the tiles as files, skipping existing ones.
 async fn write_tiles(slide: &Asked, tiles: &[Ask], root: &Path) -> anyhow::Result<()> {
     let source = FileSource::open(&slide.path)?;
     let mut jpeg = Vec::new();
     for ask in tiles {
-        let Ask::Native(tile) = ask else { bail!("{ask:?} is no tile of the file") };
-        // Folders by column, as other tile stores have them.
+        let Ask::Native(tile) = ask else { bail!("{ask:?} is not a native tile") };
+        // One folder per column, as in other tile stores.
         let folder = root.join(tile.column.to_string());
         let file = folder.join(format!("{}.jpg", tile.row));
         if file.is_file() {
             continue;
         }
-        // Signals are heard meanwhile.
+        // Allow signal handling.
         tokio::task::yield_now().await;
         jpeg.clear();
         let native = slide.slide.native_tile(&source, 0, tile.column, tile.row, &mut jpeg)?;
-        ensure!(native, "{tile:?} is not native: this slide says nothing about native tiles");
+        ensure!(native, "{tile:?} is not native: this slide cannot be used to measure native tiles");
         fs::create_dir_all(&folder)?;
         let unfinished = folder.join("unfinished");
         fs::write(&unfinished, &jpeg)?;
@@ -177,14 +177,14 @@ impl Server for CutFiles {
     }
 }
 
-/// Takes files by WebDAV's PUT.
+/// Accepts uploads by WebDAV PUT.
 pub(crate) struct Dav {
     nginx: Nginx,
     root: PathBuf,
 }
 
 impl Dav {
-    /// With its files in `folder`; nothing where nginx is not installed.
+    /// Starts nginx in `folder`. Returns `None` if it is not installed.
     pub(crate) fn start(folder: &Path) -> anyhow::Result<Option<Self>> {
         let Some(program) = find() else { return Ok(None) };
         let root = folder.join("root");
@@ -206,21 +206,21 @@ impl Dav {
     }
 }
 
-/// What a worker may have open: a cached file keeps its descriptor, and connections need some besides.
+/// File descriptor budget of a worker: one per cached file, plus some for connections.
 struct Room {
     descriptors: usize,
     cached: usize,
 }
 
 impl Room {
-    /// For all files, as far as the hard limit allows it.
+    /// Budget for `files` cached files, capped by the hard limit.
     fn of(files: usize) -> Room {
         let hard = getrlimit(Resource::Nofile).maximum.and_then(|most| usize::try_from(most).ok());
         let descriptors = (files + 4000).min(hard.unwrap_or(usize::MAX));
-        // nginx takes no cache of size 0.
+        // nginx rejects a cache size of 0.
         let cached = (files + 1000).min(descriptors.saturating_sub(3000).max(100));
         if cached < files {
-            note(&format!("nginx may keep only {cached} of {files} files open, and opens the others anew"));
+            note(&format!("nginx may keep only {cached} of {files} files open, and reopens the others"));
         }
         Room { descriptors, cached }
     }
@@ -228,7 +228,7 @@ impl Room {
 
 fn configuration(site: &str, folder: &Path, address: SocketAddr, room: &Room) -> String {
     let (folder, Room { descriptors, cached }) = (folder.display(), room);
-    // Started by root its workers become another user, who may not look into the temporary folder.
+    // Under root, workers would switch to a user who cannot read the temporary folder.
     let user = if geteuid().is_root() { "user root;\n" } else { "" };
     format!(
         "{user}daemon off;

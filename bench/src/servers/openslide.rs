@@ -21,13 +21,13 @@ pub(super) struct OpenSlide {
     address: SocketAddr,
 }
 
-/// Whether the Python has all that is needed; says how to get it where not.
+/// Returns whether `modules` can be imported. Prints installation advice if not.
 pub(crate) fn python(python: &Path, modules: &str) -> bool {
     let tried = Command::new(python).args(["-c", &format!("import {modules}")]).stderr(Stdio::null()).status();
     let there = tried.is_ok_and(|status| status.success());
     if !there {
         note(&format!(
-            "{} has not all of {modules}, so openslide-python is left out: \
+            "{} cannot import {modules}, skipping openslide-python: \
              python3 -m venv V; V/bin/pip install openslide-python openslide-bin gunicorn; --python V/bin/python",
             python.display()
         ));
@@ -36,7 +36,7 @@ pub(crate) fn python(python: &Path, modules: &str) -> bool {
 }
 
 impl OpenSlide {
-    /// Two workers of four threads each: it keeps connections open as the other servers do.
+    /// Uses two workers with four threads each, which supports keep-alive like the other servers.
     pub(super) fn start(program: &Path, slides: &[Asked], folder: &Path) -> anyhow::Result<Option<Self>> {
         if !python(program, "openslide, gunicorn") {
             return Ok(None);
@@ -62,7 +62,7 @@ impl OpenSlide {
             .stderr(log);
         let mut process = Process::spawn("gunicorn", &mut command)?;
         let said = || fs::read_to_string(folder.join("log")).unwrap_or_default();
-        wait_for(&mut process, address, said).context("gunicorn does not start")?;
+        wait_for(&mut process, address, said).context("gunicorn failed to start")?;
         Ok(Some(OpenSlide { process, address }))
     }
 }

@@ -1,4 +1,4 @@
-//! Microtome: a coordinator and one node that holds the slides. What the node uses is counted.
+//! Microtome: a coordinator and one node that holds the slides. Only the node's resource usage is counted.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -37,7 +37,7 @@ impl Ours {
         Ok(Ours { fleet, materials, address })
     }
 
-    /// Stops the node and starts it anew.
+    /// Restarts the node.
     pub(crate) fn restart(&mut self) -> anyhow::Result<()> {
         self.fleet.restart(0)?;
         self.address = self.fleet.nodes[0].address()?;
@@ -83,7 +83,7 @@ impl Server for Ours {
         let id = self.materials.get(&slide)?;
         let path = match *ask {
             Ask::Native(tile) => format!("/tiles/{id}/0/{}_{}.jpg", tile.column, tile.row),
-            // As a tile it would be passed through.
+            // The tile route would pass it through without re-encoding.
             Ask::Recoded(tile) => {
                 let (x, y) = (tile.column * tile.side, tile.row * tile.side);
                 format!("/regions/{id}?level=0&x={x}&y={y}&w={side}&h={side}&format=jpg", side = tile.side)

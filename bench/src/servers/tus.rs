@@ -1,4 +1,4 @@
-//! Servers that take files by tus, as they come, but for how much a request may carry.
+//! tus servers with default settings, except for the maximum request size.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -9,25 +9,25 @@ use super::{free_address, wait_for};
 use crate::process::{Process, Usage};
 use crate::report::note;
 
-/// Most bytes of a request to rustus. It keeps a request's body in memory until it has all of it: with 8 MiB it is fastest.
+/// Maximum request size for rustus. It buffers each body in memory and is fastest with 8 MiB.
 const RUSTUS_BODY: u64 = 8 << 20;
-/// Where @tus/server is installed, and the program that starts it.
+/// Folder with @tus/server and its start script.
 const TUS_NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/peers/tus-node");
 
-/// Takes files by tus at `/files`.
+/// Accepts tus uploads at `/files`.
 pub(crate) struct TusServer {
     process: Process,
     address: SocketAddr,
     data: PathBuf,
-    /// Most bytes of a request.
+    /// Maximum request size in bytes.
     pub(crate) body: u64,
 }
 
 impl TusServer {
-    /// rustus, with its files in `folder`; nothing where it is not installed.
+    /// Starts rustus in `folder`. Returns `None` if it is not installed.
     pub(crate) fn rustus(folder: &Path) -> anyhow::Result<Option<Self>> {
         let Some(program) = found("rustus") else {
-            note("rustus is not there and is left out: cargo install rustus");
+            note("rustus not found, skipping it: cargo install rustus");
             return Ok(None);
         };
         let info = folder.join("info");
@@ -42,12 +42,12 @@ impl TusServer {
         started.map(Some)
     }
 
-    /// @tus/server of Node.js, the protocol's own, with its files in `folder`; nothing where it is not installed.
+    /// Starts @tus/server, the official Node.js server, in `folder`. Returns `None` if it is not installed.
     pub(crate) fn node(folder: &Path) -> anyhow::Result<Option<Self>> {
         let is_there = Path::new(TUS_NODE).join("node_modules/@tus/server").is_dir();
         let (true, Some(program)) = (is_there, found("node")) else {
             note(
-                "@tus/server is not there and is left out: npm install --no-package-lock --prefix bench/peers/tus-node",
+                "@tus/server not found, skipping it: npm install --no-package-lock --prefix bench/peers/tus-node",
             );
             return Ok(None);
         };
@@ -81,7 +81,7 @@ impl TusServer {
         self.address
     }
 
-    /// Where the file of an upload lies whose address ends in `id`.
+    /// Path of the upload whose URL ends in `id`.
     pub(crate) fn stored(&self, id: &str) -> PathBuf {
         self.data.join(id)
     }

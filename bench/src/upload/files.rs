@@ -1,4 +1,4 @@
-//! The file that is sent and copied, and what is done to it without a server.
+//! Local operations on the test file.
 
 use std::fs::File;
 use std::io::{Read as _, Seek as _, SeekFrom, Write as _};
@@ -9,7 +9,7 @@ use rand::{RngCore as _, SeedableRng as _, rngs::StdRng};
 
 use super::PIECE;
 
-/// Writes a file of noise.
+/// Writes a file of random bytes.
 pub(super) fn write_random(path: &Path, size: u64) -> anyhow::Result<()> {
     let mut file = File::create(path).with_context(|| format!("cannot write {}", path.display()))?;
     let (mut chance, mut buffer) = (StdRng::seed_from_u64(1), vec![0; PIECE]);
@@ -21,7 +21,7 @@ pub(super) fn write_random(path: &Path, size: u64) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Makes the file another one.
+/// Changes the contents, so that each round uploads a different file.
 pub(super) fn stamp(path: &Path, round: u32) -> anyhow::Result<()> {
     let mut file = File::options().write(true).open(path)?;
     file.seek(SeekFrom::Start(0))?;
@@ -30,7 +30,7 @@ pub(super) fn stamp(path: &Path, round: u32) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// As `dd bs=1M conv=fsync` copies: copying within the kernel would let some file systems share the blocks.
+/// Copies like `dd bs=1M conv=fsync`. An in-kernel copy would let some file systems share the blocks.
 pub(super) fn through_cache(from: &Path, to: &Path) -> anyhow::Result<()> {
     let (mut source, mut target) = (File::open(from)?, File::create(to)?);
     let mut buffer = vec![0; PIECE];
@@ -43,7 +43,7 @@ pub(super) fn through_cache(from: &Path, to: &Path) -> anyhow::Result<()> {
     }
 }
 
-/// Has the system forget what it has of a file in memory.
+/// Evicts a file from the page cache.
 pub(super) fn forget(file: &Path) -> anyhow::Result<()> {
     Ok(rustix::fs::fadvise(File::open(file)?, 0, None, rustix::fs::Advice::DontNeed)?)
 }

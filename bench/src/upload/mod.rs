@@ -1,5 +1,5 @@
-//! Uploads and clones, beside nginx, two servers of tus and a plain copy, each with fsync, of the same file on the same disk;
-//! one, or many at once.
+//! Single and concurrent uploads and clones, compared with nginx, two tus servers and a plain copy. All use the same
+//! file and disk, with fsync.
 
 mod files;
 mod past_cache;
@@ -29,18 +29,18 @@ use files::{forget, stamp, through_cache, write_random};
 use send::{Body, send};
 use table::{CLONE, COLD_COPY, COPY, Measurement, PAST_CACHE, PUT, RUSTUS, Report, TUS_NODE, UPLOAD};
 
-/// How long a clone or a deletion may take before the benchmark gives up.
+/// Time limit of a clone or deletion.
 const DONE_WITHIN: Duration = Duration::from_secs(600);
-/// How often is asked whether it is done: neither the time nor what answering costs should count.
+/// Chosen so that neither the delay nor the cost of polling affects the result.
 const ASK_EVERY: Duration = Duration::from_millis(50);
 const PIECE: usize = 1 << 20;
 
 #[derive(Debug, Args)]
 pub(crate) struct Upload {
-    /// Size of the file; the disk needs room for four of it, and three for each more at once
+    /// File size; the disk needs four times this, plus three times for each additional concurrent file
     #[arg(long, default_value_t = 1024, value_name = "MIB", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     size_mb: u64,
-    /// How many are sent and copied at once
+    /// Number of files sent and copied concurrently
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000))]
     at_once: u32,
     #[command(flatten)]
@@ -66,7 +66,7 @@ pub(crate) async fn run(options: &Upload) -> anyhow::Result<()> {
         note(&format!("round {} of {}", round + 1, options.common.rounds));
         bench.round = round;
         stamp(&original, round)?;
-        // Who is first changes from round to round.
+        // Alternate the order between rounds.
         if round % 2 == 0 {
             bench.copies(&fleet, &original, folder).await?;
             bench.peers(&peers, &original)?;
@@ -82,7 +82,7 @@ pub(crate) async fn run(options: &Upload) -> anyhow::Result<()> {
     Report::new(size, options.at_once, bench.measurements).show(options.common.json)
 }
 
-/// Other servers, where they are installed.
+/// The peers that are installed.
 struct Peers {
     nginx: Option<Dav>,
     rustus: Option<TusServer>,
@@ -109,9 +109,9 @@ impl Bench {
         });
     }
 
-    /// Does something for each of the files, all at once.
+    /// Runs `action` concurrently, once per file.
     fn each<T: Send>(&self, act: impl Fn(u32) -> anyhow::Result<T> + Sync) -> anyhow::Result<Vec<T>> {
-        let panicked = || anyhow::anyhow!("a thread of the benchmark has ended early");
+        let panicked = || anyhow::anyhow!("a benchmark thread panicked");
         thread::scope(|scope| {
             let act = &act;
             let threads: Vec<_> = (0..self.at_once).map(|number| scope.spawn(move || act(number))).collect();
@@ -119,8 +119,8 @@ impl Bench {
         })
     }
 
-    /// A copy of the original, which lies in memory, as it does when it is sent to servers; and one of a file as an upload
-    /// has left it at a node, which nobody has read yet, as a clone finds it.
+    /// Measures the baselines: copying the cached original, as an upload does, and copying a freshly uploaded, unread
+    /// file, as a clone does.
     async fn copies(&mut self, fleet: &Fleet, original: &Path, folder: &Path) -> anyhow::Result<()> {
         self.copy(COPY, folder, |_, to| through_cache(original, to))?;
         let size = self.size;
@@ -128,7 +128,7 @@ impl Bench {
         self.cold_copy(COLD_COPY, fleet, original, folder, through_cache).await
     }
 
-    /// The file is uploaded anew: who reads a virtual machine's file for the second time may get it from the host's memory.
+    /// Uploads the file again first, because a virtual machine's host may serve a second read from its cache.
     async fn cold_copy(
         &mut self,
         what: &'static str,
@@ -174,7 +174,7 @@ impl Bench {
         Ok(())
     }
 
-    /// From the first byte until the files are durable: nginx answers when it has written one, whatever the disk has.
+    /// Times from the first byte until the files are durable. nginx responds without an fsync.
     fn put(&mut self, nginx: &Dav, file: &Path) -> anyhow::Result<()> {
         memory::warm()?;
         let before = nginx.usage()?;
@@ -190,7 +190,8 @@ impl Bench {
         Ok(all.into_iter().try_for_each(fs::remove_file)?)
     }
 
-    /// From the creation until the files are durable. One fsync at the end: with one after each request they are slower.
+    /// Times from creation until the files are durable. Syncs once at the end, which is faster for the peers than
+    /// syncing each request.
     fn tus(&mut self, name: &'static str, peer: &TusServer, file: &Path) -> anyhow::Result<()> {
         memory::warm()?;
         let before = peer.usage()?;
@@ -200,7 +201,7 @@ impl Bench {
             let headers = [("Tus-Resumable", "1.0.0"), ("Upload-Length", length.as_str())];
             let created = send(peer.address(), "POST", "/files", &headers, &Body { file, range: 0..0 })?;
             let location = created.lines().find_map(|line| line.strip_prefix("location: ")).context("no location")?;
-            let id = location.trim().rsplit('/').next().context("an unknown location")?;
+            let id = location.trim().rsplit('/').next().context("invalid location")?;
             let mut start = 0;
             while start < self.size {
                 let end = start.saturating_add(peer.body).min(self.size);
@@ -210,7 +211,7 @@ impl Bench {
             let stored = peer.stored(id);
             let whole = File::open(&stored)?;
             whole.sync_all()?;
-            ensure!(whole.metadata()?.len() == self.size, "{name} has not all of the file");
+            ensure!(whole.metadata()?.len() == self.size, "{name} stored an incomplete file");
             Ok(stored)
         })?;
         let seconds = started.elapsed().as_secs_f64();
@@ -218,7 +219,7 @@ impl Bench {
         Ok(all.into_iter().try_for_each(fs::remove_file)?)
     }
 
-    /// From the first request until the node has said that the whole of each file is durable and its hash known.
+    /// Times from the first request until the node confirms that each file is durable and hashed.
     async fn upload(&mut self, fleet: &Fleet, file: &Path) -> anyhow::Result<Vec<MaterialId>> {
         memory::warm()?;
         let before = fleet.usage()?;
@@ -241,18 +242,18 @@ impl Bench {
         let body = Body::whole(file)?;
         tokio::task::block_in_place(|| {
             self.each(|number| {
-                let url = created[number as usize].upload_url.as_ref().context("the material takes no bytes")?;
+                let url = created[number as usize].upload_url.as_ref().context("the material has no upload URL")?;
                 let rest = url.trim_start_matches("http://");
-                let (address, path) = rest.split_once('/').context("an address without a path")?;
+                let (address, path) = rest.split_once('/').context("the upload URL has no path")?;
                 patch(address.parse()?, &format!("/{path}"), &body)
             })
         })?;
         Ok(created.into_iter().map(|material| material.id).collect())
     }
 
-    /// From the wish for second copies until they are there, verified.
+    /// Times from raising the population until the second replicas are verified.
     async fn second_copies(&mut self, fleet: &Fleet, materials: &[MaterialId]) -> anyhow::Result<()> {
-        // The first copies must be known to the coordinator before second ones can be wished for.
+        // The coordinator must know about the first replicas before the population is raised.
         wait_for_copies(&fleet.cluster, materials, 1).await?;
         memory::warm()?;
         let before = fleet.usage()?;
@@ -266,7 +267,7 @@ impl Bench {
     }
 }
 
-/// Sends bytes by tus to where they belong in the file.
+/// Sends a byte range in a tus PATCH.
 fn patch(address: SocketAddr, path: &str, body: &Body<'_>) -> anyhow::Result<()> {
     let offset = body.range.start.to_string();
     let headers = [
@@ -277,7 +278,7 @@ fn patch(address: SocketAddr, path: &str, body: &Body<'_>) -> anyhow::Result<()>
     send(address, "PATCH", path, &headers, body).map(|_| ())
 }
 
-/// Where a node in one of the folders below `folder` has the file of a material.
+/// Finds a material's file in the node folders under `folder`.
 fn stored(folder: &Path, material: &MaterialId) -> anyhow::Result<PathBuf> {
     for entry in fs::read_dir(folder)? {
         let file = entry?.path().join("materials").join(material.as_str()).join("file");
@@ -293,7 +294,7 @@ async fn wait_for_copies(cluster: &Cluster, materials: &[MaterialId], wanted: u3
     for material in materials {
         while cluster.material(material).await?.population_live < wanted {
             if started.elapsed() > DONE_WITHIN {
-                bail!("there are not {wanted} copies after {} s", DONE_WITHIN.as_secs());
+                bail!("fewer than {wanted} replicas after {} s", DONE_WITHIN.as_secs());
             }
             tokio::time::sleep(ASK_EVERY).await;
         }
@@ -301,7 +302,7 @@ async fn wait_for_copies(cluster: &Cluster, materials: &[MaterialId], wanted: u3
     Ok(())
 }
 
-/// Deletes materials and waits until their bytes are gone, so that the next round finds room and a quiet disk.
+/// Deletes materials and waits until their bytes are gone, so that the next round finds free space and a quiet disk.
 async fn remove(cluster: &Cluster, materials: &[MaterialId]) -> anyhow::Result<()> {
     try_join_all(materials.iter().map(|id| cluster.delete_material(id))).await?;
     let started = Instant::now();

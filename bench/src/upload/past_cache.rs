@@ -1,4 +1,4 @@
-//! A copy that reads while it writes, both past the page cache: what the disk can do for a clone that costs nothing else.
+//! A copy with overlapping direct reads and writes: the disk's upper limit for a clone.
 
 use std::fs::{File, OpenOptions};
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
@@ -10,19 +10,19 @@ use rustix::fs::OFlags;
 
 use super::PIECE;
 
-/// While one of them reads another one writes.
+/// Several workers overlap reads and writes.
 const WORKERS: usize = 4;
-/// What direct access wants of memory.
+/// Buffer alignment required by direct I/O.
 const ALIGNMENT: usize = 4096;
 
 /// Copies `size` bytes, a multiple of [`PIECE`], and makes them durable.
 ///
 /// # Errors
-/// The disk's, also where its file system cannot be read and written past the cache.
+/// Fails on I/O errors, or if the file system does not support direct I/O.
 pub(super) fn copy(from: &Path, to: &Path, size: u64) -> anyhow::Result<()> {
-    let source = open(File::options().read(true), from).context("this disk cannot be read past the cache")?;
+    let source = open(File::options().read(true), from).context("this disk does not support direct reads")?;
     let target = open(File::options().write(true).create(true).truncate(true), to)
-        .context("this disk cannot be written past the cache")?;
+        .context("this disk does not support direct writes")?;
     let pieces = size / PIECE as u64;
     thread::scope(|scope| {
         let (source, target) = (&source, &target);
@@ -30,7 +30,7 @@ pub(super) fn copy(from: &Path, to: &Path, size: u64) -> anyhow::Result<()> {
             .map(|worker| scope.spawn(move || work(source, target, (worker..pieces).step_by(WORKERS))))
             .collect();
         for worker in workers {
-            worker.join().map_err(|_| anyhow!("a copying thread ended"))??;
+            worker.join().map_err(|_| anyhow!("a copying thread panicked"))??;
         }
         Ok(target.sync_all()?)
     })

@@ -1,4 +1,4 @@
-//! One sender for all servers: part of a file as the body of a request, as fast as the server takes it.
+//! The sender used for all servers: streams a file range as a request body at full speed.
 
 use std::fs::File;
 use std::io::{Read as _, Seek as _, SeekFrom, Write as _};
@@ -10,10 +10,8 @@ use anyhow::{Context as _, bail};
 
 use super::PIECE;
 
-/// What a body is.
 pub(super) struct Body<'a> {
     pub(super) file: &'a Path,
-    /// Which of its bytes.
     pub(super) range: Range<u64>,
 }
 
@@ -23,7 +21,7 @@ impl<'a> Body<'a> {
     }
 }
 
-/// Sends the body with `method` to `path` at `address`, and waits for a status of success. Gives the answer's head. Blocks.
+/// Sends a request and returns the response. Fails unless the status is 2xx. Blocks.
 pub(super) fn send(
     address: SocketAddr,
     method: &str,
@@ -48,12 +46,12 @@ pub(super) fn send(
         if count == 0 {
             break;
         }
-        stream.write_all(&buffer[..count]).with_context(|| format!("{address} takes no more"))?;
+        stream.write_all(&buffer[..count]).with_context(|| format!("cannot send to {address}"))?;
     }
     let mut answer = String::new();
     stream.read_to_string(&mut answer)?;
     match answer.split(' ').nth(1) {
         Some(status) if status.starts_with('2') => Ok(answer),
-        _ => bail!("{address} answered: {}", answer.lines().next().unwrap_or("nothing")),
+        _ => bail!("{address} responded: {}", answer.lines().next().unwrap_or("nothing")),
     }
 }

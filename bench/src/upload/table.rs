@@ -1,4 +1,4 @@
-//! What was measured, and how it is told.
+//! Results of the upload benchmark and their tables.
 
 use serde::Serialize;
 
@@ -6,9 +6,9 @@ use crate::report;
 use crate::stats::Spread;
 
 pub(super) const COPY: &str = "copy with fsync";
-/// Of a file as an upload has left it at its node: on the disk, not in memory, and never read. What a clone does, too.
+/// Copy of a freshly uploaded file that is on disk, uncached and unread, like the source of a clone.
 pub(super) const COLD_COPY: &str = "copy of a cold file";
-/// Of the same file, reading while it is written: the most that a clone could do.
+/// The same copy with overlapping direct I/O: the upper limit for a clone.
 pub(super) const PAST_CACHE: &str = "the same, past the cache";
 pub(super) const PUT: &str = "nginx, PUT with fsync";
 pub(super) const RUSTUS: &str = "rustus, tus with fsync";
@@ -16,9 +16,8 @@ pub(super) const TUS_NODE: &str = "@tus/server, with fsync";
 pub(super) const UPLOAD: &str = "upload";
 pub(super) const CLONE: &str = "clone";
 
-/// All that is measured, in the order of the table.
 const ROWS: [&str; 8] = [COPY, COLD_COPY, PAST_CACHE, PUT, RUSTUS, TUS_NODE, UPLOAD, CLONE];
-/// What is told as a multiple of what.
+/// Numerator and denominator of each reported ratio.
 const RATIOS: [(&str, &str); 7] = [
     (PUT, COPY),
     (UPLOAD, COPY),
@@ -29,7 +28,6 @@ const RATIOS: [(&str, &str); 7] = [
     (CLONE, PAST_CACHE),
 ];
 
-/// One measurement.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct Measurement {
     pub(super) what: &'static str,
@@ -40,7 +38,7 @@ pub(super) struct Measurement {
     pub(super) resident_mb: f64,
 }
 
-/// By what was measured beside it in the same rounds.
+/// Ratio of two measurements from the same rounds.
 #[derive(Debug, Serialize)]
 struct Ratio {
     of: &'static str,
@@ -58,7 +56,7 @@ pub(super) struct Report {
 }
 
 impl Report {
-    /// Of `at_once` files of so many bytes each.
+    /// Builds the report for `at_once` files of `size_bytes` each.
     pub(super) fn new(size_bytes: u64, at_once: u32, measurements: Vec<Measurement>) -> Self {
         let mut report = Report { size_bytes, at_once, measurements, ratios: Vec::new() };
         report.ratios = RATIOS.into_iter().filter_map(|(of, to)| report.ratio(of, to)).collect();
@@ -69,7 +67,7 @@ impl Report {
         self.measurements.iter().filter(move |measurement| measurement.what == what).map(figure)
     }
 
-    /// None where one of the two is not installed.
+    /// Returns `None` if either side was not measured.
     fn ratio(&self, of: &'static str, to: &'static str) -> Option<Ratio> {
         let spread = |figure| Spread::of_ratios(self.figures(of, figure).zip(self.figures(to, figure)));
         Some(Ratio { of, to, mb_per_s: spread(|m| m.mb_per_s)?, cpu_s_per_gb: spread(|m| m.cpu_s_per_gb)? })
@@ -80,7 +78,7 @@ impl Report {
             return report::json(self);
         }
         report::line(&format!(
-            "{} of {:.1} MB on one disk. Median (least–most) of the rounds; CPU of all servers, without the sender's.\n",
+            "{} of {:.1} MB on one disk. Median (min–max) of the rounds; CPU of all servers, without the sender's.\n",
             if self.at_once == 1 { "A file".to_owned() } else { format!("{} files at once, each", self.at_once) },
             self.size_bytes as f64 / 1e6
         ))?;

@@ -1,4 +1,4 @@
-//! People get accounts by link, by invitation and by e-mail, with a real mail server that keeps what it is sent.
+//! Registration, invitations and account e-mails, with a recording SMTP server.
 
 use super::*;
 use crate::analysis::sinks::Sink;
@@ -13,7 +13,7 @@ use microtome_coordinator::{
 };
 use microtome_proto::{ClusterId, Timestamp, protocol::PROTOCOL};
 
-/// A cluster that sends e-mail, with more under `[accounts]`.
+/// Starts a cluster that sends e-mail, with extra `[accounts]` settings.
 async fn mailing(mail: &Sink, accounts: &str) -> Cluster {
     let places = loopback(2);
     let more = format!(
@@ -23,13 +23,13 @@ async fn mailing(mail: &Sink, accounts: &str) -> Cluster {
     guarded_at(&places[..1], &places[1..], &more).await
 }
 
-/// Status and code of an answer to a request without a token.
+/// Posts without a token. Returns the status and error code.
 async fn tell(cluster: &Cluster, path: &str, body: Value) -> (u16, String) {
     let request = cluster.http.post(format!("{}{path}", cluster.coordinators[0].url)).json(&body);
     verdict(cluster.send(&request).await).await
 }
 
-/// The `nth` e-mail. Long lines are broken, and `=` is escaped (quoted-printable, RFC 2045).
+/// Returns the `nth` e-mail, with soft line breaks and `=` decoded (quoted-printable, RFC 2045).
 async fn letter(mail: &Sink, nth: usize) -> String {
     let letter = eventually("an e-mail", || async { mail.told().get(nth).cloned() }).await;
     letter.replace("=\n", "").replace("=3D", "=")
@@ -47,9 +47,9 @@ fn accepted() -> (u16, String) {
     (202, String::new())
 }
 
-/// Nobody learns whether there is an account: the answers are the same, only the e-mails differ.
+/// Responses must not reveal whether an account exists. Only the e-mails differ.
 #[tokio::test(flavor = "multi_thread")]
-async fn people_register_by_an_address_in_an_allowed_domain() {
+async fn users_register_with_an_address_in_an_allowed_domain() {
     let mail = Sink::of_mail().await;
     let cluster = mailing(&mail, "registration = \"domain\"\nmail_domains = [\"lab.example\"]").await;
     let how = ask(&cluster, "", "GET /v1/register", Value::Null).await;
@@ -66,14 +66,14 @@ async fn people_register_by_an_address_in_an_allowed_domain() {
     assert_eq!(tell(&cluster, "/v1/register", register("ada", Some(&token))).await.0, 201);
     let login = ask(&cluster, "", "POST /v1/login", json!({ "name": "ada", "password": PASSWORD })).await;
     assert_eq!(login["user"]["email"], "ada@lab.example");
-    // It is good for one account, and for nothing else.
+    // The token creates one account and grants nothing else.
     assert_eq!(tell(&cluster, "/v1/register", register("eve", Some(&token))).await, refusal(409, "conflict"));
     let me = format!("{}/v1/me", cluster.coordinators[0].url);
     assert_eq!(get(&cluster, &me, &token).await, refusal(401, "unauthorized"));
     assert_eq!(tell(&cluster, "/v1/register/mail", address.clone()).await, accepted());
     let letter = letter(&mail, 1).await;
     assert!(letter.contains("an account already") && !letter.contains("#register="), "{letter}");
-    // So many e-mails to one address, and no more.
+    // E-mails to one address are rate-limited.
     let mut told = accepted();
     for _ in 0..10 {
         told = tell(&cluster, "/v1/register/mail", address.clone()).await;
@@ -86,7 +86,7 @@ async fn people_register_by_an_address_in_an_allowed_domain() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_open_cluster_does_not_tell_which_names_are_taken_and_a_closed_one_registers_nobody() {
+async fn open_registration_hides_taken_names_and_closed_registration_rejects() {
     let places = loopback(2);
     let open = guarded_at(&places[..1], &places[1..], "[accounts]\nregistration = \"open\"\n").await;
     for name in ["ada", "admin"] {
@@ -108,19 +108,19 @@ async fn an_open_cluster_does_not_tell_which_names_are_taken_and_a_closed_one_re
     assert_eq!(tell(&closed, "/v1/login/forgotten", json!({ "user": "admin" })).await, refusal(409, "conflict"));
 }
 
-/// A new person registers with an invitation, a user joins the team, and both find their way by the command line.
+/// A new user registers with an invitation on the command line, and an existing user joins by link.
 #[tokio::test(flavor = "multi_thread")]
 async fn people_are_invited_to_a_team_by_mail_and_by_a_link() {
     let mail = Sink::of_mail().await;
     let cluster = mailing(&mail, "registration = \"invitation\"").await;
     let (ada, bob) = (joined(&cluster, "ada").await, joined(&cluster, "bob").await);
     let people = format!("{}/v1/people?q=ad", cluster.coordinators[0].url);
-    assert_eq!(get(&cluster, &people, &bob).await, refusal(403, "forbidden"), "who administers no team");
+    assert_eq!(get(&cluster, &people, &bob).await, refusal(403, "forbidden"), "only team administrators may search");
     let team = ask(&cluster, &ada, "POST /v1/teams", json!({ "name": "pathology" })).await;
     let found = ask(&cluster, &ada, "GET /v1/people?q=BO", Value::Null).await;
     assert_eq!(found["items"], json!([{ "id": found["items"][0]["id"], "name": "bob" }]), "no address, no rights");
 
-    // By mail: the token is in the e-mail alone.
+    // By e-mail: the token appears only in the message.
     let wanted = json!({ "team": team["id"], "email": "carl@lab.example" });
     let invited = ask(&cluster, &ada, "POST /v1/invitations", wanted.clone()).await;
     assert!(invited.get("token").is_none() && invited.get("url").is_none(), "{invited}");
@@ -138,7 +138,7 @@ async fn people_are_invited_to_a_team_by_mail_and_by_a_link() {
     assert!(who.contains("carl") && who.contains("pathology"), "{who}");
     assert!(run(&["register", "dora", "--with", &token, "--password-file", file]).unwrap_err().contains("invitation"));
 
-    // By a link, for somebody who has an account. Others' invitations are not there for them.
+    // By link, for an existing user, who cannot see other users' invitations.
     let invited = ask(&cluster, &ada, "POST /v1/invitations", json!({ "team": team["id"] })).await;
     let all = ask(&cluster, &ada, "GET /v1/invitations", Value::Null).await;
     assert_eq!(all["items"].as_array().unwrap().len(), 1);
@@ -157,13 +157,13 @@ async fn people_are_invited_to_a_team_by_mail_and_by_a_link() {
     let late = cluster.http.post(format!("{}/v1/invitations/accept", cluster.coordinators[0].url)).bearer_auth(&bob);
     let late = cluster.send(&late.json(&json!({ "token": invited["token"] }))).await;
     assert_eq!(verdict(late).await, refusal(404, "not_found"));
-    // Members do not invite.
+    // Plain members cannot invite.
     let theirs = cluster.http.post(format!("{}/v1/invitations", cluster.coordinators[0].url)).bearer_auth(&bob);
     assert_eq!(verdict(cluster.send(&theirs.json(&wanted)).await).await, refusal(403, "forbidden"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_forgotten_password_is_reset_by_mail_once_and_the_answer_tells_nothing() {
+async fn a_password_reset_works_once_and_does_not_reveal_accounts() {
     let mail = Sink::of_mail().await;
     let cluster = mailing(&mail, "").await;
     let ada = joined(&cluster, "ada").await;
@@ -172,10 +172,10 @@ async fn a_forgotten_password_is_reset_by_mail_once_and_the_answer_tells_nothing
         let url = format!("{}/v1/me", cluster.coordinators[0].url);
         cluster.http.patch(url).bearer_auth(&ada).json(&body)
     };
-    assert_eq!(verdict(cluster.send(&change(address)).await).await.0, 400, "the present password is missing");
+    assert_eq!(verdict(cluster.send(&change(address)).await).await.0, 400, "the current password is missing");
     let address = json!({ "email": "ada@lab.example", "password": PASSWORD });
     assert_eq!(cluster.send(&change(address)).await.status(), 200);
-    // By name and by address, and for nobody.
+    // An unknown user, a user without an address, and a user by name and by address.
     for user in ["nobody", "admin", "ada", "ada@lab.example"] {
         assert_eq!(tell(&cluster, "/v1/login/forgotten", json!({ "user": user })).await, accepted(), "{user}");
     }
@@ -185,17 +185,16 @@ async fn a_forgotten_password_is_reset_by_mail_once_and_the_answer_tells_nothing
     assert_eq!(tell(&cluster, "/v1/login/reset", reset(&first, "a new password")).await.0, 204);
     for used in [&first, &second] {
         let again = tell(&cluster, "/v1/login/reset", reset(used, "another password")).await;
-        assert_eq!(again, refusal(403, "token_revoked"), "it ended with the password");
+        assert_eq!(again, refusal(403, "token_revoked"), "changing the password revokes the token");
     }
     let me = format!("{}/v1/me", cluster.coordinators[0].url);
     assert_eq!(get(&cluster, &me, &ada).await, refusal(403, "token_revoked"), "all sessions end");
     ask(&cluster, "", "POST /v1/login", json!({ "name": "ada", "password": "a new password" })).await;
-    assert_eq!(mail.told().len(), 2, "nobody else got an e-mail");
+    assert_eq!(mail.told().len(), 2, "no other e-mail was sent");
 }
 
-/// A wrong slide is its sender's to take back, and a case its maker's to correct.
 #[tokio::test(flavor = "multi_thread")]
-async fn members_correct_their_own_cases_and_take_back_their_own_slides() {
+async fn members_edit_their_own_cases_and_delete_their_own_slides() {
     let cluster = guarded(1, 1).await;
     let (ada, bob, eve) = (joined(&cluster, "ada").await, joined(&cluster, "bob").await, joined(&cluster, "eve").await);
     let team = ask(&cluster, &ada, "POST /v1/teams", json!({ "name": "pathology" })).await;
@@ -227,7 +226,6 @@ async fn members_correct_their_own_cases_and_take_back_their_own_slides() {
     cluster.wait_until_gone(&id).await;
 }
 
-/// Who has not been here for months is listed, and removed with their files.
 #[tokio::test(flavor = "multi_thread")]
 async fn unused_accounts_are_listed_and_removed_with_their_files() {
     let cluster = guarded(1, 1).await;
@@ -265,7 +263,7 @@ async fn unused_accounts_are_listed_and_removed_with_their_files() {
 
 const DAY_MS: u64 = 86_400_000;
 
-/// A cluster state in which nobody was active for a year: `dora`'s account was reported a month ago, the others never.
+/// A cluster state with no activity for a year. Only `dora`'s account has been reported, a month ago.
 fn a_year_later() -> Memory {
     let mut state = Memory::new();
     let now = Timestamp::now();
@@ -308,9 +306,9 @@ fn a_year_later() -> Memory {
     state
 }
 
-/// Administrators get one e-mail with all accounts that nobody uses. A week after its report an account is removed.
+/// Administrators get one e-mail listing the unused accounts. An account is removed a week after it was reported.
 #[tokio::test(flavor = "multi_thread")]
-async fn administrators_are_told_of_unused_accounts_and_the_operator_may_have_them_removed() {
+async fn unused_accounts_are_reported_and_optionally_removed() {
     let mail = Sink::of_mail().await;
     let folder = tempfile::tempdir().unwrap();
     let data_dir = folder.path().join("coordinator");

@@ -1,4 +1,4 @@
-//! People of an identity provider are users like others.
+//! Users from an identity provider get ordinary accounts.
 
 use super::*;
 use crate::{
@@ -16,9 +16,9 @@ fn signed(changes: &Value) -> String {
     Forge::shared().sign(Kind::Es256, &claims)
 }
 
-/// From the first request on they have an account: teams, cases and files, at coordinators and nodes.
+/// The first request creates the account. Teams, cases and files then work on coordinators and nodes.
 #[tokio::test(flavor = "multi_thread")]
-async fn members_of_an_identity_provider_get_an_account_and_uploaders_stay_as_they_are() {
+async fn provider_members_get_an_account_and_uploaders_do_not() {
     let folder = tempfile::tempdir().unwrap();
     let provider = Provider::start(folder.path(), Forge::shared()).await;
     let trusting = |place: Place| Place {
@@ -43,7 +43,7 @@ async fn members_of_an_identity_provider_get_an_account_and_uploaders_stay_as_th
     let own = put(&cluster, &ada, json!({ "name": "b.bin", "size": 3, "population": 1 }), b"abd").await;
     cluster.wait_until_arrived(&own).await;
 
-    // Another one, whose token names a space, too: it is put into the team by its name.
+    // A second member, whose token also names a space, is found by name and added to the team.
     let claims = json!({ "sub": "8", "preferred_username": "bob", "roles": ["member"], "goup-path": "lab" });
     let bob = signed(&claims);
     let file = |server: &Server, id: &MaterialId| format!("{}/v1/materials/{id}/file", server.url);
@@ -61,13 +61,13 @@ async fn members_of_an_identity_provider_get_an_account_and_uploaders_stay_as_th
         })
         .await;
     }
-    // Their uploads are as before: seen by all unless they are private, and in the token's space then.
+    // Uploads are visible to all unless private. Private ones go to the token's space.
     let private = json!({ "name": "c.bin", "size": 3, "population": 1, "private": true });
     let private = put(&cluster, &bob, private, b"abe").await;
     let shown = ask(&cluster, &bob, &format!("GET /v1/materials/{private}"), Value::Null).await;
     assert_eq!(shown["space"], "lab");
 
-    // Who only sends files has no account, whatever claim names the space.
+    // Upload-only tokens get no account, whichever claim names the space.
     for claim in ["goup_path", "goup-path", "folder"] {
         let partner = signed(&json!({ "sub": "9", claim: "partners" }));
         let url = format!("{}/v1/me", cluster.coordinators[0].url);
@@ -81,7 +81,7 @@ async fn members_of_an_identity_provider_get_an_account_and_uploaders_stay_as_th
     let names = users["items"].as_array().unwrap().iter().map(|user| user["name"].as_str().unwrap());
     assert_eq!(names.collect::<BTreeSet<_>>(), BTreeSet::from(["ada", "admin", "bob"]));
 
-    // An administrator of the provider's has an account, too, and shuts somebody out.
+    // A provider administrator also gets an account and can disable users.
     let head = signed(&json!({ "sub": "1", "preferred_username": "root", "roles": ["head"] }));
     ask(&cluster, &head, "POST /v1/teams", json!({ "name": "heads" })).await;
     let bob_id = found["items"][0]["id"].as_str().unwrap();

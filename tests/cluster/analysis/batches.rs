@@ -1,4 +1,4 @@
-//! A pipeline over many slides, and one word when all is done.
+//! Batches and their notifications.
 
 use super::{ended, sinks::Sink};
 use crate::{
@@ -13,16 +13,15 @@ use microtome_proto::{
 use serde_json::Value;
 
 async fn over(cluster: &Cluster, batch: &Batch) -> Batch {
-    eventually("the batch is over", || async {
+    eventually("the batch finishes", || async {
         cluster.client.batch(&batch.id).await.ok().filter(|batch| batch.state != BatchState::Running)
     })
     .await
 }
 
-/// A hundred slides of which five are none: all others come to their results, one message tells of all, and the same again
-/// has nothing to do.
+/// The 95 valid slides succeed, one notification covers the batch, and repeating the batch reuses all results.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_hundred_slides_of_which_five_are_none() {
+async fn a_batch_of_100_files_with_five_non_slides_completes() {
     let (mail, hooks) = (Sink::of_mail().await, Sink::of_hooks().await);
     let mut places = loopback(3);
     let variables = [
@@ -54,28 +53,28 @@ async fn a_hundred_slides_of_which_five_are_none() {
     let runs = cluster.client.batch_runs(&batch.id, &PageQuery { limit: Some(1000), cursor: None }).await.unwrap();
     assert_eq!(runs.items.len(), 100);
 
-    let letter = eventually("a letter", || async { mail.told().into_iter().next() }).await;
+    let letter = eventually("an e-mail", || async { mail.told().into_iter().next() }).await;
     assert!(letter.contains("ada@lab.example") && letter.contains("007.svs"), "{letter}");
-    let told = eventually("the hook is told", || async { hooks.told().into_iter().next() }).await;
+    let told = eventually("the webhook is called", || async { hooks.told().into_iter().next() }).await;
     let shown = serde_json::from_str::<Value>(&told).unwrap()["text"].clone();
     assert!(shown.as_str().unwrap().contains("95 of 100 done"), "what Slack and Teams show: {shown}");
     let Event::Batch(told) = serde_json::from_str(&told).unwrap() else { panic!("{told}") };
     assert_eq!((told.id, told.runs), (batch.id, done.runs));
 
-    // Nothing is left to do, and nobody is told twice of the first.
+    // The repeat has nothing to do, and the first notification is not sent again.
     let again = over(&cluster, &cluster.client.create_batch(&wanted).await.unwrap()).await;
     assert_eq!((again.runs.earlier, again.runs.done, again.runs.failed), (100, 95, 5));
-    eventually("each batch is told once", || async { (mail.told().len() == 2).then_some(()) }).await;
+    eventually("one e-mail per batch", || async { (mail.told().len() == 2).then_some(()) }).await;
 
-    // Who may be told is the operator's to say.
+    // The operator restricts the recipients.
     let elsewhere = CreateBatch { notify: vec!["mailto:eve@elsewhere.example".to_owned()], ..wanted };
     let refused = cluster.client.create_batch(&elsewhere).await.unwrap_err();
     assert!(refused.to_string().contains("elsewhere.example"), "{refused}");
 }
 
-/// The command line waits for all of them, and what happens is told as it does.
+/// The command line waits for the batch while the event stream reports its progress.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_happens_is_told_as_it_does() {
+async fn the_event_stream_reports_materials_runs_and_batches() {
     use futures_util::StreamExt as _;
     let cluster = Cluster::start(1, 1).await;
     let answer = cluster.http.get(format!("{}/v1/events", cluster.coordinators[0].url)).send().await.unwrap();
@@ -91,7 +90,7 @@ async fn what_happens_is_told_as_it_does() {
     let mut text = String::new();
     let mut told = Vec::<(String, Value)>::new();
     while !told.iter().any(|(event, data)| event == "batch" && data["state"] == "done") {
-        text.push_str(std::str::from_utf8(&stream.next().await.expect("the stream goes on").unwrap()).unwrap());
+        text.push_str(std::str::from_utf8(&stream.next().await.expect("the stream stays open").unwrap()).unwrap());
         while let Some((event, rest)) = text.split_once("\n\n") {
             let line = |name: &str| event.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
             if let (Some(event), Some(data)) = (line("event:"), line("data:")) {

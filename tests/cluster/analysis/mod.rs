@@ -1,4 +1,4 @@
-//! Analyses as their users have them: pipelines of their own, many slides at once, and word of how it went.
+//! Custom pipelines, batches and notifications.
 
 mod batches;
 mod input_folder;
@@ -17,16 +17,16 @@ use microtome_proto::{
 };
 use std::{fs, path::Path, process::Command};
 
-/// Whether programs can be confined here. Where not, the story says that it is left out.
+/// Whether the sandbox is available. Prints a skip message if not.
 fn can_confine() -> bool {
     let can = Command::new("bwrap").arg("--version").output().is_ok_and(|output| output.status.success());
     if !can {
-        eprintln!("left out: no bwrap here, which confines programs");
+        eprintln!("skipped: the sandbox needs bwrap");
     }
     can
 }
 
-/// Installs a pipeline of one shell script with the program's command line; what it is run by.
+/// Installs a shell script as a pipeline with the command line and returns its reference.
 fn install(cluster: &Cluster, name: &str, script: &str, rest_of_manifest: &str) -> String {
     let folder = cluster.dir.path().join(name);
     write_pipeline(&folder, name, script, rest_of_manifest);
@@ -46,21 +46,20 @@ fn write_pipeline(folder: &Path, name: &str, script: &str, rest_of_manifest: &st
     fs::write(folder.join("form.json"), r#"{"type": "object"}"#).unwrap();
 }
 
-/// A run that has come to its end.
 async fn ended(cluster: &Cluster, id: &RunId) -> Run {
     state(cluster, id, |run| run.state.is_final()).await
 }
 
-/// A run once it is as it should be.
+/// Waits until the run satisfies `condition`.
 async fn state(cluster: &Cluster, id: &RunId, wanted: impl Fn(&Run) -> bool) -> Run {
-    eventually(&format!("{id} as wanted"), || async { cluster.client.run(id).await.ok().filter(&wanted) }).await
+    eventually(&format!("{id} reaches the expected state"), || async { cluster.client.run(id).await.ok().filter(&wanted) }).await
 }
 
 async fn submitted(cluster: &Cluster, wanted: &CreateRun) -> Run {
     cluster.client.create_run(wanted).await.unwrap()
 }
 
-/// All that the program has written by now, or until its end.
+/// Returns the run's standard output so far, or up to its end with `follow`.
 async fn log(cluster: &Cluster, id: &RunId, follow: bool) -> String {
     let mut pieces = cluster.client.run_log(id, LogStream::Stdout, 0, follow).await.unwrap();
     let mut all = Vec::new();

@@ -1,4 +1,4 @@
-//! Pipelines that users bring along.
+//! User-supplied pipeline packages.
 
 use super::{can_confine, ended, install, log, submitted, write_pipeline};
 use crate::{harness::Cluster, slides};
@@ -13,10 +13,10 @@ async fn output(cluster: &Cluster, run: &Run, name: &str) -> Vec<u8> {
     cluster.get(&format!("{}/v1/materials/{}/file", cluster.coordinators[0].url, output.material)).await
 }
 
-/// What `pipeline new` makes works as it is: parted among three nodes it finds what one finds. Its form is asked before
-/// anything starts, and versions stand side by side.
+/// The `pipeline new` template gives the same result split across three nodes as on one. Parameters are validated
+/// before the run starts, and versions coexist.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_pipeline_works_as_it_is() {
+async fn the_pipeline_template_works_unchanged() {
     if !can_confine() {
         return;
     }
@@ -59,7 +59,7 @@ async fn a_new_pipeline_works_as_it_is() {
     assert_eq!(cluster.client.pipeline("measure").await.unwrap().version, "0.1.0");
 }
 
-/// Packages that would do harm are refused with what is wrong, and nothing is left of them.
+/// The error names the cause, and nothing is left on the node.
 #[tokio::test(flavor = "multi_thread")]
 async fn harmful_packages_are_refused() {
     let cluster = Cluster::start(1, 1).await;
@@ -111,9 +111,9 @@ async fn harmful_packages_are_refused() {
     assert_eq!(unpacked, 0, "something is left of them on the node");
 }
 
-/// What is still being used is not removed, and what was removed is not run.
+/// A pipeline in use cannot be removed, and a removed pipeline cannot be run.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_pipeline_is_not_taken_from_its_runs() {
+async fn a_pipeline_with_active_runs_cannot_be_removed() {
     if !can_confine() {
         return;
     }
@@ -128,14 +128,14 @@ async fn a_pipeline_is_not_taken_from_its_runs() {
     assert_eq!(ended(&cluster, &run.id).await.state, RunState::Canceled);
     cluster.client.remove_pipeline(&name).await.unwrap();
     assert!(cluster.client.create_run(&wanted).await.is_err());
-    // The same again is a new one.
+    // The name can be reused with new contents.
     write_pipeline(&cluster.dir.path().join("slow"), "slow", "echo quick", "");
     assert!(cluster.command(&["pipeline", "install", "slow"]).status.success());
     assert_eq!(ended(&cluster, &submitted(&cluster, &wanted).await.id).await.state, RunState::Done);
 }
 
-/// Makes what somebody has who used Pirus: an image with the program in it, and beside it the form, an icon and documents, all of it
-/// in one `.tar.xz`. The image has this machine's own programs.
+/// Builds a Pirus-style `.tar.xz` package: a container image, the parameter schema, an icon and documents. The image
+/// uses this machine's binaries.
 const OF_PIRUS: &str = r#"
 set -e
 mkdir -p demo/docs root/bin root/pipeline/run root/pipeline/inputs root/pipeline/outputs root/pipeline/db root/pipeline/logs
@@ -193,13 +193,12 @@ podman --root "$PWD/s" --runroot "$PWD/r" rmi --all --force > /dev/null
 tar -cJf demo.tar.xz demo
 "#;
 
-/// A package as it was made for Pirus is installed and runs, is described with its icon and documents, and its form is asked before
-/// anything starts.
+/// A Pirus package installs and runs, its icon and documents are served, and its parameters are validated.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_package_made_for_pirus_runs() {
     for program in ["podman", "curl", "xz"] {
         if !Command::new(program).arg("--version").output().is_ok_and(|output| output.status.success()) {
-            eprintln!("left out: no {program} here");
+            eprintln!("skipped: {program} is not installed");
             return;
         }
     }

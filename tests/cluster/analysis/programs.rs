@@ -1,4 +1,4 @@
-//! Programs of pipelines on the nodes: what they see, what they may, and how their ends are told.
+//! Pipeline programs on the nodes: environment, permissions and exit reasons.
 
 use super::{can_confine, ended, install, log, state, submitted};
 use crate::harness::{Cluster, eventually, loopback, noise};
@@ -12,7 +12,7 @@ use std::{
     thread,
 };
 
-/// Does what the parameter `act` says.
+/// A script whose behaviour is selected by the parameter `act`.
 const ACTS: &str = r#"
 act=$(tr -d '\n ' < /inputs/run.json | sed 's/.*"act":"\([a-z]*\)".*/\1/')
 case $act in
@@ -28,9 +28,9 @@ case $act in
 esac
 "#;
 
-/// What was wrong is said in the words of whoever has to mend it, and nothing that was done harms anybody.
+/// Each failure has a reason that the pipeline's author can act on.
 #[tokio::test(flavor = "multi_thread")]
-async fn programs_end_as_they_may() {
+async fn misbehaving_programs_are_contained_and_fail_with_a_reason() {
     if !can_confine() {
         return;
     }
@@ -77,13 +77,13 @@ async fn programs_end_as_they_may() {
     }
 }
 
-/// A program that counts, and tells how far it is by its log.
+/// Counts to 60 and logs each number.
 const COUNTS: &str =
     "for i in $(seq 1 60); do echo $i; sleep 0.1; done; printf '{\"counted\": 60}' > /outputs/result.json";
 
-/// A run stands still where it is, also while coordinators change, and goes on from there.
+/// A run stays paused across a leader change and resumes where it stopped.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_halted_run_outlives_the_leader() {
+async fn a_paused_run_outlives_the_leader() {
     if !can_confine() {
         return;
     }
@@ -96,7 +96,7 @@ async fn a_halted_run_outlives_the_leader() {
     state(&cluster, &run.id, |run| run.state == RunState::Paused).await;
     let again = cluster.client.pause_run(&run.id).await;
     assert!(again.is_ok() || again.is_err_and(|error| error.code() == Some(microtome_proto::Code::Conflict)));
-    let before = eventually("it stands still", || async {
+    let before = eventually("the log stops growing", || async {
         let before = log(&cluster, &run.id, false).await;
         tokio::time::sleep(std::time::Duration::from_millis(500)).await;
         (log(&cluster, &run.id, false).await == before).then_some(before)
@@ -116,7 +116,7 @@ async fn a_halted_run_outlives_the_leader() {
     assert_eq!(late.code(), Some(microtome_proto::Code::Conflict), "{late}");
 }
 
-/// The node of a run is killed: another that has the data begins anew, and what it made appears once.
+/// The run's node is killed. Another node with the input retries, and the output is published once.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_program_outlives_its_node() {
     if !can_confine() {
@@ -137,10 +137,10 @@ async fn a_program_outlives_its_node() {
     cluster.node_at(&url).start();
     cluster.wait_for_nodes(2).await;
     let logs = cluster.client.run_log(&run.id, LogStream::Stdout, 0, false).await;
-    assert!(logs.is_ok(), "the log of the attempt that counts");
+    assert!(logs.is_ok(), "the log of the successful attempt");
 }
 
-/// A program that fetches its data itself needs no input, and one that may have some runs without, too.
+/// Covers pipelines that take no inputs and pipelines with optional inputs.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_run_may_have_no_input() {
     if !can_confine() {
@@ -158,7 +158,7 @@ async fn a_run_may_have_no_input() {
     }
 }
 
-/// A program reads in 'run.json' what was said of its files.
+/// Input metadata is passed in `run.json`.
 #[tokio::test(flavor = "multi_thread")]
 async fn metadata_reach_the_program() {
     if !can_confine() {
@@ -175,7 +175,7 @@ async fn metadata_reach_the_program() {
     assert_eq!(told["inputs"][0]["metadata"], json!({"batch": "1903", "stain": "H&E"}), "{told}");
 }
 
-/// A host that answers each request with its own headers. Returns its port.
+/// Starts a server that echoes each request. Returns its port.
 fn host() -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -190,12 +190,12 @@ fn host() -> u16 {
     port
 }
 
-/// The operator grants a pipeline one host and one secret. It reaches that host alone, and the secret stands nowhere but in the program's
-/// own environment. What another pipeline asks for and nobody has granted its run names at once.
+/// A pipeline granted one host and one secret reaches only that host, and the secret appears only in its environment. A
+/// run whose pipeline lacks a grant fails at once and names it.
 #[tokio::test(flavor = "multi_thread")]
 async fn programs_have_the_hosts_and_secrets_that_were_granted() {
     if !can_confine() || !std::path::Path::new("/usr/bin/curl").exists() {
-        eprintln!("left out: it needs bwrap and /usr/bin/curl");
+        eprintln!("skipped: it needs bwrap and /usr/bin/curl");
         return;
     }
     let (granted, other) = (host(), host());

@@ -1,4 +1,4 @@
-//! Batches that begin by the calendar.
+//! Scheduled batches.
 
 use crate::{
     harness::{Cluster, eventually},
@@ -10,9 +10,8 @@ use microtome_proto::{
 };
 use std::collections::BTreeSet;
 
-/// A schedule of every minute, whose leader dies: each minute has its batch once.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_schedule_begins_once_though_leaders_die() {
+async fn a_schedule_fires_once_per_minute_across_a_leader_change() {
     let mut cluster = Cluster::start(3, 1).await;
     let (_, bytes) = slides::drawn(cluster.dir.path(), 700, 500);
     let slide = cluster.put("nightly.svs", &bytes, 1).await;
@@ -35,7 +34,7 @@ async fn a_schedule_begins_once_though_leaders_die() {
     };
     eventually("the minute is over", begun).await;
     cluster.coordinators[led].start();
-    let batches = eventually("a batch that is over", || async {
+    let batches = eventually("a finished batch", || async {
         begun().await.filter(|batches| batches.iter().any(|batch| batch.ended_at.is_some()))
     })
     .await;

@@ -1,4 +1,4 @@
-//! Those who are told: a mail server, and a webhook. Each keeps what it is sent.
+//! A mock mail server and a mock webhook for notifications.
 
 use std::sync::{Arc, Mutex};
 use tokio::{
@@ -6,7 +6,7 @@ use tokio::{
     net::{TcpListener, TcpStream},
 };
 
-/// A server that keeps what came, a text for each message.
+/// A server that records each received message as text.
 #[derive(Clone)]
 pub struct Sink {
     pub address: String,
@@ -14,7 +14,7 @@ pub struct Sink {
 }
 
 impl Sink {
-    /// Speaks as much SMTP as it takes to receive.
+    /// Starts a minimal SMTP server.
     pub async fn of_mail() -> Self {
         Self::start(|stream, told| async move {
             let (read, mut write) = stream.into_split();
@@ -43,7 +43,7 @@ impl Sink {
         .await
     }
 
-    /// Takes every POST.
+    /// Starts an HTTP server that accepts every POST.
     pub async fn of_hooks() -> Self {
         Self::start(|stream, told| async move {
             let mut stream = BufReader::new(stream);

@@ -1,4 +1,4 @@
-//! Folders whose files are taken up by themselves.
+//! Automatic uploads with `microtome watch`.
 
 use super::{can_confine, ended, install, sinks::Sink};
 use crate::{
@@ -11,9 +11,9 @@ use std::{
     io::Write as _,
 };
 
-/// A scanner pauses in the middle of a file, and other programs have files of their own beside it.
+/// A scanner pauses in the middle of a file, and other programs leave their files in the folder.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_folder_gives_complete_files_only() {
+async fn only_complete_files_are_uploaded() {
     let cluster = Cluster::start(1, 1).await;
     let (_, bytes) = slides::drawn(cluster.dir.path(), 700, 500);
     let folder = cluster.dir.path().join("scanner");
@@ -49,7 +49,7 @@ async fn a_folder_gives_complete_files_only() {
     assert_eq!(cluster.client.runs(&PageQuery::default()).await.unwrap().items.len(), 1);
 }
 
-/// Not every kind of file tells where it ends.
+/// Truncation cannot be detected in every format.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_file_that_grows_after_it_was_sent_replaces_its_part() {
     let cluster = Cluster::start(1, 1).await;
@@ -62,7 +62,7 @@ async fn a_file_that_grows_after_it_was_sent_replaces_its_part() {
     }
     assert!(cluster.command(&watch).status.success());
     File::options().append(true).open(folder.join("a.dcm")).unwrap().write_all(&bytes[200_000..]).unwrap();
-    // Another file under the same name takes nothing away.
+    // An unrelated file with the same name does not replace the earlier one.
     fs::write(folder.join("b.dcm"), noise(2000, 2)).unwrap();
     let output = cluster.command(&watch);
     assert!(output.status.success(), "{output:?}");
@@ -76,9 +76,9 @@ async fn a_file_that_grows_after_it_was_sent_replaces_its_part() {
     .await;
 }
 
-/// What a scanner has written is uploaded and analysed once, and what it is still writing is not yet.
+/// Finished files are uploaded and analysed once. Unfinished files are skipped.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_folder_is_taken_up_once() {
+async fn each_file_is_uploaded_and_analysed_once() {
     let cluster = Cluster::start(1, 1).await;
     let (_, bytes) = slides::drawn(cluster.dir.path(), 700, 500);
     let folder = cluster.dir.path().join("scanner");
@@ -98,9 +98,9 @@ async fn a_folder_is_taken_up_once() {
     assert_eq!(cluster.client.runs(&PageQuery::default()).await.unwrap().items.len(), 2);
 }
 
-/// A sequencer's run: many files in folders of their own, complete when the sequencer says so. There is one message for all.
+/// A sequencer run is a folder tree that is complete when its marker file appears. Each folder gets one notification.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_run_folder_is_taken_as_a_whole() {
+async fn a_run_folder_is_uploaded_as_a_unit() {
     let mail = Sink::of_mail().await;
     let mut places = loopback(2);
     let variables = [
@@ -121,7 +121,7 @@ async fn a_run_folder_is_taken_as_a_whole() {
         write(&format!("{run}/Data/Intensities/L001/s_1.bcl"), "cycles");
     }
     write("260101_M1/RTAComplete.txt", "");
-    // No sequencer's: complete when it has not changed for a time.
+    // Not a sequencer folder: complete once it stops changing.
     write("plain/a.txt", "a");
     let watch = |words: &[&str]| {
         let own = ["watch", "runs", "--as-folders", "--space", "lab", "--settled", "1s", "--once"];
@@ -134,7 +134,7 @@ async fn a_run_folder_is_taken_as_a_whole() {
     assert!(status == Some(6) && err.contains("260102_M1 is not taken up yet: there is no RTAComplete.txt"), "{err}");
     assert!(out.contains("260101_M1  3 files, 15 B") && out.contains("/spaces/lab/260101_M1/"), "{out}");
     let letters =
-        eventually("a letter for each folder", || async { Some(mail.told()).filter(|letters| letters.len() == 2) })
+        eventually("an e-mail for each folder", || async { Some(mail.told()).filter(|letters| letters.len() == 2) })
             .await;
     assert!(
         letters.iter().any(|letter| letter.contains("260101_M1") && letter.contains("/spaces/lab/")),
@@ -144,17 +144,16 @@ async fn a_run_folder_is_taken_as_a_whole() {
     write("260102_M1/RTAComplete.txt", "");
     let (status, out, err) = watch(&notify);
     assert!(status == Some(0) && out.lines().count() == 1 && out.contains("260102_M1"), "{out} {err}");
-    assert_eq!(watch(&notify).1, "", "each is taken once");
+    assert_eq!(watch(&notify).1, "", "each is uploaded once");
     let keys = cluster.client.files("lab", &FilesQuery::default()).await.unwrap().items;
     let keys: Vec<_> = keys.into_iter().map(|file| file.key).collect();
     assert_eq!(keys.len(), 7, "{keys:?}");
     assert!(keys.contains(&"260102_M1/Data/Intensities/L001/s_1.bcl".to_owned()), "{keys:?}");
-    eventually("a letter for the third one", || async { (mail.told().len() == 3).then_some(()) }).await;
+    eventually("an e-mail for the third one", || async { (mail.told().len() == 3).then_some(()) }).await;
     let unclear = cluster.command(&["watch", "runs", "--as-folders"]);
     assert_eq!(unclear.status.code(), Some(2));
 }
 
-/// One run of the pipeline has all files of the folder.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_run_folder_is_analysed_in_one_run() {
     if !can_confine() {

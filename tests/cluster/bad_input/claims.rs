@@ -1,13 +1,13 @@
-//! Numbers from outside: sizes, offsets, ranges, pixels, pages.
+//! Untrusted numbers: sizes, offsets, ranges, pixels, pages.
 
 use super::wire::{request, say};
 use crate::{harness::Cluster, slides};
 use microtome_proto::page::PageQuery;
 use serde_json::{Value, json};
 
-/// Larger than any disk: refused with 507 before the first byte, and nothing is left of it.
+/// A file larger than any disk gets 507 and leaves no record.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_fits_nowhere_is_refused_before_the_first_byte() {
+async fn impossible_sizes_are_rejected_before_the_first_byte() {
     let cluster = Cluster::start(1, 2).await;
     let base = &cluster.coordinators[0].url;
     let create = async |body: String| {
@@ -62,9 +62,9 @@ async fn what_fits_nowhere_is_refused_before_the_first_byte() {
     assert_eq!(create(json!({"name": "nothing", "size": 0}).to_string()).await.0, 201);
 }
 
-/// What a PATCH says of itself, held against what the node knows.
+/// PATCH headers are checked against the node's state.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_upload_is_as_long_as_it_was_said_to_be() {
+async fn upload_offsets_and_lengths_are_enforced() {
     let cluster = Cluster::start(1, 1).await;
     let creation = cluster.http.post(format!("{}/v1/uploads", cluster.coordinators[0].url));
     let created = cluster.send(&creation.header("Tus-Resumable", "1.0.0").header("Upload-Defer-Length", 1)).await;
@@ -102,14 +102,14 @@ async fn an_upload_is_as_long_as_it_was_said_to_be() {
     let chunked = patch("0", "upload-length: 5\r\ntransfer-encoding: chunked\r\n", "6\r\nabcdef\r\n0\r\n\r\n").await;
     assert_eq!((chunked.status(), chunked.code().as_str()), (413, "too_large"));
     let packed = patch("0", "content-encoding: gzip\r\ncontent-length: 5\r\n", "abcde").await;
-    assert_eq!(packed.status(), 204, "bytes are taken as they come, and nothing is unpacked: {}", packed.body);
+    assert_eq!(packed.status(), 204, "the body is stored without decompression: {}", packed.body);
     let material = cluster.wait_until_arrived(&url.rsplit('/').next().unwrap().parse().unwrap()).await;
     assert_eq!(cluster.get(&format!("{node}/v1/materials/{}/file", material.id)).await, b"abcde");
 }
 
-/// Absurd ranges, pictures and pages cost nothing.
+/// Absurd ranges, images and pages cost nothing.
 #[tokio::test(flavor = "multi_thread")]
-async fn ranges_pictures_and_pages_have_limits() {
+async fn ranges_images_and_pages_have_limits() {
     let cluster = Cluster::start(1, 1).await;
     let (_, bytes) = slides::drawn(cluster.dir.path(), 1500, 1000);
     let id = cluster.put("drawn.svs", &bytes, 1).await.id;
@@ -166,7 +166,7 @@ async fn ranges_pictures_and_pages_have_limits() {
         assert_eq!(got, status, "{url:.200}: {problem}");
         assert!(!problem["way_out"].as_str().unwrap().is_empty());
     }
-    // What the reader draws of a place far outside is white, and costs what its pixels cost.
+    // A region far outside the slide is white, and its cost depends only on its size.
     let outside = cluster.ask(&cut("level=0&x=-9223372036854775808&y=9223372036854775807&w=9&h=9")).await;
     assert_eq!(outside.status(), 200);
 }

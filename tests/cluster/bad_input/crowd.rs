@@ -1,4 +1,4 @@
-//! More connections than anybody needs.
+//! Very large numbers of connections.
 
 use super::wire::address;
 use crate::{
@@ -9,18 +9,18 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::net::TcpStream;
 use tokio::io::AsyncReadExt as _;
 
-/// What one connection may cost a server that has nothing to do for it.
+/// Memory budget per idle connection.
 const BYTES_PER_CONNECTION: u64 = 40 << 10;
-/// Open files that this test and those beside it, which are in the same process, need beside its connections.
+/// File descriptors reserved for other uses and for other tests in this process.
 const OWN_FILES: u64 = 4_000;
 
-/// So many connections to each server on which nothing is said. They are plain sockets: nothing waits for them here.
+/// Opens `count` idle connections to each server, as plain sockets outside the runtime.
 fn crowd(count: usize, servers: &[&str]) -> Vec<TcpStream> {
     let all = (0..count).flat_map(|_| servers.iter());
     all.map(|url| TcpStream::connect(address(url)).unwrap()).collect()
 }
 
-/// How many of 10,000 connections to each of two servers the system lets this process and those have.
+/// Connections per server that the descriptor limit allows, up to 10,000.
 fn as_many_as_possible() -> usize {
     let limits = getrlimit(Resource::Nofile);
     setrlimit(Resource::Nofile, Rlimit { current: limits.maximum, maximum: limits.maximum }).unwrap();
@@ -31,9 +31,9 @@ fn as_many_as_possible() -> usize {
     most as usize
 }
 
-/// Ten thousand that say nothing cost little, keep nobody from anything, and are let go.
+/// Idle connections use little memory and are eventually closed.
 #[tokio::test(flavor = "multi_thread")]
-async fn ten_thousand_idle_connections_keep_nobody_from_anything() {
+async fn ten_thousand_idle_connections_do_not_block_other_clients() {
     let cluster = Cluster::start(1, 1).await;
     let (node, coordinator) = (&cluster.nodes[0], &cluster.coordinators[0]);
     let (slide, bytes) = slides::drawn(cluster.dir.path(), 1500, 1000);
@@ -48,7 +48,7 @@ async fn ten_thousand_idle_connections_keep_nobody_from_anything() {
     });
     let mut idle = idle.await.unwrap();
 
-    // Connections of their own, behind all of those.
+    // New connections, opened after the idle ones.
     let late = Cluster::fresh_http();
     let mut native = Vec::new();
     slide.native_tile(&bytes, 0, 0, 0, &mut native).unwrap();
@@ -67,13 +67,13 @@ async fn ten_thousand_idle_connections_keep_nobody_from_anything() {
     let last = idle.pop().unwrap();
     last.set_nonblocking(true).unwrap();
     let mut last = tokio::net::TcpStream::from_std(last).unwrap();
-    assert_eq!(last.read(&mut [0; 1]).await.unwrap(), 0, "one that says nothing is let go");
+    assert_eq!(last.read(&mut [0; 1]).await.unwrap(), 0, "an idle connection is closed");
 }
 
-/// A server takes half of what the system gives it, and has the rest for its work: whoever comes then waits for a place, and
-/// gets one when an idle connection is let go.
+/// A server uses half of its descriptors for connections and keeps the rest for its work. Further clients wait until an
+/// idle connection is closed.
 #[tokio::test(flavor = "multi_thread")]
-async fn where_there_is_no_place_for_more_connections_the_next_ones_wait() {
+async fn clients_wait_at_the_connection_limit() {
     let mut places = loopback(2);
     for place in &mut places {
         place.prefix = ["sh", "-c", "ulimit -n 256; exec \"$0\" \"$@\""].map(str::to_owned).to_vec();
@@ -88,7 +88,7 @@ async fn where_there_is_no_place_for_more_connections_the_next_ones_wait() {
     assert_eq!(cluster.patch(&url, 0, first.to_vec()).await.status(), 204);
 
     let _idle = crowd(300, &[&node.url, &coordinator.url]);
-    // On the connection that it has, or on one that waits.
+    // Uses the existing connection or waits for a new one.
     assert_eq!(cluster.patch(&url, first.len() as u64, second.to_vec()).await.status(), 204);
     let late = Cluster::fresh_http();
     for server in [node, coordinator] {

@@ -1,12 +1,12 @@
-//! Heads and bodies of requests that are too large, too deep, or none.
+//! Oversized, deeply nested and malformed request heads and bodies.
 
 use super::wire::{request, say};
 use crate::harness::Cluster;
 use microtome_proto::{limits::CONTROL_BODY_LEN_MAX, page::PageQuery, tus::format_metadata};
 
-/// The HTTP library refused these by itself, with a status and not a word.
+/// Regression test: the HTTP library used to reject these with a bare status.
 #[tokio::test(flavor = "multi_thread")]
-async fn heads_that_are_too_large_or_are_none_are_refused_in_words() {
+async fn oversized_and_malformed_heads_get_a_problem_document() {
     let cluster = Cluster::start(1, 1).await;
     for server in [&cluster.coordinators[0], &cluster.nodes[0]] {
         let many: String = (0..101).map(|number| format!("x-{number}: 1\r\n")).collect();
@@ -39,9 +39,9 @@ async fn heads_that_are_too_large_or_are_none_are_refused_in_words() {
     }
 }
 
-/// Headers that are ours: each has its form and its length.
+/// Each header that Microtome reads has a format and a length limit.
 #[tokio::test(flavor = "multi_thread")]
-async fn headers_that_break_their_form_are_refused_and_named() {
+async fn invalid_headers_are_rejected_by_name() {
     let cluster = Cluster::start(1, 1).await;
     let base = &cluster.coordinators[0].url;
     let pair = |key: &str, value: &str| format_metadata([(key, value)]);
@@ -71,7 +71,7 @@ async fn headers_that_break_their_form_are_refused_and_named() {
         assert!(answer.problem()["detail"].as_str().unwrap().contains("Idempotency-Key"));
     }
     let material = cluster.client.materials(&PageQuery::default()).await.unwrap();
-    assert!(material.items.is_empty(), "nothing was made: {material:?}");
+    assert!(material.items.is_empty(), "nothing was created: {material:?}");
 
     let created =
         cluster.http.post(format!("{base}/v1/uploads")).header("Tus-Resumable", "1.0.0").header("Upload-Length", 1);
@@ -91,9 +91,9 @@ async fn headers_that_break_their_form_are_refused_and_named() {
     assert_eq!(cluster.patch(&upload, 0, b"x".to_vec()).await.status(), 204);
 }
 
-/// A body is as large as it claims at most, never larger than the limit, and never what it would be unpacked.
+/// A body is limited by its declared length and by the size limit, and is never decompressed.
 #[tokio::test(flavor = "multi_thread")]
-async fn bodies_that_are_too_large_too_deep_or_packed_are_refused() {
+async fn oversized_nested_and_compressed_bodies_are_rejected() {
     let cluster = Cluster::start(1, 1).await;
     let base = &cluster.coordinators[0].url;
     let long = "x".repeat(CONTROL_BODY_LEN_MAX + 1);
@@ -109,8 +109,8 @@ async fn bodies_that_are_too_large_too_deep_or_packed_are_refused() {
     );
     for (case, path, body, status) in [
         ("a long body", "v1/materials", long.as_str(), 413),
-        ("a body that is nested without end", "v1/materials", &"[".repeat(100_000), 400),
-        ("parameters that nothing reads again", "v1/runs", &deep, 400),
+        ("an endlessly nested body", "v1/materials", &"[".repeat(100_000), 400),
+        ("parameters too deep to parse", "v1/runs", &deep, 400),
         ("parameters that are nested too deep", "v1/runs", &deeper, 422),
         ("large parameters", "v1/runs", &large, 413),
         ("no JSON", "v1/materials", "<material/>", 400),
@@ -121,11 +121,11 @@ async fn bodies_that_are_too_large_too_deep_or_packed_are_refused() {
         assert_eq!(answer.status(), status, "{case}: {}", answer.body);
         answer.problem();
     }
-    // What it claims is refused before any of it has come.
+    // An excessive declared length is rejected before the body arrives.
     let claim = format!("content-type: application/json\r\ncontent-length: {}\r\n", 1_u64 << 62);
     let answer = say(base, &request("POST /v1/materials", &claim, "")).await;
     assert_eq!((answer.status(), answer.code().as_str()), (413, "too_large"));
     let answer =
         say(base, &request("POST /v1/materials", "content-encoding: gzip\r\ncontent-length: 2\r\n", "\x1f\x08")).await;
-    assert_eq!(answer.status(), 400, "nothing is unpacked: {}", answer.body);
+    assert_eq!(answer.status(), 400, "nothing is decompressed: {}", answer.body);
 }

@@ -1,4 +1,4 @@
-//! Names and keys: what comes from outside never becomes a path, nor anything else than a name.
+//! Untrusted names and keys are never used as paths or otherwise interpreted.
 
 use super::wire::{request, say};
 use crate::harness::{Cluster, Server};
@@ -6,7 +6,7 @@ use microtome_proto::material::ReplicaState;
 use serde_json::json;
 use std::{fs, path::Path};
 
-/// Taken as they are: they are names and nothing more.
+/// Valid names, which are stored verbatim.
 const TAKEN: [&str; 16] = [
     "../../../etc/passwd",
     "a/b/c",
@@ -26,7 +26,7 @@ const TAKEN: [&str; 16] = [
     "${jndi:x}`id`<script>",
 ];
 
-/// Names of every kind go there and back; the node's disk has none of them; a download's header says exactly that name.
+/// Names round-trip, never become file names on disk, and are escaped correctly in `Content-Disposition`.
 #[tokio::test(flavor = "multi_thread")]
 async fn names_never_become_paths_and_never_leave_their_header() {
     let cluster = Cluster::start(1, 1).await;
@@ -49,7 +49,7 @@ async fn names_never_become_paths_and_never_leave_their_header() {
     }
 }
 
-/// Percent-escapes of RFC 5987; all else must be plain.
+/// Decodes RFC 5987 percent-encoding and asserts that all other characters are allowed.
 fn unescaped(text: &str) -> String {
     let mut bytes = Vec::new();
     let mut rest = text.bytes();
@@ -65,7 +65,7 @@ fn unescaped(text: &str) -> String {
     String::from_utf8(bytes).unwrap()
 }
 
-/// No file or folder of a server is called otherwise than the program itself calls things.
+/// Asserts that no file or folder name derives from user input.
 fn only_plain_names(server: &Server, folder: &Path) {
     for entry in fs::read_dir(folder).unwrap() {
         let entry = entry.unwrap();
@@ -79,7 +79,7 @@ fn only_plain_names(server: &Server, folder: &Path) {
     }
 }
 
-/// Refused, by each way on which a name comes.
+/// Checks material creation, renaming and run creation.
 #[tokio::test(flavor = "multi_thread")]
 async fn names_that_are_too_long_or_control_a_terminal_are_refused() {
     let cluster = Cluster::start(1, 1).await;
@@ -101,9 +101,9 @@ async fn names_that_are_too_long_or_control_a_terminal_are_refused() {
     assert_eq!(cluster.client.material(&kept.id).await.unwrap().name, "kept");
 }
 
-/// Ids in addresses, however they are written.
+/// Covers ids in URLs, in several encodings.
 #[tokio::test(flavor = "multi_thread")]
-async fn path_tricks_in_addresses_lead_nowhere() {
+async fn path_traversal_in_urls_is_rejected() {
     let cluster = Cluster::start(1, 1).await;
     let kept = cluster.put("kept", b"x", 1).await;
     let long = "a".repeat(4_000);
@@ -140,7 +140,7 @@ async fn path_tricks_in_addresses_lead_nowhere() {
         for path in paths {
             let answer = say(&server.url, &request(&format!("GET {path}"), "tus-resumable: 1.0.0\r\n", "")).await;
             let status = answer.status();
-            // A server that is not asked the right thing may lead to the one that is.
+            // A server may redirect to the one that handles the route.
             assert!((307..=308).contains(&status) || (400..500).contains(&status), "{}: {path}: {status}", server.name);
             if status >= 400 {
                 answer.problem();
@@ -149,9 +149,9 @@ async fn path_tricks_in_addresses_lead_nowhere() {
     }
 }
 
-/// Servers' own calls, which anybody on the machine may make where there is no secret.
+/// Without a secret, any local process can call the internal API.
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_that_register_absurdly_are_refused() {
+async fn invalid_node_registrations_are_rejected() {
     let cluster = Cluster::start(1, 1).await;
     let report: serde_json::Map<_, _> = [
         "disk_total",

@@ -1,4 +1,4 @@
-//! Writers that take their time.
+//! Slow clients.
 
 use super::wire::{Answer, connect, read, request};
 use crate::harness::{Cluster, eventually, loopback, noise, token};
@@ -11,7 +11,7 @@ use tokio::{
 /// Time between the bytes of a slow writer.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// Sends a request's beginning, then a byte a second for as long as the server listens; what the server says.
+/// Sends `prefix`, then one byte per second until the server closes. Returns the response.
 async fn slowly(url: &str, beginning: Vec<u8>) -> Answer {
     let mut stream = connect(url).await;
     stream.write_all(&beginning).await.unwrap();
@@ -21,20 +21,21 @@ async fn slowly(url: &str, beginning: Vec<u8>) -> Answer {
             tokio::time::sleep(PAUSE).await;
         }
     });
-    // One that is closed while a byte is on its way may be reset.
+    // The connection may be reset if it closes while a byte is in flight.
     let answer = read(&mut reading).await;
     trickle.abort();
     answer
 }
 
-/// A head has 20 s, the body of a control request 30 s, however it comes; meanwhile others are served.
+/// The deadline is 20 s for a head and 30 s for a control request body, even if bytes keep arriving. Other clients are
+/// served meanwhile.
 #[tokio::test(flavor = "multi_thread")]
-async fn heads_and_bodies_that_come_a_byte_a_second_are_given_up() {
+async fn trickled_heads_and_bodies_time_out() {
     let cluster = Cluster::start(3, 1).await;
     let head = b"GET /healthz HTTP/1.1\r\nhost: here\r\nx-slow: ".to_vec();
     let body = request("POST /v1/materials", "content-type: application/json\r\ncontent-length: 100000\r\n", "");
     let heads = [&cluster.coordinators[0], &cluster.nodes[0]].map(|server| slowly(&server.url, head.clone()));
-    // The leader's own, and what a follower would pass on.
+    // Covers the leader and the followers, which forward requests.
     let bodies = cluster.coordinators.iter().map(|server| slowly(&server.url, body.clone()));
     let slow = async { tokio::join!(futures_util::future::join_all(heads), futures_util::future::join_all(bodies)) };
     let others = async {
@@ -43,15 +44,15 @@ async fn heads_and_bodies_that_come_a_byte_a_second_are_given_up() {
         }
     };
     let ((heads, bodies), ()) = tokio::join!(slow, others);
-    assert!(heads.iter().all(|closed| closed.head.is_empty()), "a head that never ends gets no answer");
+    assert!(heads.iter().all(|closed| closed.head.is_empty()), "a head that never ends gets no response");
     for refused in bodies {
         assert_eq!((refused.status(), refused.code().as_str()), (408, "too_slow"));
     }
 }
 
-/// A handshake has 20 s, however it comes, and so has a connection's first byte.
+/// The TLS handshake and a connection's first byte each have a deadline of 20 s.
 #[tokio::test(flavor = "multi_thread")]
-async fn handshakes_that_come_a_byte_a_second_are_given_up() {
+async fn trickled_handshakes_time_out() {
     let secret = "a secret for stories about the slow";
     let places = loopback(2);
     let cluster = Cluster::start_at(&places[..1], &places[1..], Some(secret)).await;
@@ -74,12 +75,12 @@ async fn handshakes_that_come_a_byte_a_second_are_given_up() {
     let ((slow, silent), ()) = tokio::join!(slow, others);
     assert!(slow.iter().chain(&silent).all(|closed| closed.body.is_empty() && !closed.head.starts_with("HTTP")));
     let took = begun.elapsed();
-    assert!(took >= Duration::from_secs(15), "{took:?}: who is a little slow is waited for");
+    assert!(took >= Duration::from_secs(15), "{took:?}: moderately slow clients must not be dropped");
 }
 
-/// What came of it is kept, and whoever comes back is not kept waiting.
+/// Received bytes are kept, and a resuming client is not blocked.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_upload_of_a_byte_a_second_keeps_what_came_and_yields_to_a_newer_one() {
+async fn a_trickled_upload_keeps_its_bytes_and_yields_to_a_newer_request() {
     let cluster = Cluster::start(1, 1).await;
     let bytes = noise(100_000, 9);
     let creation = cluster.http.post(format!("{}/v1/uploads", cluster.coordinators[0].url));
@@ -108,16 +109,16 @@ async fn an_upload_of_a_byte_a_second_keeps_what_came_and_yields_to_a_newer_one(
         assert_eq!(head.status(), 200);
         head.headers()["upload-offset"].to_str().unwrap().parse::<u64>().unwrap()
     };
-    // Whoever asks learns how far it is, and need not wait for its end.
-    let kept = eventually("bytes that are kept", || async { Some(offset().await).filter(|&kept| kept > 0) }).await;
+    // HEAD reports the offset without waiting for the PATCH to finish.
+    let kept = eventually("a non-zero offset", || async { Some(offset().await).filter(|&kept| kept > 0) }).await;
     assert!(kept < 1000, "{kept}");
-    eventually("the newer one's bytes", || async {
+    eventually("the newer request succeeds", || async {
         let from = offset().await;
         let answer = cluster.patch(&url, from, bytes[from as usize..].to_vec()).await;
         (answer.status() == 204).then_some(())
     })
     .await;
-    // The older one is told, or was ended by whoever asked.
+    // The older request gets a response, or was already ended by the HEAD.
     read(&mut reading).await;
     trickle.abort();
     let id = url.rsplit('/').next().unwrap().parse().unwrap();

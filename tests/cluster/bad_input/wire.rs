@@ -1,4 +1,4 @@
-//! HTTP by hand: what no client library would send.
+//! Raw HTTP, for requests that no client library would send.
 
 use crate::harness::eventually;
 use serde_json::Value;
@@ -7,7 +7,6 @@ use tokio::{
     net::TcpStream,
 };
 
-/// An answer as it came.
 pub struct Answer {
     pub head: String,
     pub body: String,
@@ -18,7 +17,7 @@ impl Answer {
         self.head.split(' ').nth(1).and_then(|status| status.parse().ok()).unwrap_or_else(|| panic!("{}", self.head))
     }
 
-    /// The problem that it must be.
+    /// Asserts that the body is a valid problem document and returns it.
     pub fn problem(&self) -> Value {
         assert!(self.head.contains("content-type: application/problem+json"), "{}\n{}", self.head, self.body);
         let problem: Value = serde_json::from_str(&self.body).unwrap();
@@ -41,11 +40,11 @@ pub async fn connect(url: &str) -> TcpStream {
     TcpStream::connect(address(url)).await.unwrap()
 }
 
-/// Sends these bytes and reads until the server closes; again where it says so (503).
+/// Sends the bytes and reads until the server closes. Retries on 503.
 pub async fn say(url: &str, request: &[u8]) -> Answer {
-    eventually("an answer", || async {
+    eventually("a response other than 503", || async {
         let mut stream = connect(url).await;
-        // A server that has heard enough may close before it has all.
+        // The server may close before it has read the whole request.
         let _ = stream.write_all(request).await;
         let answer = read(&mut stream).await;
         (answer.status() != 503).then_some(answer)
@@ -53,7 +52,7 @@ pub async fn say(url: &str, request: &[u8]) -> Answer {
     .await
 }
 
-/// Reads until the server closes, or breaks off.
+/// Reads until the connection is closed or reset.
 pub async fn read(stream: &mut (impl AsyncRead + Unpin)) -> Answer {
     let mut bytes = Vec::new();
     let _ = stream.read_to_end(&mut bytes).await;
@@ -62,7 +61,7 @@ pub async fn read(stream: &mut (impl AsyncRead + Unpin)) -> Answer {
     Answer { head: head.to_owned(), body: body.to_owned() }
 }
 
-/// A request with these headers, each of which ends its line itself, that is the connection's last.
+/// Builds a request with `Connection: close`. Each header must end in CRLF.
 pub fn request(line: &str, headers: &str, body: &str) -> Vec<u8> {
     format!("{line} HTTP/1.1\r\nhost: here\r\nconnection: close\r\n{headers}\r\n{body}").into_bytes()
 }

@@ -1,4 +1,4 @@
-//! Files brought over from other systems.
+//! Importing files from other systems.
 
 mod moving;
 mod stores;
@@ -8,7 +8,7 @@ use crate::harness::{Cluster, noise};
 use serde_json::{Value, json};
 use std::{fs, os::unix::fs::MetadataExt as _, path::Path};
 
-/// An upload as goup has it on its disk.
+/// Writes an upload in goup's on-disk layout.
 fn tusd_upload(store: &Path, id: &str, ending: &str, bytes: &[u8], size: usize, metadata: &Value) {
     fs::write(store.join(format!("{id}{ending}")), bytes).unwrap();
     let info = json!({
@@ -19,7 +19,7 @@ fn tusd_upload(store: &Path, id: &str, ending: &str, bytes: &[u8], size: usize, 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn goups_files_come_over_with_their_names_metadata_and_spaces() {
+async fn goup_files_are_imported_with_names_metadata_and_spaces() {
     let cluster = Cluster::start(1, 1).await;
     let base = cluster.dir.path().join("goup");
     for folder in ["tusd", "public", "user1"] {
@@ -29,7 +29,7 @@ async fn goups_files_come_over_with_their_names_metadata_and_spaces() {
     let metadata = |name: &str, private: &str| json!({ "filename": name, "filetype": "text/csv", "private": private, "goup-path": "user1", "batch": "1903" });
     tusd_upload(&store, "aa", "", b"shared", 6, &metadata("Effectif été.csv", "false"));
     tusd_upload(&store, "bb", ".bin", &noise(100_000, 1), 100_000, &metadata("secret.csv", "true"));
-    // The same name and another content: both are kept.
+    // Same name, different contents: both are kept.
     tusd_upload(&store, "cc", ".bin", b"second", 6, &metadata("secret.csv", "true"));
     tusd_upload(&store, "dd", ".bin", b"half", 8, &metadata("half.csv", "true"));
     fs::hard_link(store.join("aa"), base.join("public/aa")).unwrap();
@@ -52,14 +52,14 @@ async fn goups_files_come_over_with_their_names_metadata_and_spaces() {
     assert_eq!(listed("user1").0, ["secret.csv", "secret.csv"]);
     let again = cluster.command_json(&["import", "goup/tusd"]);
     assert_eq!((&again["stored"], &again["already_there"]), (&0.into(), &3.into()));
-    // Under keys only one of them has room.
+    // With keys the two names collide, so only one is stored.
     let keyed = cluster.command(&["import", "goup", "--space", "archive", "--key", "old/"]);
     assert_eq!(keyed.status.code(), Some(6));
     assert_eq!(listed("archive").0.len(), 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_on_the_same_machine_takes_files_by_link() {
+async fn a_local_node_imports_files_by_hard_link() {
     let cluster = Cluster::start(1, 2).await;
     let folder = cluster.dir.path().join("scans");
     fs::create_dir_all(folder.join("monday")).unwrap();
@@ -86,7 +86,7 @@ async fn a_node_on_the_same_machine_takes_files_by_link() {
     let again = cluster.command_json(&arguments);
     assert_eq!((&again["stored"], &again["already_there"]), (&0.into(), &3.into()));
 
-    // What cannot be linked is copied.
+    // Files that cannot be linked are copied.
     let elsewhere = tempfile::tempdir_in("/dev/shm").unwrap();
     let path = elsewhere.path().join("far.csv");
     fs::write(&path, "1;2").unwrap();

@@ -1,4 +1,4 @@
-//! The commands of the pages in docs/moving, run as they stand there, with sources as the other systems have them.
+//! Runs the commands of the migration guides in docs/moving verbatim, on data in the other systems' layouts.
 
 use super::{stores::swift_container, tusd_upload};
 use crate::harness::{Cluster, loopback, token};
@@ -6,7 +6,7 @@ use serde_json::json;
 use std::{fs, path::Path, process::Command};
 
 const SECRET: &str = "0123456789abcdef0123456789abcdef";
-/// Where the pages have all folders of other systems.
+/// Root of the other systems' folders in the guides.
 const ROOT: &str = "/srv/";
 
 /// The blocks of shell commands of a page.
@@ -19,7 +19,7 @@ fn commands(page: &str) -> Vec<String> {
 
 async fn cluster() -> Cluster {
     let mut places = loopback(2);
-    // Messages wait for a mail server that is not there.
+    // No mail server is running, so notifications stay queued.
     let variables = [
         ("MICROTOME_MESSAGES_SMTP", "smtp://127.0.0.1:1"),
         ("MICROTOME_MESSAGES_SMTP_FROM", "Microtome <microtome@lab.example>"),
@@ -29,7 +29,7 @@ async fn cluster() -> Cluster {
     Cluster::start_at(&places[..1], &places[1..], Some(SECRET)).await
 }
 
-/// Runs all commands of a page; what each block printed.
+/// Runs all commands of a page and returns the output of each block.
 fn follow(cluster: &Cluster, page: &str, variables: &[(&str, &str)]) -> Vec<String> {
     let root = format!("{}/srv/", cluster.dir.path().display());
     let program = Path::new(env!("CARGO_BIN_EXE_microtome")).parent().unwrap();
@@ -56,7 +56,7 @@ fn write(cluster: &Cluster, path: &str, text: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn hsdemos_teams_and_cases_are_made_and_filled() {
+async fn hsdemo_guide_creates_teams_and_cases() {
     let cluster = cluster().await;
     for name in ["ada", "bea"] {
         write(&cluster, &format!("hsdemo/password-of-{name}"), "correct horse battery");
@@ -68,7 +68,7 @@ async fn hsdemos_teams_and_cases_are_made_and_filled() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn goups_uploads_come_over_and_go_back_to_the_same_layout() {
+async fn goup_guide_imports_and_exports_the_same_layout() {
     let cluster = cluster().await;
     let store = cluster.dir.path().join("srv/goup/tusd");
     fs::create_dir_all(&store).unwrap();
@@ -88,7 +88,7 @@ async fn goups_uploads_come_over_and_go_back_to_the_same_layout() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn regovars_runs_are_taken_up_and_given_back() {
+async fn regovar_guide_uploads_and_exports_run_folders() {
     let cluster = cluster().await;
     for file in ["RunInfo.xml", "RTAComplete.txt", "Data/s_1.bcl"] {
         write(&cluster, &format!("sequencer/260101_M0123/{file}"), file);
@@ -99,9 +99,9 @@ async fn regovars_runs_are_taken_up_and_given_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_pipeline_of_pirus_is_installed_and_run() {
+async fn pirus_guide_installs_and_runs_a_pipeline() {
     if !Command::new("bwrap").arg("--version").output().is_ok_and(|output| output.status.success()) {
-        eprintln!("left out: no bwrap here, which confines programs");
+        eprintln!("skipped: the sandbox needs bwrap");
         return;
     }
     let cluster = cluster().await;
@@ -121,7 +121,7 @@ async fn a_pipeline_of_pirus_is_installed_and_run() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn envinormas_bucket_is_imported_and_written_to() {
+async fn envinorma_guide_imports_and_writes_to_a_bucket() {
     let cluster = cluster().await;
     let Some(container) = swift_container(&cluster, "documents", &["P/6/1.pdf", "aps_all.csv"]).await else { return };
     write(&cluster, "envinorma/9107.pdf", "a document");

@@ -1,4 +1,4 @@
-//! Buckets and containers of real servers: moto, which stands for Amazon's S3, and OpenStack Swift itself.
+//! Imports from real object stores: moto in place of Amazon S3, and OpenStack Swift.
 
 use crate::{
     harness::{Cluster, noise},
@@ -17,17 +17,17 @@ const SWIFT: &[&str] = &["swift==2.38.3"];
 const MOTO_SERVER: &str = "import time; from moto.server import ThreadedMotoServer as S; s = S(ip_address='127.0.0.1', port=0, \
                            verbose=False); s.start(); print(s.get_host_and_port()[1], flush=True); time.sleep(100000)";
 
-/// A server in Python, ended with the story.
+/// A Python server, killed on drop.
 struct PythonServer {
     child: Child,
     url: String,
 }
 
 impl PythonServer {
-    /// `None` where there is no Python; the story says that it is left out.
+    /// Prints a skip message and returns `None` if Python is missing.
     fn start(packages: &[&str], arguments: &[&str], folder: &Path) -> Option<Self> {
         if !python::is_there() {
-            eprintln!("left out: {packages:?} needs python3 with its venv module");
+            eprintln!("skipped: {packages:?} needs python3 with its venv module");
             return None;
         }
         let python = python::venv(packages).unwrap();
@@ -48,14 +48,14 @@ impl Drop for PythonServer {
     }
 }
 
-/// Names as buckets have them, the last two of which have no content of their own here.
+/// Typical object names, including an empty file and a folder marker.
 const KEYS: [&str; 5] = ["P/6/a%20b%2Bc.pdf", "P/6//%C3%BC.txt", "P/empty", "other.bin", "P/folder/"];
 
 fn content(key: &str) -> Vec<u8> {
     if key.ends_with("empty") || key.ends_with('/') { Vec::new() } else { noise(100_000, key.len() as u64) }
 }
 
-/// Runs the import twice and looks at what has come.
+/// Runs the import twice and checks the result.
 async fn import(cluster: &Cluster, source: &str, more: &[&str], variables: &[(&str, &str)]) {
     let import = |space: &str, source: &str| -> Value {
         let words = ["import", source, "--space", space, "--json"];
@@ -83,7 +83,7 @@ async fn an_s3_bucket_is_imported() {
     let Some(server) = PythonServer::start(MOTO, &["-c", MOTO_SERVER], cluster.dir.path()) else { return };
     let put = async |path: &str, bytes: Vec<u8>| {
         let url = format!("{}/bucket{path}", server.url);
-        // moto tells buckets of several owners apart by the credentials.
+        // moto identifies a bucket's owner by the credentials.
         let proof =
             "AWS4-HMAC-SHA256 Credential=id/20260101/us-east-1/s3/aws4_request, SignedHeaders=host, Signature=0";
         let answer = cluster.http.request(Method::PUT, url).header("authorization", proof).body(bytes).send().await;
@@ -100,16 +100,16 @@ async fn an_s3_bucket_is_imported() {
     assert!(missing.status.code() == Some(1) && err.contains("NoSuchBucket"), "{err}");
 }
 
-/// A container of a server that is ended with it.
+/// A Swift container. Its server is killed on drop.
 pub struct Container {
-    /// Where its user logs in.
+    /// Authentication URL.
     pub auth: String,
     token: String,
     url: String,
     _server: PythonServer,
 }
 
-/// Starts a Swift server with a container that has these files; `None` where there is no Python.
+/// Starts a Swift server with a container that has these files; `None` without Python.
 pub async fn swift_container(cluster: &Cluster, name: &str, keys: &[&str]) -> Option<Container> {
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/import/swift_server.py");
     let folder = cluster.dir.path().to_str().unwrap();

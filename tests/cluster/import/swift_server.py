@@ -20,7 +20,7 @@ from swift.common.wsgi import loadapp  # noqa: E402
 
 
 class Memory:
-    """What memcached does for Swift, within the process."""
+    """An in-process replacement for memcached."""
 
     def __init__(self):
         self.values = {}

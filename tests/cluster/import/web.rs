@@ -1,4 +1,4 @@
-//! Files on web servers: lists of addresses, and connections that break off.
+//! Imports from web servers: URL lists and dropped connections.
 
 use crate::harness::{Cluster, noise};
 use std::{
@@ -13,10 +13,10 @@ use std::{
     thread,
 };
 
-/// The MD5 of other bytes.
+/// An MD5 that does not match the body.
 const WRONG: &str = "Content-MD5: DMF1ucDxtqgxw5niaXcmYQ==\r\n";
 
-/// A server whose connections end after a part of each answer. It counts requests that begin a file.
+/// Starts a server that can drop connections mid-response. It counts requests that start at offset 0.
 fn serve(bytes: Arc<Vec<u8>>) -> (String, Arc<AtomicU32>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = format!("http://{}", listener.local_addr().unwrap());
@@ -65,7 +65,7 @@ fn answer(mut connection: TcpStream, bytes: &[u8], begun: &AtomicU32) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_list_of_addresses_is_fetched_through_broken_connections() {
+async fn a_url_list_is_imported_despite_dropped_connections() {
     let cluster = Cluster::start(1, 1).await;
     let bytes = Arc::new(noise(3_000_000, 1));
     let (server, begun) = serve(Arc::clone(&bytes));
@@ -89,7 +89,7 @@ async fn a_list_of_addresses_is_fetched_through_broken_connections() {
     assert_eq!(cluster.client.files("lab", &Default::default()).await.unwrap().items.len(), 3);
     let before = begun.load(Ordering::Relaxed);
     let (status, out, _) = import();
-    // What has no length and no version is fetched again.
+    // A file without a length or ETag is fetched again.
     assert!(status == Some(6) && out.starts_with("1 stored") && out.contains("2 there already"), "{out}");
     assert_eq!(begun.load(Ordering::Relaxed) - before, 5, "one request for each address");
 

@@ -1,4 +1,4 @@
-//! What is checked when a node starts: whose data folder it has, whether it answers at its address, whether its disk is mounted.
+//! Startup checks of a node: data folder identity, reachability at its URL, and disk mount.
 
 use crate::harness::{Cluster, eventually, loopback, noise};
 use microtome_proto::{
@@ -12,7 +12,7 @@ use std::{
     process::{Child, Command, Stdio},
 };
 
-/// A server beside the cluster's own, which ends with this.
+/// An additional server, killed on drop.
 struct Extra {
     child: Child,
     log: PathBuf,
@@ -24,7 +24,7 @@ impl Extra {
         Self::start_by(cluster, ("node", folder), arguments, &[], &[])
     }
 
-    /// The same for any server, by another program, and with variables of its own.
+    /// Starts any kind of server, with extra environment variables and a wrapper command.
     fn start_by(
         cluster: &Cluster,
         (server, folder): (&str, &str),
@@ -50,9 +50,9 @@ impl Extra {
         fs::read_to_string(&self.log).unwrap()
     }
 
-    /// Waits until it has ended by itself: its exit status and its log.
+    /// Waits for the server to exit. Returns its exit status and log.
     async fn ended(&mut self) -> (Option<i32>, String) {
-        let status = eventually("the server ends", || std::future::ready(self.child.try_wait().unwrap())).await;
+        let status = eventually("the server exits", || std::future::ready(self.child.try_wait().unwrap())).await;
         (status.code(), self.log())
     }
 
@@ -111,10 +111,10 @@ async fn a_node_on_a_copied_data_folder_is_refused_and_joins_with_a_new_identity
     assert_eq!(nodes(&cluster).await.len(), 2);
 }
 
-/// While the original hangs for long the copy has its place, and the original gets it back when the copy is stopped. While
-/// it hangs for a moment the copy is not let in.
+/// A copy takes over while the original is frozen for long, and the original returns once the copy stops. During a
+/// short freeze the copy is rejected.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_original_of_a_copied_data_folder_keeps_its_place_or_gets_it_back() {
+async fn the_original_of_a_copied_data_folder_keeps_or_regains_its_identity() {
     let cluster = Cluster::start(1, 1).await;
     let original = &cluster.nodes[0];
     copy(&original.data_dir, &cluster.dir.path().join("copy"));
@@ -145,7 +145,7 @@ async fn the_original_of_a_copied_data_folder_keeps_its_place_or_gets_it_back() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_does_not_answer_at_its_address_gets_no_work_and_is_told_who_does() {
+async fn a_node_with_a_wrong_url_is_rejected_with_the_cause() {
     let cluster = Cluster::start(1, 1).await;
     let [listen, nobody] = [(); 2].map(|()| loopback(1).remove(0).address);
     let (listen, nobody) = (listen.as_str(), format!("http://{nobody}"));
@@ -162,7 +162,7 @@ async fn a_node_that_does_not_answer_at_its_address_gets_no_work_and_is_told_who
     cluster.wait_for_nodes(2).await;
 }
 
-/// Its `/etc/fstab` is another one, where this user may do that.
+/// Returns a wrapper command that replaces `/etc/fstab`, or `None` without the privileges.
 fn with_fstab(cluster: &Cluster, line: &str) -> Option<Vec<String>> {
     let fstab = cluster.dir.path().join("fstab");
     fs::write(&fstab, line).unwrap();
@@ -184,7 +184,7 @@ async fn a_server_does_not_start_while_the_disk_of_its_data_folder_is_not_mounte
     let (status, log) = Extra::start_by(&cluster, node, &arguments, &required, &[]).ended().await;
     assert!(status == Some(1) && log.contains("nothing is mounted there"), "{log}");
     let Some(prefix) = with_fstab(&cluster, &format!("UUID=1 {disk} ext4 defaults 0 2\n")) else {
-        eprintln!("left out: /etc/fstab can be replaced by root only");
+        eprintln!("skipped: /etc/fstab can be replaced by root only");
         return;
     };
     let (status, log) = Extra::start_by(&cluster, node, &arguments, &[], &prefix).ended().await;
@@ -198,18 +198,18 @@ async fn a_server_does_not_start_while_the_disk_of_its_data_folder_is_not_mounte
     let first = Extra::start_by(&cluster, node, &arguments, &allowed, &prefix);
     cluster.wait_for_nodes(2).await;
     drop(first);
-    // It has its files there.
+    // The folder now has data, so the check no longer applies.
     let again = Extra::start_by(&cluster, node, &arguments, &[], &prefix);
     again.wait_for_log("registered").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_node_is_warned_when_one_of_its_name_holds_files_and_does_not_answer() {
+async fn a_new_node_is_warned_about_an_unreachable_namesake_with_files() {
     let mut cluster = Cluster::start(1, 1).await;
     cluster.put("a.svs", &noise(1_000, 1), 1).await;
     let id = nodes(&cluster).await[0].id.clone();
     cluster.nodes[0].kill();
-    eventually("it is missed", || async { (nodes(&cluster).await[0].availability != Availability::Up).then_some(()) })
+    eventually("the node is no longer up", || async { (nodes(&cluster).await[0].availability != Availability::Up).then_some(()) })
         .await;
     let listen = loopback(1).remove(0).address;
     let empty = Extra::start(&cluster, "empty", &["--listen", &listen, "--name", "node-1"]);

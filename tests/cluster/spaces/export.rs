@@ -1,4 +1,4 @@
-//! A space as a tree of plain files. Needs root, who gives files away; otherwise it is left out, and says so.
+//! Exporting a space to a folder. Tests that change file owners need root and are otherwise skipped with a message.
 
 use super::address;
 use crate::harness::{Cluster, eventually, noise, signal};
@@ -16,9 +16,9 @@ async fn put(cluster: &Cluster, key: &str, bytes: &[u8]) {
     assert!([201, 204].contains(&status), "{status}");
 }
 
-/// A misspelt name, an empty cluster: the folder stays as it is.
+/// A misspelt name or an empty cluster must not empty the folder.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_export_removes_most_of_its_files_only_when_it_is_told_to() {
+async fn deleting_most_exported_files_requires_force() {
     let cluster = Cluster::start(1, 1).await;
     for key in ["a", "b", "c"] {
         put(&cluster, key, key.as_bytes()).await;
@@ -43,7 +43,7 @@ async fn an_export_removes_most_of_its_files_only_when_it_is_told_to() {
     let (status, message) = export(&["lab", "tree", "--delete"]);
     assert!(status == Some(4) && message.contains("2 of the 3 files") && message.contains("--force"), "{message}");
     assert_eq!(count(), 7);
-    // What another space's export has written stays, too.
+    // Files exported from another space are kept too.
     let other = cluster.http.put(address(&cluster, 0, "other", "x")).body("x").send().await.unwrap();
     assert!(other.status().is_success());
     assert_eq!(export(&["other", "tree", "--delete"]).0, Some(0));
@@ -52,14 +52,14 @@ async fn an_export_removes_most_of_its_files_only_when_it_is_told_to() {
     assert_eq!(count(), 5);
     assert_eq!(fs::read_to_string(tree.join("mine.txt")).unwrap(), "by hand");
 
-    // A file gives its place to a folder of the same name.
+    // A folder replaces a file of the same name.
     put(&cluster, "c/d", b"d").await;
     put(&cluster, "e", b"e").await;
     remove("c").await;
     assert_eq!(export(&["lab", "tree", "--delete", "--force"]), (Some(0), String::new()));
     assert_eq!(fs::read(tree.join("c/d")).unwrap(), b"d");
 
-    // The space ends with its last file: it was unknown then, and the folder kept what it had.
+    // A space disappears with its last file. Regression test: its exported files could then not be removed.
     remove("c/d").await;
     remove("e").await;
     eventually("the space is gone", || async { cluster.client.space("lab").await.err() }).await;
@@ -70,13 +70,13 @@ async fn an_export_removes_most_of_its_files_only_when_it_is_told_to() {
     assert_eq!(export(&["lab", "tree", "--delete", "--force"]).0, Some(3));
 }
 
-/// As goup had them: a common folder, and links in one for each space, which nobody else looks into.
+/// goup's layout: one common folder, plus a private folder of links for each space.
 #[tokio::test(flavor = "multi_thread")]
 async fn all_spaces_are_exported_in_the_layout_of_tusd() {
     let cluster = Cluster::start(1, 1).await;
     let tree = cluster.dir.path().join("goup");
     if fs::metadata(cluster.dir.path()).unwrap().uid() != 0 {
-        eprintln!("left out: files are given away by root alone");
+        eprintln!("skipped: changing file owners needs root");
         return;
     }
     for (name, space) in [("shared.csv", "public"), ("secret.csv", "user1")] {
@@ -102,7 +102,7 @@ async fn all_spaces_are_exported_in_the_layout_of_tusd() {
     assert_eq!((folder.mode() & 0o7777, folder.uid()), (0o750, 0));
     assert_ne!((folder.gid(), fs::metadata(&own).unwrap().gid()), (0, 0));
     assert_eq!(fs::metadata(tree.join("tusd")).unwrap().mode() & 0o7777, 0o750);
-    // It comes back as it went.
+    // Importing the export finds nothing new.
     let imported = cluster.command_json(&["import", "goup"]);
     assert_eq!((&imported["stored"], &imported["already_there"]), (&0.into(), &2.into()));
 
@@ -115,9 +115,9 @@ async fn all_spaces_are_exported_in_the_layout_of_tusd() {
     assert_eq!(cluster.command(&["export", "lab"]).status.code(), Some(2));
 }
 
-/// Files appear as they arrive, also in spaces that are new, and after the coordinator was away.
+/// Covers new spaces and a coordinator restart.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_export_follows_what_arrives() {
+async fn export_follow_writes_files_as_they_arrive() {
     let mut cluster = Cluster::start(1, 1).await;
     put(&cluster, "first", b"1").await;
     put(&cluster, "other", b"2").await;
@@ -157,12 +157,12 @@ fn inode(path: &Path) -> (u64, u64) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_space_is_exported_linked_and_again_only_as_far_as_it_has_changed() {
+async fn an_export_uses_hard_links_and_is_incremental() {
     let cluster = Cluster::start(1, 1).await;
     let tree = cluster.dir.path().join("tree");
     fs::create_dir(&tree).unwrap();
     if fs::metadata(&tree).unwrap().uid() != 0 {
-        eprintln!("left out: files are given away by root alone");
+        eprintln!("skipped: changing file owners needs root");
         return;
     }
     put(&cluster, "P/6/a.pdf", b"first").await;
@@ -190,7 +190,7 @@ async fn a_space_is_exported_linked_and_again_only_as_far_as_it_has_changed() {
     );
     let id = info["id"].as_str().unwrap();
     let original = cluster.nodes[0].data_dir.join("materials").join(id).join("file");
-    assert_eq!(inode(&a), inode(&original), "the node's own file, which is not there twice");
+    assert_eq!(inode(&a), inode(&original), "a hard link to the node's file");
     assert_eq!(
         inode(&tree.join("slide.svs")),
         inode(&cluster.nodes[0].data_dir.join("materials").join(slide["id"].as_str().unwrap()).join("file"))
@@ -199,11 +199,11 @@ async fn a_space_is_exported_linked_and_again_only_as_far_as_it_has_changed() {
         fs::read_dir(&tree).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
     assert!(beside.iter().any(|name| name.starts_with("P~m-")), "{beside:?}");
     assert!(!beside.iter().any(|name| name.starts_with('.')), "{beside:?}");
-    // The node goes on with its file, whose owner is another now.
+    // The node still serves the file after the owner change.
     assert_eq!(cluster.get(&address(&cluster, 0, "lab", "P/6/a.pdf")).await, b"first");
     assert_eq!(export(&[])["unchanged"], 4);
 
-    // What has changed is changed, and nothing else; what is gone stays until it is said otherwise.
+    // Only changed files are rewritten. Deleted files stay until `--delete` is given.
     put(&cluster, "P/6/a.pdf", b"second").await;
     let removed = cluster.http.delete(address(&cluster, 0, "lab", "P/6/b.pdf")).send().await.unwrap();
     assert_eq!(removed.status(), 204);
@@ -214,7 +214,7 @@ async fn a_space_is_exported_linked_and_again_only_as_far_as_it_has_changed() {
     assert!(!tree.join("P/6/b.pdf").exists() && !tree.join("P/6/b.pdf.info").exists());
     assert_eq!(fs::read_to_string(tree.join("foreign.info")).unwrap(), "not ours");
 
-    // Without the node's folder it is copied; a link that somebody has put in the way is not followed.
+    // Without the node's folder, files are copied. Symbolic links in the target are not followed.
     let outside = cluster.dir.path().join("outside");
     fs::create_dir(&outside).unwrap();
     fs::create_dir(cluster.dir.path().join("other")).unwrap();
@@ -231,12 +231,12 @@ async fn a_space_is_exported_linked_and_again_only_as_far_as_it_has_changed() {
     assert_eq!(fs::read_dir(&outside).unwrap().count(), 0);
     let writable = cluster.command(&["export", "lab", "tree", "--mode", "0640"]);
     assert_eq!(writable.status.code(), Some(2));
-    // What is exported outlives the space.
+    // Exported files outlive the space.
     let all = cluster.client.files("lab", &microtome_proto::space::FilesQuery::default()).await.unwrap().items;
     for file in &all {
         cluster.client.delete_material(&file.material).await.unwrap();
     }
-    eventually("freed on the node", || async {
+    eventually("deleted on the node", || async {
         all.iter().all(|file| !Cluster::holds(&cluster.nodes[0], &file.material)).then_some(())
     })
     .await;

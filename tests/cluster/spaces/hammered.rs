@@ -1,4 +1,4 @@
-//! One key, read without a pause while it is overwritten and a node dies.
+//! Continuous reads of one key while it is overwritten and a node dies.
 
 use super::address;
 use crate::harness::{Cluster, noise};
@@ -18,8 +18,8 @@ fn version(number: u64) -> Vec<u8> {
     [number.to_be_bytes().to_vec(), noise(SIZE, number)].concat()
 }
 
-/// Reads until it is told to stop; answers how often it did. Nobody there just now is no answer, all else must be a version
-/// as a whole, and none older than what was acknowledged before it was asked for.
+/// Reads until stopped and returns the number of reads. Unavailability is tolerated. Every other response must be one
+/// complete version, at least as new as the last one acknowledged before the request.
 async fn read(url: String, acknowledged: Arc<AtomicU64>, over: Arc<AtomicBool>) -> u64 {
     let http = Cluster::fresh_http();
     let mut reads = 0;
@@ -34,7 +34,7 @@ async fn read(url: String, acknowledged: Arc<AtomicU64>, over: Arc<AtomicBool>) 
         // The node may die while it sends.
         let Ok(bytes) = answer.bytes().await else { continue };
         let number = u64::from_be_bytes(bytes[..8].try_into().unwrap());
-        assert!(bytes == version(number), "a mix, of {} bytes, that begins as version {number}", bytes.len());
+        assert!(bytes == version(number), "mixed contents: {} bytes that start as version {number}", bytes.len());
         assert!(number >= least, "version {number} after {least} was acknowledged");
         reads += 1;
     }
@@ -42,7 +42,7 @@ async fn read(url: String, acknowledged: Arc<AtomicU64>, over: Arc<AtomicBool>) 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn readers_of_a_key_see_the_old_or_the_new_also_while_a_node_is_down() {
+async fn overwrites_are_atomic_even_while_a_node_is_down() {
     let mut cluster = Cluster::start(3, 3).await;
     let (acknowledged, over) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicBool::new(false)));
     let write = async |cluster: &Cluster, number: u64| {

@@ -1,4 +1,4 @@
-//! Files under keys: written in one request, listed, read, overwritten on a condition, deleted.
+//! Files under keys: PUT, list, read, conditional overwrite and delete.
 
 use super::{address, asking, refusal, verdict};
 use crate::harness::{Cluster, blake3, eventually, noise};
@@ -14,7 +14,7 @@ async fn put(cluster: &Cluster, url: &str, bytes: &[u8]) -> Response {
     cluster.send(&cluster.http.put(url).header(header::CONTENT_TYPE, "application/pdf").body(bytes.to_vec())).await
 }
 
-/// A body whose length nobody tells.
+/// A chunked body of unknown length.
 fn in_pieces(bytes: &[u8], broken: bool) -> Body {
     let mut pieces: Vec<io::Result<Vec<u8>>> = bytes.chunks(100_000).map(|piece| Ok(piece.to_vec())).collect();
     if broken {
@@ -41,7 +41,7 @@ async fn a_file_is_written_read_listed_and_deleted_under_its_key_by_any_coordina
             (noise(size, size as u64), address(&cluster, coordinator, "lab", &format!("P/6/{size}.pdf")));
         let made = put(&cluster, &url, &bytes).await;
         assert_eq!((made.status().as_u16(), tag(&made)), (201, blake3(&bytes)), "{url}");
-        // At once, and wherever it is asked.
+        // The file is readable immediately through every coordinator.
         for other in 0..3 {
             let read = cluster.ask(&address(&cluster, other, "lab", &format!("P/6/{size}.pdf"))).await;
             assert_eq!((read.status().as_u16(), tag(&read)), (200, blake3(&bytes)));
@@ -95,7 +95,7 @@ async fn what_is_asked_for_has_limits(cluster: &Cluster) {
         let answer = cluster.http.put(format!("{base}/a")).header(name, value).body("x").send().await.unwrap();
         assert_eq!(verdict(answer).await, refusal(400, "bad_request"), "{value}");
     }
-    // What must stand under a key is asked for where there is one.
+    // Preconditions require a key.
     let url = format!("{}/v1/materials", cluster.coordinators[0].url);
     let keyless = cluster.http.post(url).header(header::IF_NONE_MATCH, "*");
     let answer = cluster.send(&keyless.json(&serde_json::json!({ "name": "a", "size": 1, "space": "lab" }))).await;
@@ -125,9 +125,9 @@ async fn names_that_lead_nowhere(cluster: &Cluster) {
     assert_eq!(named.items.iter().map(|file| file.key.as_str()).collect::<Vec<_>>(), ["...", "a b?#", "中文/ש.txt"]);
 }
 
-/// Where the sender does not say what a file is its name does.
+/// Applies if the client sends no specific media type.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_file_has_the_media_type_that_its_name_tells() {
+async fn the_media_type_is_inferred_from_the_name() {
     let cluster = Cluster::start(1, 1).await;
     for (key, sent, media_type) in [
         ("P/6/9107.PDF", None, "application/pdf"),
@@ -145,7 +145,7 @@ async fn a_file_has_the_media_type_that_its_name_tells() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_key_is_overwritten_on_a_condition_which_is_decided_when_the_file_is_whole() {
+async fn preconditions_are_evaluated_when_the_upload_completes() {
     let cluster = Cluster::start(1, 2).await;
     let url = address(&cluster, 0, "lab", "a");
     let put_if = async |name: header::HeaderName, value: &str, bytes: &[u8]| {
@@ -162,7 +162,7 @@ async fn a_key_is_overwritten_on_a_condition_which_is_decided_when_the_file_is_w
     assert_eq!(verdict(put_if(header::IF_MATCH, &one, b"three").await).await, failed);
     assert_eq!(cluster.get(&url).await, b"two");
 
-    // The same by tus, where another wins while the bytes are on their way: told with the last one.
+    // With tus, an upload that loses the race fails on its last PATCH.
     let two = format!("\"{}\"", blake3(b"two"));
     let mut uploads = Vec::new();
     for _ in 0..2 {
@@ -178,22 +178,22 @@ async fn a_key_is_overwritten_on_a_condition_which_is_decided_when_the_file_is_w
     cluster.wait_until_arrived(&uploads[1].rsplit('/').next().unwrap().parse().unwrap()).await;
     assert_eq!(verdict(cluster.patch(&uploads[0], 0, b"old".to_vec()).await).await, failed);
     assert_eq!(cluster.get(&url).await, b"new");
-    // What lost is freed on its node, what was overwritten has an end.
+    // The losing upload is deleted, and overwritten versions get an expiry.
     cluster.wait_until_gone(&uploads[0].rsplit('/').next().unwrap().parse().unwrap()).await;
     let all = cluster.client.materials_in("lab", &PageQuery::default()).await.unwrap().items;
     let lasting = all.iter().filter(|material| material.terms.expires_at.is_none());
     assert_eq!(lasting.map(|material| material.blake3.clone()).collect::<Vec<_>>(), [Some(blake3(b"new"))]);
 }
 
-/// A sender who goes away leaves nothing: nobody could go on with what came.
+/// A PUT cannot be resumed, so its partial data is discarded.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_file_that_breaks_off_changes_nothing() {
+async fn an_interrupted_put_changes_nothing() {
     let cluster = Cluster::start(1, 1).await;
     let url = address(&cluster, 0, "lab", "a");
     assert_eq!(put(&cluster, &url, b"whole").await.status(), 201);
     let request = asking(&cluster, Method::PUT, &url, None).body(in_pieces(&noise(500_000, 1), true));
     assert!(request.send().await.is_err());
-    eventually("the upload that broke off is gone", || async {
+    eventually("the interrupted upload is deleted", || async {
         let all = cluster.client.materials_in("lab", &PageQuery::default()).await.ok()?.items;
         (all.len() == 1).then_some(())
     })
@@ -202,7 +202,7 @@ async fn a_file_that_breaks_off_changes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_file_that_is_there_is_not_sent_again() {
+async fn an_existing_file_is_not_sent_again() {
     let cluster = Cluster::start(1, 1).await;
     std::fs::write(cluster.dir.path().join("a.txt"), noise(200_000, 3)).unwrap();
     let first = cluster.command_json(&["put", "a.txt", "--space", "lab", "--once"]);

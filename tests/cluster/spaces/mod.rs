@@ -1,4 +1,4 @@
-//! Spaces from outside: files under keys, who may what where, and how much.
+//! Spaces: files under keys, permissions and quotas.
 
 mod export;
 mod hammered;
@@ -11,7 +11,7 @@ use crate::harness::Cluster;
 use reqwest::{Method, RequestBuilder, Response};
 use serde_json::Value;
 
-/// A file's address at a coordinator.
+/// A file's URL at a coordinator.
 fn address(cluster: &Cluster, coordinator: usize, space: &str, key: &str) -> String {
     format!("{}/v1/spaces/{space}/files/{key}", cluster.coordinators[coordinator].url)
 }
@@ -24,7 +24,6 @@ fn asking(cluster: &Cluster, method: Method, url: &str, token: Option<&str>) -> 
     }
 }
 
-/// Status and code of an answer.
 async fn verdict(answer: Response) -> (u16, String) {
     let status = answer.status().as_u16();
     let code = answer.json::<Value>().await.ok().and_then(|body| body["code"].as_str().map(str::to_owned));

@@ -1,4 +1,4 @@
-//! How much may lie in a space, by whomever it is sent, and however many send at once.
+//! Space quotas hold for every upload method and under concurrency.
 
 use super::{address, refusal, verdict};
 use crate::harness::{Cluster, eventually, noise};
@@ -25,7 +25,7 @@ async fn a_space_never_has_more_than_its_quota() {
     let shown = cluster.client.space("lab").await.unwrap();
     assert_eq!((shown.materials, shown.bytes), (10, 100_000));
 
-    // Nor by keys, by tus, from the command line, or where the length is told last.
+    // The quota also applies to PUT, tus, the command line and bodies of unknown length.
     let url = address(&cluster, 1, "lab", "a");
     let sent = cluster.send(&cluster.http.put(&url).body("x")).await;
     assert_eq!(verdict(sent).await, refusal(507, "quota_exceeded"));
@@ -41,17 +41,17 @@ async fn a_space_never_has_more_than_its_quota() {
     assert_eq!(verdict(unknown).await, refusal(507, "quota_exceeded"));
     assert_eq!(cluster.refused(&url).await.0, 404);
 
-    // What is deleted makes room.
+    // Deleting frees quota.
     let first = made[0].as_ref().unwrap();
     cluster.client.delete_material(&first.id).await.unwrap();
-    let fits = eventually("an answer", || async {
+    let fits = eventually("a response other than 503", || async {
         let answer = cluster.http.put(&url).body(pieces(noise(5_000, 1))).send().await.unwrap();
         (answer.status() != StatusCode::SERVICE_UNAVAILABLE).then_some(answer)
     })
     .await;
     assert_eq!(fits.status(), StatusCode::CREATED);
     assert_eq!(cluster.client.space("lab").await.unwrap().bytes, 95_000);
-    assert_eq!(cluster.command(&["spaces", "rm", "lab"]).status.code(), Some(4), "something lies in it");
+    assert_eq!(cluster.command(&["spaces", "rm", "lab"]).status.code(), Some(4), "the space is not empty");
     let listed = cluster.command_json(&["spaces", "list"]);
     assert_eq!((&listed[0]["name"], &listed[0]["bytes"]), (&"lab".into(), &95_000.into()));
     let open = cluster.command_json(&["spaces", "set", "lab", "--quota", "none", "--expires-in", "7d"]);

@@ -1,4 +1,4 @@
-//! Who reads and writes in which space, by which token and by none.
+//! Read and write permissions in spaces, with and without tokens.
 
 use super::{address, asking, refusal, verdict};
 use crate::{
@@ -22,7 +22,7 @@ async fn cluster() -> Cluster {
     Cluster::start_at(&places[..1], &places[1..], Some(SECRET)).await
 }
 
-/// What becomes of a request.
+/// Sends a request and returns its status and error code.
 async fn asked(cluster: &Cluster, method: Method, url: &str, token: Option<&str>) -> (u16, String) {
     let request = asking(cluster, method.clone(), url, token);
     let request = if method == Method::PUT { request.body("bytes") } else { request };
@@ -34,7 +34,7 @@ async fn status(cluster: &Cluster, method: Method, url: &str, token: Option<&str
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn members_read_their_own_space_and_the_public_one_and_droppers_read_nothing() {
+async fn members_read_their_space_and_the_public_one_and_uploaders_read_nothing() {
     let cluster = cluster().await;
     let (ada, bob) = (in_space(Role::Member, "ada", "a"), in_space(Role::Member, "bob", "b"));
     let dropper = in_space(Role::Uploader, "dan", "a");
@@ -51,7 +51,7 @@ async fn members_read_their_own_space_and_the_public_one_and_droppers_read_nothi
         assert_eq!(asked(&cluster, Method::GET, url, Some(&dropper)).await, refusal(403, "forbidden"), "{url}");
         assert_eq!(asked(&cluster, Method::GET, url, None).await, refusal(401, "unauthorized"), "{url}");
     }
-    // A node sends who asks there on, and the token that stands in the address is not found before the material's.
+    // A node redirects the request. The caller's URL token must not shadow the material token.
     let by_query = format!("{at_node}?token={ada}");
     assert_eq!(status(&cluster, Method::GET, &by_query, None).await, 200);
     assert_eq!(status(&cluster, Method::GET, &of_public, Some(&bob)).await, 200);
@@ -59,7 +59,7 @@ async fn members_read_their_own_space_and_the_public_one_and_droppers_read_nothi
     assert_eq!(asked(&cluster, Method::DELETE, &of_a, Some(&bob)).await, refusal(403, "forbidden"));
     assert_eq!(asked(&cluster, Method::DELETE, &of_public, Some(&bob)).await, refusal(403, "forbidden"));
 
-    // Who drops off overwrites nothing of others', nor knows what is there.
+    // Uploaders can neither overwrite other users' files nor read.
     let dropped = address(&cluster, 0, "a", "drop");
     assert_eq!(status(&cluster, Method::PUT, &dropped, Some(&dropper)).await, 201);
     assert_eq!(asked(&cluster, Method::PUT, &of_a, Some(&dropper)).await, refusal(412, "precondition_failed"));
@@ -69,7 +69,7 @@ async fn members_read_their_own_space_and_the_public_one_and_droppers_read_nothi
     assert_eq!(status(&cluster, Method::GET, &dropped, Some(&ada)).await, 200);
     assert_eq!(asked(&cluster, Method::PUT, &address(&cluster, 0, "b", "x"), Some(&dropper)).await.0, 403);
 
-    // Lists show what is theirs to read, and nothing else.
+    // Lists contain only what the caller may read.
     let listed = async |token: &str, query: &str| {
         let url = format!("{}/v1/materials{query}", cluster.coordinators[0].url);
         let page: Value = cluster.send(&cluster.http.get(url).bearer_auth(token)).await.json().await.unwrap();
@@ -101,7 +101,7 @@ async fn describing_is_for_administrators(cluster: &Cluster, member: &str) {
     }
     assert_eq!(change(Method::PUT, &admin, json!({ "members": { "user:u-7": "reader" } })).await.0, 201);
     assert_eq!(change(Method::PUT, &admin, json!({ "expires_in_s": 0 })).await, refusal(400, "bad_request"));
-    // Who the members are is told to those who say so.
+    // Only those who may change the members can see them.
     let shown = async |token: &str| {
         let answer = cluster.send(&cluster.http.get(&url).bearer_auth(token)).await;
         answer.json::<Value>().await.unwrap()
@@ -112,9 +112,9 @@ async fn describing_is_for_administrators(cluster: &Cluster, member: &str) {
     assert_eq!(asked(cluster, Method::GET, &url, Some(&other)).await, refusal(404, "not_found"));
 }
 
-/// `private` says in which of the two spaces something lies that a token's bearer may send to; whatever else they say of it.
+/// `private` selects the token's space or the public one. A `space` in the metadata is ignored.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_the_token_says_comes_before_what_the_metadata_says() {
+async fn the_token_takes_precedence_over_upload_metadata() {
     let cluster = cluster().await;
     let dropper = in_space(Role::Uploader, "dan", "partners/dan");
     let create = async |metadata: &str| {
@@ -137,7 +137,7 @@ async fn what_the_token_says_comes_before_what_the_metadata_says() {
     ] {
         assert_eq!(space_of(&create(metadata).await).await, space, "{metadata}");
     }
-    // What it sends it goes on with, and nobody else does; nor is it read back by its sender.
+    // Only the uploader can continue the upload, but cannot read it back.
     let own = create("private dHJ1ZQ==").await;
     let others = [
         in_space(Role::Uploader, "eve", "partners/dan"),
@@ -163,7 +163,7 @@ async fn what_the_token_says_comes_before_what_the_metadata_says() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_space_that_says_so_is_read_without_a_token() {
+async fn an_anonymous_space_is_readable_without_a_token() {
     let cluster = cluster().await;
     let admin = token(SECRET);
     let run = cluster
@@ -195,7 +195,7 @@ async fn a_space_that_says_so_is_read_without_a_token() {
         assert_eq!(status(&cluster, Method::GET, &url, None).await, 200, "{url}");
         assert_eq!(status(&cluster, Method::HEAD, &url, None).await, 200, "{url}");
     }
-    // Nothing else is, nor is told to be there; and nothing is written.
+    // All other reads get 401, whether or not the target exists, and so do writes.
     let others =
         ["/v1/materials", "/v1/spaces", "/v1/spaces/closed", "/v1/spaces/closed/files", "/v1/cluster", "/metrics"];
     let others = others.map(|path| format!("{base}{path}")).into_iter().chain(of(&ids[1])).chain(of("m-none"));

@@ -1,4 +1,4 @@
-//! Keys as macOS writes them, and as all others do.
+//! Keys in decomposed (macOS) and composed Unicode form.
 
 use super::address;
 use crate::harness::{Cluster, noise};
@@ -20,7 +20,7 @@ async fn a_key_in_both_forms_of_unicode_is_one_file() {
     assert_eq!(replaced.status(), 204, "it replaces the file");
     assert_eq!(cluster.get(&url(DECOMPOSED, DECOMPOSED)).await, second);
 
-    // By tus, and listed by both forms of the beginning.
+    // Upload by tus, then list with both forms of the prefix.
     let key = format!("{DECOMPOSED}/tus.bin");
     let metadata = format_metadata([("filename", DECOMPOSED), ("space", DECOMPOSED), ("key", &key)]);
     let create = cluster.http.post(format!("{}/v1/uploads", cluster.coordinators[0].url));

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Makes 0.6.0.tar.gz with a program of version 0.6.0: make-0.6.0.sh PROGRAM. The servers are stopped in order at the end.
+# Generates 0.6.0.tar.gz with a 0.6.0 binary: make-0.6.0.sh PROGRAM. The servers are shut down cleanly at the end.
 set -euo pipefail
 program=$(realpath "$1"); archive=$(realpath "$(dirname "$0")")/0.6.0.tar.gz; folder=$(mktemp -d)
 cd "$folder"; mkdir 0.6.0 home; export HOME=$folder/home XDG_STATE_HOME=$folder/home
@@ -27,7 +27,7 @@ administrator() { MICROTOME_TOKEN=$("$program" token --config "$folder/cluster.t
 id() { python3 -c "import json, sys; found = json.load(sys.stdin); print((found[0] if isinstance(found, list) else found)['id'])"; }
 until [ "$(administrator nodes --json 2> /dev/null | grep -o '"up"' | wc -l)" = 2 ]; do sleep 0.2; done; sleep 1
 
-# A picture of some tissue, and lines of text.
+# A tissue image and a text file.
 python3 - <<'PYTHON'
 import struct, zlib
 width, height = 640, 480
@@ -56,7 +56,7 @@ administrator schedules add '30 2 * * 1-5' tissue --space lab --name nightly > /
 administrator pipeline new tissue-rows > /dev/null
 administrator pipeline install tissue-rows > /dev/null
 until ! administrator ls --json | grep -q "$gone"; do sleep 0.2; done; sleep 1
-# An upload under way, of which 65,536 bytes have come.
+# An upload stopped at 65,536 bytes.
 token=$("$program" token --config cluster.toml)
 upload=$(curl -fsS -X POST -D - -o /dev/null -H "Authorization: Bearer $token" -H 'Tus-Resumable: 1.0.0' -H 'Upload-Length: 100000' \
   -H "Upload-Metadata: filename $(printf half.txt | base64)" "$MICROTOME_SERVER/v1/uploads" | tr -d '\r' | sed -n 's/^[Ll]ocation: //p')

@@ -1,4 +1,4 @@
-//! Envinorma: documents in public buckets, at addresses that others know.
+//! Envinorma: documents in public buckets, at well-known URLs.
 
 use super::cluster;
 use crate::harness::token;
@@ -29,7 +29,7 @@ async fn documents_open_in_the_browser_at_their_old_addresses() {
     put("page.html", "<script>alert(1)</script>").await;
     put("r\u{e9}sum\u{e9} 1.txt", "text").await;
 
-    // Nobody logs in, as before.
+    // No login is needed, as in the old system.
     let pdf = cluster.send(&cluster.http.get(format!("{old}/P/6/9107.pdf"))).await;
     assert_eq!(
         (pdf.status().as_u16(), &pdf.headers()[header::CONTENT_TYPE]),
@@ -45,7 +45,7 @@ async fn documents_open_in_the_browser_at_their_old_addresses() {
     let page = cluster.send(&cluster.http.get(format!("{old}/page.html"))).await;
     assert!(
         page.headers()[header::CONTENT_DISPOSITION].to_str().unwrap().starts_with("attachment"),
-        "it would act here"
+        "inline HTML could run scripts on this origin"
     );
     let text = cluster.send(&cluster.http.get(format!("{old}/r%C3%A9sum%C3%A9%201.txt"))).await;
     assert_eq!(text.text().await.unwrap(), "text");

@@ -1,4 +1,4 @@
-//! goup: partners drop files off by tus, and what arrives is worked on.
+//! goup: partners upload files by tus, which are then processed.
 
 use super::{cluster, partner_of};
 use crate::{
@@ -12,10 +12,10 @@ use microtome_proto::{
     tus::format_metadata,
 };
 
-/// A partner's client names no key. Its file is found by what was said of it, analysed when it has arrived, and the next pipeline
-/// begins behind that; what fails is told once.
+/// A partner uploads without a key. The file is found by its metadata and analysed on arrival, and a second pipeline
+/// follows. A failure sends one notification.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_partners_drop_off_is_found_and_worked_on_by_itself() {
+async fn partner_uploads_are_searchable_and_processed_automatically() {
     let mail = Sink::of_mail().await;
     let settings = [
         ("MICROTOME_MESSAGES_SMTP", format!("smtp://{}", mail.address)),
@@ -81,14 +81,14 @@ async fn what_partners_drop_off_is_found_and_worked_on_by_itself() {
     let told = mail.told();
     assert!(
         told.len() == 1 && told[0].contains("partner@agency.example"),
-        "its sender is told, and no failure: {told:?}"
+        "expected only the uploader's notification: {told:?}"
     );
     assert!(told[0].contains("first.svs") && told[0].contains("has arrived"), "{told:?}");
     assert!(
         cluster.client.schedules().await.unwrap().items.iter().any(|it| it.id == refine.id && it.last_batch.is_some())
     );
 
-    // One run over all files, by the command line: the table is written anew under its key.
+    // Repeating a run from the command line overwrites its outputs under their keys.
     let run = |words: &[&str]| {
         let output = cluster.command(&[words, &["--token", &token]].concat());
         assert!(output.status.success(), "{words:?}: {}", String::from_utf8_lossy(&output.stderr));
@@ -103,7 +103,7 @@ async fn what_partners_drop_off_is_found_and_worked_on_by_itself() {
     assert_eq!(names.len(), tables.len(), "the second run has overwritten the files of the first");
 
     drop_off("table.csv", "2501", b"no slide").await;
-    let letter = eventually("the failure is told", || async {
+    let letter = eventually("the failure notification", || async {
         mail.told().into_iter().find(|letter| letter.contains("ops@lab.example"))
     })
     .await;
@@ -118,9 +118,9 @@ async fn what_partners_drop_off_is_found_and_worked_on_by_itself() {
     assert_eq!(reports("table.csv"), 1);
 }
 
-/// The operator's check refuses a file: its sender, who sees nothing here, is told why.
+/// The uploader has no read access, so the reason is sent by e-mail.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_partner_is_told_why_a_file_was_refused() {
+async fn a_partner_is_notified_why_the_check_rejected_a_file() {
     let mail = Sink::of_mail().await;
     let mut places = loopback(2);
     places[0].environment = vec![
@@ -138,7 +138,7 @@ async fn a_partner_is_told_why_a_file_was_refused() {
     let request = cluster.http.patch(&place).bearer_auth(&partner).header("Tus-Resumable", "1.0.0");
     let request = request.header("Upload-Offset", 0).header("Content-Type", "application/offset+octet-stream");
     assert_eq!(cluster.send(&request.body("bytes")).await.status(), 422);
-    let letter = eventually("its sender is told", || async { mail.told().into_iter().next() }).await;
+    let letter = eventually("the uploader's notification", || async { mail.told().into_iter().next() }).await;
     assert!(letter.contains("partner@agency.example") && letter.contains("refused"), "{letter}");
     assert!(letter.contains("a virus"), "{letter}");
 }

@@ -1,4 +1,4 @@
-//! HSDemo: registered people make teams and cases, load slides into them, look at them, and analyse them.
+//! HSDemo: users register, create teams and cases, and upload, view and analyse slides.
 
 use super::cluster;
 use crate::{
@@ -17,7 +17,7 @@ async fn ask(cluster: &Cluster, token: &str, line: &str, body: Value) -> (u16, V
     (answer.status().as_u16(), answer.json().await.unwrap_or_default())
 }
 
-/// Somebody who makes an account without an administrator, and logs in.
+/// Self-registers a user and returns an access token.
 async fn registered(cluster: &Cluster, name: &str) -> String {
     let account = json!({ "name": name, "password": PASSWORD });
     let (status, told) = ask(cluster, "", "POST /v1/register", account.clone()).await;
@@ -40,14 +40,14 @@ async fn people_work_on_a_case_from_their_registration_to_a_finished_analysis() 
     let accepts = json!({ "token": invited["token"] });
     assert_eq!(ask(&cluster, &bob, "POST /v1/invitations/accept", accepts).await.0, 200);
 
-    // A case, whose maker corrects its description.
+    // A case, whose creator corrects its description.
     let wanted = json!({ "team": team["id"], "name": "S26-1202", "description": "biopsie" });
     let (_, case) = ask(&cluster, &bob, "POST /v1/cases", wanted).await;
     let one = format!("/v1/cases/{}", case["id"].as_str().unwrap());
     let (status, case) = ask(&cluster, &bob, &format!("PATCH {one}"), json!({ "description": "biopsy" })).await;
     assert_eq!((status, &case["description"]), (200, &json!("biopsy")));
 
-    // Slides: one of them is the wrong one, and its sender takes it back.
+    // Two slides. The uploader deletes the wrong one.
     let (_, bytes) = slides::drawn(cluster.dir.path(), 1400, 1000);
     let mut sent = Vec::new();
     for name in ["S26-1202 A1 HE.svs", "wrong.svs"] {
@@ -67,7 +67,7 @@ async fn people_work_on_a_case_from_their_registration_to_a_finished_analysis() 
     .await;
     assert_eq!((slides[0]["id"].as_str(), slides[0]["owner"].as_str()), (Some(sent[0].as_str()), Some("bob")));
 
-    // A colleague looks at it as OpenSeadragon does: the description, then a tile. Others see nothing.
+    // A colleague fetches the descriptor and a tile, like OpenSeadragon. Non-members are rejected.
     let at = |path: &str, token: &str| format!("{}{path}?token={token}", cluster.coordinators[0].url);
     let dzi = cluster.get(&at(&format!("/dzi/{}.dzi", sent[0]), &ada)).await;
     assert!(String::from_utf8(dzi).unwrap().contains("<Size"));
@@ -75,7 +75,7 @@ async fn people_work_on_a_case_from_their_registration_to_a_finished_analysis() 
     assert!(tile.starts_with(&[0xff, 0xd8]));
     assert_eq!(cluster.refused(&at(&format!("/dzi/{}.dzi", sent[0]), &eve)).await.0, 403);
 
-    // An analysis where the slide is.
+    // The analysis runs where the slide is stored.
     let (_, run) = ask(&cluster, &ada, "POST /v1/runs", json!({ "pipeline": "nuclei", "inputs": [sent[0]] })).await;
     let path = format!("GET /v1/runs/{}", run["id"].as_str().unwrap());
     let run = eventually("the analysis is done", || async {
@@ -84,7 +84,7 @@ async fn people_work_on_a_case_from_their_registration_to_a_finished_analysis() 
     })
     .await;
     assert_eq!(run["state"], "done", "{run}");
-    // Results of its parts may come from the other node, the slide does not.
+    // Shard results may be transferred between nodes, but not the slide.
     assert!(run["bytes_moved"].as_u64().unwrap() < 10_000, "{run}");
     assert!(run["result"]["nuclei"].is_number(), "{run}");
 }

@@ -1,4 +1,4 @@
-//! What people did with the systems that this one replaces: each from the first request to the result.
+//! End-to-end workflows of the systems that Microtome replaces.
 
 mod envinorma;
 mod goup;
@@ -11,14 +11,14 @@ use microtome_proto::token::{Claims, Role, Signer, now_s};
 
 const SECRET: &str = "a secret for stories about systems";
 
-/// A cluster that checks tokens, with these settings of its coordinator.
+/// Starts a cluster with authentication and these coordinator settings.
 async fn cluster(nodes: usize, settings: &[(&str, String)]) -> Cluster {
     let mut places = loopback(1 + nodes);
     places[0].environment = settings.iter().map(|(name, value)| ((*name).to_owned(), value.clone())).collect();
     Cluster::start_at(&places[..1], &places[1..], Some(SECRET)).await
 }
 
-/// A partner's token as goup's people write it: a space, and where its bearer is reached.
+/// A partner token in goup's format, with a space and an e-mail address.
 fn partner_of(space: &str, email: &str) -> String {
     let claims = serde_json::json!({
         "sub": "partner", "exp": now_s() + 3_600, "iat": now_s(), "goup-path": space, "email": email

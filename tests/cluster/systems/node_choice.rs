@@ -1,4 +1,4 @@
-//! Upload clients choose the node that takes their files.
+//! Clients can choose the node for an upload.
 
 use super::{cluster, token_of};
 use crate::harness::{Cluster, eventually, loopback, token};
@@ -10,7 +10,7 @@ use std::{
 };
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_upload_goes_where_its_sender_wants_it() {
+async fn uploads_follow_the_placement_preference() {
     let mut places = loopback(4);
     for (place, zone) in places[1..].iter_mut().zip(["north", "south", "west"]) {
         let labels = format!("disk={}", if zone == "west" { "ssd" } else { "hdd" });
@@ -43,7 +43,7 @@ async fn an_upload_goes_where_its_sender_wants_it() {
             assert!(location.starts_with(&node.url), "{wish}: {location}");
         }
     }
-    assert_eq!(create("node-9").await.status(), 201, "a wish that nobody can meet is left aside");
+    assert_eq!(create("node-9").await.status(), 201, "an unsatisfiable preference is ignored");
     let refused = create("node-9!").await;
     assert_eq!(refused.status(), 409);
     assert!(refused.text().await.unwrap().contains("'node-9'"));
@@ -74,9 +74,9 @@ async fn an_upload_goes_where_its_sender_wants_it() {
     }
 }
 
-/// An upload that nobody goes on with keeps no node from being emptied.
+/// An idle upload does not block a drain.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_drain_moves_uploads_that_have_not_begun() {
+async fn a_drain_moves_uploads_that_have_not_started() {
     let cluster = cluster(2, &[]).await;
     let wanted = CreateMaterial {
         name: "later.svs".to_owned(),
@@ -92,7 +92,7 @@ async fn a_drain_moves_uploads_that_have_not_begun() {
     assert!(drained.status.success(), "{}", String::from_utf8_lossy(&drained.stderr));
     let moved = cluster.client.material(&upload.id).await.unwrap();
     assert!(moved.upload_url.unwrap().starts_with(&cluster.nodes[1].url));
-    // Its sender knows the first address only, and is led on.
+    // The client only knows the original URL and is redirected.
     let http = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none()).build().unwrap();
     let send = async |place: &str| {
         let request = http.patch(place).bearer_auth(&token).header("Tus-Resumable", "1.0.0").header("Upload-Offset", 0);
@@ -106,7 +106,7 @@ async fn a_drain_moves_uploads_that_have_not_begun() {
     cluster.wait_until_arrived(&upload.id).await;
 }
 
-/// Bytes that have arrived are not given up: who waits is told for which upload, and what ends it.
+/// Received bytes are not discarded. The command names the blocking upload and how to delete it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_drain_names_the_uploads_that_it_waits_for() {
     let cluster = cluster(2, &[]).await;

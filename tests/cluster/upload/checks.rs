@@ -1,4 +1,4 @@
-//! Uploads and the operator's check of them, with a stand-in for `clamdscan` that behaves as its manual says.
+//! Upload checks, with a fake `clamdscan` that follows its manual.
 
 use crate::harness::{Cluster, eventually, loopback};
 use microtome_proto::{
@@ -7,7 +7,7 @@ use microtome_proto::{
 };
 use std::{fs, os::unix::fs::PermissionsExt as _, path::Path, process::Stdio};
 
-/// 2 while `clamd` is not there, and 1 with a name of its own for a file over the size limit.
+/// Exits with 2 while `clamd` is down, and otherwise with 1 and the signature name for an oversized file.
 const CLAMDSCAN: &str = r#"#!/bin/sh
 [ -e "$(dirname "$0")/clamd" ] || { echo "ERROR: Could not connect to clamd"; exit 2; }
 echo "$1: Heuristics.Limits.Exceeded.MaxFileSize FOUND"
@@ -31,7 +31,7 @@ async fn start_with_scanner(folder: &Path) -> Cluster {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_upload_waits_for_a_scanner_that_is_down_and_tells_that_it_was_not_scanned() {
+async fn an_upload_waits_for_the_scanner_and_records_that_it_was_not_scanned() {
     let folder = tempfile::tempdir().unwrap();
     let cluster = start_with_scanner(folder.path()).await;
     let wanted = CreateMaterial { name: "a.svs".to_owned(), size: 5, population: Some(1), ..CreateMaterial::default() };
@@ -39,7 +39,7 @@ async fn an_upload_waits_for_a_scanner_that_is_down_and_tells_that_it_was_not_sc
     let url = material.upload_url.unwrap();
     let answer = cluster.patch(&url, 0, b"bytes".to_vec()).await;
     assert_eq!(answer.status(), 503);
-    // tus clients take any error for the end of the upload, and would send the whole file again.
+    // tus clients treat a failed HEAD as a lost upload and would send the whole file again.
     let head = cluster.http.head(&url).header("Tus-Resumable", "1.0.0").send().await.unwrap();
     assert_eq!((head.status().as_u16(), head.headers()["upload-offset"].to_str().unwrap()), (200, "5"));
 
@@ -51,7 +51,8 @@ async fn an_upload_waits_for_a_scanner_that_is_down_and_tells_that_it_was_not_sc
     assert!(not_scanned.unwrap().ends_with("Heuristics.Limits.Exceeded.MaxFileSize FOUND"));
 }
 
-/// The scanner is down for longer than 'put' waits, and the file changes meanwhile: what had arrived completely was deleted.
+/// The scanner is down for longer than `put` waits, and the file changes. Regression test: the completed upload used to
+/// be deleted.
 #[tokio::test(flavor = "multi_thread")]
 async fn put_leaves_an_earlier_upload_that_only_waits_for_its_check() {
     let folder = tempfile::tempdir().unwrap();
@@ -73,7 +74,7 @@ async fn put_leaves_an_earlier_upload_that_only_waits_for_its_check() {
         (uploads().await.iter().filter(|material| waits(material)).count() == 2).then_some(())
     })
     .await;
-    // The next slide is written under the same name: the second one is nowhere else by now.
+    // A third slide replaces the file, so the upload is now the only copy of the second.
     fs::write(file.with_extension("new"), "another slide altogether").unwrap();
     fs::rename(file.with_extension("new"), &file).unwrap();
     fs::write(folder.path().join("clamd"), "").unwrap();

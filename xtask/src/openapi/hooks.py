@@ -1,4 +1,4 @@
-"""What schemathesis has to be told to speak tus: how a body of plain bytes is sent."""
+"""schemathesis hooks: a serializer for tus bodies, and integer normalisation."""
 
 import schemathesis
 
@@ -10,8 +10,7 @@ def plain_bytes(ctx, value):
 
 @schemathesis.hook
 def before_call(ctx, case, kwargs):
-    """To JSON Schema 12.0 is 12. The API takes a number as its digits stand there (docs/limits.md), which is why one is
-    written as the other before it is sent."""
+    """Sends 12.0 as 12. JSON Schema treats them as equal, but the API does not (docs/limits.md)."""
     case.body = with_digits(case.body)
 
 

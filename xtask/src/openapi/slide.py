@@ -1,4 +1,4 @@
-"""Writes a picture that is read as a slide: a PNG of 1024 × 768 pixels."""
+"""Writes a PNG of 1024 × 768 pixels for use as a slide."""
 
 import struct
 import sys

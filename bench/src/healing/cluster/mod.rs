@@ -1,4 +1,5 @@
-//! A cluster on a virtual clock: the coordinator's real books, eyes, plans and orders over virtual nodes.
+//! A simulated cluster: the coordinator's real state, observations, planner and orders, on virtual nodes and a virtual
+//! clock.
 
 mod rules;
 
@@ -25,9 +26,8 @@ use super::nodes::{Arrived, PACE, Pull, VirtualNode, carry};
 use super::tally::{Fullness, Tally};
 use crate::books::{self, Size, url};
 
-/// A round of planning comes this often, as in service.
+/// Planning interval, as in production.
 const ROUND_MS: u64 = 500;
-/// Nodes are heard this often.
 const HEARTBEAT_MS: u64 = 1_000;
 
 pub(crate) struct Cluster {
@@ -39,17 +39,17 @@ pub(crate) struct Cluster {
     timing: Timing,
     knobs: Knobs,
     pub(crate) nodes: Vec<VirtualNode>,
-    /// Which node an id or an address is.
+    /// Node index by id and by URL.
     which: BTreeMap<String, usize>,
     pub(crate) tally: Tally,
-    /// The nodes that do not answer, as last planned with.
+    /// Nodes that were unreachable in the last planning round.
     silent: BTreeSet<NodeId>,
-    /// The population of the material that a copy was last assigned of, since those nodes were others.
+    /// Replica count of the material that last got a clone. Reset when `unreachable` changes.
     population: usize,
 }
 
 impl Cluster {
-    /// All nodes answer, and all materials have their population.
+    /// Creates a cluster with all nodes up and all materials fully replicated.
     pub(crate) fn found(size: Size, chance: &mut StdRng) -> Result<Self, ViewError> {
         let (view, ids) = books::found(size, chance)?;
         let mut which = BTreeMap::new();
@@ -72,7 +72,7 @@ impl Cluster {
             touched: Touched::default(),
             observed: Observed::new(0),
             now_ms: 0,
-            // How long copying takes is measured, not the wait before it.
+            // Measure the cloning time, not the delay before it.
             timing: Timing { repair_after_ms: 0, ..Timing::default() },
             knobs: Knobs::default(),
             nodes,
@@ -89,7 +89,7 @@ impl Cluster {
         Fullness::of(self.nodes.iter().filter(|node| node.is_up).map(VirtualNode::used))
     }
 
-    /// Nodes die, and their disks with them.
+    /// Fails nodes permanently, including their disks.
     pub(crate) fn lose(&mut self, nodes: &[usize]) -> Result<(), ViewError> {
         self.silence(nodes);
         let mut materials = BTreeSet::new();
@@ -108,19 +108,17 @@ impl Cluster {
         Ok(())
     }
 
-    /// Nodes are heard no more.
     pub(crate) fn silence(&mut self, nodes: &[usize]) {
         nodes.iter().for_each(|&nth| self.nodes[nth].is_up = false);
     }
 
-    /// Nodes that were silent are heard again.
     pub(crate) fn hear_again(&mut self, nodes: &[usize]) {
         nodes.iter().for_each(|&nth| self.nodes[nth].is_up = true);
-        // What could not be copied may be there now.
+        // Stalled clones may have a source again.
         self.nodes.iter_mut().for_each(|node| node.is_owed_orders = true);
     }
 
-    /// Copies go on, nodes beat, the leader plans. Whether anything happened.
+    /// Advances clones, heartbeats and planning by one round. Returns whether anything happened.
     pub(crate) fn half_second(&mut self) -> Result<bool, ViewError> {
         self.now_ms += ROUND_MS;
         let (arrived, moved) = carry(&mut self.nodes, ROUND_MS);
@@ -149,7 +147,7 @@ impl Cluster {
         Ok(is_busy)
     }
 
-    /// CPU time of the core for one heartbeat of each node and the orders that answer it.
+    /// Core CPU time to process one heartbeat from each node and compute its orders.
     pub(crate) fn second_of_heartbeats(&self) -> Result<Duration, ViewError> {
         let mut observed = self.observed.clone();
         let beats: Vec<_> = self.nodes.iter().filter(|node| node.is_up).map(|it| (&it.id, it.heartbeat())).collect();
@@ -185,7 +183,7 @@ impl Cluster {
         let blake3 = self.view.get_record::<Materials>(&material)?.and_then(|record| record.blake3);
         let (node, blake3) = (self.nodes[nth].id.clone(), blake3.unwrap_or_default());
         let report = Command::ReplicaVerified { material: material.clone(), node, generation, size, blake3 };
-        // Refused where it was given up meanwhile: the order that frees it is on its way.
+        // Rejected if the clone was abandoned in the meantime. A delete order follows.
         if self.apply(report)? == Outcome::Done {
             self.tally.arrived(&material, self.now_ms);
         }
@@ -197,7 +195,7 @@ impl Cluster {
             if self.nodes[nth].is_up {
                 let (id, beat) = (self.nodes[nth].id.clone(), self.nodes[nth].heartbeat());
                 self.observed.beat(&id, self.now_ms, self.at(), &beat, &self.timing);
-                // Orders repeat until they are met: asking is worth it only where something has changed.
+                // Orders repeat until they are executed, so only fetch them after a change.
                 if std::mem::take(&mut self.nodes[nth].is_owed_orders) {
                     let orders = orders(&self.scene(&self.observed), &id)?.orders;
                     self.nodes[nth].is_owed_orders = orders.len() >= ORDERS_MAX;
@@ -237,7 +235,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Applies what was planned, and looks whether it was right.
+    /// Checks a planned command against the invariants and applies it.
     fn carry_out(&mut self, command: Command) -> Result<(), ViewError> {
         match &command {
             Command::AddReplica { material, node } => {
@@ -251,7 +249,7 @@ impl Cluster {
                 let is_whole = state == Some(ReplicaState::Verified);
                 let left = self.answering(&record) - usize::from(is_whole);
                 let holds = !is_whole || left >= record.population as usize;
-                self.tally.rule(holds, || format!("a copy was dropped that was needed: {record:?}"));
+                self.tally.rule(holds, || format!("a required replica was deleted: {record:?}"));
                 self.tally.in_vain += 1;
                 self.owe_orders(node);
             }
@@ -260,7 +258,7 @@ impl Cluster {
         let shown = format!("{command:?}");
         let outcome = self.apply(command)?;
         let refused = matches!(outcome, Outcome::Refused { .. });
-        self.tally.rule(!refused, || format!("{shown} was refused: {outcome:?}"));
+        self.tally.rule(!refused, || format!("{shown} was rejected: {outcome:?}"));
         Ok(())
     }
 
@@ -270,14 +268,14 @@ impl Cluster {
         }
     }
 
-    /// Verified copies on nodes that answer.
+    /// Number of verified replicas on reachable nodes.
     fn answering(&self, record: &MaterialRecord) -> usize {
         let is_up = |node: &NodeId| self.which.get(node.as_str()).is_some_and(|&nth| self.nodes[nth].is_up);
         record.verified().filter(|replica| is_up(&replica.node)).count()
     }
 }
 
-/// What this thread has used of its processor.
+/// CPU time used by this thread.
 fn cpu_time() -> Duration {
     let time = clock_gettime(ClockId::ThreadCPUTime);
     Duration::new(u64::try_from(time.tv_sec).unwrap_or(0), u32::try_from(time.tv_nsec).unwrap_or(0))

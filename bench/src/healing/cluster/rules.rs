@@ -1,4 +1,4 @@
-//! The rules that planning must keep, looked at in each round.
+//! Planner invariants, checked in every round.
 
 use std::collections::BTreeMap;
 
@@ -13,19 +13,20 @@ use crate::books::zone;
 use crate::healing::nodes::VirtualNode;
 
 impl Cluster {
-    /// The lowest population comes first, and no zone gets a second copy: there are always others.
+    /// Checks that the least replicated materials come first and that no zone gets a second replica. Another zone is
+    /// always available.
     pub(super) fn is_placed_well(&mut self, record: &MaterialRecord, node: &NodeId) {
         let zone_of = |node: &NodeId| self.which.get(node.as_str()).map(|&nth| zone(nth));
         let counts = |node: &NodeId| self.observed.availability(node, self.now_ms, &self.timing) != Availability::Down;
         let here: Vec<_> = record.replicas.iter().filter(|replica| counts(&replica.node)).collect();
         let is_apart = here.iter().all(|replica| zone_of(&replica.node) != zone_of(node));
         let population = here.len();
-        self.tally.rule(is_apart, || format!("two copies in the zone of {node}: {record:?}"));
+        self.tally.rule(is_apart, || format!("two replicas in the zone of {node}: {record:?}"));
         let before = std::mem::replace(&mut self.population, population);
         self.tally.rule(before <= population, || format!("a population of {before} was raised before {record:?}"));
     }
 
-    /// Where other nodes are silent than before, other materials lack copies.
+    /// Restarts the priority check when the set of unreachable nodes changes.
     pub(super) fn note_silence(&mut self) {
         let is_silent =
             |node: &&VirtualNode| self.observed.availability(&node.id, self.now_ms, &self.timing) != Availability::Up;
@@ -35,7 +36,7 @@ impl Cluster {
         }
     }
 
-    /// No more is begun than may be under way. What has nothing to copy from just now does not count.
+    /// Checks the limits on concurrent clones. Clones without a reachable source do not count towards the total.
     pub(super) fn keeps_knobs(&mut self) -> Result<(), ViewError> {
         let (mut all, mut copying) = (0, BTreeMap::<NodeId, usize>::new());
         for place in self.view.scan_keys::<Arriving>(&[], None) {
@@ -47,8 +48,8 @@ impl Cluster {
         }
         let Knobs { copies_max, copies_per_node_max, .. } = self.knobs;
         let most = copying.values().copied().max().unwrap_or(0);
-        self.tally.rule(all <= copies_max, || format!("{all} copies were under way at once"));
-        self.tally.rule(most <= copies_per_node_max, || format!("{most} copies were under way to one node"));
+        self.tally.rule(all <= copies_max, || format!("{all} concurrent clones"));
+        self.tally.rule(most <= copies_per_node_max, || format!("{most} concurrent clones to one node"));
         Ok(())
     }
 }
