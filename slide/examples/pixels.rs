@@ -1,9 +1,9 @@
-//! What pixels cost: CPU time of one tile, decoded, drawn and encoded in the ways that a server does it.
+//! Measures the CPU time to decode, render and encode one tile, for each operation that a server performs.
 //!
 //! ```sh
 //! cargo run --release -p microtome-slide --example pixels -- [slide.svs] [--rounds 20] [--tiles 100]
 //! ```
-//! Without a slide one is drawn. The ways take turns, and of all rounds the least and the median are told.
+//! Uses a synthetic slide by default. Interleaves the cases and prints the minimum and median over all rounds.
 #![allow(clippy::print_stdout, clippy::print_stderr)]
 
 use microtome_slide::{FileSource, Rgb, Slide, deep_zoom::DeepZoom, encode, synthetic};
@@ -17,14 +17,14 @@ use zune_jpeg::{
 const QUALITY: u8 = 85;
 
 type Failure = Box<dyn std::error::Error>;
-/// A name, and what makes one picture of the tile of this number.
+/// A name, and a function that produces one image for a tile index.
 type Way<'a> = (&'static str, Box<dyn Fn(usize) -> Result<usize, Failure> + 'a>);
 
 fn main() -> Result<(), Failure> {
     let (mut path, mut rounds, mut tiles) = (None, 20, 100);
     let mut arguments = std::env::args().skip(1);
     while let Some(argument) = arguments.next() {
-        let mut number = || arguments.next().and_then(|text| text.parse().ok()).ok_or("a number is missing");
+        let mut number = || arguments.next().and_then(|text| text.parse().ok()).ok_or("expected a number");
         match argument.as_str() {
             "--rounds" => rounds = number()?,
             "--tiles" => tiles = number()?,
@@ -48,7 +48,7 @@ fn main() -> Result<(), Failure> {
 fn measure(slide: &Slide, places: &Places, rounds: usize) -> Result<(), Failure> {
     let level = &slide.levels()[0];
     println!(
-        "{} × {} pixels in tiles of {} × {}, {:.1} kB each; µs a picture",
+        "{} × {} pixels in tiles of {} × {}, {:.1} kB each; µs per image",
         level.width,
         level.height,
         level.tile_width,
@@ -100,7 +100,7 @@ fn measure(slide: &Slide, places: &Places, rounds: usize) -> Result<(), Failure>
     Ok(())
 }
 
-/// Which tiles of each kind are taken, in no order.
+/// Sampled tiles of each kind, in scattered order.
 struct Places {
     natives: Vec<Vec<u8>>,
     owns: Vec<(u32, u32)>,
@@ -111,14 +111,14 @@ struct Places {
 }
 
 impl Places {
-    /// Takes places around `count` tiles with tissue on them: those whose JPEGs are the longer half.
+    /// Samples positions around `count` tissue tiles, taken to be those whose JPEG is at least of median length.
     fn choose(slide: &Slide, source: &FileSource, count: usize) -> Result<Self, Failure> {
         let level = &slide.levels()[0];
         let (side, width, height) = (level.tile_width, level.width as u32, level.height as u32);
         let (columns, rows) = (width / side, height / side);
         let mut tiles = Vec::new();
         for index in 0..u64::from(columns) * u64::from(rows) {
-            // A walk that visits every tile but no neighbours.
+            // A large stride visits every tile, but never two neighbours in a row.
             let index = index * 7_368_787 % (u64::from(columns) * u64::from(rows));
             let (column, row) = ((index % u64::from(columns)) as u32, (index / u64::from(columns)) as u32);
             let mut jpeg = Vec::new();

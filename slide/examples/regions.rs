@@ -1,14 +1,14 @@
-//! The reader as another program's pixels: `regions FILE` answers questions, one a line, until its input ends.
+//! Exposes the reader to other programs: `regions FILE` serves one request per line of standard input.
 //!
 //! ```text
-//! info                                        what the slide is, as JSON
+//! info                                        slide metadata as JSON
 //! region X Y LEVEL WIDTH HEIGHT               as Slide::region, raw RGB
 //! image NAME                                  an associated image, raw RGB
-//! zoom TILE OVERLAP                           the Deep Zoom form's levels as JSON; TILE 0 is the slide's own size
-//! zoom TILE OVERLAP LEVEL COLUMN ROW          a tile of it, raw RGB
+//! zoom TILE OVERLAP                           Deep Zoom levels as JSON; TILE 0 is the slide's own size
+//! zoom TILE OVERLAP LEVEL COLUMN ROW          a Deep Zoom tile, raw RGB
 //! ```
 //!
-//! Each answer is a line, `ok WIDTH HEIGHT LENGTH` with that many bytes behind it, or `error REASON`.
+//! Each response is a line: `ok WIDTH HEIGHT LENGTH` followed by LENGTH bytes, or `error REASON`.
 
 use microtome_slide::{FileSource, Rgb, Slide, SlideError, deep_zoom::DeepZoom};
 use serde_json::{Value, json};
@@ -40,7 +40,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Width, height and bytes; text has no sides.
+/// Width, height and payload. The dimensions are 0 for text.
 type Answer = (u32, u32, Vec<u8>);
 
 fn answer(slide: &Slide, line: &str) -> Result<Answer, Box<dyn Error>> {
@@ -55,7 +55,7 @@ fn answer(slide: &Slide, line: &str) -> Result<Answer, Box<dyn Error>> {
         ["zoom", side, overlap, level, column, row] => {
             pixels(zoom(slide, side, overlap)?.tile(slide, level.parse()?, column.parse()?, row.parse()?)?)
         }
-        _ => return Err(format!("what is '{line}'?").into()),
+        _ => return Err(format!("unknown request '{line}'").into()),
     })
 }
 

@@ -1,6 +1,8 @@
-//! Decoded pieces of files that can only be decoded in large pieces: a plain picture, a long stretch of a JPEG. One cache
-//! for the whole process, shared by all slides, with a bound in bytes; who asks for a piece that another one is decoding
-//! waits for it and does not decode it again. Knows nothing of where pieces come from; starts no threads.
+//! LRU cache for image data that can only be decoded in large pieces, such as a standalone image or a long JPEG restart
+//! interval.
+//!
+//! Without it, every tile would decode its whole piece again. All slides share one process-wide cache with a size limit
+//! in bytes. Concurrent requests for a piece wait for a single decode. The cache starts no threads.
 
 use crate::{
     Rgb, SlideError,
@@ -15,38 +17,38 @@ use std::{
     },
 };
 
-/// Who keeps pieces here. Its pieces go when it is dropped.
+/// Owns a set of cache entries and removes them on drop.
 #[derive(Debug)]
 pub(crate) struct Keeper {
     id: u64,
 }
 
-/// A decoded piece, or why it cannot be decoded.
+/// A decoded piece or its decoding error.
 type Piece = Result<Arc<Rgb>>;
 
 #[derive(Debug)]
 struct Entry {
     piece: Arc<OnceLock<Piece>>,
     len: usize,
-    /// When it was asked for, counted in questions.
+    /// Value of the cache's access counter at the last use.
     asked: u64,
 }
 
 #[derive(Debug, Default)]
 struct Cache {
     entries: HashMap<(u64, u64), Entry>,
-    /// Bytes of all entries.
+    /// Total size of the entries in bytes.
     len: usize,
     asked: u64,
 }
 
 static CACHE: OnceLock<Mutex<Cache>> = OnceLock::new();
 static KEEPERS: AtomicU64 = AtomicU64::new(0);
-/// Held while a large piece is decoded, so that the memory this takes besides has a bound however many are asked for.
+/// Serialises the decoding of large pieces, to limit the decoders' temporary memory.
 static LARGE: Mutex<()> = Mutex::new(());
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // Nothing is left half done by what can panic while it is held.
+    // A panic while the lock is held cannot leave the data inconsistent.
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -59,8 +61,8 @@ impl Keeper {
         Self { id: KEEPERS.fetch_add(1, Ordering::Relaxed) }
     }
 
-    /// The piece of this number, which has about `pixels` pixels: what is kept, or what `decode` gives. A piece that is
-    /// damaged is not tried again while it is remembered.
+    /// Returns piece `number`, calling `decode` on a miss. `pixels` is its approximate size. Errors other than I/O
+    /// errors are cached too.
     pub(crate) fn get(&self, number: u64, pixels: u64, decode: impl FnOnce() -> Result<Rgb>) -> Piece {
         let key = (self.id, number);
         let piece = cache().entry(key);
@@ -94,7 +96,7 @@ impl Drop for Keeper {
 }
 
 impl Cache {
-    /// The place of a piece, made where there is none.
+    /// Returns the slot for a piece, creating it if needed.
     fn entry(&mut self, key: (u64, u64)) -> Arc<OnceLock<Piece>> {
         self.asked += 1;
         let asked = self.asked;
@@ -103,13 +105,13 @@ impl Cache {
         entry.piece.clone()
     }
 
-    /// Counts a piece that was just decoded, and lets the longest unasked go until all fit.
+    /// Records the size of a newly decoded piece and evicts least recently used entries until the cache fits its limit.
     fn settle(&mut self, key: (u64, u64), piece: &Arc<OnceLock<Piece>>) {
-        // What was not the file's fault may go better the next time.
+        // I/O errors may be transient, so they are not cached.
         let stays = !matches!(piece.get(), Some(Err(SlideError::Io(_))));
         match self.entries.get_mut(&key) {
             Some(entry) if Arc::ptr_eq(&entry.piece, piece) && stays => {
-                // So much is an entry at least, which bounds their number too.
+                // The minimum size also limits the number of entries.
                 let len = piece.get().and_then(|piece| piece.as_ref().ok()).map_or(0, |piece| piece.data.len());
                 entry.len = len.max(64 << 10);
                 self.len += entry.len;
@@ -117,7 +119,7 @@ impl Cache {
             Some(entry) if Arc::ptr_eq(&entry.piece, piece) => {
                 self.entries.remove(&key);
             }
-            // Its keeper is gone.
+            // The handle has been dropped.
             _ => {}
         }
         while self.len > PIECES_LEN_MAX {
@@ -128,7 +130,6 @@ impl Cache {
     }
 }
 
-/// The same error once more.
 fn again(error: &SlideError) -> SlideError {
     match error {
         SlideError::NotASlide(why) => SlideError::NotASlide(why.clone()),
@@ -153,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crowd_that_asks_at_once_has_one_decode() {
+    fn concurrent_requests_decode_once() {
         let (keeper, decodes, start) = (Keeper::new(), AtomicUsize::new(0), Barrier::new(16));
         thread::scope(|scope| {
             for _ in 0..16 {
@@ -173,15 +174,15 @@ mod tests {
     }
 
     #[test]
-    fn what_is_kept_has_a_bound_and_goes_with_its_keeper() {
+    fn entries_are_evicted_at_the_limit_and_when_the_handle_is_dropped() {
         let keeper = Keeper::new();
         let side = 2048;
         let len = side as usize * side as usize * 3;
         let pieces = (PIECES_LEN_MAX / len + 3) as u64;
         for number in 0..pieces {
             keeper.get(number, 1, || Ok(Rgb::white(side, side))).unwrap();
-            // The first is asked for all the time and so stays.
-            keeper.get(0, 1, || panic!("it was let go")).unwrap();
+            // Repeated use keeps the first piece cached.
+            keeper.get(0, 1, || panic!("the piece was evicted")).unwrap();
         }
         assert!(held(&keeper).1 <= PIECES_LEN_MAX && cache().len <= PIECES_LEN_MAX);
         let id = keeper.id;
@@ -190,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn damage_is_remembered_and_a_failed_read_is_tried_again() {
+    fn decoding_errors_are_cached_and_io_errors_are_retried() {
         let keeper = Keeper::new();
         let damaged = || Err(SlideError::Damaged("torn".into()));
         assert!(keeper.get(0, 1, damaged).unwrap_err().to_string().contains("torn"));

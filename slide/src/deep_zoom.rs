@@ -1,23 +1,23 @@
-//! Deep Zoom: a slide cut for viewers into levels that halve and tiles of one size. Where a tile is one of the file's
-//! own, [`DeepZoom::native`] says which, and nothing need be decoded.
+//! Deep Zoom view of a slide: levels that halve in size, with a uniform tile size. [`DeepZoom::native`] identifies
+//! tiles that match a stored tile and so need no decoding.
 
 use crate::{Rgb, Slide, SlideError, error::Result, grid::Window, region};
 
-/// Side of the tiles where the file's own are not square or beyond reason.
+/// Tile size used if the stored tiles are not square, or are too small or too large.
 const TILE_SIZE_DEFAULT: u32 = 256;
-/// Largest side of a tile.
 const TILE_SIZE_MAX: u32 = 2048;
-/// Sizes from which on a pixel more or less does not count: levels are rounded up here and down in files.
+/// Dimensions of at least this size match if they differ by one pixel. Deep Zoom rounds level sizes up, while files
+/// round them down.
 const ROUNDED_FROM: u32 = 256;
 
-/// The Deep Zoom form of a slide. It remembers sizes only and is cheap to make.
+/// The Deep Zoom pyramid of a slide. Holds only dimensions and is cheap to create.
 #[derive(Debug, Clone)]
 pub struct DeepZoom {
     tile_size: u32,
     overlap: u32,
     /// Smallest first: 1 × 1.
     levels: Vec<Size>,
-    /// For each level the slide's level to draw it from.
+    /// The slide level from which each Deep Zoom level is rendered.
     sources: Vec<Source>,
 }
 
@@ -31,9 +31,9 @@ struct Size {
 struct Source {
     level: usize,
     size: Size,
-    /// Pixel for pixel, at most one is missing at the right and lower edge.
+    /// True if no scaling is needed. One pixel may be missing at the right and bottom edges.
     same_scale: bool,
-    /// The tiles are the file's own.
+    /// True if stored tiles can be served unchanged.
     native: bool,
 }
 
@@ -47,8 +47,8 @@ struct Place {
 }
 
 impl DeepZoom {
-    /// The Deep Zoom form of `slide`, by default with tiles of the size that the file's own have. Tiles have up to 2048
-    /// pixels a side, and the overlap is at most half of that.
+    /// Creates the pyramid for `slide`. The tile size defaults to that of the stored tiles and is capped at 2048
+    /// pixels. The overlap is capped at half the tile size.
     pub fn new(slide: &Slide, tile_size: Option<u32>, overlap: u32) -> Self {
         let side = |side: u64| u32::try_from(side).unwrap_or(u32::MAX);
         let size = |level: &crate::Level| Size { width: side(level.width), height: side(level.height) };
@@ -73,7 +73,7 @@ impl DeepZoom {
         Self { tile_size, overlap, levels, sources }
     }
 
-    /// The descriptor, a `.dzi` file, for tiles of this format: `jpg`, `jpeg` or `png`.
+    /// Returns the `.dzi` descriptor for a tile format: `jpg`, `jpeg` or `png`.
     pub fn descriptor(&self, format: &str) -> String {
         let Size { width, height } = self.levels[self.levels.len() - 1];
         let (tile_size, overlap) = (self.tile_size, self.overlap);
@@ -85,40 +85,40 @@ impl DeepZoom {
         )
     }
 
-    /// How many levels there are; level 0 is one pixel, the last one is the slide's level 0.
+    /// Returns the number of levels. Level 0 is one pixel, and the last level has the slide's full resolution.
     pub fn levels(&self) -> usize {
         self.levels.len()
     }
 
-    /// Side of the tiles in pixels, without their overlap.
+    /// Returns the tile size in pixels, excluding overlap.
     pub fn tile_size(&self) -> u32 {
         self.tile_size
     }
 
-    /// Pixels across and down of a level.
+    /// Returns the width and height of a level in pixels.
     ///
     /// # Errors
-    /// `Outside` where there is no such level.
+    /// `Outside` if the level does not exist.
     pub fn dimensions(&self, level: usize) -> Result<(u32, u32)> {
         let size = self.levels.get(level);
         size.map(|size| (size.width, size.height))
             .ok_or_else(|| SlideError::Outside(format!("Deep Zoom level {level} of {}", self.levels.len())))
     }
 
-    /// Tiles across and down of a level.
+    /// Returns the number of tile columns and rows in a level.
     ///
     /// # Errors
-    /// `Outside` where there is no such level.
+    /// `Outside` if the level does not exist.
     pub fn grid(&self, level: usize) -> Result<(u32, u32)> {
         let (width, height) = self.dimensions(level)?;
         Ok((width.div_ceil(self.tile_size), height.div_ceil(self.tile_size)))
     }
 
-    /// Draws a tile. `slide` must be the one that this was made of.
+    /// Renders a tile. `slide` must be the slide passed to [`new`](Self::new).
     ///
     /// # Errors
-    /// `Outside` where there is no such level or tile; `TooLarge` where the slide has no level small enough to draw it
-    /// from; `Damaged` or `Unsupported` where the slide's data cannot be decoded.
+    /// `Outside` if the level or tile does not exist. `TooLarge` if the slide has no level small enough to render from.
+    /// `Damaged` or `Unsupported` if the data cannot be decoded.
     pub fn tile(&self, slide: &Slide, level: usize, column: u32, row: u32) -> Result<Rgb> {
         let place = self.place(level, column, row)?;
         let (size, source) = self
@@ -133,8 +133,8 @@ impl DeepZoom {
         })
     }
 
-    /// The slide's level, column and row of the file's own tile that is this one; nothing where it must be drawn. Tiles
-    /// at the right and lower edge must be, as Deep Zoom wants them without padding.
+    /// Returns the slide level, column and row of the identical stored tile, or `None` if the tile must be rendered.
+    /// Partial tiles at the right and bottom edges are always rendered, because Deep Zoom tiles have no padding.
     pub fn native(&self, level: usize, column: u32, row: u32) -> Option<(usize, u32, u32)> {
         let source = self.sources.get(level).filter(|source| source.native)?;
         let place = self.place(level, column, row).ok()?;
@@ -167,7 +167,7 @@ impl Size {
         self.width >= other.width && self.height >= other.height
     }
 
-    /// Whether it is the same but for rounding.
+    /// Returns true if the sizes are equal apart from rounding.
     fn matches(self, other: Self) -> bool {
         let near = |a: u32, b: u32| a == b || (a.abs_diff(b) == 1 && a >= ROUNDED_FROM);
         near(self.width, other.width) && near(self.height, other.height)
@@ -175,11 +175,11 @@ impl Size {
 }
 
 impl Source {
-    /// The part of the slide's level that a tile shows.
+    /// Returns the area of the slide level that a tile covers.
     fn window(&self, place: Place, of: Size) -> Window {
         let side = |start: u32, len: u32, own: u32, of: u32| {
             let scale = if self.same_scale { 1.0 } else { f64::from(own) / f64::from(of) };
-            // The last pixel stands in for one that was rounded away.
+            // Use the last pixel in place of one lost to rounding.
             let start = (f64::from(start) * scale).min(f64::from(own) - 1.0);
             (start, (f64::from(len) * scale).min(f64::from(own) - start))
         };
@@ -189,7 +189,7 @@ impl Source {
     }
 }
 
-/// All levels of a picture, from one pixel to its own size. Each is half of the next, rounded up.
+/// Returns the level sizes from 1 × 1 up to `top`. Each is half the next, rounded up.
 fn halved(top: Size) -> Vec<Size> {
     let mut levels = Vec::with_capacity(1 + u32::BITS as usize);
     let mut size = top;
@@ -216,9 +216,9 @@ mod tests {
         assert_eq!(halved(Size { width: 1, height: 1 }).len(), 1);
     }
 
-    /// NIST's pyramidio wrote these tiles of a picture of 5000 × 3750, with an overlap of 1.
+    /// Expected values come from NIST's pyramidio, for a 5000 × 3750 image with an overlap of 1.
     #[test]
-    fn tiles_have_the_places_and_sizes_that_other_writers_give_them() {
+    fn tile_sizes_match_pyramidio() {
         let levels = halved(Size { width: 5000, height: 3750 });
         let zoom = DeepZoom { tile_size: 254, overlap: 1, levels, sources: Vec::new() };
         let known =
@@ -233,8 +233,9 @@ mod tests {
         }
     }
 
-    /// Width, height, tile size, overlap: levels and tiles in all; then for some levels: level, tiles across and down, and
-    /// width and height of its first, middle and last tile. Told by openslide-python 1.4's DeepZoomGenerator.
+    /// Output of DeepZoomGenerator in openslide-python 1.4. Each line has width, height, tile size and overlap, then
+    /// the total number of levels and tiles. For selected levels follow the level, columns, rows, and the dimensions of
+    /// the first, middle and last tile.
     const OPENSLIDE: &str = "\
         2220 2967 254 1: 13 160, 8 1 1 139 186 139 186 139 186, 11 5 6 255 255 256 256 95 215, 12 9 12 255 255 256 256 189 174
         2220 2967 240 0: 13 190, 8 1 1 139 186 139 186 139 186, 11 5 7 240 240 240 240 150 44, 12 10 13 240 240 240 240 60 87
@@ -251,7 +252,7 @@ mod tests {
         100000 3 240 0: 18 847, 13 27 1 240 1 240 1 10 1, 17 417 1 240 3 240 3 160 3";
 
     #[test]
-    fn levels_tiles_and_their_sizes_are_openslides() {
+    fn levels_and_tile_sizes_match_openslide() {
         let numbers = |text: &str| -> Vec<u32> { text.split_whitespace().map(|word| word.parse().unwrap()).collect() };
         for line in OPENSLIDE.lines() {
             let (of, told) = line.split_once(':').unwrap();

@@ -1,25 +1,23 @@
-//! Places: of tiles in an image, of parts in tiles, of windows in levels. Numbers only; knows no pixels.
+//! Geometry of tile grids, rectangles within tiles and windows within levels.
 
 use crate::{SlideError, error::Result};
 use std::ops::Range;
 
-/// Largest shrinking that a tile can be drawn with: 8 × 8 pixels to one, the side of JPEG's blocks.
+/// Log2 of the largest reduction when drawing a tile: one pixel per 8 × 8 JPEG block.
 pub(crate) const SHRINK_MAX: u32 = 3;
 
-/// An image's size and how it is cut, in pixels. No side is 0.
+/// Image and tile dimensions in pixels. All are non-zero.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Grid {
     pub(crate) width: u32,
     pub(crate) height: u32,
     pub(crate) tile_width: u32,
     pub(crate) tile_height: u32,
-    /// Tiles across.
     pub(crate) columns: u32,
-    /// Tiles down.
     pub(crate) rows: u32,
 }
 
-/// A rectangle of a tile, in pixels of the tile after it was made smaller.
+/// A rectangle within a tile, in downscaled pixels.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Part {
     pub(crate) x: u32,
@@ -31,13 +29,13 @@ pub(crate) struct Part {
 }
 
 impl Grid {
-    /// An image of `width` × `height` pixels in tiles of `tile_width` × `tile_height`; none of them 0.
+    /// All dimensions must be non-zero.
     pub(crate) fn new(width: u32, height: u32, tile_width: u32, tile_height: u32) -> Self {
         let (columns, rows) = (width.div_ceil(tile_width), height.div_ceil(tile_height));
         Self { width, height, tile_width, tile_height, columns, rows }
     }
 
-    /// Refuses a tile outside the grid.
+    /// Rejects a tile outside the grid.
     pub(crate) fn check(&self, column: u32, row: u32) -> Result<()> {
         if column < self.columns && row < self.rows {
             return Ok(());
@@ -45,28 +43,28 @@ impl Grid {
         Err(SlideError::Outside(format!("tile {column}, {row} of a grid of {} × {}", self.columns, self.rows)))
     }
 
-    /// Tiles in all.
+    /// Returns the total number of tiles.
     pub(crate) fn tiles(&self) -> u64 {
         u64::from(self.columns) * u64::from(self.rows)
     }
 
-    /// A tile's index, row by row.
+    /// Returns the row-major index of a tile.
     pub(crate) fn index(&self, column: u32, row: u32) -> u64 {
         u64::from(row) * u64::from(self.columns) + u64::from(column)
     }
 
-    /// The pixel at a tile's upper left corner.
+    /// Returns the top left pixel of a tile.
     pub(crate) fn corner(&self, column: u32, row: u32) -> (u32, u32) {
         (column * self.tile_width, row * self.tile_height)
     }
 
-    /// The largest shrinking up to `wanted` that tiles can be drawn with and still lie side by side.
+    /// Returns the largest `shrink` up to `wanted` for which `1 << shrink` divides both tile dimensions.
     pub(crate) fn shrink(&self, wanted: u32) -> u32 {
         let even = |shrink: &u32| (self.tile_width | self.tile_height).trailing_zeros() >= *shrink;
         (0..=wanted.min(SHRINK_MAX)).rev().find(even).unwrap_or(0)
     }
 
-    /// The grid when each square of `1 << shrink` pixels has become one. Tiles must be [able](Self::shrink) to.
+    /// Returns the grid downscaled by `1 << shrink`. The value must come from [`shrink`](Self::shrink).
     pub(crate) fn shrunk(&self, shrink: u32) -> Self {
         let side = |pixels: u32| pixels.div_ceil(1 << shrink);
         Self {
@@ -78,7 +76,7 @@ impl Grid {
         }
     }
 
-    /// The columns and rows of the image's pixels that `part` of a tile covers, cut off at the image's edge.
+    /// Returns the pixel columns and rows that `part` of a tile covers, clipped to the image.
     pub(crate) fn covered(&self, (column, row): (u32, u32), part: Part) -> (Range<u32>, Range<u32>) {
         let (left, top) = self.corner(column, row);
         let pixels = |corner: u32, start: u32, len: u32, side: u32| {
@@ -88,8 +86,7 @@ impl Grid {
         (pixels(left, part.x, part.width, self.width), pixels(top, part.y, part.height, self.height))
     }
 
-    /// Where `part` has pixels that cover something beyond the image's edge: the part that they cover inside of it, at
-    /// its own size.
+    /// If a downscaled `part` extends past the image edge, returns the portion inside the image at full resolution.
     pub(crate) fn beyond_edge(&self, column: u32, row: u32, part: Part) -> Option<Part> {
         let (left, top) = self.corner(column, row);
         let (x, y) = (part.x << part.shrink, part.y << part.shrink);
@@ -102,13 +99,13 @@ impl Grid {
 }
 
 impl Part {
-    /// A tile of `grid`, whole and at its own size.
+    /// Returns a rectangle covering a whole tile at full resolution.
     pub(crate) fn whole(grid: &Grid) -> Self {
         Self { x: 0, y: 0, width: grid.tile_width, height: grid.tile_height, shrink: 0 }
     }
 }
 
-/// A rectangle of a level, in its pixels; sides may fall between pixels.
+/// A rectangle in level pixels, with fractional coordinates.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Window {
     pub(crate) x: f64,
@@ -118,7 +115,7 @@ pub(crate) struct Window {
 }
 
 impl Window {
-    /// The same when each square of `by` pixels a side has become one.
+    /// Returns the window downscaled by the factor `by`.
     pub(crate) fn shrunk(self, by: f64) -> Self {
         Self { x: self.x / by, y: self.y / by, width: self.width / by, height: self.height / by }
     }

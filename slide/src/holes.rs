@@ -1,7 +1,8 @@
-//! Which tiles of a pyramid lie over holes. Aperio's encoder leaves tiles out now and then, and tiles of smaller levels
-//! that show the same place are sometimes corrupt: OpenSlide trusts none of them, and looks through all tables when it
-//! opens a file. These may have megabytes, and are looked through here piece by piece when a tile over them is asked for;
-//! of each piece a byte is kept. Knows nothing of pixels.
+//! Finds tiles that cover a hole (a missing tile) in a finer level.
+//!
+//! Aperio's encoder occasionally omits tiles, and the tiles for the same area in coarser levels are then sometimes
+//! corrupt. OpenSlide distrusts all of them and scans every tile table when it opens a file. The tables can be
+//! megabytes long, so this module scans them lazily in chunks and caches one byte per chunk.
 
 use crate::{
     ReadAt,
@@ -14,27 +15,26 @@ use std::{
     sync::atomic::{AtomicU8, Ordering},
 };
 
-/// Tiles that are looked at together.
+/// Number of tiles scanned together.
 const CHUNK: u64 = 1024;
 
 const UNKNOWN: u8 = 0;
 const WHOLE: u8 = 1;
 const HOLED: u8 = 2;
 
-/// What is known of the holes of each level but the last, in pieces of [`CHUNK`] tiles.
+/// Scan state for every level but the last, with one entry per [`CHUNK`] tiles.
 #[derive(Debug)]
 pub(crate) struct Holes(Vec<Box<[AtomicU8]>>);
 
 impl Holes {
-    /// Nothing is known yet.
     pub(crate) fn new(levels: &[Raster]) -> Self {
         let finer = &levels[..levels.len().saturating_sub(1)];
         let chunks = |level: &Raster| level.grid.tiles().min(HOLES_TILES_MAX).div_ceil(CHUNK);
         Self(finer.iter().map(|level| (0..chunks(level)).map(|_| AtomicU8::new(UNKNOWN)).collect()).collect())
     }
 
-    /// Whether a tile, which lies in its grid, covers one that is missing in one of the next finer levels. Those of
-    /// which it covers very many tiles are not asked.
+    /// Returns true if the tile covers a missing tile in one of the next finer levels. Skips levels in which it covers
+    /// too many tiles. The tile must be inside its grid.
     pub(crate) fn under(
         &self,
         source: &dyn ReadAt,
@@ -60,7 +60,7 @@ impl Holes {
         Ok(false)
     }
 
-    /// Whether one of these tiles of a level is missing.
+    /// Returns true if any of `tiles` is missing from the level.
     fn any(&self, source: &dyn ReadAt, level: usize, raster: &Raster, tiles: Range<u64>) -> Result<bool> {
         let Some(known) = self.0.get(level) else { return Ok(false) };
         for chunk in tiles.start / CHUNK..tiles.end.div_ceil(CHUNK) {
@@ -80,7 +80,7 @@ impl Holes {
     }
 }
 
-/// The tiles of a finer level that tiles of the one below it cover, by the ratio of their numbers as OpenSlide has it.
+/// Maps a tile range to the next finer level, using the ratio of the tile counts as OpenSlide does.
 fn covered(tiles: Range<u32>, finer: u32, coarser: u32) -> Range<u32> {
     let ratio = (f64::from(finer) / f64::from(coarser)).round().max(1.0) as u32;
     let at = |tile: u32| tile.saturating_mul(ratio).min(finer);

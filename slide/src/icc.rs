@@ -1,7 +1,7 @@
-//! Colours by the scanner's ICC profile (ISO 15076-1): what it is called, and pixels brought to sRGB.
+//! ICC profiles (ISO 15076-1): reads the description and converts pixels to sRGB.
 //!
-//! Pixels leave this crate as the file has them; who wants them for a plain screen converts them here. Profiles come from
-//! files and are not trusted: the sizes of their tables are held against limits before anything is made of them.
+//! The rest of the crate returns pixels in the file's colour space. Profiles are untrusted, so their table sizes are
+//! checked against limits before use.
 
 use crate::{Rgb, SlideError, error::Result, limits::ICC_PROFILE_LEN_MAX};
 use moxcms::{
@@ -9,16 +9,16 @@ use moxcms::{
 };
 use std::{fmt, sync::Arc};
 
-/// Pixels converted at a time: the converter wants room for its result, and what is small stays in the cache.
+/// Bytes converted per call. The converter needs an output buffer, and a small one stays in the CPU cache.
 const PIECE_LEN: usize = 3 * (4 << 10);
-/// Most samples of a profile's table of colours: 65 steps of each of three colours, to three others.
+/// Maximum size of a colour lookup table: a grid of 65³ points with three output channels.
 const TABLE_LEN_MAX: usize = 65 * 65 * 65 * 3 * 2;
-/// Most entries of a profile's curve.
+/// Maximum number of entries in a tone curve.
 const CURVE_LEN_MAX: usize = 40_000;
-/// Most letters of a description.
+/// Maximum length of a description in characters.
 const DESCRIPTION_LEN_MAX: usize = 200;
 
-/// A way from a slide's colours to sRGB. It takes up to some megabytes and is worth keeping.
+/// A transform from a slide's colour space to sRGB. It can take a few megabytes and is worth reusing.
 #[derive(Clone)]
 pub struct ToSrgb(Arc<Transform8BitExecutor>);
 
@@ -29,14 +29,14 @@ impl fmt::Debug for ToSrgb {
 }
 
 impl ToSrgb {
-    /// From a profile of RGB pixels, with the rendering intent that it names.
+    /// Creates a transform from an RGB profile, using the profile's rendering intent.
     ///
     /// # Errors
-    /// `BadProfile` where it is damaged, or none of RGB.
+    /// `BadProfile` if the profile is damaged or not an RGB profile.
     pub fn new(profile: &[u8]) -> Result<Self> {
         let profile = parsed(profile)?;
         if profile.color_space != DataColorSpace::Rgb {
-            return Err(SlideError::BadProfile(format!("it is one of {:?} pixels, not of RGB", profile.color_space)));
+            return Err(SlideError::BadProfile(format!("its colour space is {:?}, not RGB", profile.color_space)));
         }
         let options = TransformOptions { rendering_intent: profile.rendering_intent, ..TransformOptions::default() };
         let srgb = ColorProfile::new_srgb();
@@ -44,10 +44,10 @@ impl ToSrgb {
         transform.map(Self).map_err(|error| SlideError::BadProfile(error.to_string()))
     }
 
-    /// Converts the picture's pixels.
+    /// Converts an image in place.
     ///
     /// # Errors
-    /// `BadProfile` where the profile's tables lead nowhere.
+    /// `BadProfile` if the profile's tables cannot be applied.
     pub fn apply(&self, picture: &mut Rgb) -> Result<()> {
         let mut converted = [0; PIECE_LEN];
         for piece in picture.data.chunks_mut(PIECE_LEN) {
@@ -59,10 +59,10 @@ impl ToSrgb {
     }
 }
 
-/// What the profile calls itself, where it says so.
+/// Returns the profile's description, if it has one.
 ///
 /// # Errors
-/// `BadProfile` where it is none.
+/// `BadProfile` if the profile cannot be parsed.
 pub fn description(profile: &[u8]) -> Result<Option<String>> {
     let text = match parsed(profile)?.description {
         Some(ProfileText::PlainString(text)) => Some(text),
@@ -98,9 +98,9 @@ mod tests {
     }
 
     #[test]
-    fn colours_of_a_wider_space_are_brought_to_srgb_and_grey_stays_grey() {
+    fn adobe_rgb_is_converted_to_srgb_and_grey_stays_grey() {
         let adobe = ColorProfile::new_adobe_rgb().encode().unwrap();
-        // Known from the two spaces' definitions: Adobe RGB's red has less room below it in sRGB, its green none.
+        // From the definitions of the two spaces: Adobe RGB reds need higher values in sRGB, and pure green is clipped.
         let found = converted(&adobe, &[[0, 0, 0], [255, 255, 255], [128, 128, 128], [0, 255, 0], [200, 100, 100]]);
         assert_eq!(found[0], [0, 0, 0]);
         assert!(found[1].iter().all(|&value| value >= 254), "{found:?}");
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn srgb_stays_as_it_is_also_across_pieces() {
+    fn srgb_is_unchanged_across_chunks() {
         let srgb = ColorProfile::new_srgb().encode().unwrap();
         let pixels: Vec<[u8; 3]> = (0..10_000u32).map(|i| [i as u8, (i / 7) as u8, (i / 40) as u8]).collect();
         for (own, found) in pixels.iter().zip(converted(&srgb, &pixels)) {
@@ -118,8 +118,8 @@ mod tests {
         }
     }
 
-    /// Scanners' profiles are tables, not three colours and a curve: here one of 17 steps a side (`mft2`) that says of each
-    /// colour what sRGB says of it, in CIE L*a*b* as version 2 writes it.
+    /// Builds a lookup table profile, the kind that scanners use instead of a matrix and curves. The table (`mft2`, 17
+    /// points per axis) maps sRGB to CIE L*a*b* in the version 2 encoding.
     fn table_profile() -> Vec<u8> {
         const STEPS: usize = 17;
         let linear = |value: f64| if value <= 0.04045 { value / 12.92 } else { ((value + 0.055) / 1.055).powf(2.4) };
@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn a_table_of_colours_leads_to_the_colours_that_it_says() {
+    fn a_lookup_table_profile_is_applied() {
         let pixels: Vec<[u8; 3]> = (0..4096u32).map(|i| [i >> 8, i >> 4 & 15, i & 15].map(|v| v as u8 * 17)).collect();
         let found = converted(&table_profile(), &pixels);
         let apart = |(own, found): (&[u8; 3], &[u8; 3])| (0..3).map(|i| own[i].abs_diff(found[i])).max().unwrap();
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn a_profile_tells_its_name() {
+    fn the_description_is_read() {
         let mut profile = ColorProfile::new_srgb();
         assert!(description(&profile.encode().unwrap()).unwrap().is_some_and(|name| name.contains("sRGB")));
         profile.description = None;
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_profile_of_rgb_is_refused_and_no_cut_or_changed_one_breaks_anything() {
+    fn invalid_profiles_are_rejected_and_mutations_do_not_panic() {
         let whole = ColorProfile::new_display_p3().encode().unwrap();
         let grey = ColorProfile::new_gray_with_gamma(2.2).encode().unwrap();
         for profile in [&b""[..], b"not a profile", &[0; 4096], &whole[..100], &grey] {
@@ -190,7 +190,7 @@ mod tests {
         }
         let mut picture = Rgb { width: 2, height: 1, data: vec![9, 200, 31, 255, 0, 4] };
         let mut used = 0;
-        // Of the table all that is not colours: head, tag, steps, curves' lengths.
+        // In the table profile, mutate only the structure: header, tag, grid size and curve lengths.
         for (whole, heads) in [(&whole, whole.len()), (&table_profile(), 210)] {
             for at in (0..heads).step_by(3) {
                 for value in [0x00, 0xff] {

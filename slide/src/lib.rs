@@ -1,13 +1,17 @@
-//! Whole-slide files: bytes in, pixels and tiles out.
+//! Reads tiles and regions from whole-slide image files.
 //!
-//! The way of a tile: a [`ReadAt`] gives bytes, `tiff` finds the images in them, `vendor` says which image is what,
-//! `raster` finds a tile of an image, and `jpeg` or `codec` makes it pixels. [`Slide`] is what all of it looks like from
-//! outside; [`deep_zoom`] and [`iiif`](mod@iiif) cut it anew for viewers, [`icc`] brings its colours to sRGB, and [`encode`]
-//! writes what was cut.
+//! [`Slide`] is the entry point. [`deep_zoom`] and [`iiif`](mod@iiif) re-tile a slide for viewers, [`icc`] converts
+//! colours to sRGB, and [`encode`] writes JPEG and PNG.
 //!
-//! Nothing here knows networks, clocks or anything else of this project, and nothing starts threads; what is shared by
-//! them is the `cache` of pieces that are dear to decode. Files come from outside: every count, offset and length in them
-//! is a claim, and no allocation follows one that was not held against the file's size or a limit.
+//! Internally, a [`ReadAt`] supplies bytes, `tiff` parses the directories, `vendor` decides which images are levels and
+//! which are associated images, `raster` locates a tile, and `jpeg` or `codec` decodes it.
+//!
+//! The crate uses no network, async runtime, clock or other Microtome crate, and reading starts no threads. Threads
+//! share one process-wide `cache` of images that are expensive to decode.
+//!
+//! Files are untrusted. Every count, offset and length is checked against the file size or a limit (see `limits`)
+//! before it sizes an allocation. `slide/fuzz` tests this, and `cargo xtask agree` compares pixels, levels and
+//! properties with OpenSlide.
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
 mod between;

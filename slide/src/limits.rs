@@ -1,85 +1,86 @@
-//! The limits on what a file may make this crate do. Slides come from outside: a number in a file is a claim until it
-//! has been held against the file's size or one of these.
+//! Limits on what one file or request may decode, allocate and read. Slides are untrusted: every number in a file must
+//! be checked against the file size or one of these limits.
 
-/// Most pixels that one request may ask for, and most that an associated image may have.
+/// Maximum pixels in a requested region or an associated image.
 pub(crate) const REGION_PIXELS_MAX: u64 = 64 << 20;
-/// Most pixels that are decoded to draw one picture that is smaller than they are.
+/// Maximum source pixels for one downscaled image.
 pub(crate) const RENDER_PIXELS_MAX: u64 = 256 << 20;
-/// Most pixels that are in memory at once of such a picture, after the first step of making it smaller.
+/// Maximum pixels in memory after the first downscaling step.
 pub(crate) const KEPT_PIXELS_MAX: u64 = 32 << 20;
-/// Most pixels of a picture that the IIIF Image API gives, told as `maxArea`: `max` of any slide that has levels of a
-/// quarter each can be drawn within the limits above.
+/// Maximum pixels in an IIIF image, advertised as `maxArea`. With this value, size `max` stays within the limits above
+/// for any slide whose levels are a factor of 4 apart.
 pub(crate) const IIIF_PIXELS_MAX: u64 = 16 << 20;
-/// Longest side of such a picture: a JPEG's.
+/// Maximum width or height of an IIIF image. This is JPEG's limit.
 pub(crate) const IIIF_SIDE_MAX: u32 = 65_535;
-/// Most pixels that are in memory at once while such a picture is drawn, beside those of the picture.
+/// Maximum working pixels while rendering an IIIF image, excluding the output.
 pub(crate) const IIIF_BAND_PIXELS_MAX: u64 = 4 << 20;
-/// Most pixels of all tiles that one request has decoded: tiles may be much larger than what is wanted of them.
+/// Maximum total pixels of the tiles decoded for one request. Tiles can be much larger than the requested area.
 pub(crate) const DECODED_PIXELS_MAX: u64 = 1 << 30;
-/// Of these, as many as four tiles of the largest size have in any case, and this many for each pixel that is wanted:
-/// strips across a whole slide are mostly not wanted, but a few pixels must not cost as much as a thousand tiles.
+/// Base decoding budget of every request: four tiles of maximum size.
 pub(crate) const DECODED_PIXELS_FREE: u64 = 4 * TILE_PIXELS_MAX;
+/// Additional budget per requested pixel. It allows for strips as wide as the slide, which are mostly discarded, but
+/// prevents a few pixels from costing as much as a thousand tiles.
 pub(crate) const DECODED_PER_PIXEL_MAX: u64 = 64;
-/// Pixels that a tile counts for in that sum at the least: to find and read even the smallest one takes about as long as
-/// decoding so many.
+/// Minimum cost of a tile in the decoding budget. Locating and reading any tile takes about as long as decoding this
+/// many pixels.
 pub(crate) const TILE_COST_PIXELS: u64 = 1024;
-/// Longest tile, in bytes, that is sent as it is. What is longer is drawn, on the pool that bounds such work.
+/// Maximum length in bytes of a tile served unchanged. Longer tiles are rendered, on the caller's bounded pool.
 pub(crate) const NATIVE_LEN_MAX: usize = 4 << 20;
-/// Most pixels of one tile or strip: 4096 × 4096 and the like.
+/// Maximum pixels in a tile or strip, for example 4096 × 4096.
 pub(crate) const TILE_PIXELS_MAX: u64 = 16 << 20;
-/// Most images (TIFF directories) in one file.
+/// Maximum number of TIFF directories in a file.
 pub(crate) const DIRECTORIES_MAX: usize = 1000;
-/// Most fields of one TIFF directory.
+/// Maximum number of fields in a TIFF directory.
 pub(crate) const FIELDS_MAX: u64 = 1000;
-/// Most bytes read of a text such as ImageDescription; what is longer is cut off.
+/// Length in bytes at which text fields such as ImageDescription are truncated.
 pub(crate) const TEXT_LEN_MAX: u64 = 64 << 10;
-/// Longest JPEG tables, in bytes.
+/// Maximum length of JPEG tables in bytes.
 pub(crate) const JPEG_TABLES_LEN_MAX: u64 = 64 << 10;
-/// Longest ICC profile, in bytes.
+/// Maximum length of an ICC profile in bytes.
 pub(crate) const ICC_PROFILE_LEN_MAX: u64 = 16 << 20;
-/// Most that one level may be smaller than the one before it for a tile missing in it to be filled from there.
+/// Maximum scale between two levels for a missing tile to be filled from the finer one.
 pub(crate) const FILL_RATIO_MAX: f64 = 4.5;
-/// Most tiles that the file lacks which are filled, from the level above each, to fill one.
+/// Maximum number of further missing tiles filled recursively while filling one tile.
 pub(crate) const FILLS_MAX: u32 = 3;
-/// Most rows and columns of tiles of one level that are looked at for holes under one tile.
+/// Maximum tile rows or columns per level searched for holes under one tile.
 pub(crate) const TILES_COVERED_MAX: usize = 64;
-/// Most levels that are looked at so.
+/// Maximum number of levels searched for holes under one tile.
 pub(crate) const LEVELS_COVERED_MAX: usize = 4;
-/// Most tiles of a level that are looked at for holes at all.
+/// Maximum number of tiles per level for which holes are tracked.
 pub(crate) const HOLES_TILES_MAX: u64 = 64 << 20;
-/// Most pixels of a plain picture, which is decoded as a whole: 192 MiB of RGB.
+/// Maximum pixels in a standalone image, which is decoded whole: 192 MiB of RGB.
 pub(crate) const PICTURE_PIXELS_MAX: u64 = 64 << 20;
-/// The same for JPEG 2000, whose decoder takes some 30 bytes for each.
+/// Maximum pixels in a standalone JPEG 2000 image. The decoder needs about 30 bytes per pixel.
 pub(crate) const JPEG_2000_PICTURE_PIXELS_MAX: u64 = 16 << 20;
-/// Longest file of a plain picture, in bytes: it is read as a whole.
+/// Maximum file size in bytes of a standalone image, which is read whole.
 pub(crate) const PICTURE_LEN_MAX: u64 = 512 << 20;
-/// Most bytes of decoded pieces that the process keeps, of all slides together; more than the largest piece.
+/// Capacity in bytes of the process-wide cache of decoded pieces. Must exceed the largest piece.
 pub(crate) const PIECES_LEN_MAX: usize = 256 << 20;
-/// Pieces of more pixels are decoded one at a time.
+/// Pieces with more pixels than this are decoded one at a time.
 pub(crate) const PIECE_PIXELS_ALONE: u64 = 8 << 20;
-/// Most marker segments or boxes that are passed by on the way to the one that tells a picture's size.
+/// Maximum number of marker segments or boxes skipped while looking for the image size.
 pub(crate) const PICTURE_SEGMENTS_MAX: usize = 1000;
-/// Longest head of a JPEG of which parts are decoded, in bytes; it is kept.
+/// Maximum header length in bytes of a JPEG that is decoded in parts. The header stays in memory.
 pub(crate) const JPEG_HEAD_LEN_MAX: u64 = 64 << 10;
-/// Longest JPEG that is looked through for its restart markers, in bytes: a second or so.
+/// Maximum length in bytes of a JPEG scanned for restart markers. This takes about a second.
 pub(crate) const RESTART_SCAN_LEN_MAX: u64 = 1 << 30;
-/// Longest XML that is read from a tag, in bytes: those of whole slides list their tiles.
+/// Maximum length in bytes of XML in a tag. It is large because some slides list every tile there.
 pub(crate) const XML_LEN_MAX: u64 = 16 << 20;
-/// Most elements and texts of it.
+/// Maximum number of element and text nodes in an XML document.
 pub(crate) const XML_NODES_MAX: u32 = 500_000;
-/// Most attributes of one element.
+/// Maximum number of attributes on an XML element.
 pub(crate) const XML_ATTRIBUTES_MAX: usize = 500;
-/// Most namespaces that it declares.
+/// Maximum number of namespace declarations in an XML document.
 pub(crate) const XML_NAMESPACES_MAX: usize = 1000;
-/// Most channels that are shown together.
+/// Maximum number of blended channels.
 pub(crate) const CHANNELS_MAX: usize = 100;
-/// Most pixels that are decoded for one tile of a slide that is put together from overlapping parts.
+/// Maximum pixels decoded for one tile of a mosaic of overlapping areas.
 pub(crate) const MOSAIC_PIXELS_MAX: u64 = 64 << 20;
-/// Most levels of a pyramid below the first, in the file or in its XML: each is smaller than the last.
+/// Maximum number of reduced levels in a file or its XML. Each level is smaller than the previous one.
 pub(crate) const LEVELS_MAX: usize = 64;
-/// Most areas that a slide is put together from.
+/// Maximum number of areas in a mosaic.
 pub(crate) const AREAS_MAX: usize = 1000;
-/// Longest associated image that is written as text into XML, in bytes.
+/// Maximum length in bytes of an associated image embedded in XML as text.
 pub(crate) const ENCODED_IMAGE_LEN_MAX: usize = 8 << 20;
-/// Most bytes of a slide's properties, names and values together; what comes after these is left out.
+/// Maximum total bytes of property names and values. Further properties are dropped.
 pub(crate) const PROPERTIES_LEN_MAX: usize = 512 << 10;

@@ -1,5 +1,5 @@
-//! Pixels across tiles: regions at a level's own scale, and windows drawn smaller. Tiles are drawn one after the other
-//! into the picture, so that what is in memory is the picture and one tile.
+//! Renders areas that span tiles: regions at a level's resolution, and downscaled windows. Tiles are drawn into the
+//! output one at a time, so only the output and one tile are in memory.
 
 use crate::{
     Rgb, Slide, SlideError,
@@ -17,31 +17,32 @@ use crate::{
 use std::ops::Range;
 
 impl Slide {
-    /// The pixels of a rectangle, as OpenSlide's `read_region`: `x`, `y` of its corner in pixels of level 0, `width` and
-    /// `height` in pixels of `level`. What lies outside the slide is white.
+    /// Reads a rectangle, like OpenSlide's `read_region`. `x` and `y` are in level 0 pixels, `width` and `height` in
+    /// pixels of `level`. Areas outside the slide are white.
     ///
-    /// Where the corner falls between pixels of the level, the mean of the four around each place is taken, and white
-    /// counts beyond the edge. It falls between them if it is more than 1/512 of a pixel away from one, across or down;
-    /// left of the slide and above it, it never does, as fractions are cut off there. All this is OpenSlide's, to the bit,
-    /// where a level's tiles lie side by side as they are in the file and are not see-through. In levels that are put
-    /// together from areas that lie anywhere, the mean across them is taken at once; in an NDPI, OpenSlide weighs by 128ths
-    /// what lies within one of its restart intervals, and a sample may be 1 apart. OpenSlide also cuts a region of more than
-    /// 4096 pixels a side into pieces that begin at whole pixels of level 0, so that they may lie up to one of those apart
-    /// from ours, which is one piece.
+    /// If the corner is more than 1/512 of a pixel off the level's grid on either axis, the region is interpolated
+    /// bilinearly, with white beyond the edge. Negative coordinates are truncated to whole pixels.
+    ///
+    /// The result is bit-identical to OpenSlide's for levels of opaque tiles on a regular grid. Known differences:
+    ///
+    /// - Levels assembled from freely positioned areas are interpolated in one pass across the areas.
+    /// - In NDPI files, OpenSlide uses weights in 128ths within a restart interval, so a sample may differ by 1.
+    /// - OpenSlide splits regions larger than 4096 pixels per side into pieces that start at whole level 0 pixels.
+    ///   These may be offset by up to one level 0 pixel from this function's result.
     ///
     /// # Errors
-    /// `Outside` where there is no such level; `TooLarge` where it has more than 64 Mi pixels; `Damaged` or
-    /// `Unsupported` where a tile in it cannot be decoded.
+    /// `Outside` if the level does not exist. `TooLarge` if the region exceeds 64 Mi pixels. `Damaged` or `Unsupported`
+    /// if a tile cannot be decoded.
     pub fn region(&self, x: i64, y: i64, level: usize, width: u32, height: u32) -> Result<Rgb> {
         self.raster(level)?;
         let place = Place::new(x, y, self.levels()[level].downsample);
         self.seen(place, level, width, height)
     }
 
-    /// The same with the corner, too, in pixels of `level`: its pixels as they are.
+    /// Reads a rectangle whose corner is also given in pixels of `level`. Never interpolates.
     ///
     /// # Errors
-    /// As [`region`](Self::region).
+    /// See [`region`](Self::region).
     pub fn level_region(&self, x: u64, y: u64, level: usize, width: u32, height: u32) -> Result<Rgb> {
         let place = |at: u64| at.min(1 << 40) as i64;
         self.seen(Place::whole(place(x), place(y)), level, width, height)
@@ -50,7 +51,7 @@ impl Slide {
     fn seen(&self, place: Place, level: usize, width: u32, height: u32) -> Result<Rgb> {
         if u64::from(width) * u64::from(height) > REGION_PIXELS_MAX {
             return Err(SlideError::TooLarge(format!(
-                "a region of {width} × {height} pixels; one request may ask for {REGION_PIXELS_MAX}"
+                "a region of {width} × {height} pixels exceeds the limit of {REGION_PIXELS_MAX} per request"
             )));
         }
         let Raster { grid, tile, .. } = self.raster(level)?;
@@ -81,8 +82,8 @@ impl Slide {
     }
 }
 
-/// Draws `window` of an image as a picture of `width` × `height` pixels, each the mean of what it covers. `draw` draws
-/// a part of one of the image's tiles into a picture at a place.
+/// Renders `window` at `width` × `height` pixels by area averaging. The `draw` callback draws part of a tile into an
+/// image at a given position.
 pub(crate) fn render(
     grid: &Grid,
     window: Window,
@@ -93,19 +94,19 @@ pub(crate) fn render(
     let (columns, rows) = covered(grid, &window);
     if columns.len() as u64 * rows.len() as u64 > RENDER_PIXELS_MAX {
         return Err(SlideError::TooLarge(format!(
-            "{width} × {height} pixels drawn from {} × {}: the slide has no smaller level to draw them from",
+            "cannot render {width} × {height} pixels from {} × {}: the slide has no smaller level",
             columns.len(),
             rows.len()
         )));
     }
-    // First the mean of whole squares of pixels, which needs no more memory than its result: what tiles do better
-    // themselves, and then the rest.
+    // First reduce by an integer factor, which needs memory only for its result. The tile decoders do as much of this
+    // as they can, and a box filter does the rest.
     let square = ((window.width / f64::from(width)).min(window.height / f64::from(height)) + 1e-3).floor();
     let square = (square as u32).max(1);
     let kept = |pixels: &Range<u32>| pixels.len().div_ceil(square as usize) as u64;
     if kept(&columns) * kept(&rows) > KEPT_PIXELS_MAX {
         return Err(SlideError::TooLarge(format!(
-            "{width} × {height} pixels drawn from a window of {:.0} × {:.0}: it is too long and thin",
+            "cannot render {width} × {height} pixels from a window of {:.0} × {:.0}: it is too long and thin",
             window.width, window.height
         )));
     }
@@ -131,7 +132,7 @@ pub(crate) fn render(
     Ok(resample::resize(picture, window.shrunk(f64::from(side)), width, height))
 }
 
-/// Refuses windows for which more would be decoded, taken together, than one request may have decoded.
+/// Rejects windows that together exceed the decoding budget of one request.
 pub(crate) fn check_cost(grid: &Grid, windows: impl Iterator<Item = Window>) -> Result<()> {
     let cost = |window: Window| {
         let (columns, rows) = covered(grid, &window);
@@ -140,17 +141,17 @@ pub(crate) fn check_cost(grid: &Grid, windows: impl Iterator<Item = Window>) -> 
     windows.map(cost).fold(Cost::default(), Cost::plus).check()
 }
 
-/// What it costs to decode tiles, in pixels of the image.
+/// Cost of decoding tiles, in full-resolution pixels.
 #[derive(Debug, Clone, Copy, Default)]
 struct Cost {
-    /// Of the tiles.
+    /// Pixels in the decoded tiles.
     decoded: u64,
-    /// Of what is wanted of them.
+    /// Pixels in the requested area.
     wanted: u64,
 }
 
 impl Cost {
-    /// Of the tiles that have pixels in `columns` × `rows`.
+    /// Returns the cost of the tiles that intersect `columns` × `rows`.
     fn of(grid: &Grid, columns: &Range<u32>, rows: &Range<u32>, shrink: u32) -> Self {
         let tiles = touched(columns, grid.tile_width).len() as u64 * touched(rows, grid.tile_height).len() as u64;
         let tile_pixels = (u64::from(grid.tile_width) * u64::from(grid.tile_height)) << (2 * shrink);
@@ -166,23 +167,23 @@ impl Cost {
     fn check(self) -> Result<()> {
         let most = DECODED_PIXELS_FREE.saturating_add(self.wanted.saturating_mul(DECODED_PER_PIXEL_MAX));
         if self.decoded > most.min(DECODED_PIXELS_MAX) {
-            return Err(SlideError::TooLarge(format!("tiles of {} pixels would be decoded for it", self.decoded)));
+            return Err(SlideError::TooLarge(format!("the request would decode {} pixels of tiles", self.decoded)));
         }
         Ok(())
     }
 }
 
-/// The tiles of a side that have pixels in a stretch.
+/// Returns the tiles along one axis that intersect a pixel range.
 fn touched(pixels: &Range<u32>, tile: u32) -> Range<u32> {
     if pixels.is_empty() { 0..0 } else { pixels.start / tile..pixels.end.div_ceil(tile) }
 }
 
-/// The pixels that a window touches, across and down.
+/// Returns the pixel columns and rows that a window intersects.
 fn covered(grid: &Grid, window: &Window) -> (Range<u32>, Range<u32>) {
     (whole(window.x, window.width, grid.width), whole(window.y, window.height, grid.height))
 }
 
-/// The pixels `columns` × `rows` of an image whose tiles are drawn `shrink` times halved, as `grid` is.
+/// Assembles the pixels `columns` × `rows` from tiles downscaled by `1 << shrink`. `grid` must be at that scale.
 fn paste(
     grid: &Grid,
     columns: &Range<u32>,
@@ -198,15 +199,14 @@ fn paste(
     Ok(picture)
 }
 
-/// The pixels `across` × `down` as a part of a tile.
+/// Converts the pixels `across` × `down` to tile coordinates.
 fn part(grid: &Grid, (column, row): (u32, u32), across: &Range<u32>, down: &Range<u32>, shrink: u32) -> Part {
     let (left, top) = grid.corner(column, row);
     let (width, height) = (across.len() as u32, down.len() as u32);
     Part { x: across.start - left, y: down.start - top, width, height, shrink }
 }
 
-/// Calls `visit` for each tile that has pixels in `columns` × `rows`, with the columns and rows of pixels that it has
-/// there.
+/// Calls `visit` with each tile that intersects `columns` × `rows` and the pixel ranges of the intersection.
 fn tiles_in(
     grid: &Grid,
     columns: &Range<u32>,
@@ -228,15 +228,15 @@ fn tiles_in(
     Ok(())
 }
 
-/// The pixels that a stretch of `len` from `start` has in common with a side of `side` pixels.
+/// Clips `start..start + len` to `0..side`.
 fn overlap(start: i64, len: u32, side: u32) -> Range<u32> {
     let inside = |at: i64| at.clamp(0, i64::from(side)) as u32;
     inside(start)..inside(start + i64::from(len))
 }
 
-/// The pixels that a stretch touches, in a side of `side` pixels.
+/// Rounds a fractional range outwards to whole pixels and clips it to `0..side`.
 fn whole(start: f64, len: f64, side: u32) -> Range<u32> {
-    // Sums of fractions may pass a pixel's border by a hair.
+    // Tolerate rounding errors at pixel boundaries.
     let first = (start + 1e-6).floor().clamp(0.0, f64::from(side)) as u32;
     let end = (start + len - 1e-6).ceil().clamp(0.0, f64::from(side)) as u32;
     first..end.max(first)

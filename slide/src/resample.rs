@@ -1,4 +1,4 @@
-//! Pictures made smaller, each pixel the mean of those it covers.
+//! Image scaling by area averaging.
 
 use crate::{
     Rgb,
@@ -7,7 +7,7 @@ use crate::{
 use fearless_simd::{Level, dispatch};
 use std::ops::Range;
 
-/// The mean of squares of pixels, gathered tile by tile.
+/// A box filter that accumulates its input tile by tile.
 pub(crate) struct BoxMean {
     columns: Range<u32>,
     rows: Range<u32>,
@@ -17,26 +17,27 @@ pub(crate) struct BoxMean {
 }
 
 impl BoxMean {
-    /// For the pixels `columns` × `rows`, in squares of `side` pixels. Squares at the right and lower edge have fewer.
+    /// Creates a filter over `columns` × `rows` with boxes of `side` × `side` pixels. Boxes at the right and bottom
+    /// edges may be smaller.
     pub(crate) fn new(columns: Range<u32>, rows: Range<u32>, side: u32) -> Self {
-        // Of more pixels than these the sum of whites would not fit; nobody draws a slide 4000 times smaller.
+        // Larger boxes would overflow the sums, and no real request downscales by more than 4000.
         let side = side.clamp(1, 4000);
         let (width, height) = (columns.len().div_ceil(side as usize), rows.len().div_ceil(side as usize));
         Self { columns, rows, side, width: width as u32, sums: vec![0; width * height * 3] }
     }
 
-    /// Side of the squares.
+    /// Returns the box size.
     pub(crate) fn side(&self) -> u32 {
         self.side
     }
 
-    /// Adds the part `across` × `down` of `tile`, whose corner is at `x`, `y`; all in the pixels of the whole.
+    /// Adds the area `across` × `down` of `tile`, whose corner is at `x`, `y`. All values are in image coordinates.
     pub(crate) fn add(&mut self, tile: &Rgb, x: u32, y: u32, across: &Range<u32>, down: &Range<u32>) {
         let row_len = self.width as usize * 3;
         let mut columns = vec![0; across.len() * 3];
         let mut row = down.start;
         while row < down.end {
-            // Rows of the same squares are added up first, as that is done for many columns at once.
+            // Sum the rows of a box first, because that vectorises across columns.
             let square = (row - self.rows.start) / self.side;
             let end = (self.rows.start + (square + 1) * self.side).min(down.end);
             columns.fill(0);
@@ -51,7 +52,7 @@ impl BoxMean {
         }
     }
 
-    /// The means, rounded.
+    /// Returns the rounded means.
     pub(crate) fn finish(self) -> Rgb {
         let height = self.sums.len().checked_div(self.width as usize * 3).unwrap_or(0) as u32;
         let covered = |pixels: &Range<u32>, index: u32| (pixels.len() as u32 - index * self.side).min(self.side);
@@ -67,7 +68,7 @@ impl BoxMean {
     }
 }
 
-/// Adds sums of columns of pixels, the first of which is column `first`, to the sums of squares of `side`.
+/// Adds column sums, starting at column `first`, to the sums of boxes that are `side` wide.
 fn add_columns(sums: &mut [u32], mut columns: &[u32], first: u32, side: u32) {
     let mut at = first;
     while !columns.is_empty() {
@@ -84,7 +85,7 @@ fn add_columns(sums: &mut [u32], mut columns: &[u32], first: u32, side: u32) {
     }
 }
 
-/// The means of `count` samples each, rounded, at the end of `out`.
+/// Appends each sum divided by `count`, rounded.
 fn push_means(sums: &[u32], count: u32, out: &mut Vec<u8>) {
     let half = count / 2;
     match count.is_power_of_two() {
@@ -94,7 +95,7 @@ fn push_means(sums: &[u32], count: u32, out: &mut Vec<u8>) {
 }
 
 impl Part {
-    /// Draws it from the whole tile.
+    /// Draws this part from a fully decoded tile.
     pub(crate) fn draw(&self, tile: &Rgb, picture: &mut Rgb, at: (u32, u32)) {
         if self.shrink == 0 {
             return picture.paste(at, tile, (self.x, self.y), (self.width, self.height));
@@ -108,9 +109,8 @@ impl Part {
     }
 }
 
-/// The part `window` of `image` at `width` × `height` pixels, each the mean of what it covers, with its share of pixels
-/// that it covers in part. Nothing beyond the window counts, so pictures cut from windows side by side have no seams. An
-/// image that has the size already is left as it is.
+/// Scales `window` of `image` to `width` × `height`, weighting source pixels by coverage. Pixels outside the window do
+/// not contribute, so adjacent windows join without seams. Returns `image` unchanged if it already matches.
 pub(crate) fn resize(mut image: Rgb, window: Window, width: u32, height: u32) -> Rgb {
     let near = |a: f64, b: f64| (a - b).abs() < 1e-3;
     let fits = near(window.x, 0.0) && near(window.y, 0.0);
@@ -134,12 +134,11 @@ pub(crate) fn resize(mut image: Rgb, window: Window, width: u32, height: u32) ->
     Rgb { width, height, data }
 }
 
-/// The mean of what each pixel of `out` covers: first of rows, for all columns at once, and then of columns, for the
-/// three samples of a pixel at once.
+/// Averages vertically (vectorised across columns), then horizontally (vectorised across a pixel's samples).
 #[inline(always)]
 fn means(image: &Rgb, across: &[Cover], down: &[Cover], out: &mut [u8]) {
     let row_len = image.width as usize * 3;
-    // One more, so that each pixel can be taken as four samples.
+    // One extra element lets every pixel be loaded as four lanes.
     let mut mean_row = vec![0f32; row_len + 1];
     for (cover, out) in down.iter().zip(out.chunks_exact_mut(across.len() * 3)) {
         let rows = image.data.chunks_exact(row_len).skip(cover.first);
@@ -162,20 +161,20 @@ fn means(image: &Rgb, across: &[Cover], down: &[Cover], out: &mut [u8]) {
     }
 }
 
-/// A window of pixels as large as the image's, which lie between them: all have the same shares of their neighbours.
+/// A subpixel translation without scaling. All output pixels use the same weights.
 #[derive(Debug, Clone, Copy)]
 struct Move {
-    /// The pixel at the window's corner or before it, across and down.
+    /// The window's corner, rounded down.
     first: (usize, usize),
-    /// The shares of the pixels to the right and below, of [`Move::WHOLE`].
+    /// Weights of the right and lower neighbours, as fractions of [`Translation::ONE`].
     shares: (u32, u32),
 }
 
 impl Move {
-    /// The square of it times the largest sample just fits into 32 bits.
+    /// Fixed-point 1. Its square times the largest sample just fits in 32 bits.
     const WHOLE: u32 = 1 << 12;
 
-    /// How a window of `size` pixels lies in `image`; nothing where it goes beyond.
+    /// Returns the translation for a window of the given size, or `None` if it extends past `image`.
     fn of(image: &Rgb, window: Window, (width, height): (u32, u32)) -> Option<Self> {
         let side = |start: f64, len: u32, side: u32| {
             let place = (start.max(0.0) * f64::from(Self::WHOLE)).round() as u64;
@@ -188,8 +187,8 @@ impl Move {
         Some(Self { first: (x, y), shares: (right, below) })
     }
 
-    /// Makes `image` what is seen of it so, `width` × `height` pixels. That takes no second picture: no row ends behind
-    /// the one that it is made of.
+    /// Translates and crops `image` to `width` × `height`. Works in place, because no output row ends after its source
+    /// row.
     #[inline(always)]
     fn apply(self, image: &mut Rgb, width: u32, height: u32) {
         const HALF: u32 = Move::WHOLE / 2;
@@ -205,7 +204,7 @@ impl Move {
             }
             let (upper, lower) = (&image.data[start..][..len + beside], &image.data[start + next..][..len + beside]);
             match (right, below) {
-                // As below, with smaller numbers.
+                // Special cases that need only 16-bit arithmetic.
                 (HALF, 0) | (0, HALF) => {
                     for ((out, &a), &b) in mean_row.iter_mut().zip(upper).zip(&lower[beside..]) {
                         *out = (u16::from(a) + u16::from(b)).div_ceil(2) as u8;
@@ -234,16 +233,16 @@ impl Move {
     }
 }
 
-/// The pixels that a larger pixel covers along one side.
+/// The source pixels that one output pixel covers along an axis.
 struct Cover {
     first: usize,
-    /// The share of each, from the first on; together 1.
+    /// Weight of each pixel, starting at `first`. The weights sum to 1.
     shares: Vec<f32>,
 }
 
-/// What each of `count` pixels covers, that together show the stretch of `len` from `start` of a side of `side` pixels.
+/// Returns the coverage of `count` output pixels that span `start..start + len` on an axis of `side` pixels.
 fn covers(start: f64, len: f64, count: u32, side: u32) -> Vec<Cover> {
-    // No stretch is empty, also where sums of fractions pass the end by a hair.
+    // Keeps ranges non-empty when rounding errors push them past the end.
     const LEAST: f64 = 1e-3;
     let (step, side) = (len / f64::from(count), f64::from(side));
     let cover = |index: u32| {
@@ -277,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mean_does_not_depend_on_how_the_image_was_cut() {
+    fn box_means_do_not_depend_on_tiling() {
         let image = ramp(50, 37);
         for side in [1, 2, 3, 7, 50] {
             let whole = mean_by_tiles(&image, 64, side);
@@ -288,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mean_is_the_mean_also_where_a_square_is_cut_off() {
+    fn partial_boxes_are_averaged_correctly() {
         let mean = mean_by_tiles(&ramp(5, 5), 2, 2);
         assert_eq!(mean.data[..3], [1, 1, 0], "0.5, 0.5 and 0.25 rounded");
         assert_eq!(mean.data[mean.data.len() - 3..], [4, 4, 16]);
@@ -296,19 +295,19 @@ mod tests {
     }
 
     #[test]
-    fn a_window_between_pixels_takes_its_share_of_them() {
+    fn a_fractional_window_weights_pixels_by_coverage() {
         let image = Rgb { width: 4, height: 1, data: [0u8, 100, 200, 40].iter().flat_map(|&v| [v; 3]).collect() };
         let window = |x: f64, width: f64| Window { x, y: 0.0, width, height: 1.0 };
         let drawn = |x: f64, width: f64, count: u32| resize(image.clone(), window(x, width), count, 1).data;
         assert_eq!(drawn(0.5, 2.0, 1), [100; 3], "half of 0, 100, half of 200");
         assert_eq!(drawn(1.0, 2.0, 2), [100, 100, 100, 200, 200, 200]);
         assert_eq!(drawn(0.0, 4.0, 4), image.data);
-        assert_eq!(drawn(2.0, 2.0, 4)[..6], [200; 6], "made larger");
+        assert_eq!(drawn(2.0, 2.0, 4)[..6], [200; 6], "upscaled");
         assert_eq!(drawn(3.5, 2.0, 1), [40; 3], "beyond the edge");
     }
 
     #[test]
-    fn a_picture_that_is_only_moved_has_the_means_that_any_other_has() {
+    fn the_translation_fast_path_matches_area_averaging() {
         let image = ramp(40, 30);
         for (x, y) in [(0.5, 0.0), (0.25, 0.75), (3.0, 2.5), (7.5, 2.5), (7.1, 0.9), (3.25, 2.0), (4.0, 4.0)] {
             let window = Window { x, y, width: 30.0, height: 20.0 };

@@ -1,12 +1,12 @@
-//! The one form in which pixels leave this crate.
+//! The RGB image type in which the crate returns all pixels.
 
 use std::cell::Cell;
 
-/// Most bytes of a picture whose memory a thread keeps for the next one.
+/// Maximum size in bytes of the buffer that a thread keeps for reuse.
 const SPARE_LEN_MAX: usize = 4 << 20;
 
 thread_local! {
-    /// The memory of a picture that this thread was done with.
+    /// Buffer of an image that this thread has recycled.
     static SPARE: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
 }
 
@@ -22,12 +22,12 @@ pub struct Rgb {
 }
 
 impl Rgb {
-    /// An image all white, the colour of glass without tissue.
+    /// Creates a white image, the colour of glass without tissue.
     pub fn white(width: u32, height: u32) -> Self {
         Self { width, height, data: vec![255; width as usize * height as usize * 3] }
     }
 
-    /// The same in the memory of a picture that this thread was [done](Self::done) with, where there is one as large.
+    /// Creates a white image in this thread's [recycled](Self::done) buffer, if that is large enough.
     pub(crate) fn white_again(width: u32, height: u32) -> Self {
         let spare = SPARE.take();
         if spare.capacity() < width as usize * height as usize * 3 {
@@ -39,24 +39,25 @@ impl Rgb {
         image
     }
 
-    /// Leaves the memory to the next picture that this thread draws, if it has at most 4 MiB. The system takes large
-    /// memory back when it is freed and has to clear it, page by page, before it gives it out again: that takes about as
-    /// long as to draw a picture in it.
+    /// Recycles the buffer for the next image that this thread renders, if it is at most 4 MiB.
+    ///
+    /// Large allocations return to the operating system when freed, and their pages must be zeroed before reuse. That
+    /// takes about as long as rendering an image.
     pub fn done(self) {
         let spare = SPARE.take();
         let is_better = (spare.capacity()..=SPARE_LEN_MAX).contains(&self.data.capacity());
         SPARE.set(if is_better { self.data } else { spare });
     }
 
-    /// Makes this an image of another size, all white, in the memory that it has.
+    /// Resizes the image and fills it with white, reusing its buffer.
     pub(crate) fn reset(&mut self, width: u32, height: u32) {
         (self.width, self.height) = (width, height);
         self.data.clear();
         self.data.resize(width as usize * height as usize * 3, 255);
     }
 
-    /// Copies the rectangle of `from` at `from_at` of the given size to `at`; all are pairs of across and down. What lies
-    /// outside of either image is left out.
+    /// Copies a rectangle of `size` from `from_at` in `from` to `at` in this image. All pairs are (x, y). The rectangle
+    /// is clipped to both images.
     pub fn paste(&mut self, at: (u32, u32), from: &Self, from_at: (u32, u32), size: (u32, u32)) {
         let width = size.0.min(self.width.saturating_sub(at.0)).min(from.width.saturating_sub(from_at.0));
         let height = size.1.min(self.height.saturating_sub(at.1)).min(from.height.saturating_sub(from_at.1));
@@ -72,7 +73,7 @@ impl Rgb {
         }
     }
 
-    /// The rectangle at `x`, `y`, cut off where this image ends.
+    /// Returns a copy of the rectangle at `x`, `y`, clipped to the image.
     pub fn crop(&self, x: u32, y: u32, width: u32, height: u32) -> Self {
         let width = width.min(self.width.saturating_sub(x));
         let height = height.min(self.height.saturating_sub(y));
@@ -91,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crop_holds_the_pixels_of_its_place_and_ends_at_the_edge() {
+    fn a_crop_is_clipped_to_the_image() {
         let image = ramp(5, 4);
         let cut = image.crop(3, 2, 10, 10);
         assert_eq!((cut.width, cut.height), (2, 2));
@@ -101,18 +102,18 @@ mod tests {
     }
 
     #[test]
-    fn a_picture_in_the_memory_of_another_has_nothing_of_it() {
+    fn a_recycled_buffer_is_cleared() {
         Rgb { width: 40, height: 40, data: vec![7; 4800] }.done();
-        assert_eq!(Rgb::white_again(41, 40), Rgb::white(41, 40), "larger than what is there");
+        assert_eq!(Rgb::white_again(41, 40), Rgb::white(41, 40), "larger than the recycled buffer");
         let again = Rgb::white_again(30, 40);
         assert_eq!(again, Rgb::white(30, 40));
-        assert!(again.data.capacity() >= 4800, "it was the other's memory");
+        assert!(again.data.capacity() >= 4800, "the buffer was reused");
         Rgb::white(2048, 2048).done();
-        assert!(Rgb::white_again(1, 1).data.capacity() < 100, "too much is not kept");
+        assert!(Rgb::white_again(1, 1).data.capacity() < 100, "oversized buffers are not kept");
     }
 
     #[test]
-    fn pasting_beyond_the_edge_leaves_out_what_does_not_fit() {
+    fn a_paste_is_clipped_to_both_images() {
         let mut image = Rgb::white(4, 4);
         image.paste((3, 3), &ramp(2, 2), (0, 0), (2, 2));
         assert_eq!(image.data[45..], [0, 1, 2]);

@@ -1,11 +1,11 @@
-//! Pixels between those of a level where the four around them lie in several tiles, or beyond the edge: what is seen there
-//! when each tile is painted by itself.
+//! Reproduces OpenSlide's interpolation at tile boundaries and slide edges, so that regions are bit-identical there
+//! too.
 //!
-//! OpenSlide 4.0.1 (`read_tiles`, `read_region_area`) paints a level's tiles from the last row up and from the last column
-//! to the left, each with nothing around it, by cairo's operator SATURATE: a tile gives what the tiles before it left
-//! uncovered. Pixman (`combine_saturate_ca_float`, `float_to_unorm`) does so in 32-bit floats and keeps 8 bits of each
-//! channel, of alpha too, from one tile to the next. At the slide's edge something stays uncovered, and white shows through.
-//! Knows where tiles meet, but not what they are.
+//! OpenSlide 4.0.1 (`read_tiles`, `read_region_area`) paints each tile separately with transparent surroundings, from
+//! bottom to top and right to left. It uses cairo's SATURATE operator, so a tile contributes only the coverage that
+//! earlier tiles left. Pixman (`combine_saturate_ca_float`, `float_to_unorm`) computes in 32-bit floats and rounds
+//! every channel, including alpha, to 8 bits after each tile. At the slide edge, coverage stays partial and white shows
+//! through.
 
 use crate::{
     Rgb,
@@ -13,28 +13,26 @@ use crate::{
 };
 use std::ops::Range;
 
-/// How one side of a level is cut.
+/// Tiling of a level along one axis.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Side {
-    /// Pixels of the level; above 0.
+    /// Level size in pixels. Non-zero.
     pub(crate) len: u32,
-    /// Pixels of a tile; above 0.
+    /// Tile size in pixels. Non-zero.
     pub(crate) tile: u32,
 }
 
-/// What a pair of neighbours are to each other.
+/// Position of two adjacent pixels relative to the tile boundaries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Pair {
-    /// They lie in one tile.
     One,
-    /// Each is in a tile of its own.
     Two,
-    /// The second lies beyond the edge.
+    /// The second pixel is outside the level.
     Last,
 }
 
 impl Side {
-    /// The pair that begins at pixel `first`, one of the level's.
+    /// Classifies the pair that starts at pixel `first`, which must be inside the level.
     fn pair(self, first: i64) -> Pair {
         match first + 1 {
             second if second >= i64::from(self.len) => Pair::Last,
@@ -43,15 +41,15 @@ impl Side {
         }
     }
 
-    /// Which of `count` pixels from `start` lie in the level.
+    /// Returns which of the `count` pixels from `start` are inside the level.
     fn inside(self, start: i64, count: u32) -> Range<usize> {
         let place = |pixel: i64| pixel.saturating_sub(start).clamp(0, i64::from(count)) as usize;
         place(0)..place(i64::from(self.len))
     }
 }
 
-/// Paints what `place` [sees](Place::seen) of `pixels` where it is not within one tile. `seen` is that, all of it taken for
-/// one tile; `across` and `down` tell how the level is cut.
+/// Recomputes the pixels of `output` that straddle a tile boundary or the edge. `output` must be the result of
+/// [`SubpixelPoint::interpolated`] for `pixels`. `across` and `down` describe the level's tiling.
 pub(crate) fn paint(pixels: &Rgb, place: Place, across: Side, down: Side, seen: &mut Rgb) {
     let (right, below) = place.more();
     if (right, below) == (0, 0) || seen.data.is_empty() {
@@ -82,7 +80,7 @@ pub(crate) fn paint(pixels: &Rgb, place: Place, across: Side, down: Side, seen: 
     }
 }
 
-/// The shares that four pixels have in what is seen between them, tile by tile in the order in which they are painted.
+/// Interpolation weights of four pixels, split by tile in painting order.
 struct Parts {
     shares: [[f32; 4]; 4],
     count: usize,
@@ -90,7 +88,7 @@ struct Parts {
 
 impl Parts {
     fn new(place: Place, horizontal: Pair, vertical: Pair) -> Self {
-        // The pixels of each of the tiles, the later tile first; those beyond the edge have none.
+        // Which pixels belong to each tile, later tile first. Pixels outside the level belong to none.
         let tiles: fn(Pair) -> &'static [[bool; 2]] = |pair| match pair {
             Pair::One => &[[true, true]],
             Pair::Two => &[[false, true], [true, false]],
@@ -110,7 +108,7 @@ impl Parts {
         parts
     }
 
-    /// The colour of four pixels' mean, on white.
+    /// Composites four pixels over white.
     fn painted(&self, four: [[u8; 3]; 4]) -> [u8; 3] {
         let (mut colors, mut alpha) = ([0u8; 3], 0u8);
         for &shares in &self.shares[..self.count] {
@@ -125,7 +123,7 @@ impl Parts {
             }
             alpha = saturated(alpha, covers);
         }
-        // Colours are never above alpha, as they were multiplied by it.
+        // Colours are premultiplied, so they never exceed alpha.
         colors.map(|color| color.saturating_add(255 - alpha))
     }
 }
@@ -134,7 +132,7 @@ impl Parts {
 mod tests {
     use super::*;
 
-    /// The grey that is seen of four greys in a row, where the level is cut as `side` says.
+    /// Interpolates a row of four grey values with the given tiling.
     fn seen(place: Place, across: Side, greys: [u8; 4]) -> Vec<u8> {
         let pixels = Rgb { width: 4, height: 1, data: greys.iter().flat_map(|&grey| [grey; 3]).collect() };
         let mut seen = place.seen(&pixels);
@@ -142,11 +140,11 @@ mod tests {
         seen.data.into_iter().step_by(3).collect()
     }
 
-    /// By hand. Steps are 1/256: a quarter of 103 is 25.75 of 255, and so 25 of 256 steps, with an alpha of 64; three
-    /// quarters of 201 are 150.75, of which 191/255 ÷ 3/4 is what the other leaves uncovered: 150.55 and 25 make 175.55, and
-    /// so 176 steps. At once it is 176.5 of 255, and so 177 of 256 steps.
+    /// The right tile gives 103 / 4 = 25.75, quantised to 25 with alpha 64. The left tile gives 201 × 3/4 = 150.75,
+    /// scaled by the remaining coverage (191/255 ÷ 3/4) to 150.55. The sum, 175.55, quantises to 176. Within a single
+    /// tile the mean is 176.5, which quantises to 177.
     #[test]
-    fn of_two_tiles_each_is_rounded_and_the_left_one_gives_what_the_right_one_left_uncovered() {
+    fn each_tile_is_rounded_and_the_left_one_fills_the_remaining_coverage() {
         let quarter = Place::new(1, 0, 4.0);
         let one = Side { len: 4, tile: 4 };
         assert_eq!(seen(quarter, one, [0, 201, 103, 0]), [50, 177, 77]);
@@ -155,19 +153,19 @@ mod tests {
 
     /// Half of 100 is 50.2 of 256 steps, with an alpha of 128; white shows through 127 of 255.
     #[test]
-    fn at_the_edge_the_last_pixel_covers_its_share_and_white_shows_through() {
+    fn the_last_pixel_is_blended_with_white() {
         let half = Place::new(1, 0, 2.0);
         assert_eq!(seen(half, Side { len: 4, tile: 4 }, [0, 0, 100, 100])[2], 100);
         assert_eq!(seen(half, Side { len: 3, tile: 3 }, [0, 0, 100, 255])[2], 50 + 127);
         assert_eq!(
             seen(half, Side { len: 2, tile: 2 }, [0, 0, 255, 255])[1..],
             [127, 255],
-            "beyond it nothing is painted"
+            "nothing is painted outside the level"
         );
     }
 
     #[test]
-    fn four_tiles_of_one_colour_are_one_colour_but_for_a_step() {
+    fn a_uniform_colour_is_nearly_unchanged_across_four_tiles() {
         for grey in 0..=255 {
             for fraction in 1..16 {
                 let place = Place::new(fraction, 16 - fraction, 16.0);
@@ -181,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn where_a_side_is_not_between_pixels_its_tiles_do_not_matter() {
+    fn tiling_is_ignored_on_an_axis_without_offset() {
         let place = Place::new(0, 1, 2.0);
         let pixels = Rgb { width: 2, height: 2, data: [[10u8; 6], [200; 6]].concat() };
         let side = |len, tile| Side { len, tile };
@@ -190,11 +188,11 @@ mod tests {
         paint(&pixels, place, side(2, 1), side(2, 2), &mut seen);
         assert_eq!(seen, whole);
         paint(&pixels, place, side(2, 2), side(2, 1), &mut seen);
-        assert_eq!(seen.data, [105; 6], "100 and 5 steps; at once they are 105");
+        assert_eq!(seen.data, [105; 6], "100 + 5 equals the single-tile result");
     }
 
     #[test]
-    fn left_of_the_slide_and_beyond_nothing_is_painted() {
+    fn nothing_is_painted_outside_the_slide() {
         let place = Place::new(-3, 1, 2.0);
         let pixels = Rgb { width: 3, height: 2, data: vec![255; 18] };
         let mut seen = place.seen(&pixels);

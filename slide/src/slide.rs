@@ -1,4 +1,7 @@
-//! An opened slide: what it is, and its tiles. Pixels across tiles are in `region`.
+//! An open slide: metadata and single tiles. Areas that span tiles are rendered in `region`.
+//!
+//! Regions, Deep Zoom and IIIF all use `Slide::draw`, which writes part of a tile at scale 1, ½, ¼ or ⅛ directly into
+//! the output image. This lets a decoder skip the work for pixels that are not needed.
 
 use crate::{
     ReadAt, Rgb, SlideError,
@@ -16,25 +19,25 @@ use std::{collections::BTreeMap, fmt, sync::Arc};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Compression {
-    /// Plain samples.
+    /// Uncompressed.
     None,
     /// LZW as in TIFF 6.0.
     Lzw,
     /// zlib.
     Deflate,
-    /// PackBits: runs of bytes.
+    /// PackBits run-length encoding.
     PackBits,
     /// Zstandard.
     Zstd,
     /// JPEG, with tables in the tile or shared by all.
     Jpeg,
-    /// JPEG as TIFF 6.0 first had it, told by tags.
+    /// Old-style JPEG from TIFF 6.0, with its parameters in tags.
     OldJpeg,
     /// JPEG 2000.
     Jpeg2000,
-    /// WebP, lossy or not.
+    /// WebP, lossy or lossless.
     WebP,
-    /// A PNG picture as a whole.
+    /// A standalone PNG image.
     Png,
 }
 
@@ -62,19 +65,20 @@ pub struct Level {
     pub width: u64,
     /// Height in pixels of this level.
     pub height: u64,
-    /// How much smaller than level 0, from the sizes as OpenSlide does; 1 for level 0, seldom a whole number.
+    /// Downsample factor relative to level 0, computed from the sizes as in OpenSlide. It is 1 for level 0 and rarely
+    /// an integer otherwise.
     pub downsample: f64,
-    /// Width of its tiles in pixels.
+    /// Tile width in pixels.
     pub tile_width: u32,
-    /// Height of its tiles in pixels.
+    /// Tile height in pixels.
     pub tile_height: u32,
-    /// Tiles across.
+    /// Number of tile columns.
     pub columns: u32,
-    /// Tiles down.
+    /// Number of tile rows.
     pub rows: u32,
-    /// How its tiles are compressed.
+    /// Compression of the tiles.
     pub compression: Compression,
-    /// Whether its tiles can be had as JPEG without decoding them; single ones may still have to be rendered.
+    /// Whether tiles can be served as JPEG without decoding. Individual tiles may still need rendering.
     pub native: bool,
 }
 
@@ -96,7 +100,7 @@ impl Level {
     }
 }
 
-/// A picture beside the pyramid.
+/// An associated image: one that is not part of the pyramid.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Associated {
     /// `label`, `macro`, `thumbnail`, …
@@ -107,13 +111,13 @@ pub struct Associated {
     pub height: u64,
 }
 
-/// An opened slide. It costs kilobytes, whatever the file's size; all reading goes to the source each time.
+/// An open slide. Uses kilobytes of memory regardless of file size, because data is read from the source on demand.
 pub struct Slide {
     source: Arc<dyn ReadAt>,
     vendor: &'static str,
     levels: Vec<Level>,
     rasters: Vec<Raster>,
-    /// What is known of holes, where tiles over them are not to be trusted.
+    /// Tracks missing tiles, for formats in which the tiles that cover them may be corrupt.
     holes: Option<Holes>,
     associated: Vec<Associated>,
     associated_rasters: Vec<Raster>,
@@ -130,10 +134,10 @@ impl fmt::Debug for Slide {
 }
 
 impl Slide {
-    /// Opens a slide by its tags alone: kilobytes are read, whatever its size.
+    /// Opens a slide. Reads only the tags, which take kilobytes regardless of file size.
     ///
     /// # Errors
-    /// `NotASlide`, `Unsupported` and `Damaged` say what is wrong with the file, `Io` that it could not be read.
+    /// `NotASlide`, `Unsupported` or `Damaged` if the file cannot be used. `Io` if reading fails.
     pub fn open(source: Arc<dyn ReadAt>) -> Result<Self> {
         let parts = vendor::open(source.as_ref())?;
         let top = parts.levels.first().ok_or_else(|| SlideError::NotASlide("the file has no level".into()))?;
@@ -168,7 +172,7 @@ impl Slide {
         Ok(slide)
     }
 
-    /// Adds to the properties what OpenSlide derives from the rest.
+    /// Adds the derived `openslide.*` properties.
     fn describe(&mut self) {
         let mut put = |key: String, value: String| self.properties.insert(key, value);
         put("openslide.vendor".into(), self.vendor.into());
@@ -193,17 +197,17 @@ impl Slide {
         }
     }
 
-    /// The kind of file: `aperio`, `generic-tiff`, `jpeg`, …
+    /// Returns the file format: `aperio`, `generic-tiff`, `jpeg`, …
     pub fn vendor(&self) -> &str {
         self.vendor
     }
 
-    /// The pyramid, largest first; there is at least one level.
+    /// Returns the pyramid levels, largest first. There is at least one.
     pub fn levels(&self) -> &[Level] {
         &self.levels
     }
 
-    /// Micrometres per pixel of level 0, across and down.
+    /// Returns the horizontal and vertical micrometres per pixel at level 0.
     pub fn mpp(&self) -> Option<(f64, f64)> {
         self.mpp
     }
@@ -213,24 +217,24 @@ impl Slide {
         self.objective_power
     }
 
-    /// What the file says of itself, under OpenSlide's names where it has one.
+    /// Returns the file's metadata, using OpenSlide's property names where they exist.
     pub fn properties(&self) -> &BTreeMap<String, String> {
         &self.properties
     }
 
-    /// The pictures beside the pyramid.
+    /// Returns the associated images.
     pub fn associated(&self) -> &[Associated] {
         &self.associated
     }
 
-    /// The tile in the file's own grid as a whole JPEG, at the end of `out`: never decoded, edge tiles padded as the
-    /// file has them. `false`, with nothing in `out`, says that the tile is to be rendered by [`tile`](Self::tile).
+    /// Appends a stored tile to `out` as a complete JPEG, without decoding it. Edge tiles keep their padding. Returns
+    /// `false` and leaves `out` unchanged if the tile must be rendered with [`tile`](Self::tile).
     ///
-    /// `source` must have the bytes that the slide was opened from; reading goes there and not to the slide's own.
-    /// Nothing is allocated but in `out`, and no lock is taken.
+    /// Reads from `source`, which must contain the same bytes as the slide's source. Takes no lock and allocates only
+    /// in `out`.
     ///
     /// # Errors
-    /// `Outside` where there is no such level or tile, `Io` where reading failed.
+    /// `Outside` if the level or tile does not exist. `Io` if reading fails.
     pub fn native_tile(
         &self,
         source: &dyn ReadAt,
@@ -246,12 +250,13 @@ impl Slide {
         raster.native(source, column, row, out)
     }
 
-    /// The tile in the file's own grid, decoded, at the whole size of the level's tiles: edge tiles are padded with what
-    /// the file has there. A tile that the file lacks is drawn from the level above (Aperio's encoder leaves such holes)
-    /// and white at level 0; so is one of an Aperio slide that lies over such a hole.
+    /// Decodes a stored tile at the level's full tile size. Edge tiles keep their padding.
+    ///
+    /// A missing tile (Aperio's encoder omits some) is rendered from the next finer level, or is white at level 0. In
+    /// Aperio slides, tiles that cover a missing tile are rendered in the same way.
     ///
     /// # Errors
-    /// `Outside` where there is no such level or tile; `Damaged` or `Unsupported` where its data cannot be decoded.
+    /// `Outside` if the level or tile does not exist. `Damaged` or `Unsupported` if it cannot be decoded.
     pub fn tile(&self, level: usize, column: u32, row: u32) -> Result<Rgb> {
         let raster = self.raster(level)?;
         let source = self.source.as_ref();
@@ -265,7 +270,7 @@ impl Slide {
         }
     }
 
-    /// Draws a part of a tile into `picture` with its corner at `at`.
+    /// Draws part of a tile into the output image, with its top left corner at `at`.
     pub(crate) fn draw(
         &self,
         level: usize,
@@ -282,18 +287,18 @@ impl Slide {
         Ok(())
     }
 
-    /// Whether a tile lies over a hole and so is not to be trusted.
+    /// Returns true if the tile covers a missing tile and so may be corrupt.
     fn is_spoilt(&self, source: &dyn ReadAt, level: usize, tile: (u32, u32)) -> Result<bool> {
         let Some(holes) = self.holes.as_ref().filter(|_| level > 0) else { return Ok(false) };
         self.raster(level)?.grid.check(tile.0, tile.1)?;
         holes.under(source, &self.rasters, level, tile)
     }
 
-    /// The associated image of this name.
+    /// Decodes the named associated image.
     ///
     /// # Errors
-    /// `Outside` where there is none; `TooLarge` where it has more than 64 Mi pixels; `Damaged` or `Unsupported` where
-    /// its data cannot be decoded.
+    /// `Outside` if it does not exist. `TooLarge` if it exceeds 64 Mi pixels. `Damaged` or `Unsupported` if it cannot
+    /// be decoded.
     pub fn associated_image(&self, name: &str) -> Result<Rgb> {
         let index = self.associated.iter().position(|image| image.name == name);
         match index.and_then(|index| self.associated_rasters.get(index)) {
@@ -302,10 +307,10 @@ impl Slide {
         }
     }
 
-    /// The ICC profile that level 0 carries, or the picture. Native tiles come without it.
+    /// Returns the ICC profile of level 0 or of the standalone image. Native tiles do not embed it.
     ///
     /// # Errors
-    /// `Damaged` where it is not whole, lies outside the file or is over 16 MiB.
+    /// `Damaged` if the profile is incomplete, outside the file or larger than 16 MiB.
     pub fn icc_profile(&self) -> Result<Option<Vec<u8>>> {
         self.profile.read(self.source.as_ref())
     }
@@ -314,8 +319,8 @@ impl Slide {
         self.rasters.get(level).ok_or_else(|| SlideError::Outside(format!("level {level} of {}", self.rasters.len())))
     }
 
-    /// Draws a tile that the file lacks. Holes in the level above are filled likewise, but no more of them than are `left`,
-    /// so that the cost has a bound: other holes stay white, and what lies over holes is taken as it is.
+    /// Renders a missing tile from the next finer level. To limit the cost, at most `budget` further holes are filled
+    /// recursively. After that, holes stay white and tiles that cover holes are used as stored.
     fn fill(&self, level: usize, raster: &Raster, (column, row): (u32, u32), left: &mut u32) -> Result<Rgb> {
         let grid = &raster.grid;
         let mut tile = Rgb::white(grid.tile_width, grid.tile_height);
@@ -344,7 +349,7 @@ impl Slide {
                 *left -= 1;
                 part.draw(&self.fill(above, finer, tile, left)?, picture, at);
             }
-            // What is not drawn stays white, as the picture was.
+            // Areas that are not drawn stay white.
             Ok(())
         })?;
         tile.paste((0, 0), &drawn, (0, 0), (width, height));
@@ -352,7 +357,7 @@ impl Slide {
     }
 }
 
-/// The properties as far as they have room: crafted files have megabytes of them, and an open slide costs kilobytes.
+/// Drops properties beyond the size limit. Crafted files have megabytes of them, and an open slide must stay small.
 fn bounded(mut properties: BTreeMap<String, String>) -> BTreeMap<String, String> {
     let mut len = 0;
     properties.retain(|key, value| {

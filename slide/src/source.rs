@@ -1,25 +1,25 @@
-//! Where the bytes come from: anything that can be read at an offset, from many threads at once.
+//! Random-access byte sources that can be shared between threads.
 
 use std::{fs::File, io, path::Path};
 
-/// Bytes of a known length that are read by offset. Reads from many threads do not disturb each other.
+/// A byte source of known length that supports concurrent positional reads.
 pub trait ReadAt: Send + Sync {
     /// Length in bytes.
     fn len(&self) -> u64;
 
-    /// Fills `buf` from `offset` on.
+    /// Fills `buf` with the bytes at `offset`.
     ///
     /// # Errors
-    /// `UnexpectedEof` where the source ends before `buf` is full, or what reading failed with.
+    /// `UnexpectedEof` if the source ends before `buf` is full, or the underlying I/O error.
     fn read_exact_at(&self, buf: &mut [u8], offset: u64) -> io::Result<()>;
 
-    /// Whether there is no byte.
+    /// Returns true if the length is 0.
     fn is_empty(&self) -> bool {
         self.len() == 0
     }
 }
 
-/// A plain file, whose length was taken when it was opened.
+/// A file on disk. Its length is read once, when it is opened.
 #[derive(Debug)]
 pub struct FileSource {
     file: File,
@@ -30,7 +30,7 @@ impl FileSource {
     /// Opens the file for reading.
     ///
     /// # Errors
-    /// What the file system says.
+    /// Any I/O error from opening the file or reading its metadata.
     pub fn open(path: impl AsRef<Path>) -> io::Result<Self> {
         let file = File::open(path)?;
         let len = file.metadata()?.len();

@@ -1,13 +1,13 @@
-//! Fills the corpus from a folder of real files: `seeds FOLDER CORPUS`. Small files go to `open` as they are; the tiles
-//! of those that are classic little-endian TIFFs go to the target of their codec.
+//! Seeds the corpus from a folder of real files: `seeds FOLDER CORPUS`. Small files are copied to the `open` target.
+//! Tiles of classic little-endian TIFFs go to the target for their codec.
 
 use jpeg_encoder::{ColorType, Encoder, SamplingFactor};
 use microtome_slide_fuzz::Head;
 use std::{collections::HashMap, env, error::Error, fs, io, path::Path};
 
-/// Longest seed: the fuzzer changes small inputs sooner to something new.
+/// Maximum seed length. The fuzzer finds new paths faster with small inputs.
 const LEN_MAX: usize = 24 << 10;
-/// Tiles taken of an image.
+/// Maximum number of tiles taken from one image.
 const TILES_MAX: usize = 3;
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -38,7 +38,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Seeds that need no folder.
+/// Writes the generated seeds, which need no sample files.
 fn made(corpus: &Path) -> Result<usize, Box<dyn Error>> {
     let mut count = 0;
     let pixels: Vec<u8> = (0..48 * 40 * 3u32).map(|index| (index * index >> 6) as u8).collect();
@@ -60,7 +60,7 @@ fn made(corpus: &Path) -> Result<usize, Box<dyn Error>> {
     let head = Head { width: 16, height: 12, samples: 3, form: 2 << 4, tables: 0 };
     let raw = [&head.bytes()[..], &pixels[..16 * 12 * 3]].concat();
     count += put(corpus, "plain", "made", &raw)?;
-    // Runs of bytes as they are and one of a byte that repeats.
+    // Alternating literal runs and repeat runs.
     let runs: Vec<u8> = pixels[..256].chunks(64).flat_map(|run| [&[63][..], run, &[0xc0, 9]].concat()).collect();
     count += put(corpus, "packbits", "made", &[&head.bytes()[..], &runs, &runs].concat())?;
     let addresses = [
@@ -75,7 +75,7 @@ fn made(corpus: &Path) -> Result<usize, Box<dyn Error>> {
     ];
     for (index, address) in addresses.iter().enumerate() {
         for version in ["3", "2"] {
-            // The character's lowest bit is the version's.
+            // The lowest bit of the first byte selects the version.
             let kind = if version == "3" { "0" } else { "1" };
             count += put(corpus, "iiif", &format!("made-{index}-{version}"), format!("{kind}{address}").as_bytes())?;
         }
@@ -89,7 +89,7 @@ fn put(corpus: &Path, target: &str, name: &str, bytes: &[u8]) -> io::Result<usiz
     Ok(1)
 }
 
-/// The first tiles of each image, as their codecs' targets take them.
+/// Returns the first tiles of each image in the input format of their codec's target.
 fn tiles(file: &[u8]) -> Option<Vec<(&'static str, Vec<u8>)>> {
     let u16_at = |at: usize| Some(u16::from_le_bytes(file.get(at..at + 2)?.try_into().ok()?));
     let u32_at = |at: usize| Some(u32::from_le_bytes(file.get(at..at + 4)?.try_into().ok()?));

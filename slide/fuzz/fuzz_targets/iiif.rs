@@ -1,5 +1,4 @@
-//! Addresses of the IIIF Image API: what they are on slides of several shapes, and that the address which is preferred for
-//! a picture asks for the same one.
+//! IIIF Image API URLs: plans each on slides of several shapes and checks that its canonical URL yields the same plan.
 #![no_main]
 
 use microtome_slide::{
@@ -9,7 +8,7 @@ use microtome_slide::{
 use microtome_slide_fuzz::{Head, bounded, start, tiff};
 use std::sync::{Arc, LazyLock};
 
-/// Pictures of more pixels are not drawn: drawing has targets of its own.
+/// Larger images are not rendered. Other targets cover rendering.
 const DRAWN_MAX: u32 = 4096;
 
 static SLIDES: LazyLock<Vec<Slide>> = LazyLock::new(|| {

@@ -1,4 +1,4 @@
-//! The splicer of tables and tiles, and JPEG's decoder.
+//! JPEG table splicing and decoding.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(

@@ -1,10 +1,10 @@
-//! JPEG 2000, in RGB, in YCbCr, and as it says itself.
+//! JPEG 2000 as RGB, as YCbCr, and with the colour space that the file declares.
 #![no_main]
 
 use microtome_slide_fuzz::{Head, read, start, tiff};
 
 libfuzzer_sys::fuzz_target!(init: start(), |input: &[u8]| {
-    // No tile of this codec has a predictor: its bits choose among the three numbers.
+    // This codec has no predictor, so the predictor bits select one of its three compression codes.
     let kind = Head::read(input).map_or(0, |(head, _)| u32::from(head.form >> 1) % 3);
     if let Some(file) = tiff(33003 + kind, input) {
         read(file);

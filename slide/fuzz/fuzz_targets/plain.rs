@@ -1,4 +1,4 @@
-//! Samples as they are: what the tags say of them, and the step to RGB.
+//! Uncompressed samples: tag interpretation and conversion to RGB.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(

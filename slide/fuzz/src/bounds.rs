@@ -1,5 +1,4 @@
-//! The bounds: how much memory and how much of a processor's time one question to the reader may take. The time is the
-//! thread's own, so that a busy machine makes no findings.
+//! Memory and CPU limits for one call to the reader. Uses thread CPU time, so a busy machine causes no false findings.
 
 use rustix::time::{ClockId, clock_gettime};
 use std::{
@@ -8,10 +7,10 @@ use std::{
     time::Duration,
 };
 
-/// Most bytes that may be allocated at once. The largest honest need: a tile of 16 Mi pixels of eight samples of 16 bits
-/// as it was packed, 256 MiB, beside its pixels, 48 MiB, and what was packed.
+/// Maximum bytes allocated at once. The largest valid tile (16 Mi pixels of eight 16-bit samples) needs 256 MiB for
+/// samples and 48 MiB for RGB, plus its compressed data.
 const MEMORY_MAX: usize = 400 << 20;
-/// Longest time for one question.
+/// Maximum CPU time per call.
 const TIME_MAX: Duration = Duration::from_secs(1);
 
 struct Counting;
@@ -19,7 +18,7 @@ struct Counting;
 static LIVE: AtomicUsize = AtomicUsize::new(0);
 static PEAK: AtomicUsize = AtomicUsize::new(0);
 
-/// Counts, and nothing else: where the bound is crossed is told when the question was answered.
+/// Only counts. The limit is checked after the call returns.
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         PEAK.fetch_max(LIVE.fetch_add(layout.size(), Relaxed) + layout.size(), Relaxed);
@@ -46,8 +45,10 @@ unsafe impl GlobalAlloc for Counting {
 #[global_allocator]
 static ALLOCATOR: Counting = Counting;
 
-/// To be called once. The fuzzer ends the process at every panic, also where the reader catches one of a decoder and makes
-/// it an error; here only those that nobody catches count. `SHOW_PANICS` in the environment has them told.
+/// Installs the panic hook. Call once.
+///
+/// By default the fuzzer aborts on every panic, including decoder panics that the reader catches and returns as errors.
+/// With this hook only uncaught panics count. Set `SHOW_PANICS` to print them.
 pub fn start() {
     let show = std::env::var_os("SHOW_PANICS").is_some();
     std::panic::set_hook(Box::new(move |panic| {
@@ -57,7 +58,7 @@ pub fn start() {
     }));
 }
 
-/// Asks the reader something and holds it to the bounds.
+/// Runs one call to the reader and aborts if it exceeds a limit.
 pub fn bounded<T>(what: &str, ask: impl FnOnce() -> T) -> T {
     let before = LIVE.load(Relaxed);
     PEAK.store(before, Relaxed);

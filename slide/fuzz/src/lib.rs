@@ -1,5 +1,5 @@
-//! What the fuzz targets share: the bounds that they hold the reader to, what they do with an opened slide, and a TIFF of
-//! one tile around a codec's input. They use the crate from outside only, so that what they find a user could have met.
+//! Shared code of the fuzz targets: resource limits, a routine that exercises a slide, and a single-tile TIFF wrapper
+//! for codec input. Only the public API is used, so every finding is reachable by a user.
 
 mod bounds;
 mod tile;
@@ -10,11 +10,11 @@ pub use tile::{HEAD_LEN, Head, tiff};
 use microtome_slide::{ReadAt, Slide, deep_zoom::DeepZoom};
 use std::sync::Arc;
 
-/// Levels and associated images that are looked at; a file may have a thousand, each of which costs its time.
+/// Number of levels and associated images to read. A file may have a thousand, which would take too long.
 const LOOKED_AT: usize = 4;
 
-/// Opens `bytes` and asks for what there is: the first and the last tile of the levels, native and decoded, parts of them
-/// at several scales, and the rest. Each single question must be answered within the bounds.
+/// Opens `bytes` and reads the first and last tile of each level (native and decoded), regions at several scales,
+/// associated images and the ICC profile. Every call must stay within the resource limits.
 pub fn read(bytes: Vec<u8>) {
     let source: Arc<Vec<u8>> = Arc::new(bytes);
     let Ok(slide) = bounded("open", || Slide::open(source.clone())) else { return };
@@ -24,7 +24,7 @@ pub fn read(bytes: Vec<u8>) {
         if last != (0, 0) {
             tile(&slide, source.as_ref(), index, last.0, last.1);
         }
-        // A small region over the tiles' inner corner, and one over the level's edge.
+        // One small region across a corner between tiles, and one across the edge of the level.
         let (inner, outer) = ((level.tile_width, level.tile_height), (level.width, level.height));
         let scaled = |pixels: u64| (pixels as f64 * level.downsample) as i64;
         for (x, y) in [(u64::from(inner.0), u64::from(inner.1)), outer] {
@@ -45,8 +45,8 @@ pub fn read(bytes: Vec<u8>) {
 fn tile(slide: &Slide, source: &dyn ReadAt, level: usize, column: u32, row: u32) {
     let mut out = vec![7];
     match bounded("native tile", || slide.native_tile(source, level, column, row, &mut out)) {
-        Ok(true) => assert_eq!(&out[..3], [7, 0xff, 0xd8], "a native tile is a JPEG behind what was there"),
-        Ok(false) => assert_eq!(out, [7], "no native tile leaves nothing"),
+        Ok(true) => assert_eq!(&out[..3], [7, 0xff, 0xd8], "a native tile is a JPEG appended to the buffer"),
+        Ok(false) => assert_eq!(out, [7], "the buffer is unchanged if there is no native tile"),
         Err(_) => {}
     }
     let side = &slide.levels()[level];

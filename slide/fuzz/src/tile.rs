@@ -1,18 +1,18 @@
-//! A codec's input as a TIFF of one tile.
+//! Wraps codec input in a single-tile TIFF.
 
-/// Bytes before the tile's own data.
+/// Length of the header before the tile data.
 pub const HEAD_LEN: usize = 8;
 
-/// How a fuzz target's input begins: what the tags say of the tile behind it.
+/// Header of a fuzz input: tag values for the tile that follows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Head {
     pub width: u16,
     pub height: u16,
-    /// Samples of a pixel.
+    /// Samples per pixel.
     pub samples: u8,
-    /// Bit 0: 16 bits a sample. Bits 1 and 2: the predictor, less 1. Bits 4 to 7: the photometric interpretation.
+    /// Bit 0: 16 bits per sample. Bits 1 and 2: predictor minus 1. Bits 4 to 7: photometric interpretation.
     pub form: u8,
-    /// Bytes of JPEG tables at the beginning of the data.
+    /// Length of the JPEG tables at the start of the data.
     pub tables: u16,
 }
 
@@ -34,7 +34,7 @@ impl Head {
     }
 }
 
-/// A little-endian TIFF with one tile, the input behind its head, of this compression.
+/// Builds a little-endian TIFF whose only tile is the input after the header.
 pub fn tiff(compression: u32, input: &[u8]) -> Option<Vec<u8>> {
     let (head, data) = Head::read(input)?;
     let (tables, tile) = data.split_at(data.len().min(head.tables.into()));
@@ -61,7 +61,7 @@ pub fn tiff(compression: u32, input: &[u8]) -> Option<Vec<u8>> {
         (325, long, 1, tile.len() as u32),
     ];
     if !tables.is_empty() {
-        // Few bytes lie in the field itself.
+        // Values of up to four bytes are stored inline.
         let place = match tables.len() {
             1..=4 => tables.iter().rev().fold(0, |number, &byte| number << 8 | u32::from(byte)),
             _ => tables_at,

@@ -1,17 +1,17 @@
-//! Samples of any width to 8 bits. The arithmetic is libtiff's where libtiff has one.
+//! Converts samples of any bit depth to 8 bits, matching libtiff for the depths that it supports.
 
 use super::{Color, Pixels, Samples};
 use crate::tiff::ByteOrder;
 
 impl Samples {
-    /// Stored samples, `count` of them a pixel, with 8 bits each: indices of a palette as they are, others scaled.
+    /// Converts stored samples (`count` per pixel) to 8 bits. Palette indices are not scaled.
     pub(super) fn narrowed(&self, raw: Vec<u8>, size: Pixels, count: usize) -> Vec<u8> {
         match self.bits {
             8 => raw,
             16 => self.halved(&raw),
             bits => {
                 let (max, scaled) = ((1u32 << bits) - 1, !matches!(self.color, Color::Palette(_)));
-                // Up to 4 bits this is exact, as 255 is a multiple of their largest number.
+                // Exact for up to 4 bits, because 255 is a multiple of the maximum value.
                 let scale = |sample: u32| if scaled { (sample * 255 + max / 2) / max } else { sample } as u8;
                 let (row_len, row_samples) = (self.raw_len(Pixels { height: 1, ..size }, count), size.width * count);
                 let mut narrowed = Vec::with_capacity(row_samples * size.height);
@@ -26,7 +26,7 @@ impl Samples {
         }
     }
 
-    /// Samples of 16 bits: libtiff takes the high byte of grey, but rounds colours.
+    /// Converts 16-bit samples. Like libtiff, takes the high byte for grey and rounds colours.
     fn halved(&self, raw: &[u8]) -> Vec<u8> {
         let pairs = raw.as_chunks::<2>().0.iter();
         let grey = matches!(self.color, Color::Grey | Color::GreyInverted);
@@ -39,18 +39,18 @@ impl Samples {
     }
 }
 
-/// 16 bits to 8, rounded: 65535 is 255.
+/// Scales 16 bits to 8 with rounding, so 65535 becomes 255.
 fn rounded(sample: u16) -> u8 {
     ((u32::from(sample) + 128) / 257) as u8
 }
 
-/// Samples of 1, 2 or 4 bits, the highest first.
+/// Unpacks samples of 1, 2 or 4 bits, most significant first.
 fn few(row: &[u8], bits: u32) -> impl Iterator<Item = u32> {
     let mask = (1 << bits) - 1;
     row.iter().flat_map(move |&byte| (1..=8 / bits).map(move |place| (u32::from(byte) >> (8 - place * bits)) & mask))
 }
 
-/// Samples of 12 bits, two in three bytes; an odd one takes two.
+/// Unpacks 12-bit samples, two per three bytes. A final odd sample takes two bytes.
 fn twelve(row: &[u8]) -> impl Iterator<Item = u32> {
     row.chunks(3).flat_map(|bytes| {
         let byte = |index: usize| bytes.get(index).copied().map_or(0, u32::from);
@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn few_bits_are_spread_over_all_of_a_byte_and_rows_begin_with_a_byte() {
+    fn low_bit_depths_are_scaled_up_and_rows_are_byte_aligned() {
         assert_eq!(narrowed(1, Color::Grey, &[0b1010_0000, 0b0100_0000], 3, 2), [255, 0, 255, 0, 255, 0]);
         assert_eq!(narrowed(2, Color::Grey, &[0b0001_1011, 0b1100_0000], 5, 1), [0, 85, 170, 255, 255]);
         assert_eq!(narrowed(4, Color::Grey, &[0x0f, 0x10, 0x80, 0], 3, 2), [0, 255, 17, 136, 0, 0]);
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn more_bits_are_scaled_to_eight() {
+    fn high_bit_depths_are_scaled_down() {
         assert_eq!(narrowed(12, Color::Grey, &[0xff, 0xf0, 0x10, 0x7f, 0xf0, 0, 0, 0x80], 3, 1), [255, 1, 127]);
         assert_eq!(narrowed(16, Color::Grey, &[0x12, 0xff], 1, 1), [0x12]);
         assert_eq!(narrowed(16, Color::Rgb, &[0x12, 0xff, 0, 129, 0, 128], 3, 1), [0x13, 1, 0]);

@@ -1,11 +1,11 @@
-//! zlib streams, with their checksum.
+//! zlib decompression with checksum verification.
 
 use flate2::{Decompress, FlushDecompress, Status};
 
-/// 258 bytes for two bits.
+/// Two bits expand to at most 258 bytes.
 pub(super) const GROWTH_MAX: usize = 1032;
 
-/// Unpacks until `raw` is full, then looks whether the checksum agrees. A stream that goes on is cut off.
+/// Decompresses until `raw` is full, then verifies the checksum. Excess data is ignored.
 pub(super) fn decode(packed: &[u8], raw: &mut [u8]) -> Result<(), String> {
     let mut decoder = Decompress::new(true);
     let status = decoder.decompress(packed, raw, FlushDecompress::None).map_err(|error| error.to_string())?;
@@ -27,7 +27,7 @@ mod tests {
     use std::io::Write;
 
     #[test]
-    fn what_was_packed_comes_back_and_what_was_changed_does_not() {
+    fn data_round_trips_and_corruption_is_detected() {
         let raw: Vec<u8> = (0..50_000u32).map(|i| ((i * i) >> 7) as u8).collect();
         let mut encoder = ZlibEncoder::new(Vec::new(), Compression::fast());
         encoder.write_all(&raw).unwrap();

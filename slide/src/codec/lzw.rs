@@ -1,11 +1,11 @@
-//! LZW as in TIFF 6.0: the highest bit first, codes one bit longer a step early.
+//! LZW as in TIFF 6.0: most significant bit first, with the code size increased one code early.
 
 use weezl::{BitOrder, decode::Configuration};
 
-/// A code of 12 bits stands for 4096 bytes at most.
+/// A 12-bit code expands to at most 4096 bytes.
 pub(super) const GROWTH_MAX: usize = 4096;
 
-/// Unpacks until `raw` is full. What follows is not looked at, as writers leave out the end code.
+/// Decompresses until `raw` is full. Ignores the rest, because some writers omit the end code.
 pub(super) fn decode(packed: &[u8], raw: &mut [u8]) -> Result<(), String> {
     let mut decoder = Configuration::with_tiff_size_switch(BitOrder::Msb, 8).with_yield_on_full_buffer(true).build();
     let (mut read, mut written) = (0, 0);
@@ -31,7 +31,7 @@ mod tests {
     use weezl::encode::Encoder;
 
     #[test]
-    fn what_was_packed_comes_back_and_what_was_cut_off_does_not() {
+    fn data_round_trips_and_truncation_is_detected() {
         let raw: Vec<u8> = (0..50_000u32).map(|i| ((i * i) >> 7) as u8).collect();
         let packed = Encoder::with_tiff_size_switch(BitOrder::Msb, 8).encode(&raw).unwrap();
         let mut back = vec![0; raw.len()];

@@ -1,8 +1,7 @@
-//! Tiles that are no JPEG: unpacking, undoing the predictor, and samples to RGB. Owns what a tile's bytes mean; knows
-//! nothing of where tiles lie.
+//! Decodes non-JPEG tiles: decompression, predictor reversal and conversion to RGB.
 //!
-//! A few bytes may claim to be a large tile. Before room is made for one its claim is held against what its codec can
-//! say at most in so many bytes: see the `GROWTH_MAX` of each, and [`room_for`] for those that have no such bound.
+//! A few bytes can declare a huge tile. Before allocating, the declared size is checked against the codec's maximum
+//! expansion ratio (`EXPANSION_MAX`), or by [`check_expansion`] for codecs that have none.
 
 mod bits;
 mod deflate;
@@ -36,11 +35,11 @@ impl Pixels {
     }
 }
 
-/// How the bytes of a tile become pixels.
+/// Parameters for decoding a tile.
 #[derive(Debug)]
 pub(crate) struct Layout {
     pub(crate) compression: Compression,
-    /// Whether samples are stored as their differences to the ones left of them (predictor 2).
+    /// Whether horizontal differencing is used (predictor 2).
     pub(crate) predicted: bool,
     /// Whether the lowest bit of each byte comes first (FillOrder 2).
     pub(crate) lowest_first: bool,
@@ -48,36 +47,36 @@ pub(crate) struct Layout {
 }
 
 impl Layout {
-    /// Samples that are not packed.
+    /// Creates a layout for uncompressed samples.
     pub(crate) fn plain(samples: Samples) -> Self {
         Self { compression: Compression::None, predicted: false, lowest_first: false, samples }
     }
 
-    /// Bytes of `rows` rows of `width` pixels before they are packed.
+    /// Returns the uncompressed length in bytes of `rows` rows of `width` pixels.
     pub(crate) fn raw_len(&self, width: usize, rows: usize) -> usize {
         self.samples.raw_len(Pixels { width, height: rows }, self.samples.count)
     }
 
-    /// The same of one plane, where each sample has its own.
+    /// Returns the uncompressed length in bytes of one plane of a planar image.
     pub(crate) fn plane_len(&self, width: usize, rows: usize) -> usize {
         self.samples.raw_len(Pixels { width, height: rows }, 1)
     }
 
-    /// Unpacks a tile of `rows` rows of `width` pixels to RGB.
+    /// Decodes a tile of `rows` rows of `width` pixels to RGB.
     pub(crate) fn rgb(&self, packed: Vec<u8>, width: usize, rows: usize) -> Result<Vec<u8>> {
         let size = Pixels { width, height: rows };
         let raw = self.raw(packed, size, self.samples.count)?;
         Ok(self.samples.rgb(raw, size))
     }
 
-    /// Unpacks one plane of a tile to samples of 8 bits.
+    /// Decodes one plane of a tile to 8-bit samples.
     pub(crate) fn plane(&self, packed: Vec<u8>, width: usize, rows: usize) -> Result<Vec<u8>> {
         let size = Pixels { width, height: rows };
         let raw = self.raw(packed, size, 1)?;
         Ok(self.samples.narrowed(raw, size, 1))
     }
 
-    /// Unpacks samples, `count` of them a pixel, as they are stored.
+    /// Decompresses `count` samples per pixel, keeping their stored format.
     fn raw(&self, mut packed: Vec<u8>, size: Pixels, count: usize) -> Result<Vec<u8>> {
         if self.lowest_first {
             packed.iter_mut().for_each(|byte| *byte = byte.reverse_bits());
@@ -89,9 +88,9 @@ impl Layout {
             Compression::Jpeg2000 => jpeg2000::decode(&packed, size, count).map_err(damaged),
             _ => unpack(packed, compression, samples.raw_len(size, count)),
         };
-        // The decoders have indices that crafted data can drive out of bounds: the tile's fault, not the caller's.
+        // Crafted data can make the decoders index out of bounds. Report such a panic as a damaged tile.
         let mut raw = catch_unwind(AssertUnwindSafe(unpack)).unwrap_or_else(|_| {
-            Err(SlideError::Damaged(format!("a tile's {compression} data contradict themselves")))
+            Err(SlideError::Damaged(format!("a tile's {compression} data is inconsistent")))
         })?;
         if self.predicted {
             let row_len = samples.raw_len(Pixels { height: 1, ..size }, count);
@@ -101,11 +100,11 @@ impl Layout {
     }
 }
 
-/// Unpacks bytes until the room is full; what is wrong otherwise.
+/// Decompresses until the output is full, or returns an error message.
 type Decode = fn(&[u8], &mut [u8]) -> Result<(), String>;
 
 fn unpack(mut packed: Vec<u8>, compression: Compression, len: usize) -> Result<Vec<u8>> {
-    // Before room is made for what the tile claims to be: none of the codecs can say so much in so few bytes.
+    // Check before allocating that the codec can expand the input to the declared size.
     let (growth_max, decode): (usize, Decode) = match compression {
         Compression::None => {
             if packed.len() < len {
@@ -118,7 +117,7 @@ fn unpack(mut packed: Vec<u8>, compression: Compression, len: usize) -> Result<V
         Compression::PackBits => (packbits::GROWTH_MAX, packbits::decode),
         Compression::Deflate => (deflate::GROWTH_MAX, deflate::decode),
         Compression::Zstd => (zstd::GROWTH_MAX, zstd::decode),
-        other => return Err(SlideError::Unsupported(format!("{other} among codecs of bytes"))),
+        other => return Err(SlideError::Unsupported(format!("{other} is not a byte-stream codec"))),
     };
     if len / growth_max > packed.len() {
         return Err(short(packed.len(), len));
@@ -132,13 +131,14 @@ fn short(have: usize, want: usize) -> SlideError {
     SlideError::Damaged(format!("a tile of {have} bytes cannot hold its {want} bytes of samples"))
 }
 
-/// Pixels that are decoded whatever the bytes are: 1024 × 1024.
+/// Tiles of up to 1024 × 1024 pixels are accepted regardless of their compressed length.
 const FREE_PIXELS: usize = 1 << 20;
-/// Pixels for a byte where there are more of them.
+/// Maximum pixels per compressed byte for larger tiles.
 const PIXELS_PER_BYTE_MAX: usize = 4096;
 
-/// Whether a picture of this size is made room for. WebP and JPEG 2000 can say one colour of any size in a few bytes,
-/// so the bound is set and not found: small tiles, which cost little, and more only for more bytes.
+/// Rejects dimensions that are implausible for the compressed length. WebP and JPEG 2000 can encode a uniform image of
+/// any size in a few bytes, so this limit is a policy: small tiles are cheap, and larger ones need proportionally more
+/// bytes.
 fn room_for(packed_len: usize, size: Pixels) -> Result<(), String> {
     match size.count() <= FREE_PIXELS.max(packed_len.saturating_mul(PIXELS_PER_BYTE_MAX)) {
         true => Ok(()),
@@ -146,13 +146,12 @@ fn room_for(packed_len: usize, size: Pixels) -> Result<(), String> {
     }
 }
 
-/// Pixels of `have` samples as pixels of `count`. What comes after the wanted ones is left out; alpha, the fourth, is
-/// opaque where it is missing.
+/// Converts from `have` to `count` samples per pixel. Drops extra samples, or adds opaque alpha to RGB.
 fn with_count(samples: Vec<u8>, have: usize, count: usize) -> Result<Vec<u8>, String> {
     match (have, count) {
         (have, count) if have == count => Ok(samples),
         (3, 4) => Ok(samples.as_chunks::<3>().0.iter().flat_map(|&[a, b, c]| [a, b, c, 255]).collect()),
         (have, count) if have > count => Ok(samples::without_rest(&samples, have, count)),
-        _ => Err(format!("it has {have} samples a pixel, where the tags promise {count}")),
+        _ => Err(format!("it has {have} samples per pixel, but the tags declare {count}")),
     }
 }

@@ -1,5 +1,5 @@
-//! JPEG as TIFF 6.0 first had it (section 22, compression 6): a tile is the bare scan, and all that a JPEG says before
-//! its scan stands in tags. Only baseline JPEG was ever defined well enough to be read.
+//! Old-style JPEG (TIFF 6.0, section 22, compression 6). A tile holds only scan data, and the header information is in
+//! tags. Only the baseline process was specified well enough to be read.
 
 use super::{Pixels, YCbCr};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -8,12 +8,12 @@ use zune_jpeg::{
     zune_core::{bytestream::ZCursor, colorspace::ColorSpace, options::DecoderOptions},
 };
 
-/// Where the height stands in the head: behind SOI, the frame's marker, its length and the bits of a sample.
+/// Offset of the height in the header: after SOI and the frame's marker, length and precision.
 const HEIGHT_AT: usize = 7;
-/// As of every baseline JPEG: a block of 64 samples takes a bit at the least, and chroma comes on top.
+/// In baseline JPEG a block of 64 samples takes at least one bit, and chroma adds to that.
 const PIXELS_PER_BYTE_MAX: usize = 512;
 
-/// What the tags say of an image's tiles.
+/// JPEG parameters from the tags, shared by all tiles of an image.
 #[derive(Debug)]
 pub(crate) struct OldJpeg {
     /// From SOI to the end of SOS.
@@ -21,18 +21,18 @@ pub(crate) struct OldJpeg {
     ycbcr: Option<Box<YCbCr>>,
 }
 
-/// The tables of one component, as the tags lead to them.
+/// The tables of one component, read from the offsets in the tags.
 #[derive(Debug)]
 pub(crate) struct ComponentTables {
     /// 64 numbers in zigzag order.
     pub(crate) quantisation: Vec<u8>,
-    /// 16 counts and the values that they count.
+    /// 16 code counts followed by the symbols.
     pub(crate) dc: Vec<u8>,
     pub(crate) ac: Vec<u8>,
 }
 
 impl OldJpeg {
-    /// Of tiles `width` pixels wide: grey of one component, or YCbCr of three.
+    /// Builds the header for tiles that are `width` pixels wide, with one grey or three YCbCr components.
     pub(crate) fn new(width: u16, restart_interval: u16, tables: &[ComponentTables], ycbcr: Option<YCbCr>) -> Self {
         let (across, down) = ycbcr.as_ref().map_or((1, 1), |ycbcr| (ycbcr.across, ycbcr.down));
         let mut head = vec![0xff, 0xd8];
@@ -64,7 +64,7 @@ impl OldJpeg {
         Self { head: head.into(), ycbcr: ycbcr.map(Box::new) }
     }
 
-    /// Samples of a pixel.
+    /// Returns the number of samples per pixel.
     pub(crate) fn count(&self) -> usize {
         if self.ycbcr.is_some() { 3 } else { 1 }
     }
@@ -75,7 +75,7 @@ impl OldJpeg {
         if size.count() > scan.len() * PIXELS_PER_BYTE_MAX {
             return Err(format!("{} bytes cannot hold {width} × {rows} pixels", scan.len()));
         }
-        // No EOI is put behind the scan: the decoder would take one that comes too early for the end of grey pixels.
+        // Do not append EOI: the decoder would then accept a truncated scan and fill the rest with grey.
         let mut jpeg = [&self.head, scan].concat();
         jpeg[HEIGHT_AT..HEIGHT_AT + 2].copy_from_slice(&(rows as u16).to_be_bytes());
         let colors = if self.ycbcr.is_some() { ColorSpace::YCbCr } else { ColorSpace::Luma };
@@ -87,9 +87,9 @@ impl OldJpeg {
         let mut decoder = JpegDecoder::new_with_options(ZCursor::new(&jpeg), options);
         let samples = match catch_unwind(AssertUnwindSafe(|| decoder.decode())) {
             Ok(Ok(samples)) if samples.len() == size.count() * self.count() => samples,
-            Ok(Ok(_)) => return Err("it has another size than its tags say".into()),
+            Ok(Ok(_)) => return Err("its size does not match the tags".into()),
             Ok(Err(error)) => return Err(format!("{error:?}")),
-            Err(_) => return Err("it contradicts its tags".into()),
+            Err(_) => return Err("its data does not match the tags".into()),
         };
         Ok(match &self.ycbcr {
             None => samples.into_iter().flat_map(|grey| [grey; 3]).collect(),

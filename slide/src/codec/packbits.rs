@@ -1,16 +1,16 @@
-//! PackBits as in TIFF 6.0: runs of bytes as they are, and bytes that repeat.
+//! PackBits as in TIFF 6.0: literal runs and repeat runs.
 
-/// Two bytes stand for 128 at most.
+/// Two bytes expand to at most 128.
 pub(super) const GROWTH_MAX: usize = 64;
 
-/// Unpacks until `raw` is full. A run that goes on is cut off, as libtiff does.
+/// Decompresses until `raw` is full. Like libtiff, truncates a run that is too long.
 pub(super) fn decode(packed: &[u8], raw: &mut [u8]) -> Result<(), String> {
     let (mut rest, mut written, all) = (packed, 0, raw.len());
     while written < all {
         let short = || format!("it ends after {written} of {all} bytes");
         let (&head, after) = rest.split_first().ok_or_else(short)?;
         let room = all - written;
-        // The head is a signed number.
+        // The header byte is signed.
         let (len, used) = match head {
             0..=127 => {
                 let len = (usize::from(head) + 1).min(room);
@@ -38,7 +38,7 @@ mod tests {
     const PACKED: [u8; 15] = [0xfe, 0xaa, 0x02, 0x80, 0x00, 0x2a, 0xfd, 0xaa, 0x03, 0x80, 0x00, 0x2a, 0x22, 0xf7, 0xaa];
 
     #[test]
-    fn the_example_of_its_inventor_comes_out() {
+    fn apples_example_decodes() {
         let want = "aaaaaa80002aaaaaaaaa80002a22aaaaaaaaaaaaaaaaaaaa";
         let mut raw = [0; 24];
         decode(&PACKED, &mut raw).unwrap();
@@ -47,7 +47,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_cut_off_is_an_error_and_a_head_of_nothing_is_nothing() {
+    fn truncation_is_an_error_and_no_op_headers_are_skipped() {
         for len in 0..PACKED.len() {
             assert!(decode(&PACKED[..len], &mut [0; 24]).is_err(), "{len}");
         }

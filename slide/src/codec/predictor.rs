@@ -1,9 +1,9 @@
-//! Horizontal differencing (predictor 2): each sample was stored as its difference to the one left of it.
+//! Horizontal differencing (predictor 2): each sample is stored as the difference from its left neighbour.
 
 use super::Samples;
 use crate::tiff::ByteOrder;
 
-/// Undoes it in rows of `row_len` bytes, of pixels of `count` samples.
+/// Reverses the predictor for rows of `row_len` bytes with `count` samples per pixel.
 pub(super) fn undo(raw: &mut [u8], row_len: usize, samples: &Samples, count: usize) {
     for row in raw.chunks_exact_mut(row_len) {
         match (samples.bits, samples.order) {
@@ -15,7 +15,7 @@ pub(super) fn undo(raw: &mut [u8], row_len: usize, samples: &Samples, count: usi
 }
 
 fn undo_8(row: &mut [u8], count: usize) {
-    // With the step known the compiler keeps the left pixel in registers.
+    // A constant stride lets the compiler keep the left pixel in registers.
     match count {
         1 => undo_8_by::<1>(row),
         3 => undo_8_by::<3>(row),

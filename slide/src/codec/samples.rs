@@ -1,10 +1,10 @@
-//! What the samples of a pixel are, and how they become 8-bit RGB. The arithmetic is libtiff's, so that lossless files
-//! give the same pixels everywhere.
+//! Pixel formats and their conversion to 8-bit RGB. The arithmetic matches libtiff, so lossless files give identical
+//! pixels.
 
 use super::{Pixels, YCbCr};
 use crate::tiff::ByteOrder;
 
-/// What the first samples of a pixel are.
+/// Colour model of a pixel's leading samples.
 #[derive(Debug)]
 pub(crate) enum Color {
     /// One sample, 0 is black.
@@ -13,7 +13,7 @@ pub(crate) enum Color {
     GreyInverted,
     /// Red, green, blue.
     Rgb,
-    /// One sample, the index of a colour in this list; beyond its end is black.
+    /// One sample that indexes this palette. Indices out of range are black.
     Palette(Box<[[u8; 3]]>),
     YCbCr(Box<YCbCr>),
     /// Cyan, magenta, yellow, black; 0 is no ink.
@@ -21,7 +21,7 @@ pub(crate) enum Color {
 }
 
 impl Color {
-    /// Samples that make a colour.
+    /// Returns the number of colour samples.
     pub(crate) fn count(&self) -> usize {
         match self {
             Self::Grey | Self::GreyInverted | Self::Palette(_) => 1,
@@ -31,32 +31,31 @@ impl Color {
     }
 }
 
-/// What the sample after the colours is.
+/// Meaning of the sample that follows the colour samples.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Alpha {
-    /// Nothing, or something without a meaning for colours.
+    /// Absent or unrelated to colour.
     Ignored,
-    /// Alpha, by which the colours are multiplied already.
+    /// Premultiplied alpha.
     Associated,
-    /// Alpha, and colours as they are.
+    /// Straight alpha.
     Unassociated,
 }
 
-/// The form of a pixel.
 #[derive(Debug)]
 pub(crate) struct Samples {
-    /// Samples of a pixel; at least as many as its colour and its alpha take.
+    /// Samples per pixel. At least the number of colour and alpha samples.
     pub(crate) count: usize,
-    /// Bits of a sample: 1, 2, 4, 8, 12 or 16.
+    /// Bits per sample: 1, 2, 4, 8, 12 or 16.
     pub(crate) bits: u32,
-    /// The order of the bytes in a sample of 16 bits.
+    /// Byte order of 16-bit samples.
     pub(crate) order: ByteOrder,
     pub(crate) color: Color,
     pub(crate) alpha: Alpha,
 }
 
 impl Samples {
-    /// Bytes of pixels of `count` samples before they are packed. Each row begins with a byte.
+    /// Returns the uncompressed length in bytes for `count` samples per pixel. Rows are byte-aligned.
     pub(super) fn raw_len(&self, size: Pixels, count: usize) -> usize {
         match &self.color {
             Color::YCbCr(ycbcr) if ycbcr.is_subsampled() => ycbcr.raw_len(size),
@@ -64,7 +63,7 @@ impl Samples {
         }
     }
 
-    /// All pixels of `raw` as RGB.
+    /// Converts stored samples to RGB.
     pub(super) fn rgb(&self, raw: Vec<u8>, size: Pixels) -> Vec<u8> {
         match &self.color {
             Color::YCbCr(ycbcr) if ycbcr.is_subsampled() => ycbcr.unsubsampled(&raw, size),
@@ -72,7 +71,7 @@ impl Samples {
         }
     }
 
-    /// Planes of samples of 8 bits, as many as are [wanted](Self::wanted) and all of one length, as RGB.
+    /// Interleaves [`used_count`](Self::used_count) 8-bit planes of equal length and converts them to RGB.
     pub(crate) fn joined(&self, planes: &[Vec<u8>]) -> Vec<u8> {
         let mut samples = vec![0; planes.iter().map(Vec::len).sum()];
         for (index, plane) in planes.iter().enumerate() {
@@ -83,7 +82,7 @@ impl Samples {
         self.rgb_of_8(samples, planes.len())
     }
 
-    /// All pixels, of `count` samples of 8 bits, as RGB.
+    /// Converts pixels of `count` 8-bit samples to RGB.
     fn rgb_of_8(&self, samples: Vec<u8>, count: usize) -> Vec<u8> {
         let wanted = self.wanted();
         let samples = match count {
@@ -108,7 +107,7 @@ impl Samples {
         }
     }
 
-    /// Samples of a pixel that its RGB is made from.
+    /// Returns the number of samples per pixel that affect the RGB value.
     pub(crate) fn wanted(&self) -> usize {
         let alpha =
             matches!(self.color, Color::Grey | Color::GreyInverted | Color::Rgb) && self.alpha != Alpha::Ignored;
@@ -116,7 +115,7 @@ impl Samples {
     }
 }
 
-/// Pixels of `count` samples without those after the first `wanted`.
+/// Keeps the first `used_count` of every `count` samples.
 pub(super) fn without_rest(samples: &[u8], count: usize, wanted: usize) -> Vec<u8> {
     let mut kept = vec![0; samples.len() / count * wanted];
     for (to, from) in kept.chunks_exact_mut(wanted).zip(samples.chunks_exact(count)) {
@@ -135,8 +134,8 @@ fn map<const COUNT: usize>(samples: &[u8], rgb: impl Fn([u8; COUNT]) -> [u8; 3])
 }
 
 impl Alpha {
-    /// The colour that OpenSlide's callers get: it hands out colours multiplied by alpha, and they divide. What its 8
-    /// bits lose is lost here too, so that both give the same pixels; black where nothing of it is left.
+    /// Returns the colour that OpenSlide's callers get after dividing its premultiplied output by alpha. Reproduces the
+    /// 8-bit rounding loss so that pixels match. Fully transparent pixels are black.
     fn shown(self, color: [u8; 3], alpha: u8) -> [u8; 3] {
         match (self, alpha) {
             (_, 255) | (Self::Ignored, _) => color,
@@ -159,7 +158,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_form_of_a_pixel_becomes_rgb() {
+    fn every_pixel_format_converts_to_rgb() {
         let palette = || Color::Palette([[1, 2, 3], [4, 5, 6]].into());
         let ycbcr = || Color::YCbCr(Box::new(YCbCr::full()));
         type Case<'a> = (usize, u32, Color, Alpha, &'a [u8], &'a [u8]);

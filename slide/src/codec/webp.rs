@@ -1,11 +1,10 @@
-//! WebP, lossy and lossless. A tile is a whole file of it, whose size must be the tile's.
+//! Lossy and lossless WebP. Each tile is a complete WebP file whose dimensions must match the tile size.
 
 use super::{Pixels, room_for, with_count};
 use image_webp::WebPDecoder;
 use std::io::Cursor;
 
-/// The samples of a tile of `size` pixels across and down, `count` of them a pixel: red, green, blue, and alpha where
-/// there are four. Alpha that is not wanted is left out; where it is missing it is opaque.
+/// Decodes a tile to RGB, or to RGBA if `count` is 4. Drops alpha or adds opaque alpha as needed.
 pub(super) fn decode(packed: &[u8], size: Pixels, count: usize) -> Result<Vec<u8>, String> {
     let mut decoder = WebPDecoder::new(Cursor::new(packed)).map_err(|error| error.to_string())?;
     let (width, height) = decoder.dimensions();
@@ -34,7 +33,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_packed_comes_back_with_or_without_alpha() {
+    fn data_round_trips_with_and_without_alpha() {
         let (raw, with_alpha) = packed(ColorType::Rgba8, 4);
         assert_eq!(decode(&with_alpha, SIZE, 4).unwrap(), raw);
         let colours: Vec<u8> = raw.chunks_exact(4).flat_map(|pixel| pixel[..3].to_vec()).collect();
@@ -46,7 +45,7 @@ mod tests {
     }
 
     #[test]
-    fn another_size_and_what_is_cut_off_are_errors() {
+    fn a_wrong_size_and_truncation_are_errors() {
         let (_, whole) = packed(ColorType::Rgb8, 3);
         for size in [Pixels { width: 40, height: 31 }, Pixels { width: 30, height: 40 }] {
             assert!(decode(&whole, size, 3).unwrap_err().contains("an image of 40 × 30"));

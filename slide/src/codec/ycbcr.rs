@@ -1,28 +1,28 @@
-//! YCbCr to RGB, and samples of YCbCr that were stored with fewer of chroma (TIFF 6.0, section 21). The arithmetic is
-//! libtiff's.
+//! YCbCr to RGB conversion, including subsampled chroma (TIFF 6.0, section 21). The arithmetic matches libtiff.
 
 use super::Pixels;
 
-/// Bits after the point.
+/// Fractional bits of the fixed-point values.
 const SHIFT: i32 = 16;
 const HALF: i32 = 1 << (SHIFT - 1);
 
-/// How an image's YCbCr is to be understood.
+/// Subsampling and conversion tables of a YCbCr image.
 #[derive(Debug)]
 pub(crate) struct YCbCr {
-    /// Pixels across and down that share their chroma; 1, 2 or 4.
+    /// Horizontal and vertical subsampling factors: 1, 2 or 4.
     pub(crate) across: usize,
     pub(crate) down: usize,
     luma: [i32; 256],
-    /// What is added to luma: of Cr for red, and of Cb for blue.
+    /// Offsets added to luma: `red` is indexed by Cr, `blue` by Cb.
     red: [i32; 256],
     blue: [i32; 256],
-    /// What is added for green, before the shift.
+    /// Offsets for green by Cb and Cr, before the shift.
     green: [[i32; 256]; 2],
 }
 
 impl YCbCr {
-    /// `coefficients` are the parts of red, green and blue in luma; `range` is black and white of luma, Cb and Cr.
+    /// `coefficients` are the luma weights of red, green and blue. `range` holds reference black and white for Y, Cb
+    /// and Cr.
     pub(crate) fn new((across, down): (usize, usize), coefficients: [f32; 3], range: [f32; 6]) -> Self {
         let [red, green, blue] = coefficients;
         let fixed = |value: f32| (f64::from(value.clamp(0.0, 2.0)) * f64::from(1 << SHIFT) + 0.5) as i32;
@@ -46,17 +46,16 @@ impl YCbCr {
         }
     }
 
-    /// The full range of ITU-R BT.601, as JPEG has it, a chroma sample for each pixel.
+    /// Returns full-range ITU-R BT.601 as used by JPEG, without subsampling.
     pub(crate) fn full() -> Self {
         Self::new((1, 1), [0.299, 0.587, 0.114], [0.0, 255.0, 128.0, 255.0, 128.0, 255.0])
     }
 
-    /// Whether chroma has fewer samples than luma.
     pub(crate) fn is_subsampled(&self) -> bool {
         self.across * self.down > 1
     }
 
-    /// Bytes of a subsampled image: the units of `across` × `down` pixels that it is cut into, whole ones at the edges.
+    /// Returns the length in bytes of a subsampled image, padded to whole data units of `across` × `down` pixels.
     pub(super) fn raw_len(&self, size: Pixels) -> usize {
         size.width.div_ceil(self.across) * size.height.div_ceil(self.down) * (self.across * self.down + 2)
     }
@@ -67,7 +66,7 @@ impl YCbCr {
         [y + self.red[cr], y + green, y + self.blue[cb]].map(|sample| sample.clamp(0, 255) as u8)
     }
 
-    /// Subsampled units as RGB: each the luma of its pixels, row by row, then Cb and Cr.
+    /// Converts subsampled data to RGB. Each data unit holds its luma samples in row order, then Cb and Cr.
     pub(super) fn unsubsampled(&self, raw: &[u8], size: Pixels) -> Vec<u8> {
         let mut rgb = vec![0; size.count() * 3];
         let unit_len = self.across * self.down + 2;
@@ -92,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn colours_are_those_of_the_recommendation() {
+    fn colours_match_bt_601() {
         let full = YCbCr::full();
         for (ycbcr, rgb) in [
             ([255, 128, 128], [255, 255, 255]),

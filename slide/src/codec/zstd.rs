@@ -1,29 +1,29 @@
-//! Zstandard frames, with their checksum where they carry one.
+//! Zstandard decompression. Verifies the checksum if the frame has one.
 
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 use std::io::Read;
 
-/// A block of four bytes, three of them its header, stands for 128 KiB at most.
+/// A four-byte block, including its three-byte header, expands to at most 128 KiB.
 pub(super) const GROWTH_MAX: usize = 32 << 10;
-/// Largest window, in bytes, that a frame may ask for: that of libzstd's highest level. Memory follows what is decoded
-/// and not what is asked for.
+/// Maximum window size in bytes, as used by libzstd's highest level. Memory grows with the decoded data, not with the
+/// declared window.
 const WINDOW_LEN_MAX: u64 = 128 << 20;
-/// Bytes that are decoded before they are taken out.
+/// Bytes decoded per step before the output is drained.
 const STEP_LEN: usize = 1 << 20;
 
-/// Unpacks until `raw` is full, then looks whether the checksum agrees. A frame that goes on is cut off.
+/// Decompresses until `raw` is full, then verifies the checksum. Excess data is ignored.
 pub(super) fn decode(packed: &[u8], raw: &mut [u8]) -> Result<(), String> {
     let mut rest = packed;
     let mut decoder = FrameDecoder::new();
     decoder.set_max_window_size(WINDOW_LEN_MAX);
     decoder.init(&mut rest).map_err(|error| error.to_string())?;
-    // Up to its window's size the decoder hands nothing out before the frame ends. One that goes on far beyond what is
-    // wanted is not followed there: each small tile would cost a window of 128 MiB.
+    // The decoder holds back up to one window of output until the frame ends. Reject frames that are much longer than
+    // needed, or every small tile could cost a 128 MiB window.
     let mut steps_left = raw.len() / STEP_LEN + 2;
     let mut written = 0;
     while written < raw.len() {
         if steps_left == 0 {
-            return Err(format!("it goes on beyond {} bytes", raw.len()));
+            return Err(format!("it is longer than the expected {} bytes", raw.len()));
         }
         steps_left -= 1;
         if decoder.is_finished() {
@@ -53,7 +53,7 @@ mod tests {
     use ruzstd::encoding::{CompressionLevel, compress_to_vec};
 
     #[test]
-    fn what_was_packed_comes_back_and_what_was_changed_does_not() {
+    fn data_round_trips_and_corruption_is_detected() {
         let raw: Vec<u8> = (0..500_000u32).map(|i| (i.wrapping_mul(i) >> 9) as u8).collect();
         let packed = compress_to_vec(raw.as_slice(), CompressionLevel::Fastest);
         let mut back = vec![0; raw.len()];
@@ -69,8 +69,8 @@ mod tests {
         assert!(decode(&checksum_wrong, &mut back).is_err());
     }
 
-    /// A frame by hand: the magic number, a descriptor without a content size, a window of 1 KiB to the power of what
-    /// is said, and blocks of one byte repeated 128 KiB times.
+    /// Builds a frame: magic number, descriptor without content size, a window of `1 KiB << window`, and RLE blocks of
+    /// 128 KiB each.
     fn repeated(window: u8, blocks: u32) -> Vec<u8> {
         let mut frame = vec![0x28, 0xb5, 0x2f, 0xfd, 0, window << 3];
         for index in 0..blocks {
@@ -82,14 +82,14 @@ mod tests {
     }
 
     #[test]
-    fn frames_that_grow_as_much_as_they_can_stay_within_the_stated_growth() {
+    fn maximally_compressed_frames_stay_within_the_expansion_limit() {
         let (packed, mut raw) = (repeated(10, 20), vec![0; 20 * (128 << 10)]);
         decode(&packed, &mut raw).unwrap();
         assert!(raw.iter().all(|&byte| byte == 7));
         assert!(raw.len() / GROWTH_MAX <= packed.len());
-        // More than is wanted, in a window that is smaller: what is wanted comes. In a larger one it would cost too much.
+        // An overlong frame is accepted if its window is small. With a large window it would cost too much.
         decode(&repeated(7, 2000), &mut raw[..1000]).unwrap();
-        assert!(decode(&repeated(17, 2000), &mut raw[..1000]).unwrap_err().contains("goes on"));
+        assert!(decode(&repeated(17, 2000), &mut raw[..1000]).unwrap_err().contains("longer than the expected"));
         assert!(decode(&repeated(18, 1), &mut raw[..1000]).is_err(), "a window of 256 MiB");
     }
 }

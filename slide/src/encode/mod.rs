@@ -1,4 +1,4 @@
-//! Pixels to JPEG and PNG.
+//! JPEG and PNG encoding.
 
 mod jpeg;
 
@@ -8,37 +8,37 @@ use image::{
     codecs::png::{CompressionType, FilterType, PngEncoder},
 };
 
-/// A baseline JPEG, YCbCr 4:2:0. `quality` is libjpeg's: 1 to 100.
+/// Encodes a baseline JPEG in YCbCr 4:2:0. `quality` is on libjpeg's scale of 1 to 100.
 ///
 /// # Errors
-/// `TooLarge` where a side is over JPEG's 65,535 pixels; `Unsupported` where there is no pixel.
+/// `TooLarge` if the width or height exceeds 65,535 pixels. `Unsupported` if the image is empty.
 pub fn jpeg(image: &Rgb, quality: u8) -> Result<Vec<u8>> {
     let side = |side: u32| {
         u16::try_from(side)
-            .map_err(|_| SlideError::TooLarge(format!("a JPEG has sides up to 65535 pixels, not {side}")))
+            .map_err(|_| SlideError::TooLarge(format!("JPEG dimensions are limited to 65535 pixels, got {side}")))
     };
     let (width, height) = (side(image.width)?, side(image.height)?);
     if width == 0 || height == 0 || image.data.len() != usize::from(width) * usize::from(height) * 3 {
         return Err(SlideError::Unsupported(format!(
-            "a JPEG of {width} × {height} pixels: {} bytes were given",
+            "a JPEG of {width} × {height} pixels: the buffer has {} bytes",
             image.data.len()
         )));
     }
     Ok(jpeg::encode(image, quality))
 }
 
-/// A PNG, compressed fast rather than well.
+/// Encodes a PNG, favouring speed over size.
 ///
 /// # Errors
-/// `Unsupported` where the image has no pixel.
+/// `Unsupported` if the image is empty.
 pub fn png(image: &Rgb) -> Result<Vec<u8>> {
     write_png(image.width, image.height, &image.data, ExtendedColorType::Rgb8)
 }
 
-/// A grey PNG of `width * height` bytes: masks, mostly.
+/// Encodes `width * height` bytes as a greyscale PNG, typically a mask.
 ///
 /// # Errors
-/// `Unsupported` where `gray` has not that length, or there is no pixel.
+/// `Unsupported` if `gray` has a different length or the image is empty.
 pub fn png_gray(width: u32, height: u32, gray: &[u8]) -> Result<Vec<u8>> {
     write_png(width, height, gray, ExtendedColorType::L8)
 }
@@ -46,7 +46,7 @@ pub fn png_gray(width: u32, height: u32, gray: &[u8]) -> Result<Vec<u8>> {
 fn write_png(width: u32, height: u32, data: &[u8], color: ExtendedColorType) -> Result<Vec<u8>> {
     let refuse = |why: &str| SlideError::Unsupported(format!("a PNG of {width} × {height} pixels: {why}"));
     if u64::from(width) * u64::from(height) * u64::from(color.channel_count()) != data.len() as u64 {
-        return Err(refuse(&format!("{} bytes were given", data.len())));
+        return Err(refuse(&format!("the buffer has {} bytes", data.len())));
     }
     let mut out = Vec::with_capacity(data.len() / 2 + 1024);
     PngEncoder::new_with_quality(&mut out, CompressionType::Fast, FilterType::Adaptive)

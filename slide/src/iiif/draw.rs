@@ -1,5 +1,5 @@
-//! Drawing: from the smallest of the slide's levels that has the picture's pixels, in bands that bound the memory, then
-//! turned, then its colours taken away.
+//! Renders a plan from the smallest level with enough resolution, in bands to limit memory. Rotation and quality are
+//! applied afterwards.
 
 use super::{Format, Plan, Quality, plan::sides, region::Rectangle};
 use crate::{
@@ -11,21 +11,21 @@ use crate::{
 };
 use std::ops::Range;
 
-/// How much of a pixel of a level's size may have been rounded away.
+/// Maximum rounding error of a level's size, in pixels.
 const ROUNDING: f64 = 1.0;
 
 impl Plan {
-    /// Draws the picture in the colours that the slide has, turned.
+    /// Renders and rotates the image in the slide's colours.
     ///
     /// # Errors
-    /// `TooLarge` where the slide has no level small enough to draw it from; `Damaged` or `Unsupported` where the slide's
-    /// data cannot be decoded.
+    /// `TooLarge` if the slide has no level small enough to render from. `Damaged` or `Unsupported` if the data cannot
+    /// be decoded.
     pub fn draw(&self, slide: &Slide) -> Result<Rgb> {
         let source = Source::of(slide, self);
         let Window { x, y, width, height } = source.window(self.region);
         if width * height > RENDER_PIXELS_MAX as f64 {
             return Err(SlideError::TooLarge(format!(
-                "{} × {} pixels drawn from {width:.0} × {height:.0}: the slide has no smaller level to draw them from",
+                "cannot render {} × {} pixels from {width:.0} × {height:.0}: the slide has no smaller level",
                 self.width, self.height
             )));
         }
@@ -36,7 +36,7 @@ impl Plan {
             let (y, height) = (y + f64::from(band.start) * step, band.len() as f64 * step);
             Window { x, y, width, height }
         };
-        // Tiles that lie in several bands are decoded for each of them.
+        // A tile that spans several bands is decoded once per band.
         region::check_cost(grid, bands.iter().map(window))?;
         let mut picture: Option<Rgb> = None;
         for band in &bands {
@@ -55,10 +55,10 @@ impl Plan {
         Ok(self.turn.apply(picture))
     }
 
-    /// Takes away the colours that are not wanted, and encodes. `jpeg_quality` is libjpeg's: 1 to 100.
+    /// Applies the requested [`Quality`] and encodes the image. `jpeg_quality` is on libjpeg's scale of 1 to 100.
     ///
     /// # Errors
-    /// Those of [`encode`].
+    /// See [`encode`].
     pub fn encode(&self, mut picture: Rgb, jpeg_quality: u8) -> Result<Vec<u8>> {
         let encoded = self.encoded(&mut picture, jpeg_quality);
         picture.done();
@@ -91,9 +91,9 @@ impl Plan {
         }
     }
 
-    /// The rows of the bands in which the picture is drawn from a window that begins at `y` of an image: what is in memory
-    /// of one, after whole squares of pixels became one each, has a bound. Where a row of pixels ends with a row of tiles,
-    /// so does a band, unless it would be less than half as high as it may be.
+    /// Splits the output rows into bands, for a source window that starts at `y`. Each band stays within the memory
+    /// limit after integer downscaling. A band ends at a tile boundary if that coincides with an output row and leaves
+    /// the band at least half its maximum height.
     fn bands(&self, y: f64, width: f64, height: f64, tile_height: u32) -> Vec<Range<u32>> {
         let square = (width / f64::from(self.width)).min(height / f64::from(self.height)).floor().max(1.0);
         let kept = width * height / (square * square);
@@ -114,18 +114,17 @@ impl Plan {
     }
 }
 
-/// Rec. 601, as JPEG has it.
+/// Rec. 601 luma, as in JPEG.
 fn luminance([red, green, blue]: &[u8; 3]) -> u8 {
     ((299 * u32::from(*red) + 587 * u32::from(*green) + 114 * u32::from(*blue) + 500) / 1000) as u8
 }
 
-/// The level that a picture is drawn from.
+/// The level from which an image is rendered.
 struct Source {
     level: usize,
-    /// Its size.
     width: f64,
     height: f64,
-    /// Pixels of level 0 for one of its own.
+    /// Horizontal and vertical downsample factors.
     across: f64,
     down: f64,
 }
@@ -136,7 +135,7 @@ impl Source {
         let all = slide.levels().iter().enumerate();
         let mut fitting = all.map(|(level, shape)| Self::new(slide, level, shape));
         let top = fitting.next();
-        // A scale that is no fraction may pass the level's by a hair.
+        // Tolerate rounding errors when the scale equals the level's.
         let fits = |source: &Self| source.across.max(source.down) <= scale * (1.0 + 1e-6);
         let best = fitting.rfind(fits).or(top);
         best.unwrap_or(Self { level: 0, width: 1.0, height: 1.0, across: 1.0, down: 1.0 })
@@ -146,7 +145,7 @@ impl Source {
         let (top_width, top_height) = sides(slide);
         let (width, height) = (shape.width as f64, shape.height as f64);
         let (across, down) = (f64::from(top_width) / width, f64::from(top_height) / height);
-        // Levels are rounded to whole pixels: what was made four times smaller has tiles that are, too.
+        // Level sizes are rounded to whole pixels. Recover the exact integer factor, which the tiles follow.
         let whole = ((across + down) / 2.0).round();
         let near = |side: f64, top: u32| (side - f64::from(top) / whole).abs() < ROUNDING;
         let (across, down) = match near(width, top_width) && near(height, top_height) {
@@ -156,10 +155,10 @@ impl Source {
         Self { level, width, height, across, down }
     }
 
-    /// What a part of level 0 is in this level.
+    /// Maps a level 0 rectangle to this level.
     fn window(&self, region: Rectangle) -> Window {
         let side = |start: u32, len: u32, by: f64, side: f64| {
-            // The last pixel stands in for one that was rounded away.
+            // Use the last pixel in place of one lost to rounding.
             let start = (f64::from(start) / by).min(side - 1.0).max(0.0);
             (start, (f64::from(len) / by).min(side - start))
         };
@@ -170,8 +169,8 @@ impl Source {
 }
 
 impl Plan {
-    /// How many times smaller the picture is than its region. Viewers ask for tiles at the edges in sizes rounded to whole
-    /// pixels: these are as much smaller as the tiles beside them.
+    /// Returns the downscale factor. Viewers round the sizes of edge tiles to whole pixels, so these snap to the same
+    /// power of two as their neighbours.
     fn scale(&self) -> f64 {
         let (across, down) = (self.region.width, self.region.height);
         let ratio = f64::from(across) / f64::from(self.width);

@@ -1,4 +1,4 @@
-//! `info.json`: what a slide can be asked for.
+//! Generates `info.json`.
 
 use super::{Version, plan::sides};
 use crate::{
@@ -8,13 +8,13 @@ use crate::{
 };
 use std::fmt::Write as _;
 
-/// What is served beyond level 2, by the API's names.
+/// Supported features beyond level 2.
 const FEATURES: &str = "\"canonicalLinkHeader\",\"mirroring\",\"profileLinkHeader\"";
 
-/// The document for `slide` as the image service at `id`, a URL without a slash at its end.
+/// Returns `info.json` for `slide`. `id` is the URL of the image service, without a trailing slash.
 ///
-/// Tiles are those of the file where they are square, at all powers of two; scale factors and sizes that the slide has no
-/// level small enough for are left out.
+/// Advertises the stored tile size if the tiles are square, with powers of two as scale factors. Omits scale factors
+/// and sizes for which the slide has no level small enough.
 pub fn info(version: Version, slide: &Slide, id: &str) -> String {
     let (width, height) = sides(slide);
     let tile = DeepZoom::new(slide, None, 0).tile_size();
@@ -63,17 +63,16 @@ pub fn info(version: Version, slide: &Slide, id: &str) -> String {
     json
 }
 
-/// Whether the slide has a level from which a picture of `width` × `height` pixels, this much smaller than level 0, can be
-/// drawn.
+/// Returns true if an image of `width` × `height` pixels at downsample `scale` can be rendered within the limits.
 fn is_drawn(slide: &Slide, scale: u32, width: u32, height: u32) -> bool {
     let downsample = |level: &crate::Level| level.downsample;
-    // A level that was rounded down seems a little smaller than it is.
+    // Rounding a level's size down slightly inflates its downsample factor.
     let from = slide.levels().iter().map(downsample).filter(|own| *own <= f64::from(scale) * 1.01).fold(1.0, f64::max);
     let ratio = f64::from(scale) / from;
     f64::from(width) * ratio * f64::from(height) * ratio <= RENDER_PIXELS_MAX as f64
 }
 
-/// A JSON string.
+/// Quotes `text` as a JSON string.
 fn quoted(text: &str) -> String {
     let mut quoted = String::with_capacity(text.len() + 2);
     quoted.push('"');

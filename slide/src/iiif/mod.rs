@@ -1,8 +1,8 @@
-//! The IIIF Image API, versions 3 and 2, at level 2 and without its HTTP.
+//! The IIIF Image API, versions 3 and 2, at compliance level 2. Contains no HTTP code.
 //!
-//! The way of a picture: the parts of its address become a [`Request`], which a slide's size makes a [`Plan`]: which pixels,
-//! at which size, turned how. A plan knows the file's own tile that it is, or draws itself. [`info`](info()) says what a
-//! slide can be asked for. Facts are from the API's texts (iiif.io/api/image/3.0 and 2.1).
+//! URL segments are parsed into a [`Request`], which is resolved against a slide into a [`Plan`]: region, output size
+//! and rotation. A plan either maps to a stored tile or is rendered. [`info`](info()) generates `info.json`. See
+//! iiif.io/api/image/3.0 and 2.1 for the specifications.
 
 mod draw;
 mod info;
@@ -18,17 +18,17 @@ pub use plan::Plan;
 pub use request::{Format, Quality, Request};
 pub use rotation::Turn;
 
-/// The version of the API that is spoken.
+/// A version of the Image API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Version {
-    /// 2.1, which has all of 2.0.
+    /// 2.1, a superset of 2.0.
     V2,
     /// 3.0.
     V3,
 }
 
 impl Version {
-    /// The document that tells what level 2 of this version is.
+    /// Returns the URL of this version's level 2 profile.
     pub const fn profile(self) -> &'static str {
         match self {
             Self::V2 => "http://iiif.io/api/image/2/level2.json",
@@ -45,13 +45,13 @@ impl Version {
     }
 }
 
-/// Why a request gets no picture, whatever the slide's pixels are.
+/// The reason why a request is rejected before any pixel is read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refused {
-    /// Not of the API's form, of an unsupported value, outside the slide, or beyond a limit: 400.
+    /// Malformed, unsupported, outside the slide or over a limit (HTTP 400).
     #[error("{0}")]
     Bad(String),
-    /// Sound, and not done here: 501.
+    /// Valid but not implemented (HTTP 501).
     #[error("{0}")]
     NotImplemented(String),
 }

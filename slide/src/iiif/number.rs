@@ -1,19 +1,19 @@
-//! Numbers as the API writes them. Rust's own parsers take more: signs, exponents, infinities.
+//! Strict number parsing. The standard parsers also accept signs, exponents and infinities, which IIIF does not.
 
-/// A whole number: digits alone. What is beyond all slides is as good as the largest number.
+/// Parses digits, saturating on overflow.
 pub(super) fn whole(text: &str) -> Option<u64> {
     let digits = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     digits.then(|| text.parse().unwrap_or(u64::MAX))
 }
 
-/// A whole number, or one with a point and digits on both of its sides.
+/// Parses an integer, or a decimal with digits on both sides of the point.
 pub(super) fn decimal(text: &str) -> Option<f64> {
     let (before, after) = text.split_once('.').unwrap_or((text, "0"));
     whole(before).and(whole(after))?;
     text.parse().ok()
 }
 
-/// `count` numbers with commas between them.
+/// Parses exactly `N` comma-separated numbers.
 pub(super) fn list<T: Copy + Default, const N: usize>(
     text: &str,
     number: impl Fn(&str) -> Option<T>,
@@ -26,7 +26,7 @@ pub(super) fn list<T: Copy + Default, const N: usize>(
     parts.next().is_none().then_some(numbers)
 }
 
-/// `value * by / of`, rounded to the nearest.
+/// Returns `value * by / of`, rounded to the nearest integer.
 pub(super) fn share(value: u64, by: u64, of: u64) -> u64 {
     let (value, by, of) = (u128::from(value), u128::from(by), u128::from(of).max(1));
     u64::try_from((value * by + of / 2) / of).unwrap_or(u64::MAX)

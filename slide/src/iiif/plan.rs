@@ -1,13 +1,13 @@
-//! A request measured on a slide: which pixels become how many, and the file's own tile where it is one.
+//! Resolves a request against a slide and detects requests for exactly one stored tile.
 
 use super::{Format, Quality, Refused, Request, Turn, Version, region::Rectangle, size::largest};
 use crate::{Slide, deep_zoom::DeepZoom};
 
-/// What is drawn. Requests that ask for the same picture in other words have equal plans.
+/// A resolved request. Equivalent requests have equal plans.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Plan {
     pub(super) region: Rectangle,
-    /// Sides before the picture is turned.
+    /// Output size before rotation.
     pub(super) width: u32,
     pub(super) height: u32,
     pub(super) turn: Turn,
@@ -16,11 +16,11 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// What `request` is on `slide`.
+    /// Resolves `request` against `slide`.
     ///
     /// # Errors
-    /// `Bad` where the region lies outside or has no pixel, or where the size is none or beyond a limit; `NotImplemented`
-    /// where the picture would be larger than its region.
+    /// `Bad` if the region is empty or outside the slide, or the size is zero or over a limit. `NotImplemented` if the
+    /// request needs upscaling.
     pub fn new(slide: &Slide, request: &Request) -> Result<Self, Refused> {
         let (width, height) = sides(slide);
         let region = request.region.within(width, height)?;
@@ -29,18 +29,18 @@ impl Plan {
         Ok(Self { region, width, height, turn, quality, format })
     }
 
-    /// Width and height of the picture.
+    /// Returns the output width and height.
     pub fn size(&self) -> (u32, u32) {
         self.turn.turned((self.width, self.height))
     }
 
-    /// How it is sent.
+    /// Returns the output format.
     pub fn format(&self) -> Format {
         self.format
     }
 
-    /// The slide's level, column and row of the file's own tile that this is; nothing where it must be drawn. That Deep
-    /// Zoom takes a tile for the file's own at its level is the rule here, too.
+    /// Returns the slide level, column and row of the identical stored tile, or `None` if the image must be rendered.
+    /// Uses the same rule as Deep Zoom.
     pub fn native(&self, slide: &Slide) -> Option<(usize, u32, u32)> {
         let as_it_is = self.turn == Turn::default() && self.quality == Quality::Color && self.format == Format::Jpeg;
         if !as_it_is || self.width != self.height {
@@ -60,7 +60,7 @@ impl Plan {
         zoom.native(level, x / width, y / height)
     }
 
-    /// The one among all ways to ask for this picture that the API prefers, from the region on.
+    /// Returns the canonical URL path, starting at the region segment.
     pub fn canonical(&self, slide: &Slide, version: Version) -> String {
         let Rectangle { x, y, width, height } = self.region;
         let region = match (x, y, width, height) == (0, 0, sides(slide).0, sides(slide).1) {
@@ -85,7 +85,7 @@ impl Plan {
     }
 }
 
-/// Width and height of the slide in pixels of level 0.
+/// Returns the width and height of level 0.
 pub(super) fn sides(slide: &Slide) -> (u32, u32) {
     let side = |side: u64| u32::try_from(side).unwrap_or(u32::MAX);
     slide.levels().first().map_or((1, 1), |top| (side(top.width), side(top.height)))

@@ -1,23 +1,22 @@
-//! The region: which part of the slide.
+//! The `region` parameter.
 
 use super::{
     Refused, bad,
     number::{decimal, list, whole},
 };
 
-/// A region as it is asked for.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum Region {
     Full,
-    /// The shorter side, from the middle of the longer one.
+    /// The largest centred square.
     Square,
     /// x, y, width, height in pixels of level 0.
     Pixels([u64; 4]),
-    /// The same in percent of the slide's sides.
+    /// x, y, width, height as percentages of the slide's size.
     Percent([f64; 4]),
 }
 
-/// A rectangle of level 0 that lies in it and has pixels.
+/// A non-empty rectangle inside level 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct Rectangle {
     pub(super) x: u32,
@@ -39,7 +38,7 @@ impl Region {
         region.map_or_else(|| bad(format!("the region '{text}' is not full, square, x,y,w,h or pct:x,y,w,h")), Ok)
     }
 
-    /// The rectangle that it is of a slide, cut off where the slide ends.
+    /// Resolves the region for a slide of the given size and clips it.
     pub(super) fn within(self, width: u32, height: u32) -> Result<Rectangle, Refused> {
         let [x, y, w, h] = match self {
             Self::Full => [0, 0, width.into(), height.into()],
@@ -49,13 +48,13 @@ impl Region {
             }
             Self::Pixels(numbers) => numbers,
             Self::Percent([x, y, w, h]) => {
-                // What is beyond all numbers becomes the largest one.
+                // The cast saturates.
                 let of = |percent: f64, side: u32| (percent * f64::from(side) / 100.0).round() as u64;
                 [of(x, width), of(y, height), of(w, width), of(h, height)]
             }
         };
         if w == 0 || h == 0 {
-            return bad("the region has no pixel");
+            return bad("the region is empty");
         }
         let inside = |start: u64, len: u64, side: u32| {
             let start = u32::try_from(start).ok().filter(|start| *start < side)?;
@@ -63,7 +62,7 @@ impl Region {
         };
         match (inside(x, w, width), inside(y, h, height)) {
             (Some((x, width)), Some((y, height))) => Ok(Rectangle { x, y, width, height }),
-            _ => bad(format!("the region at {x}, {y} lies outside of the slide's {width} × {height} pixels")),
+            _ => bad(format!("the region at {x}, {y} is outside the slide's {width} × {height} pixels")),
         }
     }
 }
@@ -77,9 +76,9 @@ mod tests {
         Some([x, y, width, height])
     }
 
-    /// The first ones are the API's own examples, on its picture of 300 × 200.
+    /// The first cases are the specification's examples for a 300 × 200 image.
     #[test]
-    fn every_form_of_a_region_is_a_rectangle_of_the_slide() {
+    fn every_region_syntax_resolves_to_a_rectangle() {
         for (text, expected) in [
             ("full", [0, 0, 300, 200]),
             ("square", [50, 0, 200, 200]),
@@ -98,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_no_pixel_or_lies_outside_is_refused() {
+    fn empty_and_outside_regions_are_rejected() {
         for text in [
             "0,0,0,10",
             "0,0,10,0",
@@ -116,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn nonsense_is_refused() {
+    fn malformed_regions_are_rejected() {
         for text in [
             "",
             "Full",

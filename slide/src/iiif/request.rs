@@ -1,19 +1,19 @@
-//! An address's four last parts, taken apart.
+//! Parses the last four segments of an image URL.
 
 use super::{Refused, Turn, Version, bad, region::Region, size::Size};
 
-/// How much of the colours is left.
+/// The colour mode of the output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Quality {
-    /// All: `default` and `color`.
+    /// Full colour: `default` and `color`.
     Color,
-    /// Their luminance.
+    /// Greyscale.
     Gray,
-    /// Black where it is less than half, else white.
+    /// Black below 50% luminance, otherwise white.
     Bitonal,
 }
 
-/// How the picture is sent.
+/// The file format of the output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Format {
     /// `jpg`
@@ -23,7 +23,7 @@ pub enum Format {
 }
 
 impl Format {
-    /// As addresses have it.
+    /// Returns the file extension used in URLs.
     pub const fn suffix(self) -> &'static str {
         match self {
             Self::Jpeg => "jpg",
@@ -32,7 +32,7 @@ impl Format {
     }
 }
 
-/// What an address asks for, whatever the slide's size.
+/// A parsed image request, independent of any slide.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Request {
     pub(super) version: Version,
@@ -44,10 +44,10 @@ pub struct Request {
 }
 
 impl Request {
-    /// From the address's parts, without percent-encoding; `picture` is `quality.format`.
+    /// Parses percent-decoded URL segments. `file_name` is `quality.format`.
     ///
     /// # Errors
-    /// `Bad` names the part that is none, or not supported.
+    /// `Bad`, naming the invalid or unsupported segment.
     pub fn parse(version: Version, region: &str, size: &str, rotation: &str, picture: &str) -> Result<Self, Refused> {
         let Some((quality, format)) = picture.rsplit_once('.') else {
             return bad(format!("'{picture}' is not quality.format"));
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn the_part_that_is_wrong_is_named() {
+    fn the_error_names_the_invalid_segment() {
         for (parts, word) in [
             (["x", "max", "0", "default.jpg"], "region 'x'"),
             (["full", "x", "0", "default.jpg"], "size 'x'"),

@@ -1,14 +1,14 @@
-//! The rotation: by quarters of a turn, mirrored before or not.
+//! The `rotation` parameter: multiples of 90 degrees, with optional mirroring.
 
 use super::{Refused, bad, number::decimal};
 use crate::Rgb;
 
-/// How a picture is turned.
+/// Mirroring and rotation of an image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub struct Turn {
-    /// Left and right change places before anything is turned.
+    /// Whether the image is flipped horizontally before rotation.
     pub mirrored: bool,
-    /// Quarters of a turn clockwise, 0 to 3.
+    /// Number of clockwise quarter turns, 0 to 3.
     pub quarters: u8,
 }
 
@@ -19,21 +19,21 @@ impl Turn {
             None => (false, text),
         };
         let Some(degrees) = decimal(angle).filter(|degrees| *degrees <= 360.0) else {
-            return bad(format!("the rotation '{text}' is not 0 to 360 degrees, with '!' before them or not"));
+            return bad(format!("the rotation '{text}' is not 0 to 360 degrees with an optional '!' prefix"));
         };
         let quarters = degrees / 90.0;
         if quarters.fract() != 0.0 {
-            return bad(format!("a rotation by {degrees} degrees is not supported: 0, 90, 180 and 270 are"));
+            return bad(format!("a rotation by {degrees} degrees is not supported: use 0, 90, 180 or 270"));
         }
         Ok(Self { mirrored, quarters: quarters as u8 % 4 })
     }
 
-    /// The sides of a picture when it is turned.
+    /// Returns the width and height after rotation.
     pub(super) fn turned(self, (width, height): (u32, u32)) -> (u32, u32) {
         if self.quarters % 2 == 1 { (height, width) } else { (width, height) }
     }
 
-    /// The picture, turned.
+    /// Mirrors and rotates an image.
     pub(super) fn apply(self, picture: Rgb) -> Rgb {
         if self == Self::default() {
             return picture;
@@ -42,7 +42,7 @@ impl Turn {
         let (own_width, own_height) = (picture.width as usize, picture.height as usize);
         let mut data = Vec::with_capacity(picture.data.len());
         for row in 0..height as usize {
-            // Where the row begins in the picture, and how far it is to the row's next pixel.
+            // Source position of the row's first pixel, and the step to the next one.
             let (mut x, mut y, across, down) = match self.quarters {
                 0 => (0, row, 1, 0),
                 1 => (row, own_height - 1, 0, -1),
@@ -59,7 +59,7 @@ impl Turn {
         Rgb { width, height, data }
     }
 
-    /// As the API's canonical addresses have it.
+    /// Returns the canonical URL segment.
     pub(super) fn text(self) -> String {
         format!("{}{}", if self.mirrored { "!" } else { "" }, u32::from(self.quarters) * 90)
     }
@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quarters_of_a_turn_are_taken_and_others_refused() {
+    fn only_multiples_of_90_degrees_are_accepted() {
         for (text, mirrored, quarters) in [
             ("0", false, 0),
             ("90", false, 1),
@@ -94,7 +94,7 @@ mod tests {
     /// 4 5 6
     /// ```
     #[test]
-    fn a_picture_is_mirrored_first_and_then_turned_clockwise() {
+    fn an_image_is_mirrored_and_then_rotated_clockwise() {
         let picture = |width: u32, pixels: &[u8]| Rgb {
             width,
             height: pixels.len() as u32 / width,

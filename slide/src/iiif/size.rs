@@ -1,4 +1,4 @@
-//! The size: how large the picture of a region is before it is turned.
+//! The `size` parameter: the output size before rotation.
 
 use super::{
     Refused, Version, bad,
@@ -7,25 +7,24 @@ use super::{
 };
 use crate::limits::{IIIF_PIXELS_MAX, IIIF_SIDE_MAX};
 
-/// A size as it is asked for.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) struct Size {
-    /// Whether the picture may have more pixels than the region: `^`, from version 3 on.
+    /// Whether upscaling is allowed: the `^` prefix of version 3.
     enlarged: bool,
     fit: Fit,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Fit {
-    /// The region's own size: `full`, version 2.
+    /// The size of the region: `full` in version 2.
     Own,
-    /// The same, or the largest below it that the limits allow.
+    /// The size of the region, reduced to fit the limits.
     Max,
     Width(u64),
     Height(u64),
     Percent(f64),
     Exact(u64, u64),
-    /// The largest of the region's form that fits into these sides.
+    /// The largest size that fits in this box and keeps the aspect ratio.
     Within(u64, u64),
 }
 
@@ -55,19 +54,18 @@ impl Size {
         };
         let forms = match version {
             Version::V2 => "full, max, w, ,h pct:n w,h or !w,h",
-            Version::V3 => "max, w, ,h pct:n w,h or !w,h, with ^ before them or not",
+            Version::V3 => "max, w, ,h pct:n w,h or !w,h, with an optional ^ prefix",
         };
         fit.map_or_else(|| bad(format!("the size '{text}' is not {forms}")), |fit| Ok(Self { enlarged, fit }))
     }
 
-    /// Width and height of the picture of `region`. Sides that follow from others are rounded to the nearest, and have at
-    /// least one pixel.
+    /// Returns the output size for `region`. Derived dimensions are rounded to the nearest pixel and are at least 1.
     pub(super) fn of(self, version: Version, region: Rectangle) -> Result<(u32, u32), Refused> {
         let own = (u64::from(region.width), u64::from(region.height));
         let tall = |width: u64| share(own.1, width, own.0).max(1);
         let wide = |height: u64| share(own.0, height, own.1).max(1);
         let boxed = |width: u64, height: u64| {
-            // width : height against the region's, without fractions.
+            // Compare the aspect ratios by cross-multiplying.
             match u128::from(width) * u128::from(own.1) <= u128::from(height) * u128::from(own.0) {
                 true => (width, tall(width).min(height)),
                 false => (wide(height).min(width), height),
@@ -89,20 +87,20 @@ impl Size {
             }
             Fit::Exact(width, height) => (width, height),
             Fit::Within(width, height) => match (boxed(width, height), version) {
-                // Version 2 asks for the best fit within the box: the region's own size at most. Version 3's text can be
-                // read alike, but its validators, and other servers, take a box larger than the region for enlarging.
+                // Version 2 specifies the best fit within the box, up to the region's size. Version 3 can be read the
+                // same way, but its validators and other servers treat a box larger than the region as upscaling.
                 ((wide, tall), Version::V2) if wide > own.0 || tall > own.1 => own,
                 (sides, _) => sides,
             },
         };
         if width == 0 || height == 0 {
-            return bad("a picture of that size has no pixel");
+            return bad("the requested size is empty");
         }
         if width > own.0 || height > own.1 {
-            let asked = format!("{width} × {height} pixels of {} × {}", own.0, own.1);
+            let asked = format!("{width} × {height} pixels requested from {} × {}", own.0, own.1);
             return Err(match version {
                 Version::V3 if !self.enlarged => {
-                    Refused::Bad(format!("{asked}: only sizes with '^' are larger than the region"))
+                    Refused::Bad(format!("{asked}: a size larger than the region needs the '^' prefix"))
                 }
                 _ => enlarging(),
             });
@@ -115,14 +113,14 @@ impl Size {
         match (u32::try_from(width), u32::try_from(height)) {
             (Ok(width), Ok(height)) if within => Ok((width, height)),
             _ => bad(format!(
-                "a picture of {width} × {height} pixels is larger than the {IIIF_PIXELS_MAX} pixels, and {IIIF_SIDE_MAX} a \
-                 side, that info.json tells: ask for max, or for less"
+                "an image of {width} × {height} pixels exceeds the limits in info.json ({IIIF_PIXELS_MAX} pixels, \
+                 {IIIF_SIDE_MAX} per side): request max or a smaller size"
             )),
         }
     }
 }
 
-/// The largest size of the same form, up to its own, that the limits allow.
+/// Reduces a size to fit the limits, keeping its aspect ratio.
 pub(super) fn largest((width, height): (u64, u64)) -> (u64, u64) {
     let ratio = |limit: u64, is: f64| limit as f64 / is;
     let by_side = ratio(IIIF_SIDE_MAX.into(), width.max(height) as f64);
@@ -136,7 +134,7 @@ pub(super) fn largest((width, height): (u64, u64)) -> (u64, u64) {
 }
 
 fn enlarging() -> Refused {
-    Refused::NotImplemented("pictures larger than their region are not made".into())
+    Refused::NotImplemented("upscaling is not supported".into())
 }
 
 #[cfg(test)]
@@ -147,9 +145,9 @@ mod tests {
         Size::parse(version, text)?.of(version, Rectangle { x: 0, y: 0, width, height })
     }
 
-    /// The first ones are the API's own examples, on its picture of 300 × 200.
+    /// The first cases are the specification's examples for a 300 × 200 image.
     #[test]
-    fn every_form_of_a_size_is_measured_on_the_region() {
+    fn every_size_syntax_resolves_against_the_region() {
         for (text, expected) in [
             ("max", (300, 200)),
             ("150,", (150, 100)),
@@ -173,13 +171,13 @@ mod tests {
             }
         }
         assert_eq!(size(Version::V2, "full", 300, 200), Ok((300, 200)));
-        // Never nothing where the other side has pixels: a thin tile of a viewer.
+        // A derived dimension is never 0. Viewers request such thin tiles.
         assert_eq!(size(Version::V2, "16,", 2048, 3), Ok((16, 1)));
         assert_eq!(size(Version::V3, "!10,10", 10_000, 100), Ok((10, 1)));
     }
 
     #[test]
-    fn what_is_larger_than_its_region_is_refused_as_each_version_wants_it() {
+    fn upscaling_is_rejected_as_each_version_specifies() {
         for text in ["301,", ",201", "pct:101", "300,201", "!301,201", "!600,400"] {
             assert!(matches!(size(Version::V3, text, 300, 200), Err(Refused::Bad(_))), "{text}");
             let enlarged = size(Version::V3, &format!("^{text}"), 300, 200);
@@ -189,12 +187,12 @@ mod tests {
         for text in ["301,", ",201", "pct:100.5", "300,201"] {
             assert!(matches!(size(Version::V2, text, 300, 200), Err(Refused::NotImplemented(_))), "{text}");
         }
-        // Version 2 promises only that the box is kept.
+        // Version 2 only requires that the image fits in the box.
         assert_eq!(size(Version::V2, "!600,400", 300, 200), Ok((300, 200)));
     }
 
     #[test]
-    fn the_limits_bound_what_is_asked_for_by_numbers_and_shape_the_rest() {
+    fn explicit_sizes_over_the_limits_are_rejected_and_others_are_reduced() {
         let (wide, tall) = (100_000, 80_000);
         for version in [Version::V2, Version::V3] {
             let (width, height) = size(version, "max", wide, tall).unwrap();
@@ -212,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn nonsense_is_refused() {
+    fn malformed_sizes_are_rejected() {
         for text in [
             "", ",", "!", "^", "^^max", "pct:", "pct:0", "pct:-5", "pct:0.01", "0,", ",0", "0,5", "5,0", "!0,5", "!5,",
             "!,5", "a,b", "1.5,", "-5,5", "5,5,5", "5", "MAX", "!max", "!^5,5", "pct:5e1", "max,", "full,", "+5,5",

@@ -1,4 +1,4 @@
-//! A whole JPEG to pixels: all of them, or a part of them made smaller.
+//! Decodes a complete JPEG, in full or cropped and downscaled.
 
 use super::{Frame, baseline, header::damaged, refuse};
 use crate::{Rgb, error::Result, grid::Part};
@@ -8,14 +8,13 @@ use zune_jpeg::{
     zune_core::{bytestream::ZCursor, colorspace::ColorSpace, options::DecoderOptions},
 };
 
-/// No JPEG says more than this many pixels with one byte: each block of 64 samples takes a bit at the least, and chroma
-/// blocks come on top.
+/// Upper limit for any JPEG: a block of 64 samples takes at least one bit, and chroma adds to that.
 const PIXELS_PER_BYTE_MAX: usize = 512;
-/// Scans of a progressive JPEG; encoders write about ten, and each costs a walk over all pixels.
+/// Maximum number of scans in a progressive JPEG. Encoders write about ten, and each costs a pass over all pixels.
 pub(crate) const SCANS_MAX: usize = 32;
 
-/// Decodes `jpeg`, whose header [`assemble`](super::assemble) has read as `frame`, to RGB. A JPEG that ends too early
-/// is damaged: what is missing must not turn into grey tissue.
+/// Decodes `jpeg` to RGB. `frame` comes from [`assemble`](super::assemble). A truncated JPEG is an error, because
+/// missing data must not appear as grey tissue.
 pub(crate) fn decode(jpeg: &[u8], frame: &Frame) -> Result<Vec<u8>> {
     check(jpeg, frame)?;
     let (width, height) = (u32::from(frame.width), u32::from(frame.height));
@@ -26,9 +25,10 @@ pub(crate) fn decode(jpeg: &[u8], frame: &Frame) -> Result<Vec<u8>> {
     }
 }
 
-/// Draws `part` of what [`decode`] gives into `picture` with its corner at `at`; with each sample taken from 255 where
-/// `inverted`. Unless the part is shrunk, pixels are the same; means differ by rounding and where samples were clamped,
-/// and by a little more where chroma is subsampled, as its own samples are taken for the mean.
+/// Draws `part` of the JPEG into the output image at `at`, inverting the samples if `inverted`.
+///
+/// At full size the pixels equal those of [`decode`]. Downscaled pixels differ from their exact means by rounding and
+/// clamping, and slightly more with subsampled chroma, which is averaged without upsampling.
 pub(crate) fn draw(
     jpeg: &[u8],
     frame: &Frame,
@@ -49,8 +49,8 @@ pub(crate) fn draw(
     Ok(())
 }
 
-/// The whole picture, each square of `1 << shrink` pixels one of it, as long as squares fill it and its form is a usual one:
-/// the mean is taken of what the JPEG has, before colours become red, green and blue.
+/// Decodes the whole image downscaled by `1 << shrink`, averaging before colour conversion. Returns `None` if the
+/// factor does not divide the dimensions or [`baseline`] does not support the JPEG.
 pub(crate) fn shrunk(jpeg: &[u8], frame: &Frame, shrink: u32) -> Result<Option<Rgb>> {
     check(jpeg, frame)?;
     let (width, height) = (u32::from(frame.width) >> shrink, u32::from(frame.height) >> shrink);
@@ -59,7 +59,7 @@ pub(crate) fn shrunk(jpeg: &[u8], frame: &Frame, shrink: u32) -> Result<Option<R
     Ok(drawn.then_some(picture))
 }
 
-/// Refuses what is not decoded, and what cannot be as large as it says.
+/// Rejects unsupported variants and dimensions that are impossible for the data length.
 pub(crate) fn check(jpeg: &[u8], frame: &Frame) -> Result<()> {
     if let Some(refusal) = refuse(frame) {
         return Err(refusal);
@@ -71,8 +71,8 @@ pub(crate) fn check(jpeg: &[u8], frame: &Frame) -> Result<()> {
     Ok(())
 }
 
-/// Decodes what [`baseline`] does not: progressive JPEG, odd sampling, several scans. The decoder takes an end that comes
-/// too early for the right one and what is missing for grey, so that this is looked for before.
+/// Uses zune-jpeg for JPEGs that [`baseline`] does not support: progressive, unusual sampling or several scans. Checks
+/// for truncation first, because zune-jpeg fills missing data with grey.
 pub(super) fn foreign(jpeg: &[u8], frame: &Frame) -> Result<Vec<u8>> {
     baseline::check_whole(jpeg)?;
     let (width, height) = (usize::from(frame.width), usize::from(frame.height));
@@ -83,11 +83,11 @@ pub(super) fn foreign(jpeg: &[u8], frame: &Frame) -> Result<Vec<u8>> {
         .jpeg_set_max_scans(SCANS_MAX)
         .jpeg_set_out_colorspace(ColorSpace::RGB);
     let mut decoder = JpegDecoder::new_with_options(ZCursor::new(jpeg), options);
-    // The decoder has indices that crafted scans can drive out of bounds: that is the tile's fault, not the caller's.
+    // Crafted scans can make the decoder index out of bounds. Report such a panic as a damaged tile.
     match catch_unwind(AssertUnwindSafe(|| decoder.decode())) {
         Ok(Ok(pixels)) if pixels.len() == width * height * 3 => Ok(pixels),
-        Ok(Ok(_)) => Err(damaged("it has another size than its header says")),
+        Ok(Ok(_)) => Err(damaged("its size does not match its header")),
         Ok(Err(error)) => Err(damaged(&format!("{error:?}"))),
-        Err(_) => Err(damaged("its scans contradict its header")),
+        Err(_) => Err(damaged("its scans do not match its header")),
     }
 }

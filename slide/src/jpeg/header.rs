@@ -1,4 +1,4 @@
-//! The markers before a JPEG's pixels: how large it is, how it was coded, and in which colours.
+//! Parses JPEG headers: dimensions, coding process and colour space.
 
 use crate::{SlideError, error::Result};
 
@@ -6,12 +6,11 @@ const SOI: u8 = 0xd8;
 const EOI: u8 = 0xd9;
 const SOS: u8 = 0xda;
 
-/// What the frame header says.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Frame {
     /// The marker's second byte, 0xc0 for baseline.
     pub(crate) marker: u8,
-    /// Bits of a sample.
+    /// Bits per sample.
     pub(crate) precision: u8,
     pub(crate) width: u16,
     pub(crate) height: u16,
@@ -24,35 +23,35 @@ pub(crate) struct Frame {
 }
 
 impl Frame {
-    /// Whether browsers show it: Huffman-coded, not progressive, 8 bits.
+    /// Returns true for sequential, Huffman-coded 8-bit JPEG, which all browsers display.
     pub(crate) fn is_plain(&self) -> bool {
         matches!(self.marker, 0xc0 | 0xc1) && self.precision == 8 && matches!(self.components, 1 | 3)
     }
 }
 
-/// What the markers up to the first scan say; those of tables alone end with EOI and have no frame.
+/// The markers before the first scan. A tables-only stream ends with EOI and has no frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Header {
     pub(crate) frame: Option<Frame>,
-    /// A JFIF marker, which stands for YCbCr or grey.
+    /// Whether there is a JFIF marker, which implies YCbCr or grey.
     pub(crate) jfif: bool,
     /// The colour transform in Adobe's marker: 0 none, 1 YCbCr, 2 YCCK.
     pub(crate) adobe: Option<u8>,
 }
 
 impl Header {
-    /// Reads the markers of `bytes`, a JPEG or tables from SOI to EOI.
+    /// Parses the markers of a JPEG or a tables-only stream.
     pub(crate) fn parse(bytes: &[u8]) -> Result<Self> {
         let mut header = Self::default();
         if bytes.first_chunk() != Some(&[0xff, SOI]) {
-            return Err(damaged("it does not begin with SOI"));
+            return Err(damaged("it does not start with SOI"));
         }
         let mut rest = &bytes[2..];
         loop {
             let (marker, after) = next_marker(rest)?;
             match marker {
                 EOI => return Ok(header),
-                SOI | 0xd0..=0xd7 => return Err(damaged("a marker stands where none may be")),
+                SOI | 0xd0..=0xd7 => return Err(damaged("unexpected marker in the header")),
                 _ => {}
             }
             let len = after.first_chunk().map_or(0, |len| usize::from(u16::from_be_bytes(*len)));
@@ -67,7 +66,7 @@ impl Header {
 
     fn take(&mut self, marker: u8, segment: &[u8]) -> Result<()> {
         match marker {
-            // DHT, JPG and DAC lie among the frame headers.
+            // DHT, JPG and DAC are inside the SOF marker range.
             0xc4 | 0xc8 | 0xcc => {}
             0xc0..=0xcf if self.frame.is_some() => return Err(damaged("it has two frame headers")),
             0xc0..=0xcf => self.frame = Some(frame(marker, segment)?),
@@ -79,13 +78,13 @@ impl Header {
     }
 }
 
-/// The marker at the start of `bytes`, and what follows it. Any number of 0xff may stand before a marker.
+/// Returns the marker at the start of `bytes` and the remaining bytes. Skips any 0xff fill bytes.
 fn next_marker(bytes: &[u8]) -> Result<(u8, &[u8])> {
     let fill = bytes.iter().take_while(|&&byte| byte == 0xff).count();
     match bytes.get(fill) {
         Some(&marker) if fill > 0 && marker != 0 => Ok((marker, &bytes[fill + 1..])),
-        Some(_) => Err(damaged("something else stands where a marker must be")),
-        None => Err(damaged("it ends before its pixels")),
+        Some(_) => Err(damaged("expected a marker")),
+        None => Err(damaged("it is truncated")),
     }
 }
 
@@ -126,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn a_frame_and_the_witnesses_of_its_colours_are_read() {
+    fn the_frame_and_colour_markers_are_parsed() {
         let header = Header::parse(&joined(&[ADOBE, JFIF, &[0xff, 0xff], SOF0, SOS_SEGMENT, &[1, 2, 3]])).unwrap();
         let frame = header.frame.unwrap();
         assert_eq!((frame.width, frame.height, frame.components, frame.precision), (260, 240, 3, 8));
@@ -141,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn a_header_cut_off_anywhere_or_overwritten_is_damaged() {
+    fn a_truncated_or_corrupt_header_is_an_error() {
         let whole = joined(&[ADOBE, SOF0, SOS_SEGMENT]);
         for len in 0..whole.len() {
             assert!(Header::parse(&whole[..len]).is_err(), "{len}");

@@ -1,5 +1,7 @@
-//! JPEG inside a TIFF: tiles whose tables lie elsewhere and whose colours the file's tags may tell wrongly. Owns how a
-//! tile becomes a whole JPEG, and the decoding of that; knows nothing of where tiles lie.
+//! JPEG tiles in TIFF files: assembles a tile into a complete JPEG and decodes it.
+//!
+//! A tile's tables may be stored separately, and the TIFF tags may state the wrong colour space. Assembly only prepends
+//! markers and tables, so a stored tile can be served without decoding or re-encoding.
 
 mod baseline;
 mod decode;
@@ -24,19 +26,19 @@ pub(crate) struct Tables {
 }
 
 impl Tables {
-    /// Takes the value of tag 347, tables from SOI to EOI.
+    /// Parses the value of tag 347: tables between SOI and EOI.
     pub(crate) fn parse(bytes: &[u8]) -> Result<Self> {
         let header = Header::parse(bytes)?;
-        // Some writers fill up the field after EOI.
+        // Some writers pad the field after EOI.
         let end = bytes.windows(2).rposition(|marker| marker == [0xff, 0xd9]);
         match end.and_then(|end| bytes.get(2..end)) {
             Some(segments) if header.frame.is_none() => Ok(Self { segments: segments.into(), header }),
-            _ => Err(damaged("the tables in tag 347 are none")),
+            _ => Err(damaged("the tables in tag 347 are invalid")),
         }
     }
 }
 
-/// What the TIFF's tags say of an image's colours.
+/// The colour space according to the TIFF tags.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Tagged {
     Grey,
@@ -44,9 +46,8 @@ pub(crate) enum Tagged {
     YCbCr,
 }
 
-/// Makes a tile a whole JPEG at the end of `out`, which `read` fills with the tile's `len` bytes: SOI, the marker that
-/// tells RGB where nothing else does, the shared tables, and the tile without its SOI. Nothing is decoded, and nothing
-/// is allocated but in `out`.
+/// Appends a complete JPEG to `out`: SOI, an Adobe RGB marker if needed, the shared tables, and the tile without its
+/// SOI. `read` supplies the tile's `len` bytes. Decodes nothing and allocates only in `out`.
 pub(crate) fn assemble(
     tables: Option<&Tables>,
     tagged: Tagged,
@@ -58,7 +59,7 @@ pub(crate) fn assemble(
     let shared: &[u8] = tables.map_or(&[], |tables| &tables.segments);
     let mark_len = if tagged == Tagged::Rgb { APP14_RGB.len() } else { 0 };
     let head_len = 2 + mark_len + shared.len();
-    // The tile's own SOI falls on the last two bytes of what stands before it, which are written afterwards.
+    // The tile's SOI overlaps the last two bytes of the prefix, which overwrites it below.
     out.resize(start + head_len - 2 + len, 0);
     let tile = &mut out[start + head_len - 2..];
     read(tile)?;
@@ -75,23 +76,23 @@ pub(crate) fn assemble(
     Ok(frame)
 }
 
-/// Whether a tile that the tags call RGB must be marked so. Its own bytes are the better witness: a JFIF marker and
-/// subsampled chroma prove YCbCr (QuPath and Bio-Formats write such files), and Adobe's marker or the letters R, G, B
-/// as component ids speak for themselves.
+/// Returns true if a tile tagged as RGB needs an Adobe marker. The JPEG data takes precedence over the tags: a JFIF
+/// marker or subsampled chroma implies YCbCr (QuPath and Bio-Formats write such files). An existing Adobe marker or the
+/// component ids R, G, B already declare the colour space.
 fn needs_mark(header: &Header, tables: Option<&Tables>, frame: &Frame) -> bool {
     let shared = tables.map(|tables| tables.header).unwrap_or_default();
     let told = header.jfif || shared.jfif || header.adobe.or(shared.adobe).is_some();
     !told && !frame.subsampled && frame.ids != *b"RGB"
 }
 
-/// The name of a kind of JPEG that is not decoded.
+/// Returns an error if the frame uses an unsupported JPEG variant.
 fn refuse(frame: &Frame) -> Option<SlideError> {
     let why = match frame {
         Frame { marker: 0xc3 | 0xc7 | 0xcb | 0xcf, .. } => "lossless JPEG".to_owned(),
         Frame { marker: 0xc5 | 0xc6 | 0xcd | 0xce, .. } => "hierarchical JPEG".to_owned(),
         Frame { marker: 0xc9 | 0xca, .. } => "JPEG with arithmetic coding".to_owned(),
         Frame { precision: 8, components: 1 | 3, .. } => return None,
-        Frame { precision: 8, components, .. } => format!("JPEG of {components} components"),
+        Frame { precision: 8, components, .. } => format!("JPEG with {components} components"),
         Frame { precision, .. } => format!("JPEG of {precision} bits"),
     };
     Some(SlideError::Unsupported(why))

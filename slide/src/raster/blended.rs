@@ -1,5 +1,5 @@
-//! Several images of one size shown as one: each has the light of one channel, in its colour, and lights add up on black,
-//! as microscopes for fluorescence show them.
+//! Blends channels of equal size into one image. Each is tinted and added on black, as is usual in fluorescence
+//! microscopy.
 
 use super::{Raster, Tiles};
 use crate::{
@@ -8,14 +8,14 @@ use crate::{
     grid::{Grid, Part},
 };
 
-/// The channels with the colours of their light.
+/// Channels with their display colours.
 #[derive(Debug)]
 struct Blended {
     channels: Vec<(Raster, [u8; 3])>,
 }
 
 impl Raster {
-    /// The channels as one image. They must be of one size and cut alike.
+    /// Blends channels, which must have identical grids.
     pub(crate) fn blended(channels: Vec<(Self, [u8; 3])>) -> Result<Self> {
         let grid = match channels.first() {
             Some((first, _)) if channels.iter().all(|(channel, _)| channel.grid == first.grid) => first.grid,
@@ -49,7 +49,7 @@ impl Tiles for Blended {
         sum.data.resize(part.width as usize * part.height as usize * 3, 0);
         let (mut light, mut any) = (sum.clone(), false);
         for (channel, color) in &self.channels {
-            // What a channel lacks is dark.
+            // A missing tile contributes nothing.
             if channel.draw(source, tile, part, &mut light, (0, 0))? {
                 any = true;
                 add(&mut sum.data, &light.data, *color);
@@ -62,7 +62,7 @@ impl Tiles for Blended {
     }
 }
 
-/// Adds light in a colour.
+/// Adds a tinted channel, saturating.
 fn add(sum: &mut [u8], light: &[u8], color: [u8; 3]) {
     for (sum, light) in sum.chunks_exact_mut(3).zip(light.chunks_exact(3)) {
         for ((sum, light), color) in sum.iter_mut().zip(light).zip(color) {

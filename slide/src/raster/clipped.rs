@@ -1,4 +1,4 @@
-//! An image of which less is shown than its tags say: some writers count the padding of the last tiles in.
+//! Clips an image to less than its tagged size. Some writers include the padding of the edge tiles in that size.
 
 use super::{Raster, Tiles};
 use crate::{
@@ -7,14 +7,13 @@ use crate::{
     grid::{Grid, Part},
 };
 
-/// The tiles of the larger image.
 #[derive(Debug)]
 struct Clipped {
     of: Raster,
 }
 
 impl Raster {
-    /// The upper left `width` × `height` pixels of the image, where it is larger.
+    /// Clips the image to its top left `width` × `height` pixels.
     pub(crate) fn clipped(self, width: u32, height: u32) -> Self {
         let grid = self.grid;
         let (width, height) = (width.clamp(1, grid.width), height.clamp(1, grid.height));

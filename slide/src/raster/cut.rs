@@ -1,6 +1,5 @@
-//! Tiles cut out of pieces that can only be decoded as a whole: a plain picture, or a stretch of a long JPEG. The pieces
-//! are decoded when they are first looked at and kept in the process's [cache](crate::cache); viewers see tiles of a
-//! useful size. Owns the cutting; what a piece is, its [`Pieces`] know.
+//! Cuts viewer-sized tiles from pieces that can only be decoded whole: a standalone image or a section of a large JPEG.
+//! A [`PieceSource`] decodes each piece on first use, and the process-wide [cache](crate::cache) keeps it.
 
 use super::{Raster, Tiles};
 use crate::{
@@ -12,24 +11,23 @@ use crate::{
 };
 use std::{fmt, ops::Range, sync::Arc};
 
-/// Side of the tiles in pixels.
+/// Tile size in pixels.
 const SIDE: u32 = 512;
 
-/// Where the pieces of an image come from.
+/// Supplies the pieces of an image.
 pub(crate) trait Pieces: fmt::Debug + Send + Sync {
-    /// How the pieces are compressed.
     fn compression(&self) -> Compression;
 
-    /// The size of the image, and of the pieces as its tiles.
+    /// Returns the image size, with one grid tile per piece.
     fn grid(&self) -> Grid;
 
-    /// Width and height of the tiles that the file is cut into, of which a piece may have several.
+    /// Returns the tile size in the file. A piece may contain several such tiles.
     fn tile(&self) -> (u32, u32) {
         let grid = self.grid();
         (grid.tile_width, grid.tile_height)
     }
 
-    /// Decodes a piece: what of it lies inside the image, or the whole of it.
+    /// Decodes a piece, with or without padding beyond the image edge.
     fn decode(&self, source: &dyn ReadAt, column: u32, row: u32) -> Result<Rgb>;
 }
 
@@ -51,7 +49,6 @@ impl<P: Pieces> Pieces for Arc<P> {
     }
 }
 
-/// The tiles of an image that comes in pieces.
 #[derive(Debug)]
 pub(crate) struct Cut<P> {
     pieces: P,
@@ -59,7 +56,7 @@ pub(crate) struct Cut<P> {
 }
 
 impl Raster {
-    /// An image that comes in pieces, as tiles of [`SIDE`] pixels.
+    /// Presents `pieces` as tiles of [`SIDE`] pixels.
     pub(crate) fn cut(pieces: impl Pieces + 'static) -> Self {
         let (grid, tile) = (pieces.grid(), pieces.tile());
         let tiles = Grid::new(grid.width, grid.height, SIDE.min(grid.width), SIDE.min(grid.height));
@@ -68,7 +65,7 @@ impl Raster {
 }
 
 impl<P: Pieces> Cut<P> {
-    /// Calls `visit` with each piece that has pixels in `across` × `down`, its corner, and which pixels it has there.
+    /// Calls `visit` with each piece that intersects `across` × `down`, its corner and the intersection.
     fn pieces_in(
         &self,
         source: &dyn ReadAt,
@@ -131,7 +128,7 @@ impl<P: Pieces> Tiles for Cut<P> {
 mod tests {
     use super::*;
 
-    /// Pieces of a picture that is there.
+    /// Pieces of an in-memory image.
     #[derive(Debug)]
     struct Made {
         picture: Rgb,
@@ -158,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn tiles_are_the_same_whatever_the_pieces_are() {
+    fn tiles_do_not_depend_on_the_piece_size() {
         let whole = picture(1300, 700);
         for (piece_width, piece_height) in [(1300, 700), (1300, 48), (400, 8), (77, 999)] {
             let grid = Grid::new(1300, 700, piece_width, piece_height);

@@ -1,4 +1,4 @@
-//! In which form an image's pixels lie in the file, from its tags. What is not read is refused here, by its name.
+//! Determines an image's tile format from its tags. Rejects unsupported formats with an error that names them.
 
 use super::{old, turned::Turn};
 use crate::{
@@ -10,13 +10,12 @@ use crate::{
     tiff::{Directory, Tiff, tags},
 };
 
-/// Most samples of a pixel, where they lie side by side.
+/// Maximum samples per pixel in interleaved data.
 const SAMPLES_MAX: u64 = 8;
-/// Aperio's JPEG 2000 whose components are YCbCr, whatever the tags say; OpenSlide's reader is the source.
+/// Aperio's JPEG 2000 with YCbCr components, regardless of the photometric tag. Source: OpenSlide's reader.
 const APERIO_YCBCR: u64 = 33003;
 const APERIO_RGB: u64 = 33005;
 
-/// How a tile's bytes become pixels.
 #[derive(Debug)]
 pub(super) enum Form {
     Jpeg {
@@ -26,7 +25,7 @@ pub(super) enum Form {
     },
     Samples(Layout),
     Old(OldJpeg),
-    /// Each sample of a pixel has tiles of its own, all first ones before all second ones.
+    /// Each sample has a separate set of tiles, listed plane by plane.
     Planes {
         layout: Layout,
         tables: Option<Tables>,
@@ -42,7 +41,7 @@ impl Form {
         }
     }
 
-    /// Bytes of a tile's pixels, or of one plane of them, before they were packed.
+    /// Returns the uncompressed length in bytes of a tile, or of one plane of it.
     pub(super) fn raw_len(&self, width: u32, rows: u32) -> u64 {
         let (width, rows) = (width as usize, rows as usize);
         let len = match self {
@@ -55,8 +54,8 @@ impl Form {
         len as u64
     }
 
-    /// Most bytes that a tile may have beside those of its pixels. Pictures that could stand alone bring tables, profiles and
-    /// comments along; codecs of bytes have next to nothing.
+    /// Returns the maximum overhead of a tile in bytes. Image formats can carry tables, profiles and comments.
+    /// Byte-stream codecs add almost nothing.
     pub(super) fn head_len_max(&self) -> u64 {
         match self.compression() {
             Compression::Jpeg | Compression::OldJpeg | Compression::Jpeg2000 | Compression::WebP => 64 << 10,
@@ -64,7 +63,7 @@ impl Form {
         }
     }
 
-    /// Planes that are decoded; their tiles are listed one plane after the other.
+    /// Returns the number of planes to decode.
     pub(super) fn planes(&self) -> usize {
         match self {
             Self::Planes { layout, .. } => layout.samples.wanted(),
@@ -72,7 +71,6 @@ impl Form {
         }
     }
 
-    /// Reads the form of an image, whose tiles are so wide, from its tags.
     pub(super) fn read(tiff: &Tiff<'_>, directory: &Directory, tile_width: u32) -> Result<Self> {
         let tag = |tag, default| tiff.uint(directory, tag).map(|value| value.unwrap_or(default));
         let method = tag(tags::COMPRESSION, 1)?;
@@ -97,7 +95,7 @@ impl Form {
         }
         let color = match (method, compression, photometric) {
             (APERIO_RGB, ..) => Color::Rgb,
-            // Its components come with as many samples each, whatever the tags say of them.
+            // The decoder upsamples all components, so the subsampling tag does not apply.
             (APERIO_YCBCR, ..) | (_, Compression::Jpeg2000, 6) => Color::YCbCr(Box::new(YCbCr::full())),
             _ => color(tiff, directory, photometric, bits)?,
         };
@@ -126,7 +124,7 @@ impl Form {
             color,
             alpha,
         };
-        // Only codecs of bytes know the order of bits: pictures of their own kind are as they are.
+        // FillOrder applies only to byte-stream codecs.
         let lowest_first = tag(tags::FILL_ORDER, 1)? == 2 && !own_bits && compression != Compression::Jpeg;
         let layout = Layout { compression, predicted, lowest_first, samples };
         match planar {
@@ -145,14 +143,14 @@ impl Form {
         Ok(Self::Jpeg { tables: tables(tiff, directory)?, tagged, inverted: photometric == 0 })
     }
 
-    /// How the pixels of a tile are turned before they are shown; see [`Turn`].
+    /// Returns the [`Flip`] to apply to each decoded tile.
     pub(super) fn turn(&self, tiff: &Tiff<'_>, directory: &Directory, striped: bool) -> Result<Option<Turn>> {
         let orientation = tiff.uint(directory, tags::ORIENTATION)?.unwrap_or(1);
         let turn = Turn::of(orientation);
         match self {
             _ if turn.is_none() => Ok(None),
-            _ if striped => Err(unsupported(&format!("strips turned or mirrored (Orientation {orientation})"))),
-            // What OpenSlide decodes by itself it does not turn.
+            _ if striped => Err(unsupported(&format!("rotated or mirrored strips (Orientation {orientation})"))),
+            // OpenSlide decodes these without libtiff and ignores the orientation.
             Self::Jpeg { tagged: Tagged::Rgb | Tagged::YCbCr, .. } => Ok(None),
             Self::Samples(layout) if layout.compression == Compression::Jpeg2000 => Ok(None),
             _ => Ok(turn),
@@ -165,12 +163,12 @@ fn tables(tiff: &Tiff<'_>, directory: &Directory) -> Result<Option<Tables>> {
     tables.map(|bytes| Tables::parse(&bytes)).transpose()
 }
 
-/// Which samples a codec has, and of which width.
+/// Checks that the sample count and bit depth are supported for the codec and colour model.
 fn check(color: &Color, compression: Compression, count: u64, bits: u64, planar: bool) -> Result<()> {
     let name = color_name(color);
     let wide = matches!(color, Color::Grey | Color::GreyInverted | Color::Rgb);
     let readable = match (compression, bits) {
-        // Samples of fewer bits come scaled, which indices must not be.
+        // The decoder scales other depths to 8 bits, which would corrupt palette indices.
         (Compression::Jpeg2000, 1..=16) => bits == 8 || !matches!(color, Color::Palette(_)),
         (Compression::WebP, bits) => bits == 8 && matches!(color, Color::Rgb) && matches!(count, 3 | 4) && !planar,
         (_, 8) => true,
@@ -179,15 +177,15 @@ fn check(color: &Color, compression: Compression, count: u64, bits: u64, planar:
         _ => false,
     };
     if !readable {
-        return Err(unsupported(&format!("{count} samples of {bits} bits of {name} by {compression}")));
+        return Err(unsupported(&format!("{count} samples of {bits} bits ({name}, compression {compression})")));
     }
     let count_max = if planar { u64::MAX } else { SAMPLES_MAX };
     if !(color.count() as u64..=count_max).contains(&count) {
-        return Err(unsupported(&format!("{count} samples a pixel of {name}")));
+        return Err(unsupported(&format!("{count} samples per pixel of {name}")));
     }
     match color {
         Color::YCbCr(ycbcr) if ycbcr.is_subsampled() && (count != 3 || planar) => {
-            Err(unsupported("subsampled YCbCr in planes or with more samples"))
+            Err(unsupported("subsampled YCbCr in planes or with extra samples"))
         }
         _ => Ok(()),
     }
@@ -201,15 +199,15 @@ fn color(tiff: &Tiff<'_>, directory: &Directory, photometric: u64, bits: u64) ->
         3 => Color::Palette(palette(tiff, directory, bits)?),
         5 => match tiff.uint(directory, tags::INK_SET)? {
             None | Some(1) => Color::Cmyk,
-            Some(other) => return Err(unsupported(&format!("other inks than CMYK (InkSet {other})"))),
+            Some(other) => return Err(unsupported(&format!("inks other than CMYK (InkSet {other})"))),
         },
         6 => Color::YCbCr(Box::new(ycbcr(tiff, directory)?)),
         other => return Err(unsupported(&photometric_name(other))),
     })
 }
 
-/// The colours of a palette (tag 320): all reds, all greens, all blues, of 16 bits. Some writers fill only 8 of them;
-/// libtiff takes it so where no number is larger.
+/// Reads the palette (tag 320): all reds, all greens, then all blues, as 16-bit values. Some writers use only 8 bits.
+/// Like libtiff, assumes this if no value exceeds 255.
 fn palette(tiff: &Tiff<'_>, directory: &Directory, bits: u64) -> Result<Box<[[u8; 3]]>> {
     if !matches!(bits, 1 | 2 | 4 | 8) {
         return Err(unsupported(&format!("palette colours with indices of {bits} bits")));
@@ -217,7 +215,7 @@ fn palette(tiff: &Tiff<'_>, directory: &Directory, bits: u64) -> Result<Box<[[u8
     let len = 1 << bits;
     let map = tiff.uints(directory, tags::COLOR_MAP, 3 << 8)?;
     if map.len() < 3 * len {
-        return Err(SlideError::Damaged(format!("a palette of {len} colours has {} numbers", map.len())));
+        return Err(SlideError::Damaged(format!("a palette of {len} colours has only {} values", map.len())));
     }
     let shift = if map.iter().all(|&number| number < 256) { 0 } else { 8 };
     Ok((0..len).map(|index| [0, 1, 2].map(|channel| (map[channel * len + index] >> shift) as u8)).collect())
@@ -254,9 +252,9 @@ fn compression(number: u64) -> Result<Compression> {
         34925 => "LZMA",
         22610 | 34934 => "JPEG XR",
         50002 | 52546 => "JPEG XL",
-        _ => "an unknown method",
+        _ => "unknown",
     };
-    Err(unsupported(&format!("compression by {name} (compression {number})")))
+    Err(unsupported(&format!("{name} compression (compression {number})")))
 }
 
 fn color_name(color: &Color) -> &'static str {
@@ -282,15 +280,15 @@ fn photometric_name(number: u64) -> String {
     }
 }
 
-/// The number that a field has for each sample, which must be the same for all.
+/// Reads a per-sample field whose values must all be equal.
 fn alike(tiff: &Tiff<'_>, directory: &Directory, tag: u16, count: u64, default: u64) -> Result<u64> {
-    // Some writers give it once for all samples, some for more than there are.
+    // Some writers store a single value, and some store more values than samples.
     let values = tiff.uints(directory, tag, 64)?;
     let values = &values[..values.len().min(count as usize)];
     let first = values.first().copied().unwrap_or(default);
     match values.iter().all(|&value| value == first) {
         true => Ok(first),
-        false => Err(unsupported("samples of different kinds in one pixel")),
+        false => Err(unsupported("mixed sample formats in one pixel")),
     }
 }
 

@@ -1,5 +1,5 @@
-//! An image made smaller by halving each piece of a JPEG before its colours become red, green and blue: as libjpeg and
-//! so OpenSlide do it, where colours beyond what RGB can say count with what they are.
+//! Derives smaller levels by downscaling JPEG pieces before conversion to RGB. This matches libjpeg and OpenSlide,
+//! which average out-of-gamut colours before clamping them.
 
 use super::cut::Pieces;
 use crate::{Compression, ReadAt, Rgb, SlideError, error::Result, grid::Grid, jpeg, resample::BoxMean};
@@ -15,11 +15,11 @@ use zune_jpeg::{
 
 /// Pieces that are JPEGs.
 pub(crate) trait JpegPieces: Pieces {
-    /// A piece as a whole JPEG, and what its header says.
+    /// Returns a piece as a complete JPEG, with its frame header.
     fn jpeg(&self, source: &dyn ReadAt, column: u32, row: u32) -> Result<(Vec<u8>, jpeg::Frame)>;
 }
 
-/// Pieces of an image halved so many times.
+/// Pieces downscaled by `1 << times`.
 pub(crate) struct Halved<P> {
     of: Arc<P>,
     times: u32,
@@ -32,7 +32,7 @@ impl<P> fmt::Debug for Halved<P> {
 }
 
 impl<P> Halved<P> {
-    /// The image halved `times` times, at most three; its pieces' sides must allow it where there are several.
+    /// `times` is at most 3. If there are several pieces, `1 << times` must divide their dimensions.
     pub(crate) fn new(of: Arc<P>, times: u32) -> Self {
         Self { of, times }
     }
@@ -60,7 +60,7 @@ impl<P: JpegPieces> Pieces for Halved<P> {
             return Ok(smaller);
         }
         let (mut whole, color) = planes(&bytes, &frame)?;
-        // What remains of an odd side is left out.
+        // Drop the remainder of dimensions that do not divide evenly.
         let (width, height) = ((whole.width >> self.times).max(1), (whole.height >> self.times).max(1));
         let across = 0..whole.width.min(width << self.times);
         let down = 0..whole.height.min(height << self.times);
@@ -74,7 +74,7 @@ impl<P: JpegPieces> Pieces for Halved<P> {
     }
 }
 
-/// The pixels in the colours that the JPEG has them in, grey as three alike.
+/// Decodes without colour conversion. Grey is expanded to three equal samples.
 fn planes(bytes: &[u8], frame: &jpeg::Frame) -> Result<(Rgb, ColorSpace)> {
     jpeg::check_whole(bytes)?;
     let wrong = |why: String| SlideError::Damaged(format!("a level's JPEG: {why}"));
@@ -89,9 +89,9 @@ fn planes(bytes: &[u8], frame: &jpeg::Frame) -> Result<(Rgb, ColorSpace)> {
         decoder.set_options(options.set_strict_mode(true).jpeg_set_out_colorspace(color));
         Ok::<_, zune_jpeg::errors::DecodeErrors>((decoder.decode()?, color))
     };
-    // Crafted scans may drive the decoder out of bounds: that is the file's fault, not the caller's.
+    // Crafted scans can make the decoder index out of bounds. Report such a panic as a damaged file.
     let decoded =
-        catch_unwind(AssertUnwindSafe(decode)).map_err(|_| wrong("its scans contradict its header".into()))?;
+        catch_unwind(AssertUnwindSafe(decode)).map_err(|_| wrong("its scans do not match its header".into()))?;
     let (samples, color) = decoded.map_err(|error| wrong(format!("{error:?}")))?;
     let pixels = width as usize * height as usize;
     let data = match color {
@@ -101,15 +101,15 @@ fn planes(bytes: &[u8], frame: &jpeg::Frame) -> Result<(Rgb, ColorSpace)> {
     };
     match data.len() == pixels * 3 {
         true => Ok((Rgb { width, height, data }, color)),
-        false => Err(wrong("it has another size than its header says".into())),
+        false => Err(wrong("its size does not match its header".into())),
     }
 }
 
-/// YCbCr to RGB as JFIF has it.
+/// Converts a pixel in place, as JFIF specifies.
 fn rgb(pixel: &mut [u8]) {
     if let [y, cb, cr] = pixel {
         let (luma, blue, red) = (f32::from(*y), f32::from(*cb) - 128.0, f32::from(*cr) - 128.0);
-        // Casts from float end at 0 and 255.
+        // Float casts saturate at 0 and 255.
         *y = (luma + 1.402 * red).round() as u8;
         *cb = (luma - 0.344_136 * blue - 0.714_136 * red).round() as u8;
         *cr = (luma + 1.772 * blue).round() as u8;

@@ -1,4 +1,4 @@
-//! What stands before the pixels of a JPEG of which only parts are decoded: kept as bytes, to be put before any part.
+//! The header bytes of a JPEG that is decoded in parts. They are prepended to each part.
 
 use crate::{ReadAt, SlideError, error::Result, limits::JPEG_HEAD_LEN_MAX};
 
@@ -6,24 +6,24 @@ use crate::{ReadAt, SlideError, error::Result, limits::JPEG_HEAD_LEN_MAX};
 #[derive(Debug)]
 pub(crate) struct Head {
     bytes: Box<[u8]>,
-    /// Where in `bytes` the height stands, and the width behind it.
+    /// Offset in `bytes` of the height, which the width follows.
     size_at: usize,
-    /// Width and height as the frame header says them; 0 or wrong where they do not fit.
+    /// Width and height from the frame header. Zero or wrong if the image is too large for JPEG.
     pub(crate) size: (u32, u32),
-    /// MCUs of a restart interval; 0 where there are none.
+    /// MCUs per restart interval, or 0 without restart markers.
     pub(crate) interval: u32,
     /// Width and height of an MCU in pixels.
     pub(crate) mcu: (u32, u32),
-    /// Whether one scan of Huffman codes with all components follows, 8 bits a sample.
+    /// True for a single 8-bit Huffman-coded scan with all components.
     pub(crate) plain: bool,
 }
 
 impl Head {
-    /// Reads it from the `len` bytes at `offset`.
+    /// Reads the header of the `len`-byte JPEG at `offset`.
     pub(crate) fn read(source: &dyn ReadAt, offset: u64, len: u64) -> Result<Self> {
         let end = offset.checked_add(len).filter(|&end| end <= source.len());
-        let end = end.ok_or_else(|| SlideError::Damaged("a JPEG lies outside the file".into()))?;
-        // As a rule the first kilobytes have it all.
+        let end = end.ok_or_else(|| SlideError::Damaged("a JPEG is outside the file".into()))?;
+        // The first few kilobytes usually suffice.
         for most in [4 << 10, JPEG_HEAD_LEN_MAX] {
             let mut bytes = vec![0; (end - offset).min(most) as usize];
             source.read_exact_at(&mut bytes, offset)?;
@@ -31,18 +31,18 @@ impl Head {
                 return Ok(head);
             }
         }
-        Err(damaged("its pixels do not begin where they must"))
+        Err(damaged("its header is truncated or too long"))
     }
 
-    /// Nothing where `bytes` end before the pixels begin.
+    /// Returns `None` if `bytes` ends before the scan data.
     fn parse(mut bytes: Vec<u8>) -> Result<Option<Self>> {
         if !bytes.starts_with(&[0xff, 0xd8]) {
-            return Err(damaged("it does not begin with SOI"));
+            return Err(damaged("it does not start with SOI"));
         }
         let (mut at, mut interval, mut frame) = (2, 0, None);
         while let Some(&[fill, marker, high, low]) = bytes.get(at..).and_then(<[u8]>::first_chunk) {
             if fill != 0xff || matches!(marker, 0 | 0xd0..=0xd9) {
-                return Err(damaged("something else stands where a marker must be"));
+                return Err(damaged("expected a marker"));
             }
             if marker == 0xff {
                 at += 1;
@@ -73,7 +73,7 @@ impl Head {
         let listed = frame.get(6..6 + 3 * usize::from(components)).ok_or_else(short)?;
         let side = |shift: u8| {
             let most = listed.chunks_exact(3).map(|component| (component[1] >> shift) & 15).max().unwrap_or(1);
-            // A scan of one component has blocks, however often it is sampled.
+            // With one component, an MCU is one block regardless of the sampling factors.
             8 * u32::from(if components == 1 { 1 } else { most.max(1) })
         };
         Ok(Self {
@@ -91,7 +91,7 @@ impl Head {
         <[u8]>::len(&self.bytes) as u64
     }
 
-    /// Its bytes, for a part of `width` × `height` pixels.
+    /// Returns the header with its dimensions replaced.
     pub(crate) fn sized(&self, width: u16, height: u16) -> Vec<u8> {
         let mut bytes = self.bytes.to_vec();
         bytes[self.size_at..self.size_at + 2].copy_from_slice(&height.to_be_bytes());

@@ -1,5 +1,8 @@
-//! One image as a grid of tiles, wherever its tiles come from: each kind of them has a file here. Knows nothing of
-//! pyramids.
+//! One image as a grid of tiles, independent of how it is stored.
+//!
+//! A [`Raster`] is a grid plus a [`TileSource`]. This one trait hides the storage from the rest of the crate. Tiles may
+//! be read through a TIFF's tables (`stored`), mirrored (`flipped`), merged from `planes`, cut from a standalone image
+//! or from restart intervals (`retiled`), `blended` from channels, or assembled from scanned areas (`mosaic`).
 
 mod blended;
 mod clipped;
@@ -34,35 +37,33 @@ use std::{fmt, ops::Range};
 use stored::Stored;
 use turned::Turned;
 
-/// Where the tiles of an image come from. Columns and rows that are asked for lie in the grid.
+/// Supplies the tiles of an image. Callers guarantee that columns and rows are inside the grid.
 pub(crate) trait Tiles: fmt::Debug + Send + Sync {
-    /// How the tiles are compressed.
     fn compression(&self) -> Compression;
 
-    /// Whether tiles can be had as JPEG without decoding them.
+    /// Returns true if tiles can be served as JPEG without decoding.
     fn is_native(&self) -> bool {
         false
     }
 
-    /// The tile as a whole JPEG at the end of `out`; `false`, and nothing in `out`, where it is none that a browser
-    /// shows at the tile's size.
+    /// Appends the tile to `out` as a complete JPEG. Returns `false` and leaves `out` unchanged if a browser could not
+    /// display it at the tile size.
     fn native(&self, grid: &Grid, source: &dyn ReadAt, column: u32, row: u32, out: &mut Vec<u8>) -> Result<bool> {
         let _ = (grid, source, column, row, out);
         Ok(false)
     }
 
-    /// Whether the file lacks one of the tiles with these indices. Where that is not told by a table none is missing.
+    /// Returns true if any tile in the index range is missing. Sources without a tile table have no missing tiles.
     fn any_missing(&self, source: &dyn ReadAt, tiles: Range<u64>) -> Result<bool> {
         let _ = (source, tiles);
         Ok(false)
     }
 
-    /// The tile's pixels at its whole size, white where a last strip is shorter; nothing where the file has no such
-    /// tile.
+    /// Decodes a tile at full size, padding a short last strip with white. Returns `None` if the tile is missing.
     fn pixels(&self, grid: &Grid, source: &dyn ReadAt, column: u32, row: u32) -> Result<Option<Rgb>>;
 
-    /// Draws a part of a tile into `picture` with its corner at `at`; `false`, and nothing drawn, where the file has no
-    /// such tile. The mean that a shrunk pixel is may differ by rounding between the kinds of tiles.
+    /// Draws part of a tile into the output image at `at`. Returns `false` without drawing if the tile is missing.
+    /// Rounding of downscaled pixels may differ between implementations.
     fn draw(
         &self,
         grid: &Grid,
@@ -78,11 +79,11 @@ pub(crate) trait Tiles: fmt::Debug + Send + Sync {
     }
 }
 
-/// An image: its grid, and where its tiles come from.
+/// A tile grid and the source of its tiles.
 #[derive(Debug)]
 pub(crate) struct Raster {
     pub(crate) grid: Grid,
-    /// Width and height of the tiles that the file has, which the grid's may be cut from anew.
+    /// Tile size in the file. Differs from the grid's if the image is re-tiled.
     pub(crate) tile: (u32, u32),
     tiles: Box<dyn Tiles>,
 }
@@ -92,12 +93,12 @@ impl Raster {
         Self { grid, tile: (grid.tile_width, grid.tile_height), tiles: Box::new(tiles) }
     }
 
-    /// Whether the image is cut into tiles, not strips.
+    /// Returns true if the image has tiles rather than strips.
     pub(crate) fn is_tiled(directory: &Directory) -> bool {
         directory.has(tags::TILE_WIDTH)
     }
 
-    /// Reads what the tags say of the image, but neither its tables nor its pixels.
+    /// Reads the image's tags, but not its tile tables or pixels.
     pub(crate) fn read(tiff: &Tiff<'_>, directory: &Directory) -> Result<Self> {
         let (grid, stored) = Stored::read(tiff, directory)?;
         Ok(match stored.form.turn(tiff, directory, !Self::is_tiled(directory))? {
@@ -106,34 +107,33 @@ impl Raster {
         })
     }
 
-    /// How the tiles are compressed.
     pub(crate) fn compression(&self) -> Compression {
         self.tiles.compression()
     }
 
-    /// Whether tiles can be had as JPEG without decoding them.
+    /// See [`TileSource::is_native`].
     pub(crate) fn is_native(&self) -> bool {
         self.tiles.is_native()
     }
 
-    /// See [`Tiles::native`].
+    /// See [`TileSource::native`].
     pub(crate) fn native(&self, source: &dyn ReadAt, column: u32, row: u32, out: &mut Vec<u8>) -> Result<bool> {
         self.grid.check(column, row)?;
         self.tiles.native(&self.grid, source, column, row, out)
     }
 
-    /// See [`Tiles::any_missing`].
+    /// See [`TileSource::any_missing`].
     pub(crate) fn any_missing(&self, source: &dyn ReadAt, tiles: Range<u64>) -> Result<bool> {
         self.tiles.any_missing(source, tiles)
     }
 
-    /// See [`Tiles::pixels`].
+    /// See [`TileSource::pixels`].
     pub(crate) fn pixels(&self, source: &dyn ReadAt, column: u32, row: u32) -> Result<Option<Rgb>> {
         self.grid.check(column, row)?;
         self.tiles.pixels(&self.grid, source, column, row)
     }
 
-    /// See [`Tiles::draw`]. What a shrunk pixel at the image's edge covers beyond it does not count.
+    /// See [`TileSource::draw`]. Padding beyond the image edge does not contribute to downscaled pixels.
     pub(crate) fn draw(
         &self,
         source: &dyn ReadAt,
@@ -158,12 +158,12 @@ impl Raster {
         Ok(true)
     }
 
-    /// The whole image, which must not be larger than a region may be.
+    /// Decodes the whole image, subject to the size limit for regions.
     pub(crate) fn whole(&self, source: &dyn ReadAt) -> Result<Rgb> {
         let Grid { width, height, .. } = self.grid;
         if u64::from(width) * u64::from(height) > REGION_PIXELS_MAX {
             return Err(SlideError::TooLarge(format!(
-                "an image of {width} × {height} pixels; one request may cost {REGION_PIXELS_MAX}"
+                "an image of {width} × {height} pixels exceeds the limit of {REGION_PIXELS_MAX} per request"
             )));
         }
         let mut whole: Option<Rgb> = None;
@@ -172,7 +172,7 @@ impl Raster {
                 let tile = self
                     .pixels(source, column, row)?
                     .ok_or_else(|| SlideError::Damaged(format!("tile {column}, {row} of an image is missing")))?;
-                // Only now is it sure that the file has pixels at all.
+                // Allocate only after the first tile has decoded.
                 let whole = whole.get_or_insert_with(|| Rgb::white(width, height));
                 whole.paste(self.grid.corner(column, row), &tile, (0, 0), (tile.width, tile.height));
             }

@@ -1,7 +1,7 @@
-//! One image put together from areas that lie anywhere in it: several scanned regions on one slide, or tiles that
-//! overlap. Nothing lies between them but white. Where they overlap, what lies further right and below is seen, and
-//! earlier areas before later ones, as OpenSlide paints them. Places are rounded to whole pixels; OpenSlide interpolates
-//! between them.
+//! Assembles an image from freely positioned areas: several scanned regions, or overlapping tiles.
+//!
+//! Gaps are white. As in OpenSlide, pieces further right and down are on top, and earlier areas cover later ones.
+//! Positions are rounded to whole pixels, whereas OpenSlide interpolates.
 
 use super::{Raster, Tiles};
 use crate::{
@@ -13,24 +13,24 @@ use crate::{
 };
 use std::{collections::HashMap, ops::Range};
 
-/// Side of the tiles in pixels.
+/// Tile size in pixels.
 const SIDE: u32 = 512;
-/// What a piece costs at the least, in decoded pixels, also where nothing of it is seen.
+/// Minimum cost of a piece in decoded pixels, even if it is not visible.
 const PIECE_COST: u64 = 1 << 10;
 
-/// Pieces of one size of an image, in rows and columns, and where they lie in the whole.
+/// A grid of equally sized pieces from one source image, and its position in the mosaic.
 #[derive(Debug)]
 pub(crate) struct Area {
-    /// Which of the images has it.
+    /// Index of the source image.
     pub(crate) image: usize,
     /// Columns and rows of pieces.
     pub(crate) columns: Range<u32>,
     pub(crate) rows: Range<u32>,
-    /// Width and height of a piece in pixels; above 0.
+    /// Piece size in pixels. Positive.
     pub(crate) piece: (f64, f64),
-    /// Pixels of the whole from one piece to the next; above 0.
+    /// Distance between adjacent pieces in the mosaic, in pixels. Positive.
     pub(crate) advance: (f64, f64),
-    /// Where in the whole the image's piece 0, 0 lies or would lie.
+    /// Mosaic position of the source's piece (0, 0), even if that piece is not in the area.
     pub(crate) at: (f64, f64),
 }
 
@@ -41,7 +41,7 @@ struct Mosaic {
 }
 
 impl Raster {
-    /// A whole of `width` × `height` pixels, above 0, put together from areas of the images, of which there is one.
+    /// Creates a mosaic. The dimensions must be non-zero and `images` must not be empty.
     pub(crate) fn mosaic(width: u32, height: u32, images: Vec<Self>, areas: Vec<Area>) -> Self {
         let grid = Grid::new(width, height, SIDE.min(width), SIDE.min(height));
         Self::new(grid, Mosaic { images, areas })
@@ -49,7 +49,7 @@ impl Raster {
 }
 
 impl Mosaic {
-    /// Draws what lies in `across` × `down` of the whole into a picture of that.
+    /// Renders the area `across` × `down` into an image of that size.
     fn paint(&self, source: &dyn ReadAt, across: &Range<u32>, down: &Range<u32>, picture: &mut Rgb) -> Result<()> {
         let mut decoder = Decoder { source, left: MOSAIC_PIXELS_MAX, kept: HashMap::new(), kept_pixels: 0 };
         for area in self.areas.iter().rev() {
@@ -74,18 +74,18 @@ impl Mosaic {
     }
 }
 
-/// Where a piece lies in the whole, and which pixels of its image it is.
+/// Returns a piece's position in the mosaic and its pixel range in the source, along one axis.
 fn placed(index: u32, at: f64, advance: f64, piece: f64, side: u32) -> (i64, Range<u32>) {
     let pixel = |index: u32| (f64::from(index) * piece).round().min(f64::from(side)) as u32;
     ((at + f64::from(index) * advance).round() as i64, pixel(index)..pixel(index + 1))
 }
 
-/// Decodes tiles of the images for one picture, with a bound: what overlaps may be told to overlap a thousand times.
+/// Decodes source tiles for one output image within a budget. A crafted file can stack a thousand pieces.
 struct Decoder<'s> {
     source: &'s dyn ReadAt,
     /// Pixels that may still be decoded.
     left: u64,
-    /// Tiles that have several small pieces in them, by image, column and row; nothing where the file lacks one.
+    /// Cache of tiles that contain several small pieces, by image, column and row. `None` marks a missing tile.
     kept: HashMap<(usize, u32, u32), Option<Rgb>>,
     kept_pixels: u64,
 }
@@ -93,13 +93,12 @@ struct Decoder<'s> {
 impl Decoder<'_> {
     fn spend(&mut self, pixels: u64) -> Result<()> {
         self.left = self.left.checked_sub(pixels).ok_or_else(|| {
-            SlideError::TooLarge(format!("more than {MOSAIC_PIXELS_MAX} pixels lie one above the other in a tile"))
+            SlideError::TooLarge(format!("overlapping areas need more than {MOSAIC_PIXELS_MAX} decoded pixels for one tile"))
         })?;
         Ok(())
     }
 
-    /// Copies the pixels `from` of an image in pieces of this size, which lie at `at` in the whole, into a picture of the
-    /// `seen` part of the whole.
+    /// Copies the source pixels `from`, positioned at `at` in the mosaic, into an output that shows the `visible` area.
     fn copy(
         &mut self,
         (index, image): (usize, &Raster),
@@ -109,7 +108,7 @@ impl Decoder<'_> {
         seen: (&Range<u32>, &Range<u32>),
         picture: &mut Rgb,
     ) -> Result<()> {
-        // The image's pixels that are seen, and what to add to them to get places in the picture.
+        // Visible source pixels, and the offset from source to output coordinates.
         let common = |from: &Range<u32>, at: i64, seen: &Range<u32>| {
             let shift = at - i64::from(from.start);
             let clamp = |place: u32| (i64::from(place) - shift).clamp(from.start.into(), from.end.into()) as u32;
@@ -136,7 +135,7 @@ impl Decoder<'_> {
                     shrink: 0,
                 };
                 let into = ((i64::from(x.start) + right) as u32, (i64::from(y.start) + below) as u32);
-                // What the file lacks stays white.
+                // Missing tiles stay white.
                 if !small {
                     self.spend(u64::from(grid.tile_width) * u64::from(grid.tile_height))?;
                     image.draw(self.source, (column, row), part, picture, into)?;
@@ -148,7 +147,7 @@ impl Decoder<'_> {
         Ok(())
     }
 
-    /// A tile as a whole, decoded once.
+    /// Returns a whole tile, decoding it on first use.
     fn whole(&mut self, (index, image): (usize, &Raster), column: u32, row: u32) -> Result<Option<&Rgb>> {
         let key = (index, column, row);
         if !self.kept.contains_key(&key) {

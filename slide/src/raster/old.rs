@@ -1,5 +1,5 @@
-//! The tags of old-style JPEG (compression 6; TIFF 6.0, section 22), from which what a JPEG says before its scan is put
-//! together. Files that hold whole JPEGs instead (tag 513) were written in too many ways, and are refused.
+//! Builds a JPEG header from the tags of old-style JPEG (compression 6; TIFF 6.0, section 22). Files that embed a
+//! complete JPEG instead (tag 513) vary too much between writers and are rejected.
 
 use super::form::{unsupported, ycbcr};
 use crate::{
@@ -9,7 +9,7 @@ use crate::{
     tiff::{Directory, Tiff, tags},
 };
 
-/// JPEGProc of sequential JPEG, the only one that tables of 8 bits can describe.
+/// JPEGProc value for sequential JPEG, the only process that 8-bit tables can describe.
 const BASELINE: u64 = 1;
 
 pub(super) fn read(

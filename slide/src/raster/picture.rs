@@ -1,5 +1,5 @@
-//! A plain picture, a file of its own or a stretch of one, that is decoded as a whole: JPEG, PNG, JPEG 2000. Owns the
-//! decoding; sizes and places come from who found the picture.
+//! Decodes a standalone JPEG, PNG or JPEG 2000 image in one piece. It may be a whole file or a byte range. The caller
+//! supplies its location and dimensions.
 
 use super::{JpegPieces, cut::Pieces};
 use crate::{
@@ -18,17 +18,16 @@ use std::{
     panic::{AssertUnwindSafe, catch_unwind},
 };
 
-/// How a picture is coded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Coding {
     /// Baseline or progressive.
     Jpeg,
     Png,
-    /// A codestream, in JP2's boxes or without.
+    /// A raw codestream or a JP2 file.
     Jpeg2000,
 }
 
-/// Where a picture is and what it claims to be.
+/// Location, format and declared size of an image.
 #[derive(Debug)]
 pub(crate) struct Picture {
     coding: Coding,
@@ -39,19 +38,19 @@ pub(crate) struct Picture {
 }
 
 impl Picture {
-    /// A picture of this size in the `len` bytes at `offset`.
+    /// Describes the image in the `len` bytes at `offset` and checks the size limits.
     pub(crate) fn new(coding: Coding, (width, height): (u32, u32), offset: u64, len: u64) -> Result<Self> {
         let pixels_max = match coding {
             Coding::Jpeg2000 => JPEG_2000_PICTURE_PIXELS_MAX,
             Coding::Jpeg | Coding::Png => PICTURE_PIXELS_MAX,
         };
         if width == 0 || height == 0 {
-            return Err(SlideError::Damaged(format!("a picture of {width} × {height} pixels")));
+            return Err(SlideError::Damaged(format!("an image of {width} × {height} pixels")));
         }
         if u64::from(width) * u64::from(height) > pixels_max || len > PICTURE_LEN_MAX {
             return Err(SlideError::Unsupported(format!(
-                "a picture in one piece of {width} × {height} pixels in {len} bytes; up to {pixels_max} pixels in \
-                 {PICTURE_LEN_MAX} bytes are read"
+                "an untiled image of {width} × {height} pixels in {len} bytes; the limits are {pixels_max} pixels \
+                 and {PICTURE_LEN_MAX} bytes"
             )));
         }
         Ok(Self { coding, width, height, offset, len: len as usize })
@@ -60,13 +59,13 @@ impl Picture {
     fn whole_jpeg(&self, source: &dyn ReadAt) -> Result<(Vec<u8>, jpeg::Frame)> {
         let mut whole = Vec::new();
         let read = |bytes: &mut [u8]| Ok(source.read_exact_at(bytes, self.offset)?);
-        // A file of its own tells its colours itself.
+        // A standalone JPEG declares its colour space, so no marker is added.
         let frame = jpeg::assemble(None, jpeg::Tagged::YCbCr, self.len, read, &mut whole)?;
         self.check_size(frame.width.into(), frame.height.into())?;
-        // The decoder keeps all coefficients of those that come in several scans, which take twice the samples' room.
+        // For progressive JPEG the decoder keeps all coefficients, which need twice the memory of the samples.
         if frame.marker == 0xc2 && u64::from(self.width) * u64::from(self.height) > PICTURE_PIXELS_MAX / 2 {
             let (width, height) = (self.width, self.height);
-            return Err(SlideError::TooLarge(format!("a progressive JPEG of {width} × {height} pixels in one piece")));
+            return Err(SlideError::TooLarge(format!("an untiled progressive JPEG of {width} × {height} pixels")));
         }
         Ok((whole, frame))
     }
@@ -91,12 +90,12 @@ impl Picture {
         };
         let layout = Layout::plain(samples);
         let len = layout.raw_len(width as usize, height as usize) as u64;
-        // Samples of 16 bits and alpha come on top of the pixels, which have three bytes.
+        // 16-bit samples and alpha need more than the three bytes per pixel that the pixel limit assumes.
         if len > PICTURE_PIXELS_MAX * 3 {
-            return Err(SlideError::TooLarge(format!("a PNG picture of {len} bytes of samples")));
+            return Err(SlideError::TooLarge(format!("a PNG image with {len} bytes of samples")));
         }
         if decoder.total_bytes() != len {
-            return Err(damaged("PNG", "its pixels have another size than its header says"));
+            return Err(damaged("PNG", "its size does not match its header"));
         }
         let mut raw = vec![0; len as usize];
         decoder.read_image(&mut raw).map_err(wrong)?;
@@ -108,7 +107,7 @@ impl Picture {
         let bytes = self.read(source)?;
         let wrong = |why: &str| damaged("JPEG 2000", why);
         let decode = || -> Result<Rgb> {
-            // What is missing must not turn into something that looks like tissue.
+            // Strict mode, so that missing data is not rendered as something that looks like tissue.
             let settings = DecodeSettings { strict: true, ..DecodeSettings::default() };
             let image = Image::new(&bytes, &settings).map_err(|error| wrong(&error.to_string()))?;
             let (width, height) = (image.width(), image.height());
@@ -118,7 +117,7 @@ impl Picture {
                 ColorSpace::RGB | ColorSpace::Icc { num_channels: 3, .. } => Color::Rgb,
                 other => {
                     let count = other.num_channels();
-                    return Err(SlideError::Unsupported(format!("a JPEG 2000 picture of {count} colours")));
+                    return Err(SlideError::Unsupported(format!("a JPEG 2000 image with {count} colour channels")));
                 }
             };
             let count = image.color_space().num_channels() + u8::from(image.has_alpha());
@@ -130,20 +129,20 @@ impl Picture {
             let alike = decoded.components().len() == samples.count
                 && decoded.components().iter().all(|component| component.samples().len() == pixels);
             if !alike {
-                return Err(wrong("its components have other sizes than its header says"));
+                return Err(wrong("its component sizes do not match its header"));
             }
             let raw = decoded.data_u8();
             let data = Layout::plain(samples).rgb(raw, width as usize, height as usize)?;
             Ok(Rgb { width, height, data })
         };
-        // Crafted streams may drive the decoder out of bounds: that is the picture's fault, not the caller's.
-        catch_unwind(AssertUnwindSafe(decode)).unwrap_or_else(|_| Err(wrong("it contradicts itself")))
+        // Crafted streams can make the decoder index out of bounds. Report such a panic as a damaged image.
+        catch_unwind(AssertUnwindSafe(decode)).unwrap_or_else(|_| Err(wrong("its data is inconsistent")))
     }
 
     fn read(&self, source: &dyn ReadAt) -> Result<Vec<u8>> {
-        // The source may have become shorter than it was: no room is made for what is not there.
+        // The source may have shrunk since it was opened. Check before allocating.
         if self.offset.checked_add(self.len as u64).is_none_or(|end| end > source.len()) {
-            return Err(SlideError::Damaged("a picture goes on beyond the file's end".into()));
+            return Err(SlideError::Damaged("an image extends past the end of the file".into()));
         }
         let mut bytes = vec![0; self.len];
         source.read_exact_at(&mut bytes, self.offset)?;
@@ -155,7 +154,7 @@ impl Picture {
             return Ok(());
         }
         let (want_width, want_height) = (self.width, self.height);
-        Err(SlideError::Damaged(format!("a picture of {width} × {height}, not of {want_width} × {want_height} pixels")))
+        Err(SlideError::Damaged(format!("an image has {width} × {height} pixels, expected {want_width} × {want_height}")))
     }
 }
 
@@ -191,5 +190,5 @@ impl JpegPieces for Picture {
 }
 
 fn damaged(what: &str, why: &str) -> SlideError {
-    SlideError::Damaged(format!("a {what} picture: {why}"))
+    SlideError::Damaged(format!("a {what} image: {why}"))
 }

@@ -1,11 +1,10 @@
-//! Tiles of an image whose samples lie in separate planes (PlanarConfiguration 2): as many tiles make one as the pixel
-//! has samples of a meaning.
+//! Planar images (PlanarConfiguration 2): each tile is merged from one stored tile per used sample.
 
 use super::Stored;
 use crate::{Compression, ReadAt, SlideError, codec::Layout, error::Result, grid::Grid, jpeg};
 
 impl Stored {
-    /// The pixels of a tile from all planes that matter; nothing where one of them has no such tile.
+    /// Decodes a tile from all used planes. Returns `None` if any plane lacks the tile.
     pub(super) fn joined(
         &self,
         (layout, tables): (&Layout, Option<&jpeg::Tables>),
@@ -25,7 +24,7 @@ impl Stored {
                     if (usize::from(frame.width), frame.components) != (width, 1)
                         || !self.heights(grid, row).contains(&frame.height.into())
                     {
-                        return Err(SlideError::Damaged("a plane's JPEG has another size or colours".into()));
+                        return Err(SlideError::Damaged("a plane's JPEG has the wrong size or number of components".into()));
                     }
                     let grey = jpeg::decode(&jpeg, &frame)?;
                     grey.into_iter().step_by(3).take(width * rows).collect()

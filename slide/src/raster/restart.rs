@@ -1,7 +1,9 @@
-//! One long JPEG of which parts are decoded: restart markers cut it into intervals, each a part of a row of MCUs that can
-//! be decoded by itself. Intervals that lie one below the other make a piece: a JPEG of its own, with the long one's
-//! header and another size in it. Owns how intervals are found: by a list that the file has, each entry of which is held
-//! against the bytes there, and by looking for the markers where there is none or it is wrong.
+//! Random access to one large JPEG through its restart markers.
+//!
+//! Each restart interval is an independently decodable part of an MCU row. Vertically adjacent intervals form a piece,
+//! which is decoded as a separate JPEG using the original header with new dimensions. Intervals are located through the
+//! file's offset table, and each entry is verified against the data. If the table is missing or wrong, the JPEG is
+//! scanned for markers.
 
 use super::{Head, JpegPieces, cut::Pieces};
 use crate::{
@@ -17,35 +19,33 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-/// Height that a piece has where its width allows it: that of the tiles that are cut from it.
+/// Preferred piece height, equal to the size of the tiles cut from it.
 const PIECE_HEIGHT: u32 = 512;
-/// Pixels that a piece of several intervals may have.
+/// Maximum pixels in a piece of several intervals.
 const PIECE_PIXELS: u32 = 2 << 20;
-/// Every so many intervals it is kept where one begins, once they had to be looked for.
+/// A marker scan records the offset of every n-th interval.
 const MARKED: u64 = 256;
 
-/// A JPEG cut by restart markers.
 #[derive(Debug)]
 pub(crate) struct Restarts {
     head: Head,
-    /// The image, and the pieces as its tiles.
+    /// The image size, with one grid tile per piece.
     grid: Grid,
-    /// Intervals below each other in a piece.
     deep: u32,
-    /// Intervals that a row of MCUs has, and rows.
+    /// Number of interval columns and rows.
     across: u32,
     down: u32,
-    /// Where the JPEG is in the file.
+    /// Byte range of the JPEG in the file.
     bytes: Range<u64>,
-    /// Where the intervals begin, from the JPEG's start: the lower and the upper 32 bits.
+    /// Interval offsets from the start of the JPEG: the low and the high 32 bits.
     starts: Option<(Table, Option<Table>)>,
-    /// Where every [`MARKED`]th interval begins in the file, as far as they were found.
+    /// File offset of every [`CHECKPOINT_STEP`]th interval, once the JPEG has been scanned.
     marks: Mutex<Option<Arc<[u64]>>>,
 }
 
 impl Restarts {
-    /// The JPEG with this head in `bytes` of the file, an image of `width` × `height` pixels, which the head may not be
-    /// able to say. `starts` tells where its intervals begin; it is not trusted. Nothing where no markers cut the rows.
+    /// Indexes the JPEG at `bytes`. `width` and `height` are passed because they may not fit in its header. `starts` is
+    /// untrusted. Returns `None` if restart intervals do not divide the MCU rows.
     pub(crate) fn new(
         head: Head,
         (width, height): (u32, u32),
@@ -55,7 +55,7 @@ impl Restarts {
         let mcus = width.div_ceil(head.mcu.0);
         let fits = head.plain && head.interval > 0 && mcus.checked_rem(head.interval) == Some(0);
         let (interval_width, interval_height) = (head.interval.saturating_mul(head.mcu.0), head.mcu.1);
-        // A side of a part must fit into its header.
+        // The width of a piece must fit in a JPEG header.
         if !fits || interval_width > 0xffff || u64::from(interval_width * interval_height) > TILE_PIXELS_MAX {
             return None;
         }
@@ -69,7 +69,7 @@ impl Restarts {
         Some(Self { head, grid, deep, across, down, bytes, starts, marks: Mutex::default() })
     }
 
-    /// The codes of an interval, without the marker at its end.
+    /// Returns an interval's entropy-coded data without the trailing marker.
     fn interval(&self, source: &dyn ReadAt, index: u64, len_max: u64) -> Result<Vec<u8>> {
         if let Some(found) = self.listed(source, index)?
             && let Some(codes) = self.codes(source, index, found, len_max)?
@@ -78,10 +78,10 @@ impl Restarts {
         }
         let found = self.found(source, index)?;
         let codes = self.codes(source, index, found, len_max)?;
-        codes.ok_or_else(|| damaged(&format!("restart interval {index} has no codes or too many")))
+        codes.ok_or_else(|| damaged(&format!("restart interval {index} is empty, too long or invalid")))
     }
 
-    /// Where the interval is by the file's list; nothing where that cannot be true.
+    /// Locates an interval through the offset table. Returns `None` if the entry is out of range.
     fn listed(&self, source: &dyn ReadAt, index: u64) -> Result<Option<Range<u64>>> {
         let Some((low, high)) = &self.starts else { return Ok(None) };
         let first = self.bytes.start + self.head.len();
@@ -99,7 +99,7 @@ impl Restarts {
         Ok(start.zip(end).map(|(start, end)| start..end).filter(|range| range.end <= self.bytes.end))
     }
 
-    /// Where the interval is, by looking for the markers before it.
+    /// Locates an interval by scanning from the preceding checkpoint.
     fn found(&self, source: &dyn ReadAt, index: u64) -> Result<Range<u64>> {
         let missing = || damaged(&format!("restart interval {index} is not in the file"));
         let marks = self.marks(source)?;
@@ -116,7 +116,7 @@ impl Restarts {
         Ok(start..markers.next()?.map_or(self.bytes.end, |(_, after)| after))
     }
 
-    /// Looks for all markers, once.
+    /// Returns the checkpoints, scanning the whole JPEG on first use.
     fn marks(&self, source: &dyn ReadAt) -> Result<Arc<[u64]>> {
         let mut marks = self.marks.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(marks) = marks.as_ref() {
@@ -125,7 +125,7 @@ impl Restarts {
         let first = self.bytes.start + self.head.len();
         if self.bytes.end - first > RESTART_SCAN_LEN_MAX {
             return Err(damaged(
-                "its list of restart markers is missing or wrong, and it is too long to look for them",
+                "its table of restart markers is missing or wrong, and it is too long to scan",
             ));
         }
         let mut found = vec![first];
@@ -143,8 +143,7 @@ impl Restarts {
         Ok(marks.insert(found.into()).clone())
     }
 
-    /// Reads an interval and holds it against what must be there: the right markers before and behind it and none
-    /// inside. Nothing where it is something else.
+    /// Reads an interval. Returns `None` unless it has the expected markers before and after it, and none inside.
     fn codes(&self, source: &dyn ReadAt, index: u64, found: Range<u64>, len_max: u64) -> Result<Option<Vec<u8>>> {
         if found.is_empty() || found.end - found.start > len_max {
             return Ok(None);
@@ -158,7 +157,7 @@ impl Restarts {
         let last = index + 1 == u64::from(self.across) * u64::from(self.down);
         let marker = codes.windows(2).position(|pair| pair[0] == 0xff && pair[1] != 0);
         let right = match marker {
-            // What follows the last interval is EOI, and what writers fill up with.
+            // The last interval is followed by EOI or fill bytes.
             Some(at) if last => codes[at + 1] == 0xd9 || codes[at + 1] == 0xff,
             Some(at) => at + 2 == codes.len() && codes[at + 1] == restart(index),
             None => false,
@@ -179,7 +178,7 @@ impl Pieces for Restarts {
         self.grid
     }
 
-    /// An interval.
+    /// Returns the size of one interval.
     fn tile(&self) -> (u32, u32) {
         (self.grid.tile_width, self.head.mcu.1)
     }
@@ -203,7 +202,7 @@ impl JpegPieces for Restarts {
         for (number, interval_row) in rows.clone().enumerate() {
             let index = u64::from(interval_row) * u64::from(self.across) + u64::from(column);
             whole.extend(self.interval(source, index, len_max)?);
-            // The decoder counts from the piece's first interval on.
+            // Renumber the markers from the start of the piece.
             let last = number + 1 == rows.len();
             whole.extend([0xff, if last { 0xd9 } else { restart(number as u64) }]);
         }
@@ -217,12 +216,12 @@ impl JpegPieces for Restarts {
     }
 }
 
-/// The marker behind an interval.
+/// Returns the marker that follows an interval.
 fn restart(index: u64) -> u8 {
     0xd0 + (index % 8) as u8
 }
 
-/// Walks over the markers in a stretch of a file, piece by piece.
+/// Buffered scanner for the markers in a byte range.
 struct Markers<'a> {
     source: &'a dyn ReadAt,
     rest: Range<u64>,
@@ -248,7 +247,7 @@ impl<'a> Markers<'a> {
         Ok(byte)
     }
 
-    /// The next marker and the place behind it.
+    /// Returns the next marker and the offset after it.
     fn next(&mut self) -> Result<Option<(u8, u64)>> {
         let mut after_ff = false;
         while let Some(byte) = self.byte()? {

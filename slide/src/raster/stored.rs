@@ -1,5 +1,4 @@
-//! The tiles of a TIFF's image, as its tables list them. Strips are tiles as wide as the image. Owns how a tile's bytes
-//! are found and become pixels.
+//! Locates and decodes the tiles listed in a TIFF directory. Strips are treated as tiles as wide as the image.
 
 use super::{
     Raster, Tiles,
@@ -15,25 +14,25 @@ use crate::{
 };
 use std::{cell::Cell, ops::Range};
 
-/// Most bytes of memory for a JPEG that stay for the next one.
+/// Maximum size in bytes of the JPEG buffer that a thread keeps for reuse.
 const JPEG_KEPT_LEN_MAX: usize = 1 << 20;
 
 thread_local! {
-    /// Memory for the JPEG that is being decoded.
+    /// Buffer for the JPEG being decoded.
     static JPEG: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
 }
 
-/// Where an image's tiles are and in which form.
+/// The tile tables and format of an image.
 #[derive(Debug)]
 pub(super) struct Stored {
     striped: bool,
     offsets: Table,
-    /// Missing where an old writer of plain samples left it out.
+    /// Some old writers omit this table for uncompressed data.
     lengths: Option<Table>,
     pub(super) form: Form,
 }
 
-/// Where a tile's bytes are.
+/// The byte range of a tile.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Extent {
     pub(super) offset: u64,
@@ -41,7 +40,7 @@ pub(super) struct Extent {
 }
 
 impl Stored {
-    /// Reads what the tags say of the image, but neither its tables nor its pixels.
+    /// Reads the image's tags, but not its tile tables or pixels.
     pub(super) fn read(tiff: &Tiff<'_>, directory: &Directory) -> Result<(Grid, Self)> {
         let side = |tag, default: Option<u32>| match tiff.uint(directory, tag)? {
             Some(value) => u32::try_from(value)
@@ -58,7 +57,7 @@ impl Stored {
         };
         if u64::from(tile_width) * u64::from(tile_height) > TILE_PIXELS_MAX {
             return Err(unsupported(&format!(
-                "{} of {tile_width} × {tile_height} pixels; up to {TILE_PIXELS_MAX} are read",
+                "{} of {tile_width} × {tile_height} pixels; the limit is {TILE_PIXELS_MAX}",
                 if striped { "strips" } else { "tiles" }
             )));
         }
@@ -66,13 +65,13 @@ impl Stored {
         let grid = Grid::new(width, height, tile_width, tile_height);
         let count = (u64::from(grid.columns) * u64::from(grid.rows)).saturating_mul(form.planes() as u64);
         let table = |tile_tag, strip_tag| match tiff.table(directory, if striped { strip_tag } else { tile_tag })? {
-            // libtiff reads tiles whose places are in the tags for strips.
+            // Like libtiff, accept tile tables stored in the strip tags.
             None if !striped => tiff.table(directory, strip_tag),
             found => Ok(found),
         };
         let enough = |table: Table| {
             (table.count >= count).then_some(table).ok_or_else(|| {
-                SlideError::Damaged(format!("an image of {count} tiles has places for {} of them", table.count))
+                SlideError::Damaged(format!("an image of {count} tiles has only {} table entries", table.count))
             })
         };
         let offsets = table(tags::TILE_OFFSETS, tags::STRIP_OFFSETS)?
@@ -87,7 +86,7 @@ impl Stored {
 
     fn assembled(&self, source: &dyn ReadAt, extent: Extent, out: &mut Vec<u8>) -> Result<jpeg::Frame> {
         let Form::Jpeg { tables, tagged, .. } = &self.form else {
-            return Err(SlideError::Damaged("a tile is no JPEG".into()));
+            return Err(SlideError::Damaged("a tile is not a JPEG".into()));
         };
         let read = |tile: &mut [u8]| Ok(source.read_exact_at(tile, extent.offset)?);
         let frame = jpeg::assemble(tables.as_ref(), *tagged, extent.len, read, out)?;
@@ -97,7 +96,7 @@ impl Stored {
         Ok(frame)
     }
 
-    /// Hands a tile of the grid's size over as a whole JPEG.
+    /// Assembles a tile's JPEG, checks its size against the grid and passes it to `take`.
     fn with_jpeg<T>(
         &self,
         grid: &Grid,
@@ -114,7 +113,7 @@ impl Stored {
                 return take(&jpeg, &frame);
             }
             Err(SlideError::Damaged(format!(
-                "the JPEG of a tile of {} × {} pixels has {} × {height}",
+                "a tile of {} × {} pixels contains a JPEG of {} × {height}",
                 grid.tile_width, grid.tile_height, frame.width
             )))
         });
@@ -124,12 +123,12 @@ impl Stored {
         taken
     }
 
-    /// Where the tile is; nothing where the file says that it has none, which it does by a length or a place of 0.
+    /// Locates a tile. Returns `None` if it is missing, which an offset or length of 0 indicates.
     fn extent(&self, grid: &Grid, source: &dyn ReadAt, column: u32, row: u32) -> Result<Option<Extent>> {
         self.extent_in(grid, source, (column, row), 0)
     }
 
-    /// The same in one of the planes.
+    /// Locates a tile in one plane.
     pub(super) fn extent_in(
         &self,
         grid: &Grid,
@@ -144,23 +143,23 @@ impl Stored {
         if offset == 0 || len == 0 {
             return Ok(None);
         }
-        // Packing that fails makes tiles longer, but not without end: LZW at worst 12 bits for a byte. A last strip may be
-        // filled up to the height of the others.
+        // Compression can expand data, but only so far: LZW uses at most 12 bits per byte. The last strip may be padded
+        // to full height.
         let whole_len = self.form.raw_len(grid.tile_width, grid.tile_height);
         if len > whole_len * 2 + self.form.head_len_max() {
             return Err(SlideError::Damaged(format!(
-                "tile {column}, {row} claims {len} bytes, but has {whole_len} bytes of samples"
+                "tile {column}, {row} declares {len} bytes, but has only {whole_len} bytes of samples"
             )));
         }
         match offset.checked_add(len) {
             Some(end) if end <= source.len() => Ok(Some(Extent { offset, len: len as usize })),
             _ => Err(SlideError::Damaged(format!(
-                "tile {column}, {row} of {len} bytes at byte {offset} lies outside the file"
+                "tile {column}, {row} of {len} bytes at byte {offset} is outside the file"
             ))),
         }
     }
 
-    /// Rows of pixels that the tiles of a row have: fewer in a last strip.
+    /// Returns the tile height in a row. The last strip may be shorter.
     pub(super) fn height_of(&self, grid: &Grid, row: u32) -> u32 {
         match self.striped {
             true => (grid.height - row * grid.tile_height).min(grid.tile_height),
@@ -168,7 +167,7 @@ impl Stored {
         }
     }
 
-    /// The heights that a JPEG in this row may have: writers either shorten the last strip or fill it up.
+    /// Returns the valid JPEG heights for a row. Writers either shorten or pad the last strip.
     pub(super) fn heights(&self, grid: &Grid, row: u32) -> [u32; 2] {
         [grid.tile_height, self.height_of(grid, row)]
     }

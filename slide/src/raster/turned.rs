@@ -1,11 +1,11 @@
-//! Tiles whose rows or columns run the other way (tag 274, Orientation).
+//! Applies the Orientation tag (274) in the same way as OpenSlide.
 //!
-//! A viewer would expect the whole image mirrored or turned. OpenSlide, whose pixels are the measure here, does
-//! otherwise: it keeps the size and the places of tiles, and has libtiff decode each tile by itself, which mirrors the
-//! pixels inside it, as far as it lies in the image, and leaves out the quarter turn of orientations 5 to 8. Where a slide has more than one tile that
-//! is a puzzle of mirrored pieces. JPEG in colour and JPEG 2000 it decodes without libtiff and does not mirror at all.
-//! The same is done here, so that coordinates of one reader are those of the other. No scanner is known to write such
-//! tiles.
+//! One would expect the whole image to be mirrored or rotated. OpenSlide instead keeps the image size and tile
+//! positions and has libtiff decode each tile separately. libtiff mirrors the part of the tile inside the image and
+//! ignores the quarter turn of orientations 5 to 8. A slide with several tiles therefore looks scrambled. Colour JPEG
+//! and JPEG 2000 bypass libtiff and are not mirrored.
+//!
+//! This module does the same, so that both readers agree on coordinates. No scanner is known to write such tiles.
 
 use super::{Stored, Tiles};
 use crate::{Compression, ReadAt, Rgb, error::Result, grid::Grid};
@@ -18,8 +18,8 @@ pub(super) struct Turn {
 }
 
 impl Turn {
-    /// What libtiff makes of an orientation where the first row and column are to be at the top left. Numbers beyond 8
-    /// mean nothing; 0 is written by some.
+    /// Returns the flip that libtiff applies for top-left output. Ignores values above 8, and 0, which some writers
+    /// use.
     pub(super) fn of(orientation: u64) -> Option<Self> {
         match orientation {
             2 | 6 => Some(Self { across: true, down: false }),
@@ -30,7 +30,7 @@ impl Turn {
     }
 }
 
-/// Tiles that are mirrored when they are decoded. None of them can be passed on as it is.
+/// Tiles that are mirrored after decoding, and so can never be served natively.
 #[derive(Debug)]
 pub(super) struct Turned {
     pub(super) stored: Stored,

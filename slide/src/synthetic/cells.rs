@@ -1,25 +1,25 @@
-//! Which glands, vessels and cells there are: their places, shapes and kinds.
+//! Places glands, vessels and cells.
 //!
-//! Owns the promise behind the known number: every nucleus lies wholly on the slide and no two touch. A nucleus belongs to
-//! the window that holds its centre, so windows that tile the slide count each one once. Knows nothing of colours.
+//! Guarantees the ground truth count: every nucleus is entirely on the slide and no two touch. A nucleus belongs to the
+//! window that contains its centre, so windows that tile the slide count it exactly once.
 
 use super::noise::{Dice, hash};
 use super::scatter::{self, Candidate};
 use super::scene::{Ground, Lattice, Scene};
 use super::shape::{RingPoint, Shape};
 
-/// Clear room around each nucleus, so that an analysis can tell neighbours apart.
+/// Minimum gap between nuclei, so that an analysis can separate them.
 const NUCLEUS_GAP: f64 = 3.5;
-/// No nucleus reaches further from its centre.
+/// Maximum radius of a nucleus.
 const NUCLEUS_REACH: f64 = 15.5;
 const NUCLEUS_CELL: f64 = 10.5;
 const STRUCTURE_GAP: f64 = 9.0;
-/// No gland or vessel reaches further from its centre.
+/// Maximum radius of a gland or vessel.
 const STRUCTURE_REACH: f64 = 150.0;
 const STRUCTURE_CELL: f64 = 56.0;
-/// How far outside the lattice a structure can stand and still crowd out a nucleus within.
+/// Maximum distance outside the lattice at which a structure can displace a nucleus inside it.
 const STRUCTURES_BEYOND: f64 = STRUCTURE_REACH + 32.0;
-/// How far over a window's edge the lattice must reach; a multiple of its step.
+/// Margin that the lattice needs around a window. A multiple of the lattice step.
 pub(super) const LATTICE_MARGIN: u32 = 208;
 
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -28,7 +28,7 @@ pub(super) enum NucleusKind {
     Lymphocyte,
     /// Like a lymphocyte, in a cell body that takes some of both stains.
     Plasma,
-    /// Small, in a glowing red cell body.
+    /// Small, with bright red cytoplasm.
     Eosinophil,
     /// Larger and paler, with a nucleolus.
     Epithelial,
@@ -39,13 +39,13 @@ pub(super) enum NucleusKind {
 pub(super) struct Nucleus {
     pub(super) kind: NucleusKind,
     pub(super) shape: Shape,
-    /// Chance for its looks.
+    /// Random seed for its appearance.
     pub(super) salt: u64,
 }
 
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum StructureKind {
-    /// A tube gland of the mucosa: columnar cells, some full of mucus, around a narrow lumen.
+    /// A tubular gland of the mucosa: columnar cells, some filled with mucus, around a narrow lumen.
     Crypt,
     /// A blood vessel, empty or full of red cells.
     Vessel,
@@ -62,16 +62,16 @@ pub(super) struct Structure {
     pub(super) salt: u64,
 }
 
-/// All that lies in a square window of the slide or reaches into it.
+/// The structures and nuclei that intersect a square window.
 pub(super) struct Cells {
     pub(super) structures: Vec<Structure>,
     pub(super) nuclei: Vec<Nucleus>,
-    /// How many of the nuclei have their centre in the window.
+    /// Number of nuclei whose centre is in the window.
     pub(super) owned: u64,
 }
 
 impl Cells {
-    /// What there is in the square of `size` pixels from (x, y); the lattice covers it with its margin.
+    /// Generates the contents of the square of `size` pixels at (x, y). `lattice` must cover it, including the margin.
     pub(super) fn in_window(scene: &Scene, lattice: &Lattice, x: i64, y: i64, size: u32) -> Self {
         let mut structures = structures(scene, x, y, size);
         let mut nuclei = loose_nuclei(scene, lattice, &structures, x, y, size);
@@ -92,7 +92,7 @@ impl Cells {
     }
 }
 
-/// Whether a shape lies wholly on the slide, with a pixel to spare.
+/// Returns true if the shape is at least one pixel inside the slide.
 fn on_slide(scene: &Scene, shape: &Shape) -> bool {
     let reach = shape.reach() + 1.0;
     shape.x > reach && shape.y > reach && shape.x < scene.width - reach && shape.y < scene.height - reach
@@ -119,7 +119,7 @@ fn structures(scene: &Scene, x: i64, y: i64, size: u32) -> Vec<Structure> {
         .collect()
 }
 
-/// Decides whether a gland or vessel could stand here.
+/// Proposes a gland or vessel at this point, if one fits.
 fn structure_at(scene: &Scene, x: f64, y: f64, dice: &mut Dice) -> Option<(StructureKind, Shape)> {
     let ground = scene.ground(x, y);
     if ground.depth < 40.0 {
@@ -150,7 +150,7 @@ fn structure_at(scene: &Scene, x: f64, y: f64, dice: &mut Dice) -> Option<(Struc
     None
 }
 
-/// Puts the cells into a gland or vessel.
+/// Adds the cells of a gland or vessel.
 fn furnish(kind: StructureKind, shape: Shape, salt: u64) -> Structure {
     let mut dice = Dice::new(salt);
     let mut structure =
@@ -210,7 +210,7 @@ fn moved(point: &RingPoint, outwards: f64) -> (f64, f64) {
     (point.x + point.normal.0 * outwards, point.y + point.normal.1 * outwards)
 }
 
-/// A unit vector, turned by up to about `by` (radians).
+/// Rotates a unit vector randomly by up to about `by` radians.
 fn lean(direction: (f64, f64), by: f64, dice: &mut Dice) -> (f64, f64) {
     let t = dice.between(-by, by);
     super::noise::unit_vector(direction.0 - direction.1 * t, direction.1 + direction.0 * t)
@@ -256,7 +256,7 @@ fn clear_of(structure: &Structure, nucleus: &Shape) -> bool {
         && structure.nuclei.iter().all(|inner| inner.shape.keeps_apart(nucleus, NUCLEUS_GAP))
 }
 
-/// Decides whether a nucleus could lie here, and which.
+/// Proposes a nucleus at this point, depending on the tissue layer.
 fn nucleus_at(ground: &Ground, lattice: &Lattice, x: f64, y: f64, dice: &mut Dice) -> Option<(NucleusKind, Shape)> {
     if ground.depth < 6.0 {
         return None;
@@ -343,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn no_structure_exceeds_the_reach_that_windows_count_on() {
+    fn no_structure_exceeds_the_maximum_radius() {
         let scene = Scene::new(&Options { width: 6000, height: 6000, seed: 2 });
         let structures = structures(&scene, 0, 0, 6000);
         assert!(structures.len() > 50, "{} structures", structures.len());

@@ -1,10 +1,10 @@
-//! Paints the ground of a tile: fibres, gaps, clefts and fat, as amounts of the two stains.
+//! Paints the background tissue of a tile (fibres, gaps, clefts and fat) as amounts of the two stains.
 
 use super::noise::{Dice, Texture, hash};
 use super::paint::{Canvas, TILE};
 use super::scene::{Ground, LATTICE_STEP, Lattice, Scene};
 
-/// What the pixels between four lattice nodes are interpolated from: everything is linear in these.
+/// Number of fields interpolated linearly between lattice nodes. Their indices follow.
 const COAT: usize = 12;
 const DEPTH: usize = 0;
 const CLEFT: usize = 1;
@@ -22,8 +22,8 @@ const EOSIN_MOTTLE: usize = 11;
 /// Fibre texels per pixel along and across the fibres.
 const STRETCH: (f32, f32) = (0.2, 0.8);
 
-/// One layer's looks: eosin and its swing with the fibres, haematoxylin, mottling of each, and the fibre texture's value
-/// below which glass shows.
+/// Appearance of a layer: stain amounts, eosin variation with the fibres, mottling of each stain, and the fibre texture
+/// threshold below which glass shows.
 struct Looks {
     eosin: f32,
     fibre: f32,
@@ -71,7 +71,6 @@ fn coat(ground: &Ground) -> [f32; COAT] {
     coat
 }
 
-/// The textures of the ground.
 pub(super) struct Grounding {
     fibre: Texture,
     mottle: Texture,
@@ -92,7 +91,7 @@ impl Grounding {
         &self.mottle
     }
 
-    /// Lays the ground on a canvas; false where it is glass all over.
+    /// Paints the background tissue. Returns false if the tile is only glass.
     pub(super) fn paint(&self, canvas: &mut Canvas, lattice: &Lattice, node: (usize, usize)) -> bool {
         let cells = TILE as usize / LATTICE_STEP as usize;
         let at = |column: usize, row: usize| coat(lattice.node(node.0 + column, node.1 + row));
@@ -147,7 +146,7 @@ impl Grounding {
         }
     }
 
-    /// Fat cells are washed out by the alcohol: thin walls around nothing.
+    /// Paints fat cells as thin empty walls, because processing in alcohol washes out the fat.
     fn paint_fat(&self, canvas: &mut Canvas, lattice: &Lattice, node: (usize, usize)) {
         const STEP: usize = LATTICE_STEP as usize;
         let cells = FatCells::around(self.seed, canvas.x, canvas.y);
@@ -172,9 +171,9 @@ impl Grounding {
     }
 }
 
-/// Fat cells around a tile: a Voronoi diagram of one centre thrown into each square of a grid.
+/// Fat cells around a tile: a Voronoi diagram with one random centre per grid square.
 struct FatCells {
-    /// Upper left corner of the grid's part at hand, on the tile.
+    /// Top left corner of this part of the grid, in tile coordinates.
     left: f32,
     top: f32,
     centres: [[(f32, f32); FatCells::COUNT]; FatCells::COUNT],

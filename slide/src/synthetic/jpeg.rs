@@ -1,7 +1,7 @@
-//! Tiles as abbreviated JPEG streams: the tables once a level (TIFF tag 347), the rest a tile.
+//! Encodes tiles as abbreviated JPEG streams, with the tables stored once per level (TIFF tag 347).
 //!
-//! Aperio's scanners write RGB components as they are, without the transform to YCbCr, with ids 0, 1 and 2 and without any
-//! APPn marker, so that only the photometric tag says what they are. So do we.
+//! Like Aperio's scanners, it writes RGB without conversion to YCbCr, with component ids 0, 1 and 2 and no APPn marker.
+//! Only the photometric tag identifies the colour space.
 
 use std::io;
 
@@ -16,14 +16,14 @@ const LUMINANCE: [u16; 64] = [
     72, 92, 95, 98, 112, 100, 103, 99,
 ];
 
-/// Encodes pictures that share one set of tables.
+/// Encodes images that share one set of tables.
 pub(super) struct Coder {
     quantization: Box<[u16; 64]>,
     tables: Vec<u8>,
 }
 
 impl Coder {
-    /// A coder of libjpeg's quality 50 to 100.
+    /// `quality` is on libjpeg's scale, from 50 to 100.
     pub(super) fn new(quality: u16) -> io::Result<Self> {
         let scale = 200 - 2 * quality.clamp(50, 100);
         let quantization = Box::new(LUMINANCE.map(|value| ((value * scale + 50) / 100).max(1)));
@@ -32,16 +32,16 @@ impl Coder {
         Ok(coder)
     }
 
-    /// The tables as a stream of their own, from SOI to EOI.
+    /// Returns the tables-only stream, from SOI to EOI.
     pub(super) fn tables(&self) -> &[u8] {
         &self.tables
     }
 
-    /// A picture without its tables, from SOI to EOI.
+    /// Encodes an image without its tables, from SOI to EOI.
     pub(super) fn encode(&self, planes: &Planes) -> io::Result<Vec<u8>> {
         let (tables, picture) = split(&self.whole(planes)?)?;
         if tables != self.tables {
-            return Err(io::Error::other("the JPEG encoder used other tables than before"));
+            return Err(io::Error::other("the JPEG encoder changed its tables"));
         }
         Ok(picture)
     }
@@ -57,7 +57,7 @@ impl Coder {
     }
 }
 
-/// Hands red, green and blue over as if they were luminance and chrominance.
+/// Presents RGB as YCbCr so that the encoder does not convert it.
 struct Untransformed<'a>(&'a Planes);
 
 impl ImageBuffer for Untransformed<'_> {
@@ -90,7 +90,7 @@ const SOS: u8 = 0xDA;
 
 /// Splits a whole stream into its tables and the rest; APPn markers are dropped.
 fn split(whole: &[u8]) -> io::Result<(Vec<u8>, Vec<u8>)> {
-    let odd = || io::Error::other("the JPEG encoder wrote a stream of an unknown build");
+    let odd = || io::Error::other("the JPEG encoder wrote an unexpected stream structure");
     let (mut tables, mut picture) = (SOI.to_vec(), SOI.to_vec());
     let mut rest = whole.strip_prefix(&SOI).ok_or_else(odd)?;
     loop {
@@ -117,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_tile_is_built_as_aperio_builds_it() {
+    fn tiles_have_aperios_structure() {
         let coder = Coder::new(70).unwrap();
         let tile = coder.encode(&Planes::filled(240, 240, [200, 100, 150])).unwrap();
         // SOI, then SOF0 with 240×240, components 0, 1, 2 unsampled, then SOS.
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_cut_short_is_refused() {
+    fn a_truncated_stream_is_rejected() {
         let whole = Coder::new(70).unwrap().whole(&Planes::new(16, 16)).unwrap();
         assert!(split(&whole[..40]).is_err());
         assert!(split(&whole[2..]).is_err());

@@ -1,9 +1,9 @@
-//! The pictures around the slide: its paper label, and the macro photograph of the whole glass.
+//! Generates the label and macro images.
 
 use super::noise::{Dice, hash};
 use super::planes::Planes;
 
-/// The letters of a 5×7 dot matrix, a row of five bits each.
+/// A 5×7 dot matrix font with five bits per row.
 const LETTERS: &[(char, [u8; 7])] = &[
     ('A', [0x0E, 0x11, 0x11, 0x1F, 0x11, 0x11, 0x11]),
     ('C', [0x0E, 0x11, 0x10, 0x10, 0x10, 0x11, 0x0E]),
@@ -48,7 +48,7 @@ fn write(onto: &mut Planes, text: &str, x: u32, y: u32, dot: u32) {
     }
 }
 
-/// A square code as on slide labels: two solid sides, two broken ones, and what chance puts between them.
+/// Draws an imitation Data Matrix code: two solid sides, two alternating sides and random content.
 fn code(onto: &mut Planes, seed: u64, x: u32, y: u32, dot: u32) {
     const SIDE: u32 = 18;
     let mut dice = Dice::new(hash(seed, 21, 21));
@@ -68,7 +68,7 @@ fn code(onto: &mut Planes, seed: u64, x: u32, y: u32, dot: u32) {
     }
 }
 
-/// The label, as large as Aperio's.
+/// Draws a label of the same size as Aperio's.
 pub(super) fn label(seed: u64) -> Planes {
     let mut label = Planes::filled(387, 463, PAPER);
     label.fill(0, 0, 387, 14, [86, 62, 130]);
@@ -83,7 +83,7 @@ pub(super) fn label(seed: u64) -> Planes {
     label
 }
 
-/// The macro: glass on the scanner's stage, the label at its left end, the scanned field with a thin frame.
+/// Draws the macro image: the glass slide on the stage, with the label on the left and a frame around the scanned area.
 pub(super) fn macro_image(label: &Planes, thumbnail: &Planes, seed: u64) -> Planes {
     const WIDTH: u32 = 1280;
     const HEIGHT: u32 = 431;
@@ -106,7 +106,7 @@ pub(super) fn macro_image(label: &Planes, thumbnail: &Planes, seed: u64) -> Plan
     picture
 }
 
-/// Copies a picture, scaled to `size`, each pixel the mean of the part of the original that it covers.
+/// Pastes an image scaled to `size` by area averaging.
 fn place(onto: &mut Planes, from: &Planes, at: (u32, u32), size: (u32, u32)) {
     let span = |index: u32, of: u32, count: u32| {
         let start = index * of / count;

@@ -1,9 +1,9 @@
-//! Draws a slide: H&E-stained tissue that never was, as a real Aperio-style pyramid, the number of its nuclei known.
+//! Generates a synthetic H&E slide with a known number of nuclei, as an Aperio-style pyramid.
 //!
-//! For demonstrations that download nothing, and for tests that must know the truth. The pictures come from integer
-//! hashing and exact arithmetic: a seed gives the same slide whatever the number of threads (and the same pixels before
-//! compression on every machine; the JPEG encoder rounds a little differently where it lacks AVX2). A slide is drawn in
-//! squares of 4×4 tiles, each by itself, so memory stays bounded whatever its size.
+//! Intended for demos without downloads and for tests that need ground truth. Generation uses integer hashing and
+//! exactly specified arithmetic, so a seed gives the same slide with any number of threads. The uncompressed pixels are
+//! the same on every machine, but the JPEG encoder rounds slightly differently without AVX2. Squares of 4×4 tiles are
+//! rendered independently, which limits memory use for any slide size.
 
 mod cells;
 mod ground;
@@ -40,14 +40,14 @@ const THREADS_MAX: usize = 16;
 const SQUARE: u32 = 4 * TILE;
 const THUMBNAIL: (u32, u32) = (1024, 768);
 
-/// What to draw.
+/// Size and seed of a synthetic slide.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Options {
     /// Width of level 0 in pixels, 1 to [`SIDE_MAX`].
     pub width: u32,
     /// Height of level 0 in pixels, 1 to [`SIDE_MAX`].
     pub height: u32,
-    /// Another seed, another slide.
+    /// Seed that determines the content.
     pub seed: u64,
 }
 
@@ -57,22 +57,21 @@ impl Default for Options {
     }
 }
 
-/// What is true of the slide that was drawn.
+/// Ground truth for a generated slide.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Truth {
-    /// Number of nuclei. Each lies wholly on the slide, and between any two there are more than 3 pixels of level 0.
+    /// Number of nuclei. All are entirely on the slide and more than 3 level 0 pixels apart.
     pub nuclei: u64,
-    /// Share of the slide's area that is visibly stained, counted on level 1; lumens, clefts and emptied fat cells do not
-    /// count.
+    /// Fraction of the slide that is visibly stained, measured at level 1. Excludes lumens, clefts and empty fat cells.
     pub tissue_fraction: f64,
-    /// Length of the file.
+    /// File size in bytes.
     pub bytes: u64,
 }
 
-/// Draws a slide into a file at `path`, which is replaced. `progress` hears the share that is done, from 0 to 1.
+/// Writes a slide to `path`, replacing any existing file. Calls `progress` with values from 0 to 1.
 ///
 /// # Errors
-/// `InvalidInput` for a side outside 1..=[`SIDE_MAX`]; whatever the file system says.
+/// `InvalidInput` if a dimension is outside 1..=[`SIDE_MAX`], or any I/O error.
 pub fn write(path: &Path, options: &Options, progress: &mut dyn FnMut(f64)) -> io::Result<Truth> {
     for (name, side) in [("width", options.width), ("height", options.height)] {
         if !(1..=SIDE_MAX).contains(&side) {
@@ -88,7 +87,8 @@ pub fn write(path: &Path, options: &Options, progress: &mut dyn FnMut(f64)) -> i
     let threads = std::thread::available_parallelism().map_or(1, usize::from).min(THREADS_MAX);
     progress(0.0);
     std::thread::scope(|scope| {
-        // Every thread draws each n-th square, and they are taken in turn: in order, and never far ahead.
+        // Each thread renders every n-th square. Reading the bounded channels round-robin keeps the order and limits
+        // how far a thread runs ahead.
         let drawn: Vec<Receiver<io::Result<Square>>> = (0..threads as u64)
             .map(|first| {
                 let (sender, receiver) = sync_channel(4);
@@ -99,7 +99,7 @@ pub fn write(path: &Path, options: &Options, progress: &mut dyn FnMut(f64)) -> i
             .collect();
         for index in 0..count {
             let receiver = &drawn[(index % threads as u64) as usize];
-            let gone = |_| io::Error::other("a thread that draws the slide ended early");
+            let gone = |_| io::Error::other("a rendering thread exited early");
             pyramid.take(&receiver.recv().map_err(gone)??, &artist.coder)?;
             progress((index + 1) as f64 / count as f64);
         }
@@ -108,24 +108,24 @@ pub fn write(path: &Path, options: &Options, progress: &mut dyn FnMut(f64)) -> i
     pyramid.finish(&artist.coder)
 }
 
-/// A square of 4×4 tiles of level 0 as drawn by a thread.
+/// A rendered square of 4×4 level 0 tiles.
 struct Square {
     column: u32,
     row: u32,
     /// Column, row and data of its tiles.
     tiles: Vec<(u32, u32, Vec<u8>)>,
-    /// The same as one tile of level 1, and as its data.
+    /// The square as one level 1 tile, raw and encoded.
     quarter: Planes,
     quarter_data: Vec<u8>,
     nuclei: u64,
 }
 
-/// Draws squares; shared by all threads.
+/// Renders squares. Shared by all threads.
 struct Artist {
     scene: Scene,
     painter: Painter,
     coder: Coder,
-    /// Bare glass and its data, some variants: most of a slide is glass, and drawing it again and again is waste.
+    /// A few prerendered background tiles, raw and encoded. Most of a slide is bare glass.
     glass: Vec<(Planes, Vec<u8>)>,
 }
 
@@ -183,7 +183,7 @@ impl Artist {
     }
 }
 
-/// A level's size and where its tiles lie, row by row.
+/// A level's size and its tile locations in row-major order.
 struct Level {
     width: u64,
     height: u64,
@@ -208,7 +208,6 @@ impl Level {
     }
 }
 
-/// The file as it grows.
 struct Pyramid {
     options: Options,
     writer: Writer,
@@ -251,7 +250,7 @@ impl Pyramid {
         Ok(())
     }
 
-    /// Pixels of level 1 whose colour is further from grey than glass and the camera's noise make it.
+    /// Counts level 1 pixels that are more saturated than glass with camera noise.
     fn count_stained(&self, part: &Planes, x: u64, y: u64) -> u64 {
         const CHROMA: u8 = 12;
         let columns = u64::from(TILE).min(self.levels[1].width.saturating_sub(x)) as usize;

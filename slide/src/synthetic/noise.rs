@@ -1,7 +1,7 @@
-//! Chance without state: hashes, a dice per thing, gradient noise and the textures cut from it.
+//! Deterministic randomness: hashes, per-object generators, gradient noise and textures.
 //!
-//! Everything is integer hashing and the four basic operations (and square roots), which IEEE 754 fixes to the last bit:
-//! a seed gives the same picture on every machine. For the same reason there is no `sin`, `exp` or `powf` here.
+//! Uses only integer hashing, basic arithmetic and square roots, which IEEE 754 specifies exactly, so a seed gives the
+//! same image on every machine. `sin`, `exp` and `powf` must not be used.
 
 /// Mixes a seed with two coordinates into 64 well-spread bits.
 pub(super) fn hash(seed: u64, x: i64, y: i64) -> u64 {
@@ -16,7 +16,7 @@ fn mix(value: u64) -> u64 {
     value ^ (value >> 31)
 }
 
-/// A sequence of numbers that belongs to one thing, for example to one cell of a grid.
+/// A SplitMix64 generator, seeded per object, for example per grid cell.
 pub(super) struct Dice(u64);
 
 impl Dice {
@@ -42,7 +42,7 @@ impl Dice {
         self.unit() < probability
     }
 
-    /// A direction, uniform over the circle: the first throw inside it.
+    /// Returns a uniformly distributed unit vector, by rejection sampling.
     pub(super) fn direction(&mut self) -> (f64, f64) {
         loop {
             let (x, y) = (self.between(-1.0, 1.0), self.between(-1.0, 1.0));
@@ -54,19 +54,19 @@ impl Dice {
     }
 }
 
-/// The vector scaled to length 1, or the x axis where it has none.
+/// Normalises a vector. Returns the x axis for a zero vector.
 pub(super) fn unit_vector(x: f64, y: f64) -> (f64, f64) {
     let length = (x * x + y * y).sqrt();
     if length < 1e-9 { (1.0, 0.0) } else { (x / length, y / length) }
 }
 
-/// Hermite step from 0 at `low` to 1 at `high`; falls where `low` is above `high`.
+/// Smoothstep from 0 at `low` to 1 at `high`. Decreasing if `low` is greater than `high`.
 pub(super) fn smooth(low: f64, high: f64, x: f64) -> f64 {
     let t = ((x - low) / (high - low)).clamp(0.0, 1.0);
     t * t * (3.0 - 2.0 * t)
 }
 
-/// Both parts of a unit vector along a diagonal.
+/// Each component of a diagonal unit vector.
 const DIAGONAL: f64 = std::f64::consts::FRAC_1_SQRT_2;
 
 const GRADIENTS: [(f64, f64); 16] = [
@@ -96,7 +96,7 @@ fn corner(seed: u32, column: i32, row: i32, dx: f64, dy: f64) -> f64 {
     gx * dx + gy * dy
 }
 
-/// Without the call into the mathematics library that `f64::floor` is on machines without SSE 4.1.
+/// Avoids `f64::floor`, which is a library call without SSE 4.1.
 fn floor(x: f64) -> i32 {
     let towards_zero = x as i32;
     towards_zero - i32::from(x < f64::from(towards_zero))
@@ -121,15 +121,15 @@ pub(super) fn noise(seed: u32, x: f64, y: f64) -> f64 {
     gradient_noise(seed, x, y, |column, row| (column, row))
 }
 
-/// A texture's side in texels. It repeats, so a coordinate is cut to its low bits.
+/// Texture size in texels. A power of two, so coordinates wrap by masking.
 pub(super) const TEXTURE: usize = 512;
 const MASK: i32 = TEXTURE as i32 - 1;
 
-/// A square of noise that repeats without a seam, its values within -1..1 as whole numbers -127..127.
+/// A seamlessly tiling noise texture. Values in -1..1 are stored as -127..127.
 pub(super) struct Texture(Vec<i8>);
 
 impl Texture {
-    /// Sums octaves given as (waves across, waves down, weight), so that streaks come from unequal counts.
+    /// Sums octaves given as (horizontal periods, vertical periods, weight). Unequal periods produce streaks.
     pub(super) fn new(seed: u32, octaves: &[(i32, i32, f64)]) -> Self {
         let mut texels = Vec::with_capacity(TEXTURE * TEXTURE);
         for y in 0..TEXTURE {
@@ -153,7 +153,7 @@ impl Texture {
         Texture((0..TEXTURE * TEXTURE).map(|_| (dice.bits() >> 56) as i8).collect())
     }
 
-    /// The texels from (x, y) to the right, at most `count`, fewer where the texture's edge comes first.
+    /// Returns up to `count` texels to the right of (x, y), stopping at the texture's edge.
     pub(super) fn run(&self, x: i32, y: i32, count: usize) -> &[i8] {
         let x = (x & MASK) as usize;
         let start = (y & MASK) as usize * TEXTURE + x;
@@ -165,7 +165,7 @@ impl Texture {
         f32::from(self.0[(y & MASK) as usize * TEXTURE + (x & MASK) as usize]) / 127.0
     }
 
-    /// Between the four nearest texels, within -1..1.
+    /// Samples bilinearly. The result is within -1..1.
     pub(super) fn sample(&self, x: f32, y: f32) -> f32 {
         let (column, row) = (floor(f64::from(x)), floor(f64::from(y)));
         let (tx, ty) = (x - column as f32, y - row as f32);
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn the_same_seed_gives_the_same_throws() {
+    fn the_same_seed_gives_the_same_sequence() {
         let throws = |seed| {
             let mut dice = Dice::new(seed);
             (0..4).map(|_| dice.bits()).collect::<Vec<_>>()

@@ -1,6 +1,6 @@
-//! Paints a tile: the ground first, then glands and vessels, then nuclei, then light through all of it.
+//! Paints a tile: background tissue, then glands and vessels, then nuclei. Finally converts stain amounts to colours.
 //!
-//! Owns the looks of single things. Knows nothing of files; where things are it is told.
+//! This module defines the appearance of objects. `cells` decides their positions.
 
 use super::cells::{Cells, Nucleus, NucleusKind, Structure, StructureKind};
 use super::ground::Grounding;
@@ -10,11 +10,11 @@ use super::scene::{LATTICE_STEP, Lattice, Scene};
 use super::shape::Shape;
 use super::stain::Light;
 
-/// Side of a tile, as Aperio's scanners of the first generation wrote them.
+/// Tile size of first-generation Aperio scanners.
 pub(super) const TILE: u32 = 240;
 const SIDE: usize = TILE as usize;
 
-/// A tile's stains before light goes through it, and where it lies on the slide.
+/// A tile's stain amounts and its position on the slide.
 pub(super) struct Canvas {
     pub(super) x: i64,
     pub(super) y: i64,
@@ -38,8 +38,8 @@ impl Canvas {
         (&mut self.eosin[y * SIDE + x], &mut self.haematoxylin[y * SIDE + x])
     }
 
-    /// Calls `paint(x, y, level, stains)` for each pixel of the canvas whose level within the shape is below `limit`;
-    /// x and y are the slide's.
+    /// Calls `paint(x, y, level, stains)` for each pixel whose [`Shape::level`] is below `limit`. x and y are slide
+    /// coordinates.
     fn stamp(&mut self, shape: &Shape, limit: f64, mut paint: impl FnMut(i32, i32, f32, &mut i16, &mut i16)) {
         let reach = shape.reach() * limit + 1.0;
         let span = |middle: f64, from: i64| {
@@ -68,17 +68,17 @@ impl Canvas {
     }
 }
 
-/// Moves a stain towards an amount by a share.
+/// Interpolates `stain` towards `amount` by `weight`.
 fn blend(stain: &mut i16, amount: f32, share: f32) {
     *stain = (f32::from(*stain) * (1.0 - share) + amount * share) as i16;
 }
 
-/// Share of a pixel inside, by its distance from the edge (positive inside).
+/// Returns a pixel's coverage, given its distance from the edge (positive inside).
 fn cover(distance: f32) -> f32 {
     (distance + 0.5).clamp(0.0, 1.0)
 }
 
-/// Everything that is the same for all tiles of a slide.
+/// Textures and tables shared by all tiles of a slide.
 pub(super) struct Painter {
     grounding: Grounding,
     grain: Texture,
@@ -91,13 +91,12 @@ impl Painter {
         Painter { grounding: Grounding::new(scene), grain, light: Light::new() }
     }
 
-    /// A tile of bare glass, one of several.
+    /// Paints one variant of a bare glass tile.
     pub(super) fn glass(&self, variant: u32) -> Planes {
         self.shine(&Canvas::new(i64::from(variant * TILE), i64::from(variant * TILE)))
     }
 
-    /// The tile whose upper left corner is (x, y) on the slide, or none where all of it is bare glass; the lattice begins
-    /// at `lattice_from`.
+    /// Paints the tile at (x, y), or returns `None` if it is only glass. `lattice_from` is the lattice's origin.
     pub(super) fn tile(
         &self,
         lattice: &Lattice,
@@ -118,7 +117,7 @@ impl Painter {
             }
         }
         let touched: Vec<_> = cells.nuclei.iter().filter(|nucleus| canvas.touches(&nucleus.shape)).collect();
-        // Cell bodies first: no body may lie over a neighbour's nucleus.
+        // Paint cell bodies first so that they cannot cover a neighbouring nucleus.
         touched.iter().for_each(|nucleus| self.body(&mut canvas, nucleus));
         touched.iter().for_each(|nucleus| self.nucleus(&mut canvas, nucleus));
         Some(self.shine(&canvas))
@@ -127,7 +126,7 @@ impl Painter {
     fn shine(&self, canvas: &Canvas) -> Planes {
         let mut planes = Planes::new(TILE, TILE);
         for y in 0..SIDE {
-            // Shifted from tile to tile; the run stays within the texture.
+            // Vary the offset per tile, keeping the run inside the texture.
             let shift = ((canvas.x / i64::from(TILE) * 61) & 0xFF) as i32;
             let grain = self.grain.run(shift, (canvas.y + y as i64) as i32, SIDE);
             for (x, grain) in grain.iter().enumerate() {
@@ -202,7 +201,7 @@ impl Painter {
         }
     }
 
-    /// What surrounds the nucleus of a free cell.
+    /// Paints the cytoplasm of a free cell.
     fn body(&self, canvas: &mut Canvas, nucleus: &Nucleus) {
         let (size, red, blue, strength) = match nucleus.kind {
             NucleusKind::Plasma => (1.75, 100.0, 72.0, 0.75),

@@ -1,6 +1,6 @@
-//! A picture as three planes, red, green and blue: how it is averaged, cut and handed to the JPEG encoder.
+//! Planar RGB images, with downscaling and cropping.
 
-/// An RGB picture, one plane a channel, rows from top to bottom.
+/// An RGB image with one row-major plane per channel.
 #[derive(Clone)]
 pub(super) struct Planes {
     pub(super) width: u32,
@@ -9,13 +9,12 @@ pub(super) struct Planes {
 }
 
 impl Planes {
-    /// A black picture.
+    /// Creates a black image.
     pub(super) fn new(width: u32, height: u32) -> Self {
         let plane = || vec![0; width as usize * height as usize];
         Planes { width, height, channels: [plane(), plane(), plane()] }
     }
 
-    /// A picture of one colour.
     pub(super) fn filled(width: u32, height: u32, colour: [u8; 3]) -> Self {
         Planes { width, height, channels: colour.map(|value| vec![value; width as usize * height as usize]) }
     }
@@ -27,13 +26,12 @@ impl Planes {
         }
     }
 
-    /// The pixel at (x, y).
     pub(super) fn get(&self, x: u32, y: u32) -> [u8; 3] {
         let index = y as usize * self.width as usize + x as usize;
         [self.channels[0][index], self.channels[1][index], self.channels[2][index]]
     }
 
-    /// Fills the part of a rectangle that lies on the picture.
+    /// Fills a rectangle, clipped to the image.
     pub(super) fn fill(&mut self, x: u32, y: u32, width: u32, height: u32, colour: [u8; 3]) {
         for row in y.min(self.height)..(y + height).min(self.height) {
             for column in x.min(self.width)..(x + width).min(self.width) {
@@ -42,7 +40,7 @@ impl Planes {
         }
     }
 
-    /// Writes a picture a quarter as wide and high, each pixel the mean of 4×4, with its corner at (x, y) of `onto`.
+    /// Downscales by 4 with a box filter and writes the result at (x, y) in `onto`.
     pub(super) fn quarter_onto(&self, onto: &mut Planes, x: u32, y: u32) {
         let (width, stride) = (self.width as usize / 4, self.width as usize);
         for (plane, target) in self.channels.iter().zip(&mut onto.channels) {
@@ -70,7 +68,7 @@ impl Planes {
         part
     }
 
-    /// Rows `from..to` as a picture of their own.
+    /// Copies rows `from..to`.
     pub(super) fn rows(&self, from: u32, to: u32) -> Planes {
         let range = from as usize * self.width as usize..to as usize * self.width as usize;
         let channels = std::array::from_fn(|channel| self.channels[channel][range.clone()].to_vec());
@@ -78,7 +76,7 @@ impl Planes {
     }
 }
 
-/// A small picture gathered from parts of a large one as they come: each of its pixels is the mean of all that fall on it.
+/// Builds a thumbnail incrementally from parts of a large image, by area averaging.
 pub(super) struct Gather {
     from: (u64, u64),
     width: u32,
@@ -87,7 +85,7 @@ pub(super) struct Gather {
 }
 
 impl Gather {
-    /// For a picture of `from` pixels; the small one fits into `limit` and is never larger than the original.
+    /// `from` is the source size. The thumbnail fits in `limit` and is never upscaled.
     pub(super) fn new(from: (u64, u64), limit: (u32, u32)) -> Self {
         let fitting = |width: u64, height: u64| -> (u64, u64) {
             if from.0 * height > from.1 * width {
@@ -105,7 +103,7 @@ impl Gather {
         Gather { from, width, height, sums: vec![[0; 4]; width as usize * height as usize] }
     }
 
-    /// Adds a part whose corner is at (x, y); what lies beyond the large picture is left out.
+    /// Adds a part whose corner is at (x, y), clipped to the source size.
     pub(super) fn add(&mut self, part: &Planes, x: u64, y: u64) {
         let columns = u64::from(part.width).min(self.from.0.saturating_sub(x));
         let rows = u64::from(part.height).min(self.from.1.saturating_sub(y));
@@ -123,7 +121,6 @@ impl Gather {
         }
     }
 
-    /// The small picture.
     pub(super) fn finish(self) -> Planes {
         let mut planes = Planes::new(self.width, self.height);
         for (index, [red, green, blue, count]) in self.sums.into_iter().enumerate() {
@@ -139,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_quarter_is_the_mean() {
+    fn downscaling_by_four_averages_pixels() {
         let mut planes = Planes::filled(8, 4, [10, 20, 30]);
         planes.fill(4, 0, 2, 4, [20, 40, 60]);
         let mut onto = Planes::filled(4, 2, [1, 1, 1]);
@@ -150,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn gathering_keeps_the_proportions_and_the_mean() {
+    fn a_thumbnail_keeps_the_aspect_ratio_and_the_mean() {
         let mut gather = Gather::new((500, 250), (100, 100));
         gather.add(&Planes::filled(480, 480, [8, 8, 8]), 0, 0);
         gather.add(&Planes::filled(480, 480, [8, 8, 8]), 480, 0);

@@ -1,20 +1,20 @@
-//! Scattering shapes so that none touch, decided locally: the same wherever one starts to draw.
+//! Scatters non-touching shapes using only local decisions, so the result does not depend on the window.
 //!
-//! Every cell of an endless grid throws one candidate with a rank. In each round a candidate is kept when it outranks all
-//! undecided ones that it conflicts with, and those then give way. A fixed number of rounds bounds how far away anything
-//! can matter ([`margin`]), so windows that overlap agree where they overlap.
+//! Each cell of an infinite grid proposes one candidate with a random rank. In each round, a candidate is kept if it
+//! outranks all undecided candidates that it conflicts with, and those are rejected. The fixed number of rounds limits
+//! the range of influence ([`margin`]), so overlapping windows agree.
 
 use super::shape::Shape;
 
 const ROUNDS: usize = 3;
 
-/// How far around a window candidates must be known for the window itself to come out right, where no two candidates
-/// conflict that are further apart than `conflict`.
+/// Returns the margin of candidates needed around a window. `conflict` is the maximum distance between conflicting
+/// candidates.
 pub(super) fn margin(conflict: f64) -> f64 {
     conflict * (2 * ROUNDS - 1) as f64
 }
 
-/// Something thrown into a cell of the grid.
+/// A shape proposed by a grid cell.
 pub(super) struct Candidate<T> {
     pub(super) column: i64,
     pub(super) row: i64,
@@ -37,7 +37,7 @@ enum State {
     Gone,
 }
 
-/// Keeps candidates of which any two are at least `gap` apart. They come row by row, as [`cells`] gives them.
+/// Keeps a subset of candidates that are at least `gap` apart. The input must be in row-major order, as from [`cells`].
 pub(super) fn thin<T>(candidates: Vec<Candidate<T>>, cell: f64, gap: f64) -> Vec<Candidate<T>> {
     let conflicts = conflicts(&candidates, cell, gap);
     let mut states = vec![State::Open; candidates.len()];
@@ -65,7 +65,7 @@ pub(super) fn thin<T>(candidates: Vec<Candidate<T>>, cell: f64, gap: f64) -> Vec
     candidates.into_iter().zip(states).filter(|(_, state)| *state == State::Kept).map(|(kept, _)| kept).collect()
 }
 
-/// Pairs of indexes that cannot both stay.
+/// Returns the index pairs of candidates that are too close.
 fn conflicts<T>(candidates: &[Candidate<T>], cell: f64, gap: f64) -> Vec<(usize, usize)> {
     let widest = candidates.iter().map(|candidate| candidate.shape.reach()).fold(0.0, f64::max);
     let cells_apart = ((2.0 * widest + gap) / cell).ceil() as i64 + 1;
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn those_kept_keep_apart_and_fill_the_room() {
+    fn kept_shapes_are_separated_and_dense() {
         let kept = window(0, 0, 480);
         for (index, one) in kept.iter().enumerate() {
             assert!(kept[..index].iter().all(|other| one.shape.keeps_apart(&other.shape, 3.0)));

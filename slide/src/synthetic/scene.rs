@@ -1,32 +1,32 @@
-//! What the ground is like at a point of the slide: how deep in the tissue, in which layer, and which way its fibres run.
+//! Models the tissue at each point: depth, layer and fibre direction.
 //!
-//! The tissue is a few pieces of bowel wall: mucosa along one side, loose submucosa with vessels below it, muscle, and fat
-//! on the far side. All is a pure function of (seed, x, y), so any part of a slide of any size can be drawn by itself.
-//! Coordinates and lengths are level-0 pixels of 0.499 µm. Knows nothing of colours, of single cells and of files.
+//! The tissue is a few sections of bowel wall: mucosa on one side, then loose submucosa with vessels, muscle and fat.
+//! The model is a pure function of (seed, x, y), so any area of any slide can be rendered independently. Coordinates
+//! and lengths are level 0 pixels of 0.499 µm.
 
 use super::Options;
 use super::noise::{Dice, hash, noise, smooth, unit_vector};
 
-/// Depth given to points so far outside that nothing near them matters.
+/// Depth assigned to points far outside the tissue.
 const FAR_OUTSIDE: f32 = -1000.0;
 
-/// The finest wave of the outline here; the pixels' own texture adds what is finer.
+/// Shortest wavelength of the outline. The pixel texture adds finer detail.
 const FINEST_OUTLINE_WAVE: f64 = 34.0;
 
-/// One piece of tissue: an ellipse before its outline is bent.
+/// One tissue section: an ellipse before its outline is distorted.
 struct Piece {
     x: f64,
     y: f64,
     axis: (f64, f64),
     across: f64,
     along: f64,
-    /// Towards the mucosa, in the ellipse's own frame.
+    /// Direction of the mucosa in the ellipse's frame.
     mucosa_side: (f64, f64),
-    /// The same on the slide; fibres run across it.
+    /// Direction of the mucosa in slide coordinates. Fibres are perpendicular to it.
     layering: (f64, f64),
 }
 
-/// A slide's worth of tissue.
+/// The tissue layout of a slide.
 pub(super) struct Scene {
     pub(super) seed: u64,
     pub(super) width: f64,
@@ -38,14 +38,14 @@ pub(super) struct Scene {
     salt: u32,
 }
 
-/// The ground at one point. Layers are shares between 0 and 1.
+/// Tissue properties at one point. Layer weights are between 0 and 1.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Ground {
     /// Distance from the tissue's edge, positive inside.
     pub(super) depth: f32,
-    /// How far down the mucosa reaches here.
+    /// Depth of the mucosa's lower boundary.
     pub(super) mucosa_floor: f32,
-    /// Signed distance from the middle line of the nearest cleft, and half that cleft's width (not above 0: closed).
+    /// Signed distance from the nearest cleft's centre line, and its half width (0 or less if closed).
     pub(super) cleft: f32,
     pub(super) cleft_half_width: f32,
     /// Coordinates along and across the fibres.
@@ -57,7 +57,7 @@ pub(super) struct Ground {
     pub(super) submucosa: f32,
     pub(super) muscle: f32,
     pub(super) fat: f32,
-    /// How strongly each stain took here, about 1.
+    /// Local intensity of each stain, about 1.
     pub(super) eosin: f32,
     pub(super) haematoxylin: f32,
     /// Positive where the cut runs along the crypts, negative where it runs across them.
@@ -65,7 +65,7 @@ pub(super) struct Ground {
 }
 
 impl Ground {
-    /// Clear of the tissue's edge and of clefts by at least `margin` pixels.
+    /// Returns true if the point is at least `margin` pixels from the tissue edge and from clefts.
     pub(super) fn is_solid(&self, margin: f64) -> bool {
         let margin = margin as f32;
         self.depth > margin && (self.cleft_half_width <= 0.0 || self.cleft.abs() - self.cleft_half_width > margin)
@@ -85,7 +85,7 @@ impl Scene {
             (long / short * 1.6).round().clamp(2.0, 5.0)
         };
         let slot = long / count;
-        // Sections of one block look alike, so their mucosa lies on about the same side.
+        // Sections of one block are similar, so their mucosa faces roughly the same way.
         let side = dice.direction();
         let pieces: Vec<Piece> = (0..count as u32)
             .map(|index| {
@@ -106,12 +106,12 @@ impl Scene {
     }
 
     fn noise(&self, which: u32, x: f64, y: f64, wave: f64) -> f64 {
-        // Turned, so that no feature lines up with the slide's sides.
+        // Rotate so that no feature aligns with the slide's edges.
         let (u, v) = (0.8 * x - 0.6 * y, 0.6 * x + 0.8 * y);
         noise(self.salt ^ which.wrapping_mul(0x9E37_79B9), u / wave, v / wave)
     }
 
-    /// The piece around a point, how deep the point lies in it, and how far towards its mucosa (−1 to 1).
+    /// Returns the nearest piece, the point's depth in it, and its position towards the mucosa (−1 to 1).
     fn nearest_piece(&self, x: f64, y: f64) -> (usize, f64, f64) {
         let mut best = (0, f64::MIN, 0.0);
         for (index, piece) in self.pieces.iter().enumerate() {
@@ -126,7 +126,6 @@ impl Scene {
         best
     }
 
-    /// The ground at a point.
     pub(super) fn ground(&self, x: f64, y: f64) -> Ground {
         let outside = Ground { depth: FAR_OUTSIDE, ..Ground::default() };
         if self.nearest_piece(x, y).1 < -0.8 * self.scale {
@@ -158,7 +157,7 @@ impl Scene {
         ground
     }
 
-    /// Depth below the bent outline, the piece, and the side.
+    /// Returns the depth inside the distorted outline, the piece, and the position towards the mucosa.
     fn outline(&self, x: f64, y: f64) -> (f64, usize, f64) {
         let wave = 1.3 * self.scale;
         let bent_x = x + 0.34 * self.scale * self.noise(1, x, y, wave);
@@ -212,7 +211,7 @@ impl Scene {
 /// Spacing of a [`Lattice`]; divides the tile side.
 pub(super) const LATTICE_STEP: u32 = 16;
 
-/// The ground on a grid over a square part of the slide, for cheap looks at any point of it.
+/// Tissue properties precomputed on a grid over a square area, for cheap lookups.
 pub(super) struct Lattice {
     x: i64,
     y: i64,
@@ -239,8 +238,8 @@ impl Lattice {
         &self.nodes[row.min(self.side - 1) * self.side + column.min(self.side - 1)]
     }
 
-    /// The column and row of the cell around a point, or of the nearest cell, and where in it the point lies. Counted
-    /// from the slide's corner, so that lattices which begin elsewhere agree to the last bit.
+    /// Returns the nearest cell's column and row and the point's fractional position in it. Computed from the slide's
+    /// origin, so that all lattices give bit-identical results.
     fn cell(&self, x: f64, y: f64) -> (usize, usize, f32, f32) {
         let along = |at: f64, from: i64| {
             let place = at / f64::from(LATTICE_STEP);
@@ -252,7 +251,7 @@ impl Lattice {
         (column, row, tx, ty)
     }
 
-    /// The ground at a point: layers of the nearest node, distances interpolated.
+    /// Samples a point, taking layers from the nearest node and interpolating distances.
     pub(super) fn at(&self, x: f64, y: f64) -> Ground {
         let (column, row, tx, ty) = self.cell(x, y);
         let mut ground = *self.node(column + usize::from(tx > 0.5), row + usize::from(ty > 0.5));

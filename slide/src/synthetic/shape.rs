@@ -1,17 +1,16 @@
-//! Outlines of cells and glands: ellipses that wobble a little.
-//!
-//! Owns what lies inside an outline, whether two of them keep apart, and points along one. Lengths are level-0 pixels.
+//! Outlines of cells and glands as slightly perturbed ellipses, with containment and separation tests and points along
+//! the outline. Lengths are level 0 pixels.
 
 use super::noise::{Dice, unit_vector};
 
-/// An ellipse with a gentle wobble of two and three waves around.
+/// An ellipse whose radius is perturbed by second and third harmonics.
 #[derive(Clone, Copy)]
 pub(super) struct Shape {
     pub(super) x: f64,
     pub(super) y: f64,
-    /// Unit vector of the first half axis.
+    /// Unit vector of the major axis.
     pub(super) axis: (f64, f64),
-    /// Half axes.
+    /// Semi-axes.
     pub(super) long: f64,
     pub(super) short: f64,
     wobble: [f64; 4],
@@ -26,7 +25,7 @@ pub(super) struct RingPoint {
 }
 
 impl Shape {
-    /// An ellipse whose radius strays by up to `wobble` (a share of it).
+    /// Creates an ellipse whose radius varies by up to the fraction `wobble`.
     pub(super) fn new(x: f64, y: f64, axis: (f64, f64), long: f64, short: f64, wobble: f64, dice: &mut Dice) -> Self {
         let mut part = || dice.between(-wobble, wobble) * 0.25;
         Shape { x, y, axis, long, short, wobble: [part(), part(), part(), part()] }
@@ -44,7 +43,7 @@ impl Shape {
         1.0 + a * cos2 + b * sin2 + c * cos3 + d * sin3
     }
 
-    /// 0 in the middle, 1 on the outline, more outside.
+    /// Returns the normalised distance from the centre: 1 on the outline and greater outside.
     pub(super) fn level(&self, x: f64, y: f64) -> f64 {
         let (dx, dy) = (x - self.x, y - self.y);
         let u = (dx * self.axis.0 + dy * self.axis.1) / self.long;
@@ -53,20 +52,20 @@ impl Shape {
         if length < 1e-6 { 0.0 } else { length / self.radius(u / length, v / length) }
     }
 
-    /// A radius of a circle around the centre that holds the whole shape.
+    /// Returns the radius of a bounding circle.
     pub(super) fn reach(&self) -> f64 {
         self.long.max(self.short) * self.bulge()
     }
 
-    /// How far the shape extends at most in the direction of a unit vector.
+    /// Returns the maximum extent along a unit vector.
     fn extent(&self, dx: f64, dy: f64) -> f64 {
         let u = self.long * (dx * self.axis.0 + dy * self.axis.1);
         let v = self.short * (dy * self.axis.0 - dx * self.axis.1);
         (u * u + v * v).sqrt() * self.bulge()
     }
 
-    /// Whether a line across the way between the centres separates the two by at least `gap`: sufficient, and symmetric
-    /// to the last bit, so that every window decides alike.
+    /// Returns true if the shapes are at least `gap` apart along the line between their centres. The test is
+    /// conservative and exactly symmetric, so all windows agree.
     pub(super) fn keeps_apart(&self, other: &Shape, gap: f64) -> bool {
         let (dx, dy) = (other.x - self.x, other.y - self.y);
         let distance = (dx * dx + dy * dy).sqrt();
@@ -80,7 +79,7 @@ impl Shape {
         distance >= self.extent(dx, dy) + other.extent(dx, dy) + gap
     }
 
-    /// Points on the outline moved inwards by `inset`, about `spacing` apart, the first one anywhere.
+    /// Returns points about `spacing` apart on the outline inset by `inset`, starting at a random phase.
     pub(super) fn ring(&self, inset: f64, spacing: f64, dice: &mut Dice) -> Vec<RingPoint> {
         type Pair = (f64, f64);
         const STEPS: usize = 256;
@@ -89,7 +88,7 @@ impl Shape {
         if long < 2.0 || short < 2.0 {
             return Vec::new();
         }
-        // Length of the way so far, place and normal in the ellipse's own frame.
+        // Arc length, position and normal in the ellipse's frame.
         let mut walk: Vec<(f64, Pair, Pair)> = Vec::with_capacity(STEPS + 1);
         let (mut u, mut v) = (1.0, 0.0);
         let mut length = 0.0;
@@ -126,7 +125,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shapes_said_to_keep_apart_share_no_point() {
+    fn separated_shapes_do_not_overlap() {
         let mut dice = Dice::new(3);
         let mut checked = 0;
         while checked < 300 {
@@ -149,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ring_lies_inside_and_is_evenly_spaced() {
+    fn ring_points_are_inside_and_evenly_spaced() {
         let mut dice = Dice::new(8);
         let shape = Shape::new(100.0, 100.0, (0.8, 0.6), 90.0, 50.0, 0.1, &mut dice);
         let ring = shape.ring(12.0, 15.0, &mut dice);

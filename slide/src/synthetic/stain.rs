@@ -1,19 +1,17 @@
-//! From stain to colour: how light passes through eosin and haematoxylin (Beer–Lambert).
-//!
-//! Owns the two stains' absorbances and the glass's white. Knows nothing of what is stained.
+//! Converts amounts of eosin and haematoxylin to colours by the Beer–Lambert law.
 
-/// Amount of stain that lets 1/e of the light of its strongest channel through, before the stain's own vector.
+/// Amount of stain that transmits 1/e of the light at an absorbance of 1.
 pub(super) const UNIT: f32 = 256.0;
 
 const LEVELS: usize = 1024;
-/// Absorbance per unit in red, green and blue. Haematoxylin is that of Ruifrok and Johnston (2001), by which analyses take
-/// the stains apart; eosin is a little warmer than theirs, as scanners show it.
+/// RGB absorbance per unit. Haematoxylin is from Ruifrok and Johnston (2001), whose vectors analyses use for stain
+/// separation. Eosin is slightly warmer than theirs, as in real scans.
 const HAEMATOXYLIN: [f64; 3] = [0.650, 0.704, 0.286];
 const EOSIN: [f64; 3] = [0.090, 0.930, 0.400];
 /// Light through bare glass.
 const GLASS: [f64; 3] = [243.0, 242.0, 243.0];
 
-/// Tables of the light that passes each amount of each stain.
+/// Transmitted light for each amount of each stain.
 pub(super) struct Light {
     eosin: Vec<[u32; 3]>,
     haematoxylin: Vec<[u32; 3]>,
@@ -33,7 +31,7 @@ impl Light {
         Light { eosin: table(EOSIN, GLASS.map(|white| white * 256.0)), haematoxylin: table(HAEMATOXYLIN, [65536.0; 3]) }
     }
 
-    /// The colour behind both stains; `grain` is the camera's noise in 1/256 of a grey level.
+    /// Returns the transmitted colour. `grain` is camera noise in 1/256 of a grey level.
     pub(super) fn colour(&self, eosin: i16, haematoxylin: i16, grain: i32) -> [u8; 3] {
         let level = |amount: i16| usize::from(amount.clamp(0, LEVELS as i16 - 1) as u16);
         let (eosin, haematoxylin) = (&self.eosin[level(eosin)], &self.haematoxylin[level(haematoxylin)]);

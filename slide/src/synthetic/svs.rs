@@ -1,7 +1,6 @@
-//! A TIFF file as Aperio's scanners lay it out, written as a stream: pictures' data as they come, directories at the end.
+//! Streaming writer for TIFF files in Aperio's layout: image data first, directories last.
 //!
-//! Owns offsets and tags. The file becomes a BigTIFF by itself when its offsets no longer fit into 32 bits; the room that
-//! either header needs is left free at the start.
+//! Switches to BigTIFF if offsets exceed 32 bits. Space for either header is reserved at the start.
 
 use std::fs::File;
 use std::io::{self, BufWriter, Seek, SeekFrom, Write};
@@ -13,17 +12,16 @@ use super::jpeg::Coder;
 use super::planes::Planes;
 
 const HEADER_BYTES: u64 = 16;
-/// Rows of a strip, as Aperio has it in thumbnails and macros.
+/// Rows per strip in Aperio's thumbnails and macro images.
 const STRIP_ROWS: u32 = 16;
 
-/// Where a tile or strip lies.
+/// The byte range of a tile or strip.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Place {
     offset: u64,
     length: u32,
 }
 
-/// The file being written.
 pub(super) struct Writer {
     file: BufWriter<File>,
     end: u64,
@@ -33,7 +31,7 @@ pub(super) struct Writer {
 enum Value {
     Short(Vec<u16>),
     Long(Vec<u32>),
-    /// 32 or 64 bits each, whichever kind of file it becomes.
+    /// 32 bits each in classic TIFF, 64 in BigTIFF.
     Offsets(Vec<u64>),
     Text(String),
     Bytes(Vec<u8>),
@@ -41,7 +39,7 @@ enum Value {
 
 struct Directory(Vec<(u16, Value)>);
 
-/// What all pictures have, by the numbers of TIFF 6.0 and, for 347, of the TIFF Technical Note 2.
+/// Returns the entries common to all images. Tag numbers are from TIFF 6.0, and 347 from TIFF Technical Note 2.
 fn picture(size: (u64, u64), subfile: u32, compression: u16, description: String) -> Vec<(u16, Value)> {
     vec![
         (254, Value::Long(vec![subfile])),
@@ -75,7 +73,7 @@ impl Writer {
         Ok(place)
     }
 
-    /// Adds the directory of a level whose tiles were appended, row by row in `places`.
+    /// Adds the directory of a level. `extents` lists its appended tiles in row-major order.
     pub(super) fn add_level(
         &mut self,
         size: (u64, u64),
@@ -93,7 +91,7 @@ impl Writer {
         self.add(entries);
     }
 
-    /// Adds a picture in strips of JPEG.
+    /// Adds an image as JPEG strips.
     pub(super) fn add_strips(
         &mut self,
         planes: &Planes,
@@ -106,7 +104,7 @@ impl Writer {
         self.append_strips(planes, entries, |strip| coder.encode(strip))
     }
 
-    /// Adds a picture in strips of LZW with horizontal prediction, as Aperio stores labels.
+    /// Adds an image as LZW strips with horizontal prediction, as Aperio stores labels.
     pub(super) fn add_lossless(&mut self, planes: &Planes, subfile: u32, description: String) -> io::Result<()> {
         let mut entries = picture((planes.width.into(), planes.height.into()), subfile, LZW, description);
         entries.push((317, Value::Short(vec![2])));
@@ -185,13 +183,15 @@ impl Form {
         header
     }
 
-    /// An offset or count in the form's width; what does not fit is cut, and [`Writer::finish`] takes the other form.
+    /// Writes an offset or count. Classic TIFF truncates it to 32 bits, in which case [`SvsWriter::finish`] retries as
+    /// BigTIFF.
     fn put_offset(&self, out: &mut Vec<u8>, value: u64) {
         let bytes = value.to_le_bytes();
         out.extend_from_slice(if self.big { &bytes } else { &bytes[..4] });
     }
 
-    /// The directories' bytes as they lie from `start`, each behind its long values, and where the first one begins.
+    /// Serialises the directories for file offset `start`, each after its out-of-line values. Also returns the offset
+    /// of the first directory.
     fn lay_out(&self, directories: &[Directory], start: u64) -> (Vec<u8>, u64) {
         let mut out = Vec::new();
         let mut first = 0;
@@ -277,7 +277,7 @@ mod tests {
         u64::from_le_bytes(value)
     }
 
-    /// Walks what was laid out as a reader would: the tags with the eight bytes at their values.
+    /// Parses the serialised directories and returns each tag with the first eight bytes of its value.
     fn walk(big: bool) -> Vec<(u64, u64)> {
         let form = Form { big };
         let start = 4096;
@@ -307,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn both_forms_lead_a_reader_to_every_value() {
+    fn classic_and_big_tiff_directories_round_trip() {
         let text = u64::from_le_bytes(*b"longer t");
         assert_eq!(walk(true), [(256, 7), (270, text), (324, 1 << 33)]);
         let classic = walk(false);

@@ -1,4 +1,4 @@
-//! Slides drawn, then read back through the crate's own reader.
+//! Generates slides and reads them back with this crate's reader.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ fn draw(width: u32, height: u32, seed: u64) -> (tempfile::TempDir, Truth, Slide)
 }
 
 #[test]
-fn a_drawn_slide_is_an_aperio_pyramid() {
+fn a_synthetic_slide_is_an_aperio_pyramid() {
     let (folder, truth, slide) = draw(2050, 1500, 3);
     assert_eq!(slide.vendor(), "aperio");
     assert_eq!(slide.mpp(), Some((0.499, 0.499)));
@@ -66,7 +66,7 @@ fn an_analysis_finds_as_many_nuclei_as_were_drawn() {
     let (_folder, truth, slide) = draw(width, height, 4);
     assert!(truth.nuclei > 1000, "{truth:?}");
     let picture = slide.region(0, 0, 0, width, height).unwrap();
-    // Haematoxylin takes the red, eosin and red cells leave it.
+    // Haematoxylin absorbs red. Eosin and red blood cells do not.
     let mut dark: Vec<bool> = picture.data.chunks_exact(3).map(|pixel| pixel[0] < 160).collect();
     let (mut found, mut open) = (0, Vec::new());
     for start in 0..dark.len() {
@@ -86,18 +86,18 @@ fn an_analysis_finds_as_many_nuclei_as_were_drawn() {
 }
 
 #[test]
-fn the_stained_share_is_what_a_look_at_the_thumbnail_says() {
+fn the_tissue_fraction_matches_the_thumbnail() {
     let (_folder, truth, slide) = draw(4000, 3000, 6);
     let thumbnail = slide.associated_image("thumbnail").unwrap();
     let stained = |pixel: &[u8]| pixel.iter().max().unwrap() - pixel.iter().min().unwrap() > 12;
     let share = thumbnail.data.chunks_exact(3).filter(|pixel| stained(pixel)).count() as f64
         / f64::from(thumbnail.width * thumbnail.height);
     assert!((0.15..0.7).contains(&truth.tissue_fraction), "{truth:?}");
-    assert!((share - truth.tissue_fraction).abs() < 0.04, "{share} beside {truth:?}");
+    assert!((share - truth.tissue_fraction).abs() < 0.04, "{share} versus {truth:?}");
 }
 
 #[test]
-fn a_seed_gives_the_same_file_again_and_another_seed_another() {
+fn the_seed_determines_the_file() {
     let folder = tempfile::tempdir().unwrap();
     let draw = |name: &str, seed| {
         let path = folder.path().join(name);
@@ -112,7 +112,7 @@ fn a_seed_gives_the_same_file_again_and_another_seed_another() {
 }
 
 #[test]
-fn a_side_beyond_the_limits_is_refused_and_the_smallest_is_drawn() {
+fn sizes_outside_the_limits_are_rejected_and_the_smallest_works() {
     let folder = tempfile::tempdir().unwrap();
     for (width, height) in [(0, 10), (10, 0), (200_001, 10)] {
         let error = write(&folder.path().join("no"), &Options { width, height, seed: 1 }, &mut |_| {}).unwrap_err();

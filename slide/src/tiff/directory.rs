@@ -1,5 +1,5 @@
-//! A directory of a TIFF: the fields that describe one image. Values stay in the file until they are asked for, except
-//! those that are small enough to lie in the field itself.
+//! A TIFF directory (IFD): the fields that describe one image. Only inline values are loaded. Others are read on
+//! demand.
 
 use super::header::{ByteOrder, Layout, Width};
 use crate::{ReadAt, SlideError, error::Result, limits::FIELDS_MAX};
@@ -10,22 +10,22 @@ const SLONG: u16 = 9;
 const LONG8: u16 = 16;
 const SLONG8: u16 = 17;
 
-/// One field: a tag and where its values are.
+/// A directory entry.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Field {
     pub(crate) tag: u16,
     /// The type number of TIFF 6.0.
     pub(crate) kind: u16,
-    /// How many values the file claims.
+    /// Number of values, not yet validated.
     pub(crate) count: u64,
-    /// Where the values are in the file.
+    /// File offset of the values.
     pub(crate) at: u64,
-    /// The values themselves, where they fit into the field.
+    /// The values, if they fit in the entry.
     pub(crate) inside: Option<[u8; 8]>,
 }
 
 impl Field {
-    /// Bytes of one value, or nothing where the type is unknown.
+    /// Returns the size of one value in bytes, or `None` for an unknown type.
     pub(crate) fn value_len(&self) -> Option<u64> {
         Some(match self.kind {
             1 | 2 | 6 | 7 => 1,
@@ -36,7 +36,7 @@ impl Field {
         })
     }
 
-    /// Whether the values are unsigned whole numbers: BYTE, SHORT, LONG, IFD, LONG8 or IFD8.
+    /// Returns true for unsigned integer types: BYTE, SHORT, LONG, IFD, LONG8 and IFD8.
     pub(crate) fn is_uint(&self) -> bool {
         matches!(self.kind, 1 | 3 | 4 | 13 | 16 | 18)
     }
@@ -49,19 +49,17 @@ pub(crate) struct Directory {
 }
 
 impl Directory {
-    /// The field with this tag.
     pub(crate) fn field(&self, tag: u16) -> Option<&Field> {
         self.fields.binary_search_by_key(&tag, |field| field.tag).ok().map(|index| &self.fields[index])
     }
 
-    /// Whether there is a field with this tag.
     pub(crate) fn has(&self, tag: u16) -> bool {
         self.field(tag).is_some()
     }
 
-    /// Reads the directory at `offset`; also says where the next one is, 0 for nowhere.
+    /// Reads the directory at `offset`. Also returns the offset of the next one, or 0 if it is the last.
     pub(crate) fn read(source: &dyn ReadAt, layout: Layout, offset: u64) -> Result<(Self, u64)> {
-        let outside = || SlideError::Damaged(format!("the TIFF directory at byte {offset} lies outside the file"));
+        let outside = || SlideError::Damaged(format!("the TIFF directory at byte {offset} is outside the file"));
         let mut count = [0; 8];
         let count = &mut count[..layout.directory_count_len()];
         let start =
@@ -70,7 +68,7 @@ impl Directory {
         let count = layout.order.uint(count);
         if count == 0 || count > FIELDS_MAX {
             return Err(SlideError::Damaged(format!(
-                "the TIFF directory at byte {offset} claims {count} fields; 1 to {FIELDS_MAX} are read"
+                "the TIFF directory at byte {offset} declares {count} fields, expected 1 to {FIELDS_MAX}"
             )));
         }
         let (fields_len, next_len) = (count as usize * layout.field_len(), layout.next_len());
@@ -89,14 +87,14 @@ impl Directory {
                 field(layout, bytes, start + (index * layout.field_len()) as u64, upper.unwrap_or_default())
             })
             .collect();
-        // Writers must sort them and some do not; of a tag that stands there twice the first one counts, as in libtiff.
+        // Some writers do not sort the fields as required. For duplicate tags the first wins, as in libtiff.
         fields.sort_by_key(|field| field.tag);
         fields.dedup_by_key(|field| field.tag);
         Ok((Self { fields }, layout.order.uint(next)))
     }
 }
 
-/// Reads one field; `at` is where it stands in the file, `upper` the upper half of its value.
+/// Parses the entry at file offset `at`. `upper` holds the high 32 bits of its value in NDPI.
 fn field(layout: Layout, bytes: &[u8], at: u64, upper: &[u8]) -> Field {
     let (head, value) = bytes.split_at(bytes.len() - layout.value_len());
     let mut field = Field {
@@ -109,7 +107,7 @@ fn field(layout: Layout, bytes: &[u8], at: u64, upper: &[u8]) -> Field {
     let upper = layout.order.uint(upper);
     let fits =
         field.value_len().and_then(|len| len.checked_mul(field.count)).is_some_and(|len| len <= value.len() as u64);
-    // NDPI keeps texts outside however short they are.
+    // NDPI stores even short text out of line.
     if fits && !(layout.width == Width::Ndpi && field.kind == ASCII) {
         let mut inside = [0; 8];
         inside[..value.len()].copy_from_slice(value);

@@ -1,18 +1,17 @@
-//! The first bytes of a TIFF: its byte order, whether it is a BigTIFF, and where its first directory is.
+//! The TIFF header: byte order, classic or BigTIFF, and the offset of the first directory.
 
 use crate::{ReadAt, SlideError, error::Result};
 
-/// The order of the bytes in a file's numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ByteOrder {
-    /// `II`: the lowest byte first.
+    /// `II`
     Little,
-    /// `MM`: the highest byte first.
+    /// `MM`
     Big,
 }
 
 impl ByteOrder {
-    /// The unsigned number in `bytes`, of which there are at most eight.
+    /// Decodes an unsigned integer of up to eight bytes.
     pub(crate) fn uint(self, bytes: &[u8]) -> u64 {
         let add = |number: u64, byte: &u8| (number << 8) | u64::from(*byte);
         match self {
@@ -22,19 +21,17 @@ impl ByteOrder {
     }
 }
 
-/// How wide offsets are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Width {
     /// TIFF 6.0: 32 bits.
     Classic,
-    /// Hamamatsu's NDPI: directories as in classic files, but the offset of the next one has 64 bits, and behind it the
-    /// upper halves of the fields' values and offsets follow, 32 bits for each field.
+    /// Hamamatsu NDPI: classic directories with a 64-bit next offset, followed by the high 32 bits of each field's
+    /// value or offset.
     Ndpi,
     /// BigTIFF: 64 bits.
     Big,
 }
 
-/// How the numbers and offsets of a file are laid out.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Layout {
     pub(crate) order: ByteOrder,
@@ -42,27 +39,27 @@ pub(crate) struct Layout {
 }
 
 impl Layout {
-    /// Bytes of the room for values or their offset inside a field.
+    /// Size in bytes of an entry's value or offset.
     pub(crate) fn value_len(self) -> usize {
         if self.width == Width::Big { 8 } else { 4 }
     }
 
-    /// Bytes of the number of fields at the start of a directory.
+    /// Size in bytes of a directory's entry count.
     pub(crate) fn directory_count_len(self) -> usize {
         if self.width == Width::Big { 8 } else { 2 }
     }
 
-    /// Bytes of one field of a directory.
+    /// Size in bytes of an entry.
     pub(crate) fn field_len(self) -> usize {
         if self.width == Width::Big { 20 } else { 12 }
     }
 
-    /// Bytes of the offset of the next directory.
+    /// Size in bytes of the next directory's offset.
     pub(crate) fn next_len(self) -> usize {
         if self.width == Width::Classic { 4 } else { 8 }
     }
 
-    /// Bytes at a directory's end that belong to each field.
+    /// Extra bytes per entry at the end of a directory.
     pub(crate) fn upper_len(self) -> usize {
         if self.width == Width::Ndpi { 4 } else { 0 }
     }
@@ -87,7 +84,7 @@ pub(crate) fn read(source: &dyn ReadAt) -> Result<(Layout, u64)> {
     }
 }
 
-/// Says what the file begins like instead, where that is known.
+/// Builds the error for a non-TIFF file, naming its format if the signature is known.
 fn no_tiff(head: &[u8]) -> SlideError {
     const BEGINNINGS: &[(&[u8], &str)] = &[
         (b"\x89PNG", "a PNG image"),
@@ -98,9 +95,9 @@ fn no_tiff(head: &[u8]) -> SlideError {
     ];
     let like = BEGINNINGS.iter().find(|(beginning, _)| head.starts_with(beginning));
     SlideError::NotASlide(match like {
-        Some((_, what)) => format!("it begins like {what}, not like a TIFF"),
+        Some((_, what)) => format!("it looks like {what}, not a TIFF"),
         None if head.is_empty() => "the file is empty".into(),
-        None => "it does not begin like a TIFF".into(),
+        None => "it has no TIFF header".into(),
     })
 }
 
@@ -109,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn both_orders_and_both_sizes_are_told_apart() {
+    fn byte_order_and_offset_width_are_detected() {
         let cases: [(&[u8], ByteOrder, Width, u64); 4] = [
             (b"II*\0\x10\0\0\0", ByteOrder::Little, Width::Classic, 16),
             (b"MM\0*\0\0\0\x10", ByteOrder::Big, Width::Classic, 16),
@@ -123,14 +120,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_tiff_is_refused_by_what_it_looks_like() {
+    fn other_formats_are_rejected_and_named() {
         let cases: [(&[u8], &str); 6] = [
             (b"", "empty"),
-            (b"II*\0\x10\0\0", "does not begin"),
-            (b"II+\0\x04\0\0\0\x10\0\0\0\0\0\0\0", "does not begin"),
+            (b"II*\0\x10\0\0", "no TIFF header"),
+            (b"II+\0\x04\0\0\0\x10\0\0\0\0\0\0\0", "no TIFF header"),
             (b"\x89PNG\r\n\x1a\n", "PNG"),
             (b"\xff\xd8\xff\xe0", "JPEG"),
-            (b"some text", "does not begin"),
+            (b"some text", "no TIFF header"),
         ];
         for (bytes, part) in cases {
             match read(&bytes.to_vec()) {

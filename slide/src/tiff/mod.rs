@@ -1,5 +1,5 @@
-//! TIFF and BigTIFF: directories and their values, read by offset. Owns the file format and nothing of what the values
-//! mean; must never trust a count, an offset or a length from the file.
+//! Parses TIFF and BigTIFF directories and field values without interpreting them. No count, offset or length from the
+//! file is trusted.
 
 mod directory;
 mod header;
@@ -19,7 +19,7 @@ use directory::Field;
 use header::{Layout, Width};
 use std::collections::HashSet;
 
-/// A TIFF while it is being opened.
+/// A parsed TIFF, used while a slide is opened.
 pub(crate) struct Tiff<'a> {
     source: &'a dyn ReadAt,
     layout: Layout,
@@ -28,7 +28,7 @@ pub(crate) struct Tiff<'a> {
 }
 
 impl<'a> Tiff<'a> {
-    /// Reads the header and all directories, but none of the values outside them.
+    /// Reads the header and all directories, but no out-of-line values.
     pub(crate) fn open(source: &'a dyn ReadAt) -> Result<Self> {
         let (layout, offset) = header::read(source)?;
         let (layout, mut offset) = ndpi(source, layout)?.unwrap_or((layout, offset));
@@ -50,8 +50,7 @@ impl<'a> Tiff<'a> {
         Ok(Self { source, layout, directories })
     }
 
-    /// The directories that hang below `directory` by its SubIFDs, as many as a pyramid may have. Their own chains and
-    /// children are not followed.
+    /// Reads up to [`LEVELS_MAX`] SubIFDs of `directory`. Does not follow their chains or children.
     pub(crate) fn children(&self, directory: &Directory) -> Result<Vec<Directory>> {
         let Some(offsets) = self.table(directory, tags::SUB_IFDS)? else { return Ok(Vec::new()) };
         let offsets = (0..offsets.count.min(LEVELS_MAX as u64)).map(|index| offsets.get(self.source, index));
@@ -59,12 +58,12 @@ impl<'a> Tiff<'a> {
         offsets.filter(|offset| !matches!(offset, Ok(0))).map(read).collect()
     }
 
-    /// The order of the bytes in samples of 16 bits.
+    /// Returns the file's byte order, which also applies to 16-bit samples.
     pub(crate) fn byte_order(&self) -> ByteOrder {
         self.layout.order
     }
 
-    /// The first number of a field.
+    /// Reads the first value of a field as an unsigned integer.
     pub(crate) fn uint(&self, directory: &Directory, tag: u16) -> Result<Option<u64>> {
         let Some(field) = directory.field(tag).filter(|field| field.count > 0) else { return Ok(None) };
         let len = field.value_len().filter(|_| field.is_uint()).ok_or_else(|| strange(field))?;
@@ -72,7 +71,7 @@ impl<'a> Tiff<'a> {
         Ok(Some(self.layout.order.uint(&bytes)))
     }
 
-    /// The first number of a field that may be below zero.
+    /// Reads the first value of a field as a signed integer.
     pub(crate) fn int(&self, directory: &Directory, tag: u16) -> Result<Option<i64>> {
         let Some(field) = directory.field(tag).filter(|field| field.count > 0) else { return Ok(None) };
         let bits = match field.kind {
@@ -83,11 +82,11 @@ impl<'a> Tiff<'a> {
             _ => return Ok(self.uint(directory, tag)?.and_then(|number| i64::try_from(number).ok())),
         };
         let number = self.layout.order.uint(&self.bytes_of(field, bits / 8)?);
-        // The sign is the highest bit of as many as there are.
+        // Sign-extend.
         Ok(Some((number << (64 - bits)) as i64 >> (64 - bits)))
     }
 
-    /// All numbers of a field, of which there may be `count_max`; none where the field is missing.
+    /// Reads all values of a field, failing if there are more than `count_max`. A missing field has none.
     pub(crate) fn uints(&self, directory: &Directory, tag: u16, count_max: u64) -> Result<Vec<u64>> {
         let Some(field) = directory.field(tag) else { return Ok(Vec::new()) };
         let usable = field.is_uint() && field.count <= count_max;
@@ -96,13 +95,13 @@ impl<'a> Tiff<'a> {
         Ok(bytes.chunks_exact(len as usize).map(|value| self.layout.order.uint(value)).collect())
     }
 
-    /// The text of a field, up to [`TEXT_LEN_MAX`] bytes and its first NUL.
+    /// Reads a text field, truncated at the first NUL or at [`TEXT_LEN_MAX`] bytes.
     pub(crate) fn text(&self, directory: &Directory, tag: u16) -> Result<Option<String>> {
         let Some(field) = directory.field(tag).filter(|field| is_text(field)) else { return Ok(None) };
         Ok(Some(decoded(self.bytes_of(field, TEXT_LEN_MAX)?)))
     }
 
-    /// The text of a field of at most `len_max` bytes up to its first NUL, and where it begins in the file.
+    /// Reads a text field up to its first NUL, with its file offset. Fails if it exceeds `len_max` bytes.
     pub(crate) fn long_text(&self, directory: &Directory, tag: u16, len_max: u64) -> Result<Option<(String, u64)>> {
         let Some(field) = directory.field(tag).filter(|field| is_text(field)) else { return Ok(None) };
         if field.count > len_max {
@@ -111,7 +110,7 @@ impl<'a> Tiff<'a> {
         Ok(Some((decoded(self.bytes_of(field, len_max)?), field.at)))
     }
 
-    /// The bytes of a field, of which there may be `len_max`.
+    /// Reads a byte field. Fails if it exceeds `len_max` bytes.
     pub(crate) fn bytes(&self, directory: &Directory, tag: u16, len_max: u64) -> Result<Option<Vec<u8>>> {
         let Some(field) = directory.field(tag) else { return Ok(None) };
         if !matches!(field.kind, 1 | 7) || field.count > len_max {
@@ -120,7 +119,7 @@ impl<'a> Tiff<'a> {
         self.bytes_of(field, len_max).map(Some)
     }
 
-    /// Bytes at a place that no field has as its own; there are few of them.
+    /// Reads a short byte range that is not a field value.
     pub(crate) fn piece(&self, at: u64, len: u64) -> Result<Vec<u8>> {
         match at.checked_add(len) {
             Some(end) if end <= self.source.len() && len <= TEXT_LEN_MAX => {
@@ -128,11 +127,11 @@ impl<'a> Tiff<'a> {
                 self.source.read_exact_at(&mut bytes, at)?;
                 Ok(bytes)
             }
-            _ => Err(SlideError::Damaged(format!("{len} bytes at byte {at} lie outside the file"))),
+            _ => Err(SlideError::Damaged(format!("{len} bytes at byte {at} are outside the file"))),
         }
     }
 
-    /// The one number of a field that need not be whole.
+    /// Reads the first value of an integer, rational or floating-point field.
     pub(crate) fn number(&self, directory: &Directory, tag: u16) -> Result<Option<f64>> {
         let Some(field) = directory.field(tag) else { return Ok(None) };
         let bytes = self.bytes_of(field, 8)?;
@@ -146,7 +145,7 @@ impl<'a> Tiff<'a> {
         .filter(|number| number.is_finite()))
     }
 
-    /// The numbers of a field, whole ones or fractions, where it has exactly so many and no fraction is of 0.
+    /// Reads exactly `COUNT` integers or rationals. Returns `None` for another count or a zero denominator.
     pub(crate) fn numbers<const COUNT: usize>(&self, directory: &Directory, tag: u16) -> Result<Option<[f32; COUNT]>> {
         let Some(field) = directory.field(tag).filter(|field| field.kind == 5 || field.is_uint()) else {
             return Ok(None);
@@ -162,7 +161,7 @@ impl<'a> Tiff<'a> {
         Ok(numbers.collect::<Vec<f32>>().try_into().ok())
     }
 
-    /// The numbers of a field as a table that stays in the file.
+    /// Returns a handle for reading a field's values on demand.
     pub(crate) fn table(&self, directory: &Directory, tag: u16) -> Result<Option<Table>> {
         directory.field(tag).map_or(Ok(None), |field| self.table_of(field))
     }
@@ -176,7 +175,7 @@ impl<'a> Tiff<'a> {
         Ok(Some(Table { at: field.at, count: field.count, value_len: len as u8, order: self.layout.order }))
     }
 
-    /// The first bytes of a field's values, at most `len_max`.
+    /// Reads the first `len_max` bytes of a field's values, or all if there are fewer.
     fn bytes_of(&self, field: &Field, len_max: u64) -> Result<Vec<u8>> {
         let len = self.check_inside(field)?.min(len_max) as usize;
         if let Some(inside) = field.inside {
@@ -187,21 +186,20 @@ impl<'a> Tiff<'a> {
         Ok(bytes)
     }
 
-    /// The length of a field's values in bytes, once it is sure that the file has them.
+    /// Checks that a field's values are inside the file and returns their length in bytes.
     fn check_inside(&self, field: &Field) -> Result<u64> {
         let len = field.value_len().ok_or_else(|| strange(field))?.checked_mul(field.count);
         let fits = |len: u64| field.at.checked_add(len).is_some_and(|end| end <= self.source.len());
         len.filter(|&len| fits(len)).ok_or_else(|| {
             SlideError::Damaged(format!(
-                "tag {} claims {} values at byte {}, more than the file has",
+                "tag {} declares {} values at byte {}, more than the file has",
                 field.tag, field.count, field.at
             ))
         })
     }
 }
 
-/// Looks whether a classic file is an NDPI: its first directory's offset, taken with 64 bits, must lead to one that has
-/// Hamamatsu's mark.
+/// Detects NDPI: read as 64 bits, the first offset of a classic TIFF points to a directory with Hamamatsu's format tag.
 fn ndpi(source: &dyn ReadAt, layout: Layout) -> Result<Option<(Layout, u64)>> {
     if layout.width != Width::Classic || source.len() < 12 {
         return Ok(None);
@@ -220,12 +218,12 @@ fn is_text(field: &Field) -> bool {
     matches!(field.kind, 1 | 2 | 7)
 }
 
-/// Text up to the first NUL.
+/// Decodes text up to the first NUL.
 fn decoded(mut bytes: Vec<u8>) -> String {
     bytes.truncate(bytes.iter().position(|&byte| byte == 0).unwrap_or(bytes.len()));
     match String::from_utf8(bytes) {
         Ok(text) => text,
-        // Cut off inside a character, or from the times before UTF-8.
+        // Either truncated inside a character, or legacy text, which is read as Latin-1.
         Err(error) => match error.utf8_error() {
             cut if cut.error_len().is_none() => String::from_utf8_lossy(&error.as_bytes()[..cut.valid_up_to()]).into(),
             _ => error.as_bytes().iter().map(|&byte| char::from(byte)).collect(),

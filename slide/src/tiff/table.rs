@@ -1,25 +1,24 @@
-//! Where the tiles of an image are: long lists of numbers that stay in the file.
+//! Tile offset and length tables, read on demand.
 //!
-//! The tables of a 20 GB slide take megabytes. They are never read as a whole: a look-up reads the one number, from
-//! the page cache as a rule, which costs a fraction of a microsecond, takes no lock and leaves nothing in memory that
-//! would have to be bounded. An opened slide so costs the same however much of it was looked at.
+//! The tables of a 20 GB slide take megabytes, so they are never loaded whole. A lookup reads one entry, usually from
+//! the page cache. This takes a fraction of a microsecond, needs no lock and leaves no cache to limit. An open slide
+//! therefore uses constant memory however much of it is read.
 
 use super::header::ByteOrder;
 use crate::{ReadAt, SlideError, error::Result};
 use std::ops::Range;
 
-/// A list of unsigned numbers in the file, proven to lie inside it.
+/// An array of unsigned integers, verified to be inside the file.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Table {
     pub(crate) at: u64,
     pub(crate) count: u64,
-    /// Bytes of one number.
+    /// Bytes per entry.
     pub(crate) value_len: u8,
     pub(crate) order: ByteOrder,
 }
 
 impl Table {
-    /// The number at `index`.
     pub(crate) fn get(&self, source: &dyn ReadAt, index: u64) -> Result<u64> {
         if index >= self.count {
             return Err(SlideError::Outside(format!("entry {index} of a table of {}", self.count)));
@@ -30,7 +29,7 @@ impl Table {
         Ok(self.order.uint(value))
     }
 
-    /// Whether one of the numbers with these indices is 0. Nothing is allocated.
+    /// Returns true if any entry in the range is 0. Does not allocate.
     pub(crate) fn any_zero(&self, source: &dyn ReadAt, indices: Range<u64>) -> Result<bool> {
         if indices.start >= indices.end {
             return Ok(false);

@@ -1,5 +1,5 @@
-//! For `cargo xtask agree`. The made files of makers of whom no real file could be had, for `tests/agreement/agree.py` to show to OpenSlide:
-//! `MICROTOME_MADE_FILES` names a folder that they are written to.
+//! Part of `cargo xtask agree`. Writes generated vendor files, for which real samples are lacking, to the folder in
+//! `MICROTOME_MADE_FILES`. `tests/agreement/agree.py` then opens them with OpenSlide.
 
 use crate::{bif, ndpi, philips, scn};
 use jpeg_encoder::SamplingFactor;

@@ -1,4 +1,4 @@
-//! A slide like Aperio's: what is found in it, its native tiles, regions at all levels, and holes.
+//! Aperio slides: metadata, native tiles, regions at all levels and missing tiles.
 
 use crate::common::{
     DEFLATE, FILES, Form, Image, JPEG, LZW, NONE, Value, image,
@@ -16,7 +16,7 @@ struct Made {
     images: Vec<Image>,
 }
 
-/// Level 0, thumbnail, two levels, label and macro, in the order of the scanner.
+/// Builds level 0, thumbnail, two more levels, label and macro, in the scanner's order.
 fn made(compression: u16, ycbcr: bool) -> Made {
     let top = picture(1000, 700);
     let levels = vec![top.clone(), smaller(&top, 4), smaller(&top, 16)];
@@ -58,7 +58,7 @@ fn levels_associated_images_and_properties_are_found() {
     assert_eq!(property("aperio.AppMag"), Some("20"));
     assert_eq!(property("aperio.ScanScope ID"), Some("CPAPERIOCS"));
     assert_eq!(property("aperio.Empty"), Some(""));
-    assert_eq!(property("aperio.OriginalWidth"), Some("2"), "the last one counts");
+    assert_eq!(property("aperio.OriginalWidth"), Some("2"), "the last value wins");
     assert_eq!(property("openslide.mpp-x"), Some("0.499"));
     assert_eq!(property("openslide.level[1].tile-width"), Some("64"));
     assert_eq!(property("openslide.comment"), Some(DESCRIPTION));
@@ -68,7 +68,7 @@ fn levels_associated_images_and_properties_are_found() {
 }
 
 #[test]
-fn native_tiles_end_with_the_files_own_bytes_and_decode_to_the_same_pixels() {
+fn native_tiles_contain_the_stored_bytes_and_decode_to_the_same_pixels() {
     for ycbcr in [false, true] {
         let made = made(JPEG, ycbcr);
         let bytes = FILE.write(&made.images);
@@ -94,7 +94,7 @@ fn native_tiles_end_with_the_files_own_bytes_and_decode_to_the_same_pixels() {
 }
 
 #[test]
-fn what_no_browser_shows_at_the_tiles_size_is_not_native() {
+fn tiles_that_a_browser_cannot_display_are_not_native() {
     let small = picture(64, 64);
     let slide = |tile: Vec<u8>| {
         let mut image = image(FILE, &small, Form::tiles(JPEG, 64)).described("Aperio");
@@ -174,9 +174,9 @@ fn regions_are_cut_from_all_levels_and_white_outside() {
     assert!(matches!(slide.region(0, 0, 0, u32::MAX, u32::MAX), Err(SlideError::TooLarge(_))));
 }
 
-/// Aperio's encoder leaves tiles out now and then, with a length of 0. Black holes looked like artefacts of the tissue.
+/// Aperio's encoder occasionally writes tiles of length 0. Rendered black, they looked like tissue artefacts.
 #[test]
-fn a_missing_tile_is_drawn_from_the_level_above_and_white_at_the_top() {
+fn a_missing_tile_is_rendered_from_the_finer_level_or_white_at_level_0() {
     let mut made = made(DEFLATE, false);
     made.images[0].tiles[0].clear();
     made.images[0].tiles[10 * 16 + 15].clear();
@@ -190,7 +190,7 @@ fn a_missing_tile_is_drawn_from_the_level_above_and_white_at_the_top() {
     // The tile at column 2 and row 1 of level 1.
     let filled = slide.tile(1, 2, 1).unwrap();
     assert_eq!(filled, made.levels[1].crop(128, 64, 64, 64), "the mean of 4 × 4 pixels each");
-    // Level 2 has one tile, whose source has holes of its own.
+    // Level 2 has one tile, and its source level also has holes.
     let filled = slide.tile(2, 0, 0).unwrap();
     assert_eq!((filled.width, filled.height), (64, 64));
     assert_eq!(at(&filled, 63, 63), [255; 3], "padding");
@@ -201,14 +201,14 @@ fn a_missing_tile_is_drawn_from_the_level_above_and_white_at_the_top() {
     assert!(!slide.native_tile(&bytes, 0, 0, 0, &mut Vec::new()).unwrap());
 }
 
-/// The one tile of level 2, drawn from a level 1 without holes.
+/// Returns the only tile of level 2, rendered from a level 1 without holes.
 fn below_whole_levels(compression: u16) -> Rgb {
     let mut made = made(compression, false);
     made.images[3].tiles[0].clear();
     open(&made.images).tile(2, 0, 0).unwrap()
 }
 
-/// Tiles that lie over a hole were shown as the file has them, which is black or another place at times.
+/// Regression test: tiles that cover a hole were served as stored, and are sometimes black or show another area.
 #[test]
 fn a_tile_over_a_hole_is_not_trusted_and_drawn_from_the_level_above() {
     for compression in [DEFLATE, JPEG] {
@@ -240,9 +240,9 @@ fn a_tile_over_a_hole_is_not_trusted_and_drawn_from_the_level_above() {
     }
 }
 
-/// Filling holes from levels that have holes themselves must not cost without end.
+/// Recursive filling must have a limited cost.
 #[test]
-fn of_many_holes_below_a_hole_only_a_few_are_filled() {
+fn recursive_hole_filling_is_limited() {
     let mut made = made(DEFLATE, false);
     made.images[2].tiles.iter_mut().for_each(Vec::clear);
     let tile = open(&made.images).tile(2, 0, 0).unwrap();
@@ -251,7 +251,7 @@ fn of_many_holes_below_a_hole_only_a_few_are_filled() {
 }
 
 #[test]
-fn a_damaged_tile_spoils_its_own_place_only() {
+fn a_damaged_tile_does_not_affect_other_tiles() {
     let mut made = made(JPEG, false);
     let tile = &mut made.images[0].tiles[17];
     tile.truncate(tile.len() / 2);
@@ -262,7 +262,7 @@ fn a_damaged_tile_spoils_its_own_place_only() {
 }
 
 #[test]
-fn planes_of_focus_are_no_levels_and_a_label_that_cannot_be_read_is_left_out() {
+fn extra_focal_planes_and_an_unreadable_label_are_ignored() {
     let mut made = made(NONE, false);
     made.images.insert(3, made.images[2].clone());
     made.images[5] = made.images[5].clone().with(259, Value::Short(vec![34925]));
@@ -273,7 +273,7 @@ fn planes_of_focus_are_no_levels_and_a_label_that_cannot_be_read_is_left_out() {
 }
 
 #[test]
-fn an_icc_profile_is_given_as_it_is() {
+fn the_icc_profile_is_returned_unchanged() {
     let profile = vec![7; 3000];
     let image = image(FILE, &picture(64, 64), Form::tiles(NONE, 64));
     let slide = open(&[image.clone().with(34675, Value::Bytes(profile.clone()))]);

@@ -1,4 +1,4 @@
-//! Regions whose corner lies between pixels of their level: what OpenSlide shows there, which is a mean of four.
+//! Regions at fractional offsets must be interpolated as in OpenSlide.
 
 use crate::common::{
     DEFLATE, FILES, Form, image,
@@ -7,10 +7,9 @@ use crate::common::{
 use microtome_slide::{Rgb, Slide};
 use std::{collections::BTreeMap, sync::Arc};
 
-/// Side of the tiles.
 const TILE: u32 = 16;
 
-/// A slide of levels that are 1, 2 and 4 times smaller, in tiles of 16 pixels, and its levels.
+/// Returns a slide with downsamples 1, 2 and 4 in 16-pixel tiles, and the pixels of its levels.
 fn made() -> (Slide, [Rgb; 3]) {
     let top = picture(400, 240);
     let levels = [top.clone(), smaller(&top, 2), smaller(&top, 4)];
@@ -20,9 +19,9 @@ fn made() -> (Slide, [Rgb; 3]) {
     (Slide::open(Arc::new(FILES[0].write(&images))).unwrap(), levels)
 }
 
-/// What may be seen at `x`, `y`, in quarters of a pixel. A tile has its share of the mean of the four pixels around; tiles
-/// are painted from the last to the first, each where those before it left something uncovered; alpha has as many steps
-/// as colours, and what stays uncovered is white.
+/// Returns the acceptable values at `x`, `y`, given in quarter pixels. Each tile contributes its part of the bilinear
+/// mean. Tiles are painted last to first into the remaining coverage. Alpha is quantised like the colours, and
+/// uncovered area is white.
 fn seen(level: &Rgb, x: u32, y: u32, channel: usize) -> Vec<u8> {
     let pair = |at: u32| [(at / 4, f64::from(4 - at % 4) / 4.0), (at / 4 + 1, f64::from(at % 4) / 4.0)];
     let mut tiles = BTreeMap::<_, (f64, f64)>::new();
@@ -46,14 +45,14 @@ fn seen(level: &Rgb, x: u32, y: u32, channel: usize) -> Vec<u8> {
     painted.into_iter().map(|(color, alpha)| color.saturating_add(255 - alpha)).collect()
 }
 
-/// Steps from black to white are 256 and equal, so it is not rounded to the nearest. On the very step both will do.
+/// Quantises into 256 equal steps instead of rounding. At a step boundary both values are acceptable.
 fn steps(value: f64) -> impl Iterator<Item = u8> {
     let step = |value: f64| (value * 256.0).floor().min(255.0) as u8;
     step(value - 1e-6)..=step(value + 1e-6)
 }
 
 #[test]
-fn halves_and_quarters_of_a_pixel_show_the_mean_of_four_across_tiles_and_the_edge() {
+fn fractional_offsets_are_interpolated_across_tiles_and_at_the_edge() {
     let (slide, levels) = made();
     for (level, by) in [(1, 2), (2, 4)] {
         let picture = &levels[level];
@@ -73,7 +72,7 @@ fn halves_and_quarters_of_a_pixel_show_the_mean_of_four_across_tiles_and_the_edg
 }
 
 #[test]
-fn left_of_the_slide_and_above_it_the_fraction_is_cut_off() {
+fn negative_coordinates_are_truncated() {
     let (slide, levels) = made();
     let region = slide.region(-7, -3, 2, 20, 20).unwrap();
     let mut want = Rgb::white(20, 20);
@@ -82,12 +81,12 @@ fn left_of_the_slide_and_above_it_the_fraction_is_cut_off() {
     let region = slide.region(-7, 2, 2, 20, 20).unwrap();
     for (column, row) in (0..20).flat_map(|row| (1..20).map(move |column| (column, row))) {
         let may_be = seen(&levels[2], (column - 1) * 4, row * 4 + 2, 0);
-        assert!(may_be.contains(&at(&region, column, row)[0]), "{column}, {row}: the other side is left alone");
+        assert!(may_be.contains(&at(&region, column, row)[0]), "{column}, {row}: the other axis keeps its fraction");
     }
 }
 
 #[test]
-fn a_region_in_pixels_of_its_level_shows_them_as_they_are() {
+fn level_regions_are_not_interpolated() {
     let (slide, levels) = made();
     assert_eq!(slide.level_region(7, 9, 2, 50, 40).unwrap(), levels[2].crop(7, 9, 50, 40));
     assert_eq!(slide.level_region(7, 9, 2, 50, 40).unwrap(), slide.region(28, 36, 2, 50, 40).unwrap());

@@ -1,4 +1,4 @@
-//! Tiles that overlap: Ventana BIF and Trestle, as OpenSlide's readers have them; made files only.
+//! Overlapping tiles in Ventana BIF and Trestle, following OpenSlide's readers. Uses generated files only.
 
 use crate::common::{
     DEFLATE, FILES, Form, Image, Value, image,
@@ -8,7 +8,7 @@ use microtome_slide::{Rgb, Slide, SlideError};
 use std::sync::Arc;
 
 const FILE: crate::common::File = FILES[0];
-/// What the camera saw, in pictures of 64 × 64 that overlap by 4 × 6.
+/// Columns and rows of 64 × 64 camera frames, which overlap by 4 × 6 pixels.
 const ACROSS: u32 = 3;
 const DOWN: u32 = 2;
 
@@ -16,7 +16,7 @@ fn scene() -> Rgb {
     picture(60 * ACROSS + 4, 58 * DOWN + 6)
 }
 
-/// The pictures side by side, each made smaller for itself.
+/// Returns the frames side by side, each downscaled separately.
 fn side_by_side(by: u32) -> Rgb {
     let side = 64 / by;
     let mut whole = Rgb::white(side * ACROSS, side * DOWN);
@@ -36,7 +36,7 @@ fn joints() -> String {
              Tile2=\"{two}\" OverlapX=\"{x}\" OverlapY=\"{y}\"/>"
         )
     };
-    // From the lower left, and back in the second row: 1 2 3 below, 6 5 4 above.
+    // Serpentine order from the bottom left: 1 2 3 below, 6 5 4 above.
     [joint("RIGHT", 1, 2, 4, 0), joint("RIGHT", 2, 3, 4, 0), joint("UP", 3, 4, 0, 6), joint("RIGHT", 6, 5, 4, 0)]
         .concat()
 }
@@ -69,7 +69,7 @@ pub(crate) fn file() -> Vec<u8> {
 }
 
 #[test]
-fn pictures_of_the_camera_are_pushed_together_by_their_overlap() {
+fn camera_frames_are_stitched_by_their_overlap() {
     let slide = Slide::open(Arc::new(file())).unwrap();
     assert_eq!((slide.vendor(), slide.mpp(), slide.objective_power()), ("ventana", Some((0.46, 0.46)), Some(20.0)));
     let levels: Vec<_> = slide.levels().iter().map(|level| (level.width, level.height, level.downsample)).collect();
@@ -86,7 +86,7 @@ fn pictures_of_the_camera_are_pushed_together_by_their_overlap() {
 }
 
 #[test]
-fn joints_that_make_no_sense_are_damage() {
+fn invalid_joints_are_reported_as_damage() {
     let opened = |stitching: &str| Slide::open(Arc::new(FILE.write(&images(stitching))));
     let right = stitching(&joints());
     let wrong = [
@@ -109,7 +109,7 @@ fn joints_that_make_no_sense_are_damage() {
 }
 
 #[test]
-fn without_joints_tiles_lie_side_by_side() {
+fn without_joints_tiles_do_not_overlap() {
     let mut images = images("");
     images[1] = images[1].clone().without(700);
     let slide = Slide::open(Arc::new(FILE.write(&images))).unwrap();
@@ -131,7 +131,7 @@ pub(crate) fn trestle() -> Vec<u8> {
 }
 
 #[test]
-fn a_trestle_slide_tells_the_overlap_of_each_level() {
+fn trestle_overlaps_are_read_per_level() {
     let slide = Slide::open(Arc::new(trestle())).unwrap();
     assert_eq!((slide.vendor(), slide.mpp(), slide.objective_power()), ("trestle", Some((0.5, 0.5)), Some(20.0)));
     assert_eq!(slide.region(0, 0, 0, 184, 122).unwrap(), scene());

@@ -1,4 +1,4 @@
-//! Deep Zoom tiles are those of the slide, at every level.
+//! Deep Zoom tiles must match the slide at every level.
 
 use crate::common::{
     DEFLATE, FILES, Form, JPEG, image,
@@ -15,7 +15,7 @@ fn slide(compression: u16, tile: u32, steps: &[u32]) -> Slide {
     Slide::open(Arc::new(FILE.write(&steps.iter().map(level).collect::<Vec<_>>()))).unwrap()
 }
 
-/// All tiles of a level put together, without their overlap.
+/// Assembles all tiles of a level, removing the overlap.
 fn whole(zoom: &DeepZoom, slide: &Slide, level: usize, overlap: u32) -> Rgb {
     let (columns, rows) = zoom.grid(level).unwrap();
     let mut whole = Rgb::white(0, 0);
@@ -36,7 +36,7 @@ fn whole(zoom: &DeepZoom, slide: &Slide, level: usize, overlap: u32) -> Rgb {
 }
 
 #[test]
-fn the_descriptor_tells_size_tiles_and_format() {
+fn the_descriptor_has_the_size_tiling_and_format() {
     let slide = slide(JPEG, 64, &[1]);
     let text = DeepZoom::new(&slide, None, 0).descriptor("jpg");
     for part in ["deepzoom/2008", "TileSize=\"64\"", "Overlap=\"0\"", "Format=\"jpg\"", "Width=\"1000\" Height=\"700\""]
@@ -62,7 +62,7 @@ fn every_level_is_the_mean_of_the_slide() {
             assert_eq!(half, smaller(&top, 2), "{steps:?} {tile_size:?}");
             let quarter = whole(&zoom, &slide, 8, overlap);
             assert!(difference(&quarter, &smaller(&top, 4)) < 0.6, "{steps:?} {tile_size:?}");
-            // 125 × 88 is no whole part of 1000 × 700: the mean of the picture stays.
+            // 125 × 88 does not divide 1000 × 700, so only an approximate match is expected.
             let eighth = whole(&zoom, &slide, 7, overlap);
             assert_eq!((eighth.width, eighth.height), (125, 88));
             let off = difference(&eighth.crop(0, 0, 125, 44), &smaller(&top, 8).crop(0, 0, 125, 44));
@@ -97,8 +97,7 @@ fn whole_tiles_of_the_file_pass_through_and_the_others_are_drawn() {
     assert!(matches!(zoom.tile(&slide, 11, 0, 0), Err(SlideError::Outside(_))));
 }
 
-/// 1001 pixels make 251 at a quarter here and 250 in the file. The column that the file rounded away must not leave a
-/// tile without pixels.
+/// A quarter of 1001 pixels is 251 in Deep Zoom and 250 in the file. The missing column must not produce an empty tile.
 #[test]
 fn levels_that_the_file_rounded_down_are_used() {
     let top = picture(2049, 1025);
@@ -114,9 +113,9 @@ fn levels_that_the_file_rounded_down_are_used() {
     assert_eq!((edge.width, edge.height), (1, 1));
 }
 
-/// A slide of one huge level would have to be read as a whole for its small tiles.
+/// With one huge level, a low-resolution tile would require reading the whole slide.
 #[test]
-fn a_tile_that_costs_too_much_is_refused() {
+fn a_tile_that_costs_too_much_is_rejected() {
     let file = crate::common::File { big_endian: false, big: true };
     let side = 1 << 16;
     let mut image = image(file, &picture(256, 256), Form::tiles(JPEG, 256));
@@ -131,7 +130,7 @@ fn a_tile_that_costs_too_much_is_refused() {
 }
 
 #[test]
-fn what_is_encoded_decodes_to_the_same() {
+fn encoded_images_round_trip() {
     let picture = picture(250, 130);
     assert!(difference(&decode_jpeg(&encode::jpeg(&picture, 90).unwrap()), &picture) < 4.0);
     assert_eq!(decode_png(&encode::png(&picture).unwrap()), picture);

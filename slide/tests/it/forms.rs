@@ -1,4 +1,4 @@
-//! Every form of pixels that is read comes out as it went in; every other is refused by its name.
+//! Supported pixel formats round-trip. Unsupported ones are rejected with an error that names them.
 
 use crate::common::{
     DEFLATE, FILES, File, Form, Image, JPEG, LZW, NONE, OLD_DEFLATE, PACKBITS, Value, WEBP, ZSTD, compress, image,
@@ -18,7 +18,7 @@ fn whole(slide: &Slide) -> Rgb {
 }
 
 #[test]
-fn lossless_pixels_come_back_exactly_from_every_form() {
+fn lossless_formats_round_trip_exactly() {
     let picture = picture(150, 101);
     for file in FILES {
         for compression in [NONE, LZW, DEFLATE, OLD_DEFLATE, PACKBITS, ZSTD] {
@@ -37,7 +37,7 @@ fn lossless_pixels_come_back_exactly_from_every_form() {
 }
 
 #[test]
-fn jpeg_pixels_come_back_nearly_in_both_kinds_of_colours() {
+fn rgb_and_ycbcr_jpeg_round_trip_approximately() {
     let picture = picture(150, 101);
     for file in FILES {
         for (ycbcr, limit) in [(false, 2.0), (true, 4.0)] {
@@ -56,9 +56,9 @@ fn jpeg_pixels_come_back_nearly_in_both_kinds_of_colours() {
     }
 }
 
-/// QuPath and Bio-Formats call tiles RGB whose bytes are plain JFIF, YCbCr 4:2:0.
+/// QuPath and Bio-Formats tag tiles as RGB although they are JFIF in YCbCr 4:2:0.
 #[test]
-fn a_jpegs_own_markers_are_believed_before_the_tags() {
+fn jpeg_markers_take_precedence_over_tiff_tags() {
     let picture = picture(64, 64);
     let with = |tile: Vec<u8>, photometric: u16| {
         let mut image = image(FILES[0], &picture, Form::tiles(JPEG, 64)).without(347);
@@ -96,13 +96,13 @@ fn grey_inverted_and_transparent_pixels_become_rgb() {
     assert_eq!(first(samples(1, 8, 0, &[9; 256], 16)), [246, 246, 246]);
     assert_eq!(first(samples(1, 16, 1, &[9; 512], 16)), [9, 9, 9]);
     let rgba = [200, 100, 50, 128].repeat(256);
-    assert_eq!(first(samples(4, 8, 2, &rgba, 16)), [200, 100, 50], "alpha of no meaning");
+    assert_eq!(first(samples(4, 8, 2, &rgba, 16)), [200, 100, 50], "an unspecified extra sample is ignored");
     let unassociated = samples(4, 8, 2, &rgba, 16).with(338, Value::Short(vec![2]));
     assert_eq!(first(unassociated), [199, 99, 49], "multiplied and divided in 8 bits, as OpenSlide");
 }
 
 #[test]
-fn webp_without_loss_comes_back_exactly() {
+fn lossless_webp_round_trips_exactly() {
     let picture = picture(150, 101);
     for form in [Form::tiles(WEBP, 64), Form::strips(WEBP, 17)] {
         let slide = open(FILES[0].write(&[image(FILES[0], &picture, form)])).unwrap();
@@ -113,14 +113,14 @@ fn webp_without_loss_comes_back_exactly() {
 }
 
 #[test]
-fn jpeg_planes_come_back_nearly() {
+fn planar_jpeg_round_trips_approximately() {
     let picture = picture(150, 101);
     for form in [Form::tiles(JPEG, 64), Form::strips(JPEG, 16)] {
         let form = Form { planar: true, ..form };
         let slide = open(FILES[1].write(&[image(FILES[1], &picture, form)])).unwrap();
         let off = difference(&whole(&slide), &picture);
         assert!(off < 2.0, "{form:?}: {off}");
-        assert!(!slide.levels()[0].native, "a plane alone is no picture");
+        assert!(!slide.levels()[0].native, "a single plane cannot be served natively");
     }
 }
 
@@ -146,9 +146,9 @@ fn taken_apart(jpeg: &[u8]) -> (Vec<JpegTable>, Vec<u8>) {
     }
 }
 
-/// Old-style JPEG: the tables lie in the file where tags say so, and tiles are bare scans.
+/// In old-style JPEG, tags point to the tables and tiles hold only scan data.
 #[test]
-fn old_style_jpeg_is_put_together_from_its_tags() {
+fn old_style_jpeg_is_assembled_from_its_tags() {
     let picture = picture(64, 48);
     let (tables, scan) = taken_apart(&jpeg(&picture, true));
     let file = FILES[0];
@@ -186,20 +186,20 @@ fn old_style_jpeg_is_put_together_from_its_tags() {
     assert!(off < 4.0, "{off}");
     assert!(!slide.levels()[0].native);
     assert_eq!(slide.levels()[0].compression.to_string(), "old-jpeg");
-    // Half of the scan, and tables that lie outside the file.
+    // A truncated scan, and tables outside the file.
     let short = image.clone().with(325, Value::Long(vec![scan.len() as u32 / 2]));
     assert!(matches!(write(&short).unwrap().tile(0, 0, 0), Err(SlideError::Damaged(_))));
     let outside = image.with(520, Value::Long(vec![at, at, u32::MAX]));
     assert!(matches!(write(&outside), Err(SlideError::Damaged(_))));
 }
 
-/// One tile of 16 × 16 pixels: its first pixels.
+/// Returns the first four pixels of a single-tile image.
 fn first_pixels(image: Image) -> Vec<u8> {
     whole(&open(FILES[0].write(&[image])).unwrap()).data[..12].to_vec()
 }
 
 #[test]
-fn samples_of_few_and_of_twelve_bits_are_scaled() {
+fn sub_byte_and_twelve_bit_samples_are_scaled() {
     let grey = |levels: [u8; 4]| levels.map(|level| [level; 3]).concat();
     let rows = |row: &[u8]| row.repeat(16);
     assert_eq!(first_pixels(samples(1, 1, 1, &rows(&[0b1010_0000, 0]), 16)), grey([255, 0, 255, 0]));
@@ -237,7 +237,7 @@ fn palettes_inks_and_subsampled_chroma_become_rgb() {
 }
 
 #[test]
-fn jpeg_2000_shows_the_colours_that_its_compression_number_stands_for() {
+fn the_jpeg_2000_compression_code_determines_the_colour_space() {
     let tile = |stream: &str, compression: u16, photometric: u16, count: u16| {
         let image = samples(count, 8, photometric, &[], 16).with(259, Value::Short(vec![compression]));
         let image = image.with(257, Value::Long(vec![12])).with(323, Value::Long(vec![12]));
@@ -269,10 +269,9 @@ fn jpeg_2000_shows_the_colours_that_its_compression_number_stands_for() {
     assert!(matches!(wrong.tile(0, 0, 0), Err(SlideError::Damaged(_))), "12 rows in a tile of 16");
 }
 
-/// As OpenSlide shows them: what libtiff decodes is mirrored inside its tile, as far as that lies in the image; what
-/// OpenSlide decodes by itself is not.
+/// Matches OpenSlide: formats that it decodes through libtiff are mirrored within each tile, and the others are not.
 #[test]
-fn tiles_that_run_the_other_way_are_mirrored_one_by_one() {
+fn orientation_mirrors_each_tile_separately() {
     let (picture, file) = (picture(100, 70), FILES[0]);
     let turned = |form: Form, orientation: u16| {
         open(file.write(&[image(file, &picture, form).with(274, Value::Short(vec![orientation]))]))
@@ -307,7 +306,7 @@ fn tiles_that_run_the_other_way_are_mirrored_one_by_one() {
 }
 
 #[test]
-fn what_is_not_read_is_named() {
+fn unsupported_formats_are_named_in_the_error() {
     let file = FILES[0];
     let short = |value| Value::Short(vec![value]);
     let picture = picture(64, 64);
@@ -325,7 +324,7 @@ fn what_is_not_read_is_named() {
         (base().with(262, short(8)), "CIE Lab"),
         (base().with(262, short(5)).with(277, short(4)).with(332, short(2)), "InkSet 2"),
         (base().with(258, Value::Short(vec![32; 3])), "32 bits"),
-        (base().with(258, Value::Short(vec![8, 8, 16])), "different kinds"),
+        (base().with(258, Value::Short(vec![8, 8, 16])), "mixed sample formats"),
         (base().with(339, Value::Short(vec![3; 3])), "floating"),
         (image(file, &picture, Form::tiles(LZW, 64)).with(317, short(3)), "predictor 3"),
         (jpeg().with(258, Value::Short(vec![12; 3])), "JPEG of 12 bits"),
@@ -341,14 +340,14 @@ fn what_is_not_read_is_named() {
 }
 
 #[test]
-fn odd_writers_are_understood() {
+fn nonstandard_tile_tables_are_accepted() {
     let picture = picture(100, 70);
     let file = File { big_endian: false, big: false };
-    // Tiles whose places are in the tags for strips.
+    // Tile offsets stored in the strip tags.
     let mut moved = image(file, &picture, Form::tiles(NONE, 64));
     moved.striped = true;
     assert_eq!(whole(&open(file.write(&[moved])).unwrap()), picture);
-    // Plain strips without lengths, and without the number of rows: one strip.
+    // An uncompressed image without StripByteCounts and RowsPerStrip is a single strip.
     let one = image(file, &picture, Form::strips(NONE, 70)).without(278);
     let mut bytes = file.write(&[one]);
     let at = crate::common::field_at(&bytes, 0, 279) - 8;

@@ -1,4 +1,4 @@
-//! Plain pyramids: which images are levels.
+//! Level detection in generic pyramidal TIFF.
 
 use crate::common::{
     FILES, Form, Image, NONE, Value, image,
@@ -38,10 +38,10 @@ fn smaller_images_of_the_same_shape_are_levels_and_others_are_not() {
 }
 
 #[test]
-fn levels_that_hang_below_the_first_image_are_found() {
+fn levels_in_sub_ifds_are_found() {
     let top = picture(600, 400);
     let below = smaller(&top, 4);
-    // The same file with the second image taken out of the chain and named in SubIFDs.
+    // Move the second image from the main chain to SubIFDs.
     let write = |at: u32| {
         let first = image(FILE, &top, Form::tiles(NONE, 64)).with(330, Value::Long(vec![at]));
         FILE.write(&[first, image(FILE, &below, Form::tiles(NONE, 64))])

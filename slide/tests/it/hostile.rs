@@ -1,5 +1,5 @@
-//! Files that lie: loops, absurd sizes, truncation and random damage. Whatever they say, the answer is an error or
-//! pixels, soon, and without the memory that they claim.
+//! Malformed files: loops, absurd sizes, truncation and random damage. The reader must quickly return pixels or an
+//! error, without allocating the declared sizes.
 
 use crate::common::{
     DEFLATE, FILES, Form, Image, JPEG, LZW, NONE, PACKBITS, Value, WEBP, ZSTD, compress, field_at, image, jpeg2000,
@@ -16,7 +16,7 @@ use std::{sync::Arc, time::Duration};
 
 const FILE: crate::common::File = FILES[0];
 
-/// Reads what there is to read, and gives the first error.
+/// Exercises every read operation and returns the first error.
 fn use_all(bytes: &[u8]) -> Result<(), SlideError> {
     let source: Arc<Vec<u8>> = Arc::new(bytes.to_vec());
     let slide = Slide::open(source.clone())?;
@@ -46,9 +46,9 @@ fn use_all(bytes: &[u8]) -> Result<(), SlideError> {
     result
 }
 
-/// Most that a small file may take, in bytes: a tile of 16 Mi pixels of eight samples of 16 bits, beside its pixels.
+/// Memory limit in bytes for a small file: a tile of 16 Mi pixels with eight 16-bit samples, plus its RGB pixels.
 const MEMORY_MAX: u64 = 400 << 20;
-/// Longest that all the questions about a small file may take together.
+/// Time limit for all operations on a small file.
 const TIME_MAX: Duration = Duration::from_secs(2);
 
 pub(crate) fn bounded<T>(what: &str, work: impl FnOnce() -> T) -> T {
@@ -61,7 +61,7 @@ fn level(compression: u16) -> Image {
     image(FILE, &picture(150, 100), Form::tiles(compression, 64)).described("Aperio Library |MPP = 0.5")
 }
 
-/// A file with all that the reader knows, small enough to be damaged at every byte.
+/// Builds a file with levels and associated images that is small enough to mutate at every byte.
 fn rich(compression: u16) -> Vec<u8> {
     let top = picture(40, 30);
     let level = |picture: &Rgb| match compression {
@@ -84,7 +84,7 @@ fn rich(compression: u16) -> Vec<u8> {
 }
 
 #[test]
-fn a_file_cut_off_anywhere_is_an_error_or_a_smaller_file() {
+fn truncation_at_any_byte_is_an_error() {
     for file in FILES {
         for compression in [NONE, LZW, DEFLATE, JPEG, PACKBITS, ZSTD, WEBP] {
             let images = [image(file, &picture(40, 30), Form::tiles(compression, 16))];
@@ -98,7 +98,7 @@ fn a_file_cut_off_anywhere_is_an_error_or_a_smaller_file() {
 }
 
 #[test]
-fn damage_anywhere_neither_panics_nor_hangs_nor_takes_memory() {
+fn random_damage_causes_no_panic_hang_or_large_allocation() {
     let mut seed = 1u64;
     let mut random = |below: usize| {
         seed = seed.wrapping_mul(6364136223846793005).wrapping_add(1442695040888963407);
@@ -110,7 +110,7 @@ fn damage_anywhere_neither_panics_nor_hangs_nor_takes_memory() {
         use_all(&whole).unwrap();
         for round in 0..1500 {
             let mut bytes = whole.clone();
-            // One byte in turn, or several at random.
+            // Change one byte systematically and up to two more at random.
             for change in 0..=round % 3 {
                 let at = if change == 0 { round * 7 % bytes.len() } else { random(bytes.len()) };
                 bytes[at] = [0, 1, 0x7f, 0x80, 0xff, random(256) as u8][random(6)];
@@ -133,7 +133,7 @@ fn put(bytes: &mut [u8], at: usize, value: u32) {
 }
 
 #[test]
-fn loops_of_directories_are_refused() {
+fn directory_loops_are_rejected() {
     let mut bytes = FILE.write(&[level(NONE), level(NONE)]);
     let first = u32::from_le_bytes(bytes[4..8].try_into().unwrap());
     let next = |bytes: &[u8], at: u32| at as usize + 2 + 12 * usize::from(bytes[at as usize]);
@@ -149,19 +149,19 @@ fn loops_of_directories_are_refused() {
 }
 
 #[test]
-fn more_directories_or_fields_than_anyone_writes_are_refused() {
+fn too_many_directories_or_fields_are_rejected() {
     let one = Image::default().with(256, Value::Long(vec![1]));
     refused(&FILE.write(&vec![one; 1001]), "more than 1000 images");
     let fields = (1..=1001).fold(Image::default(), |image, tag| image.with(tag, Value::Long(vec![1])));
-    refused(&FILE.write(&[fields]), "claims 1001 fields");
+    refused(&FILE.write(&[fields]), "declares 1001 fields");
 }
 
 #[test]
-fn sizes_and_counts_beyond_the_file_are_refused() {
+fn sizes_and_counts_beyond_the_file_are_rejected() {
     let with = |tag: u16, value: u32| FILE.write(&[level(NONE).with(tag, Value::Long(vec![value]))]);
     refused(&with(256, 0), "a size in pixels, is 0");
     refused(&with(322, 0), "a size in pixels, is 0");
-    refused(&with(256, u32::MAX), "has places for");
+    refused(&with(256, u32::MAX), "table entries");
     refused(&with(322, 65520), "cannot hold");
     let huge = level(NONE).with(322, Value::Long(vec![65520])).with(323, Value::Long(vec![65520]));
     refused(&FILE.write(&[huge]), "tiles of 65520 × 65520");
@@ -169,8 +169,8 @@ fn sizes_and_counts_beyond_the_file_are_refused() {
     let strips = strips.with(256, Value::Long(vec![1 << 16])).with(257, Value::Long(vec![1 << 16]));
     refused(&FILE.write(&[strips.with(278, Value::Long(vec![u32::MAX]))]), "strips of 65536 × 65536");
 
-    // A field that claims more values than the file has bytes.
-    for (tag, part) in [(324, "tag 324 claims"), (325, "tag 325 claims"), (270, "tag 270 claims"), (258, "tag 258")] {
+    // A field that declares more values than the file has bytes.
+    for (tag, part) in [(324, "tag 324 declares"), (325, "tag 325 declares"), (270, "tag 270 declares"), (258, "tag 258")] {
         let mut bytes = FILE.write(&[level(NONE)]);
         let at = field_at(&bytes, 0, tag);
         put(&mut bytes, at - 4, 0x7fff_ffff);
@@ -183,23 +183,23 @@ fn sizes_and_counts_beyond_the_file_are_refused() {
 }
 
 #[test]
-fn tiles_that_claim_too_much_are_refused() {
-    // A place behind the end, and a length that no packing explains.
-    for (tag, value, part) in [(324, 0x7fff_0000, "outside the file"), (325, 0x7fff_0000, "claims 2147418112 bytes")] {
+fn implausible_tile_offsets_and_sizes_are_rejected() {
+    // An offset past the end, and a length that no codec could produce.
+    for (tag, value, part) in [(324, 0x7fff_0000, "outside the file"), (325, 0x7fff_0000, "declares 2147418112 bytes")] {
         let image = level(NONE);
         let count = image.tiles.len();
         let other = if tag == 324 { (325, 12288) } else { (324, 8) };
         let image = image.with(tag, Value::Long(vec![value; count])).with(other.0, Value::Long(vec![other.1; count]));
         refused(&FILE.write(&[image]), part);
     }
-    // A few bytes that claim to be a large tile.
+    // A few bytes that declare a large tile.
     for compression in [NONE, LZW, DEFLATE, JPEG, PACKBITS, ZSTD, WEBP] {
         let mut image = level(compression).with(256, Value::Long(vec![4096])).with(257, Value::Long(vec![4096]));
         image = image.with(322, Value::Long(vec![4096])).with(323, Value::Long(vec![4096]));
         image.tiles.truncate(1);
         if compression == WEBP {
             image.tiles[0] = webp(&Rgb::white(64, 64));
-            // 14 bits each for the sides, less one, after the signature of what is without loss.
+            // Width and height minus one, 14 bits each, after the lossless signature.
             let header = u32::from_le_bytes(image.tiles[0][21..25].try_into().unwrap());
             let header = header >> 28 << 28 | 4095 << 14 | 4095;
             image.tiles[0][21..25].copy_from_slice(&header.to_le_bytes());
@@ -214,9 +214,9 @@ fn tiles_that_claim_too_much_are_refused() {
     }
 }
 
-/// The bound on a tile's length must leave room for packing at its worst: LZW makes noise longer, by a third and more.
+/// The limit on tile length must allow for worst-case compression. LZW expands noise by a third or more.
 #[test]
-fn tiles_that_packing_made_longer_are_read() {
+fn tiles_expanded_by_compression_are_read() {
     let mut state = 1_u32;
     let mut sample = || {
         state = state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
@@ -229,10 +229,10 @@ fn tiles_that_packing_made_longer_are_read() {
     assert_eq!(slide.tile(0, 0, 0).unwrap(), noise);
 }
 
-/// A window may have few pixels in sum and be too long to be drawn, or touch little of tiles that are huge: a file of a few
-/// kilobytes must not cost gigabytes, or an hour.
+/// A window with few pixels can be extremely long or barely touch huge tiles. A file of a few kilobytes must not cost
+/// gigabytes or an hour.
 #[test]
-fn shapes_that_would_cost_more_than_they_show_are_refused() {
+fn disproportionately_expensive_shapes_are_rejected() {
     let shaped = |width: u32, height: u32, tile: (u32, u32)| {
         let mut image = image(FILE, &picture(64, 64), Form::tiles(DEFLATE, 64));
         image.tiles = vec![vec![1, 2, 3]; (width.div_ceil(tile.0) * height.div_ceil(tile.1)) as usize];
@@ -254,16 +254,16 @@ fn shapes_that_would_cost_more_than_they_show_are_refused() {
     let thin = shaped(1 << 28, 1, (1 << 24, 1));
     too_large(bounded("thin", || DeepZoom::new(&thin, None, 0).tile(&thin, 8, 0, 0)), "too long and thin");
     let tall = shaped(1 << 16, 1, (16, 1 << 20));
-    too_large(bounded("tall", || tall.region(0, 0, 0, 1 << 16, 1)), "would be decoded");
-    // Tiles that have next to no pixels take their time, too.
+    too_large(bounded("tall", || tall.region(0, 0, 0, 1 << 16, 1)), "would decode");
+    // Tiny tiles have a fixed cost too.
     let tiny = shaped(1100, 1000, (1, 1));
-    too_large(bounded("tiny", || tiny.region(0, 0, 0, 1100, 1000)), "would be decoded");
+    too_large(bounded("tiny", || tiny.region(0, 0, 0, 1100, 1000)), "would decode");
 }
 
-/// A picture that is drawn in 64 bands had each of its tiles, which were higher than the bands, decoded for 16 of them: 4 Gi
-/// pixels, and up to 64 Gi, where one request may have 1 Gi decoded.
+/// Regression test: an image rendered in 64 bands decoded each tall tile 16 times. That was 4 Gi pixels here and up to
+/// 64 Gi in general, with a limit of 1 Gi per request.
 #[test]
-fn what_is_drawn_in_many_bands_may_cost_no_more_than_what_is_drawn_at_once() {
+fn all_bands_share_one_decoding_budget() {
     let mut image = image(FILE, &picture(64, 64), Form::tiles(DEFLATE, 64));
     image.tiles = vec![compress(&[0; 4096 * 4096 * 3], DEFLATE)];
     let (len, side) = (image.tiles[0].len() as u32, 1 << 14);
@@ -275,20 +275,20 @@ fn what_is_drawn_in_many_bands_may_cost_no_more_than_what_is_drawn_at_once() {
     let request = Request::parse(Version::V3, "full", "16384,1024", "0", "default.png").unwrap();
     let plan = Plan::new(&slide, &request).unwrap();
     match bounded("bands", || plan.draw(&slide)) {
-        Err(SlideError::TooLarge(reason)) => assert!(reason.contains("would be decoded"), "{reason}"),
+        Err(SlideError::TooLarge(reason)) => assert!(reason.contains("would decode"), "{reason}"),
         other => panic!("{:?}", other.map(|picture| (picture.width, picture.height))),
     }
 }
 
-/// Each small tile could claim 64 KiB, all of them in one place: gigabytes to be read for one request.
+/// Regression test: every small tile could declare 64 KiB at the same offset, so one request read gigabytes.
 #[test]
-fn tiles_longer_than_any_packing_makes_them_are_refused_however_small_they_are() {
+fn small_tiles_with_excessive_lengths_are_rejected() {
     let mut image = image(FILE, &picture(16, 16), Form::tiles(DEFLATE, 16));
     image.tiles[0].resize(40 << 10, 0);
-    refused(&FILE.write(&[image]), "claims 40960 bytes");
+    refused(&FILE.write(&[image]), "declares 40960 bytes");
 }
 
-/// Some writers fill the last strip up to the height of the others.
+/// Some writers pad the last strip to full height.
 #[test]
 fn a_last_strip_that_is_as_long_as_the_others_is_read() {
     let whole = picture(400, 102);
@@ -299,7 +299,7 @@ fn a_last_strip_that_is_as_long_as_the_others_is_read() {
     assert_eq!(slide.region(0, 0, 0, 400, 102).unwrap(), whole);
 }
 
-/// Each tile of each level missing: filling one must not walk down all levels.
+/// If every tile is missing, filling one must not recurse through all levels in full.
 #[test]
 fn a_pyramid_of_holes_is_drawn_in_bounded_time() {
     let file = crate::common::File { big_endian: false, big: true };
@@ -314,7 +314,7 @@ fn a_pyramid_of_holes_is_drawn_in_bounded_time() {
     assert_eq!(bounded("region", || slide.region(0, 0, 3, 1024, 1024)).unwrap(), Rgb::white(1024, 1024));
 }
 
-/// A hole below a level that is a hundred times larger would cost as much as a small slide.
+/// Filling a hole from a level with a hundred times the pixels would cost as much as a small slide.
 #[test]
 fn a_hole_too_far_below_the_next_level_is_an_error() {
     let top = picture(1200, 900);
@@ -326,10 +326,10 @@ fn a_hole_too_far_below_the_next_level_is_an_error() {
     assert!(slide.tile(1, 1, 0).is_ok());
 }
 
-/// A Zstandard frame hands nothing out before it has decoded its window: one of 4 KB that repeats a byte without end in a
-/// window of 128 MiB took that much memory and its time for each tile of 16 pixels a side, thousands of them in a region.
+/// Regression test: the Zstandard decoder buffers a full window before it produces output. A 4 KB frame with a 128 MiB
+/// window cost that much memory and time for each 16-pixel tile, and a region has thousands.
 #[test]
-fn a_small_tile_whose_frame_goes_on_without_end_costs_little() {
+fn an_overlong_zstd_frame_is_rejected_cheaply() {
     let mut frame = vec![0x28, 0xb5, 0x2f, 0xfd, 0, 17 << 3];
     for index in 0..1100u32 {
         let head = u32::from(index == 1099) | (1 << 1) | ((128 << 10) << 3);
@@ -339,40 +339,40 @@ fn a_small_tile_whose_frame_goes_on_without_end_costs_little() {
     let image = image(FILE, &picture(16, 16), Form::tiles(ZSTD, 16));
     let slide = Slide::open(Arc::new(FILE.write(&[Image { tiles: vec![frame], ..image }]))).unwrap();
     let (answer, Cost { peak, time, .. }) = cost(|| slide.tile(0, 0, 0));
-    assert!(answer.unwrap_err().to_string().contains("goes on"));
+    assert!(answer.unwrap_err().to_string().contains("longer than the expected"));
     assert!(peak < 16 << 20 && time < Duration::from_millis(100), "{} MiB, {time:?}", peak >> 20);
 }
 
-/// Columns times rows of tiles fit into 64 bits, but not three planes of them: the product was small again, and any table
-/// long enough for it.
+/// Regression test: columns times rows fits in 64 bits, but multiplying by three planes wrapped around, so a short
+/// table was accepted.
 #[test]
-fn more_tiles_in_planes_than_numbers_can_say_are_refused() {
+fn a_planar_tile_count_that_overflows_is_rejected() {
     let mut image = level(NONE).with(284, Value::Short(vec![2]));
     for (tag, value) in [(256, u32::MAX), (257, u32::MAX), (322, 1), (323, 1)] {
         image = image.with(tag, Value::Long(vec![value]));
     }
-    refused(&FILE.write(&[image]), "has places for");
+    refused(&FILE.write(&[image]), "table entries");
 }
 
-/// What stands for black in YCbCr is any fraction; the fuzzer found that one beyond 32 bits was taken from a sample, which
-/// overflowed when the file was opened.
+/// Found by fuzzing: YCbCr reference black can be any rational, and subtracting a huge one overflowed while opening the
+/// file.
 #[test]
-fn a_black_that_no_sample_can_be_is_read() {
+fn an_out_of_range_reference_black_does_not_overflow() {
     let black_and_white: Vec<u8> = [u32::MAX, 1].repeat(6).iter().flat_map(|number| number.to_le_bytes()).collect();
     let image = image(FILE, &picture(16, 16), Form::tiles(DEFLATE, 16));
     let image = image.with(262, Value::Short(vec![6])).with(530, Value::Short(vec![1, 1]));
     let mut bytes = FILE.write(&[image.with(532, Value::Bytes(black_and_white))]);
-    // Six fractions, not bytes.
+    // Change the field type from bytes to six rationals.
     let at = field_at(&bytes, 0, 532);
     bytes[at - 6] = 5;
     put(&mut bytes, at - 4, 6);
     bounded("black", || use_all(&bytes)).unwrap();
 }
 
-/// Sixty pixels in a row, of tiles of 16 Mi pixels each that all lie at one place: a file of 50 KB had a thousand million
-/// pixels decoded for them.
+/// Regression test: a row of 60 pixels crossed 60 tiles of 16 Mi pixels that share one offset, so a 50 KB file decoded
+/// a billion pixels.
 #[test]
-fn a_few_pixels_do_not_cost_as_much_as_all_tiles_that_they_touch() {
+fn a_small_region_across_many_huge_tiles_is_rejected() {
     let mut image = image(FILE, &picture(16, 16), Form::tiles(DEFLATE, 16));
     image.tiles = vec![compress(&vec![9; 48 << 20], DEFLATE)];
     let (count, len) = (100, image.tiles[0].len() as u32);
@@ -386,10 +386,10 @@ fn a_few_pixels_do_not_cost_as_much_as_all_tiles_that_they_touch() {
     assert!(matches!(refusal, SlideError::TooLarge(_)), "{refusal}");
 }
 
-/// A picture of the IIIF Image API is drawn in bands, and each had its own bound: tiles that lie in many of them were
-/// decoded for each, four thousand million pixels for one request.
+/// Regression test: each band of an IIIF image had a separate budget. Tiles that span many bands were decoded for each,
+/// four billion pixels in one request.
 #[test]
-fn a_flat_picture_of_large_tiles_is_refused() {
+fn a_flattened_image_of_large_tiles_is_rejected() {
     let mut image = image(FILE, &picture(16, 16), Form::tiles(DEFLATE, 16));
     image.tiles = vec![compress(&vec![9; 48 << 20], DEFLATE)];
     let len = image.tiles[0].len() as u32;
@@ -404,7 +404,7 @@ fn a_flat_picture_of_large_tiles_is_refused() {
     assert!(matches!(refusal, SlideError::TooLarge(_)), "{refusal}");
 }
 
-/// Real files, malformed by fuzzers or by nature.
+/// Malformed files from fuzzers and from real use.
 #[test]
 fn files_known_for_crashing_readers_do_not_crash_this_one() {
     let Some(folder) = shared::folder() else { return };

@@ -1,4 +1,4 @@
-//! Files of makers whose XML and descriptions lie: what they say may cost no more than what they are.
+//! Vendor files with crafted XML or descriptions must not cost more than their size justifies.
 
 use crate::{
     common::{DEFLATE, FILES, Form, Image, NONE, Value, compress, field_at, image, pixels::picture},
@@ -21,7 +21,7 @@ fn large() -> Image {
     [256, 257, 322, 323].into_iter().fold(image, |image, tag| image.with(tag, Value::Long(vec![4096])))
 }
 
-/// A Leica SCN of `images` images of so many levels, all at one place and in directory 0.
+/// Builds a Leica SCN with `images` images of `levels` levels, all at one position and in directory 0.
 fn scn(images: usize, levels: usize) -> Vec<u8> {
     let dimension = |level: usize| format!("<dimension sizeX=\"{}\" ifd=\"0\"/>", 30_000 - level);
     let dimensions: String = (0..levels).map(dimension).collect();
@@ -38,30 +38,29 @@ fn scn(images: usize, levels: usize) -> Vec<u8> {
     FILE.write(&[large().described(&xml)])
 }
 
-/// Each level of each image was read before anything was said of their number, and kept its tables: 2 MB of XML took
+/// Regression test: all levels and their tables were loaded before the count was checked, so 2 MB of XML used
 /// gigabytes.
 #[test]
-fn an_scn_of_more_images_than_a_file_has_is_refused() {
-    for (images, levels, part) in [(1, 20_000, "20000 levels"), (600, 2, "600 images"), (900, 60, "900 images")] {
+fn an_scn_with_too_many_images_is_rejected() {
+    for (images, levels, part) in [(1, 20_000, "20000 levels"), (600, 2, "600 brightfield"), (900, 60, "900 brightfield")] {
         let error = open(scn(images, levels)).unwrap_err().to_string();
         assert!(error.contains(part), "{error}");
     }
 }
 
-/// Two hundred images lie one above the other: a tile of 512 pixels a side had all of them decoded, and what it cost was
-/// nowhere held against a limit.
+/// Regression test: one 512-pixel tile decoded all of 200 stacked images, without any limit.
 #[test]
-fn images_that_lie_one_above_the_other_cost_no_more_than_some() {
+fn stacked_images_share_a_decoding_budget() {
     let slide = open(scn(200, 1)).unwrap();
     let refusal = bounded("region", || slide.region(9, 9, 0, 5, 5)).unwrap_err();
-    assert!(matches!(&refusal, SlideError::TooLarge(why) if why.contains("one above the other")), "{refusal}");
+    assert!(matches!(&refusal, SlideError::TooLarge(why) if why.contains("overlapping areas")), "{refusal}");
     let slide = open(scn(2, 1)).unwrap();
     assert_eq!(bounded("region", || slide.region(9, 9, 0, 1, 1)).unwrap().data, [9; 3]);
 }
 
-/// Tiles that overlap by all but a pixel lie thousands deep in every tile that is shown.
+/// Tiles that overlap by all but one pixel would stack thousands deep in every output tile.
 #[test]
-fn tiles_that_overlap_by_more_than_half_are_refused() {
+fn tiles_that_overlap_by_more_than_half_are_rejected() {
     let overlapping = |overlap: u32| {
         let text = format!("Background Color=FFFFFF;OverlapsXY={overlap} {overlap}");
         let image = image(FILE, &picture(640, 640), Form::tiles(NONE, 64));
@@ -72,10 +71,10 @@ fn tiles_that_overlap_by_more_than_half_are_refused() {
     assert_eq!((slide.vendor(), slide.levels()[0].width), ("trestle", 352));
 }
 
-/// Every image with "label" in its name was tried until one could be read, and with each all that hangs below its plane
-/// was read again: 60 KB of XML took a minute.
+/// Regression test: every image named "label" was tried until one could be read, rereading its SubIFDs each time. 60 KB
+/// of XML took a minute.
 #[test]
-fn an_ome_tiff_of_many_bad_labels_opens_at_once() {
+fn an_ome_tiff_with_many_bad_labels_opens_quickly() {
     let pixels = |ifd: u32| format!("<Pixels><TiffData IFD=\"{ifd}\"/></Pixels>");
     let xml = format!(
         "<OME xmlns=\"http://www.openmicroscopy.org/Schemas/OME/2016-06\"><Image Name=\"tissue\">{}</Image>{}</OME>",
@@ -86,7 +85,7 @@ fn an_ome_tiff_of_many_bad_labels_opens_at_once() {
     let bad = image(FILE, &picture(64, 64), Form::tiles(NONE, 64)).with(259, Value::Short(vec![9999]));
     let bad = (1000..1800).fold(bad, |image, tag| image.with(tag, Value::Long(vec![1])));
     let mut bytes = FILE.write(&[main, bad.with(330, Value::Long(vec![1; 1000]))]);
-    // All that hang below it are the directory itself.
+    // Point every SubIFD at the directory itself.
     let u32_at = |bytes: &[u8], at: usize| u32::from_le_bytes(bytes[at..at + 4].try_into().unwrap()) as usize;
     let first = u32_at(&bytes, 4);
     let second = u32_at(&bytes, first + 2 + 12 * usize::from(bytes[first])) as u32;

@@ -1,4 +1,4 @@
-//! Pictures of the IIIF Image API are those of the slide, and no address breaks anything.
+//! IIIF images must match the slide, and no URL may cause a panic.
 
 use crate::common::{
     DEFLATE, FILES, Form, JPEG, image,
@@ -35,7 +35,7 @@ fn drawn(slide: &Slide, address: &str) -> Rgb {
 }
 
 #[test]
-fn regions_at_their_own_size_are_the_slides_pixels() {
+fn unscaled_regions_match_the_slide() {
     let slide = slide(DEFLATE, 64, &[1, 4]);
     let top = picture(WIDTH, HEIGHT);
     for (address, x, y, width, height) in [
@@ -55,7 +55,7 @@ fn regions_at_their_own_size_are_the_slides_pixels() {
 }
 
 #[test]
-fn smaller_pictures_are_the_mean_of_what_they_show() {
+fn downscaled_images_are_area_averages() {
     let top = picture(WIDTH, HEIGHT);
     for steps in [&[1][..], &[1, 4], &[1, 2, 4, 16]] {
         let slide = slide(DEFLATE, 64, steps);
@@ -63,7 +63,7 @@ fn smaller_pictures_are_the_mean_of_what_they_show() {
         assert_eq!(half, smaller(&top, 2).crop(0, 0, 500, 350), "{steps:?}");
         let quarter = drawn(&slide, "0,0,1000,700/250,/0/default.png");
         assert!(difference(&quarter, &smaller(&top, 4)) < 0.6, "{steps:?}");
-        // As wide as the slide and a fifth as tall: the level is chosen by the side that keeps more.
+        // Full width at a fifth of the height: the less reduced axis selects the level.
         let flat = drawn(&slide, "full/1000,140/0/default.png");
         let mean = |x: u32, y: u32| (0..5).map(|row| u32::from(at(&top, x, 5 * y + row)[0])).sum::<u32>() / 5;
         for (x, y) in [(0, 0), (500, 70), (999, 139)] {
@@ -75,7 +75,7 @@ fn smaller_pictures_are_the_mean_of_what_they_show() {
     }
 }
 
-/// What OpenSeadragon asks for: tiles at powers of two, cut off at the edges, with sizes rounded up.
+/// Returns OpenSeadragon's requests: tiles at powers of two, clipped at the edges, with sizes rounded up.
 fn tiles(zoom: &DeepZoom, power: u32) -> Vec<(u32, u32, String)> {
     let step = zoom.tile_size() << power;
     let (across, down) = (WIDTH.div_ceil(step), HEIGHT.div_ceil(step));
@@ -89,7 +89,7 @@ fn tiles(zoom: &DeepZoom, power: u32) -> Vec<(u32, u32, String)> {
 }
 
 #[test]
-fn the_tiles_that_viewers_ask_for_are_those_of_deep_zoom() {
+fn viewer_tiles_match_deep_zoom() {
     for steps in [&[1][..], &[1, 4], &[1, 2, 4]] {
         let slide = slide(DEFLATE, 64, steps);
         let zoom = DeepZoom::new(&slide, None, 0);
@@ -98,7 +98,7 @@ fn the_tiles_that_viewers_ask_for_are_those_of_deep_zoom() {
                 let level = zoom.levels() - 1 - power as usize;
                 let (own, other) = (drawn(&slide, &address), zoom.tile(&slide, level, column, row).unwrap());
                 assert_eq!((own.width, own.height), (other.width, other.height), "{steps:?}: {address}");
-                // 700 is no multiple of 8: there Deep Zoom fits the slide into a whole number of pixels.
+                // 700 is not a multiple of 8, so Deep Zoom stretches these levels to whole pixels.
                 let far = if power < 3 { 0.0 } else { 8.0 };
                 let found = difference(&own, &other);
                 assert!(found <= far, "{steps:?}: {address}: {found}");
@@ -108,7 +108,7 @@ fn the_tiles_that_viewers_ask_for_are_those_of_deep_zoom() {
 }
 
 #[test]
-fn whole_tiles_of_the_file_pass_through_also_from_its_smaller_levels() {
+fn stored_tiles_are_native_at_every_stored_level() {
     let slide = slide(JPEG, 64, &[1, 4]);
     let zoom = DeepZoom::new(&slide, None, 0);
     let mut passed = [0; 5];
@@ -150,7 +150,7 @@ fn whole_tiles_of_the_file_pass_through_also_from_its_smaller_levels() {
 }
 
 #[test]
-fn what_is_asked_for_in_other_words_is_one_picture_with_one_address() {
+fn equivalent_requests_share_a_plan_and_a_canonical_url() {
     let slide = slide(DEFLATE, 64, &[1]);
     for (version, same, canonical) in [
         (
@@ -189,7 +189,7 @@ fn what_is_asked_for_in_other_words_is_one_picture_with_one_address() {
 }
 
 #[test]
-fn qualities_take_colours_away_in_both_formats() {
+fn gray_and_bitonal_work_in_both_formats() {
     let slide = slide(DEFLATE, 64, &[1]);
     let top = picture(WIDTH, HEIGHT);
     let encoded = |picture: &str| {
@@ -213,7 +213,7 @@ fn qualities_take_colours_away_in_both_formats() {
 }
 
 #[test]
-fn the_description_tells_sizes_tiles_and_limits() {
+fn info_json_lists_sizes_tiles_and_limits() {
     let slide = slide(DEFLATE, 64, &[1, 4]);
     let parsed = |version| -> Value { serde_json::from_str(&info(version, &slide, "http://h:1/iiif/3/m-1")).unwrap() };
     let three = parsed(Version::V3);
@@ -247,16 +247,16 @@ fn the_description_tells_sizes_tiles_and_limits() {
     assert_eq!((&two["tiles"], &two["sizes"], two.get("type")), (&three["tiles"], &three["sizes"], None));
     let strange: Value = serde_json::from_str(&info(Version::V3, &slide, "a\"b\\c\n")).unwrap();
     assert_eq!(strange["id"], "a\"b\\c\n");
-    // All sizes and a tile of each scale are there.
+    // Every advertised size can be rendered.
     for size in three["sizes"].as_array().unwrap() {
         let address = format!("full/{},{}/0/default.jpg", size["width"], size["height"]);
         assert!(plan(&slide, Version::V3, &address).unwrap().draw(&slide).is_ok(), "{address}");
     }
 }
 
-/// A slide of one huge level would have to be read as a whole for its small pictures: they are neither promised nor made.
+/// With one huge level, a small image would require reading the whole slide.
 #[test]
-fn what_costs_too_much_is_refused_and_not_promised() {
+fn expensive_sizes_are_rejected_and_not_advertised() {
     let file = crate::common::File { big_endian: false, big: true };
     let mut image = image(file, &picture(256, 256), Form::tiles(JPEG, 256));
     image.tiles = vec![vec![]; 1 << 16];
@@ -270,14 +270,13 @@ fn what_costs_too_much_is_refused_and_not_promised() {
     assert!(plan(&slide, Version::V3, "0,0,16384,16384/256,256/0/default.jpg").unwrap().draw(&slide).is_ok());
 }
 
-/// A picture that is drawn in bands, so as to bound the memory, shows no seams.
 #[test]
-fn large_pictures_are_drawn_in_bands_without_seams() {
+fn large_images_are_rendered_in_bands_without_seams() {
     let (width, height) = (3000, 2000);
     let top = picture(width, height);
     let image = image(FILE, &top, Form::tiles(crate::common::NONE, 512));
     let slide = Slide::open(Arc::new(FILE.write(&[image]))).unwrap();
-    // 6 Mi pixels are kept for it, in bands of at most 4.
+    // This needs 6 Mi intermediate pixels, and a band holds at most 4 Mi.
     let drawn = drawn(&slide, "full/1600,/0/default.png");
     assert_eq!((drawn.width, drawn.height), (1600, 1067));
     let row = |y: u32| (f64::from(y) + 0.5) * 2000.0 / 1067.0;
@@ -288,7 +287,7 @@ fn large_pictures_are_drawn_in_bands_without_seams() {
     }
 }
 
-/// Counts how often long stretches of a file are read: its tiles.
+/// Counts large reads, which are the tile reads.
 struct Counted {
     bytes: Vec<u8>,
     reads: AtomicU32,
@@ -305,9 +304,9 @@ impl ReadAt for Counted {
     }
 }
 
-/// Bands ended in the midst of tiles, which were then decoded twice.
+/// Regression test: bands ended inside tiles, which were then decoded twice.
 #[test]
-fn bands_end_where_tiles_do_so_that_each_is_read_once() {
+fn bands_end_at_tile_boundaries_so_each_tile_is_read_once() {
     let top = picture(3000, 2000);
     let bytes = FILE.write(&[image(FILE, &top, Form::tiles(crate::common::NONE, 512))]);
     let source = Arc::new(Counted { bytes, reads: AtomicU32::new(0) });
@@ -317,10 +316,10 @@ fn bands_end_where_tiles_do_so_that_each_is_read_once() {
     assert_eq!(source.reads.load(Ordering::Relaxed), 6 * 4);
 }
 
-/// Addresses of all kinds, put together from what stands in real ones: each is refused or becomes a plan within the
-/// limits, whose canonical address is the same plan. The seed is fixed, so that a failure comes again.
+/// Generates URLs from fragments of real ones. Each must be rejected, or yield a plan within the limits whose canonical
+/// URL yields the same plan. The seed is fixed so that failures reproduce.
 #[test]
-fn no_address_breaks_anything() {
+fn random_urls_are_rejected_or_yield_valid_plans() {
     const WORDS: [&str; 34] = [
         "full",
         "square",

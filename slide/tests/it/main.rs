@@ -1,4 +1,4 @@
-//! The reader from outside: every form of file, real slides beside other readers, and files that lie.
+//! Integration tests: all formats, comparisons with other readers on real slides, and malformed files.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr)]
 

@@ -1,11 +1,11 @@
-//! Files of every maker with bytes overwritten anywhere: an error or pixels, and never a panic or a long time.
+//! Randomly mutated vendor files must yield pixels or an error, without panicking or hanging.
 
 use crate::{bif, common::pixels, ndpi, philips, qptiff, scn};
 use jpeg_encoder::SamplingFactor;
 use microtome_slide::Slide;
 use std::{sync::Arc, time::Instant};
 
-/// Numbers that look random and are the same each time.
+/// A deterministic pseudo-random generator.
 struct Numbers(u64);
 
 impl Numbers {
@@ -15,7 +15,7 @@ impl Numbers {
     }
 }
 
-/// Opens it and looks at a little of everything.
+/// Opens the file and reads a sample of its regions, tiles and associated images.
 fn look(bytes: Vec<u8>) {
     let Ok(slide) = Slide::open(Arc::new(bytes)) else { return };
     for level in 0..slide.levels().len().min(8) {
@@ -45,7 +45,7 @@ fn overwritten_bytes_give_errors_or_pixels() {
     ];
     let mut numbers = Numbers(7);
     for (name, file) in files {
-        // What is not pixels lies in the last part of the made files, and at the start.
+        // The generated files have their metadata at the start and the end.
         let from_end = file.len().min(6000);
         for round in 0..150 {
             let mut bytes = file.clone();

@@ -1,5 +1,4 @@
-//! Hamamatsu's NDPI: levels that are one JPEG with restart markers, offsets of 64 bits in a classic file, and lists of
-//! markers that are wrong.
+//! Hamamatsu NDPI: single-JPEG levels with restart markers, 64-bit offsets in a classic TIFF, and wrong marker tables.
 
 use crate::common::{
     File, Value,
@@ -9,12 +8,12 @@ use jpeg_encoder::{ColorType, Encoder, SamplingFactor};
 use microtome_slide::{Rgb, Slide, SlideError};
 use std::sync::Arc;
 
-/// A JPEG cut into intervals of `interval` MCUs of 8 × 8 pixels, with the place of each interval.
+/// Encodes a JPEG with restart intervals of `interval` 8 × 8 MCUs. Also returns the interval offsets.
 fn restarting(picture: &Rgb, interval: u16) -> (Vec<u8>, Vec<u32>) {
     sampled(picture, SamplingFactor::F_1_1, interval)
 }
 
-/// The same where an MCU has less chroma and so more pixels.
+/// Like [`restarting`], with the given chroma subsampling.
 fn sampled(picture: &Rgb, chroma: SamplingFactor, interval: u16) -> (Vec<u8>, Vec<u32>) {
     let mut out = Vec::new();
     let mut encoder = Encoder::new(&mut out, 92);
@@ -32,7 +31,7 @@ fn sampled(picture: &Rgb, chroma: SamplingFactor, interval: u16) -> (Vec<u8>, Ve
     (out, starts)
 }
 
-/// One image of the file: its JPEG and what differs in its fields.
+/// One image of the file: its JPEG and its variable fields.
 struct Image {
     jpeg: Vec<u8>,
     size: (u32, u32),
@@ -48,7 +47,7 @@ impl Image {
     }
 }
 
-/// The file, and where each image's JPEG and list begin in it.
+/// Builds the file. Also returns the offsets of each image's JPEG and marker table.
 fn file(images: &[Image]) -> (Vec<u8>, Vec<(usize, usize)>) {
     let (mut out, mut places) = (b"II*\0\0\0\0\0\0\0\0\0".to_vec(), Vec::new());
     let mut next_at = 4;
@@ -67,7 +66,7 @@ fn file(images: &[Image]) -> (Vec<u8>, Vec<(usize, usize)>) {
             (257, 4, 1, image.size.1),
             (259, 3, 1, 7),
             (262, 3, 1, 6),
-            // Texts lie outside, however short.
+            // Even short text is stored out of line.
             (271, 2, 3, texts.0 + 52),
             (273, 4, 1, jpeg_at as u32),
             (279, 4, 1, image.jpeg.len() as u32),
@@ -94,7 +93,7 @@ fn file(images: &[Image]) -> (Vec<u8>, Vec<(usize, usize)>) {
         }
         next_at = out.len();
         out.extend([0; 8]);
-        // The upper halves.
+        // The high 32 bits of each field.
         out.extend(vec![0; 4 * fields.len()]);
         places.push((jpeg_at, starts_at));
     }
@@ -118,7 +117,8 @@ fn images() -> Vec<Image> {
     ]
 }
 
-/// A file of levels whose sides MCUs fill, as OpenSlide shows no others whole; the first has two intervals in a row.
+/// Builds a file whose level sizes are multiples of the MCU size, because OpenSlide does not render others completely.
+/// Level 0 has two intervals per row.
 pub(crate) fn made(chroma: SamplingFactor) -> Vec<u8> {
     let across = if chroma == SamplingFactor::F_1_1 { 8 } else { 16 };
     let level = |picture: &Rgb, interval: u32, lens: f32| {
@@ -130,7 +130,7 @@ pub(crate) fn made(chroma: SamplingFactor) -> Vec<u8> {
 }
 
 #[test]
-fn the_levels_of_the_middle_plane_and_their_halves_are_shown() {
+fn the_middle_focal_plane_and_its_derived_levels_are_exposed() {
     let images = images();
     let slide = open(file(&images).0).unwrap();
     assert_eq!((slide.vendor(), slide.objective_power()), ("hamamatsu", Some(20.0)));
@@ -150,27 +150,27 @@ fn the_levels_of_the_middle_plane_and_their_halves_are_shown() {
 }
 
 #[test]
-fn parts_of_the_long_jpeg_have_the_pixels_of_the_whole() {
+fn regions_match_the_fully_decoded_jpeg() {
     let images = images();
     let slide = open(file(&images).0).unwrap();
     let whole = read_jpeg(&images[0].jpeg);
     assert_eq!(slide.region(0, 0, 0, 640, 328).unwrap(), whole);
     assert_eq!(slide.region(311, 97, 0, 33, 41).unwrap(), whole.crop(311, 97, 33, 41));
     assert_eq!(slide.region(0, 0, 2, 160, 82).unwrap(), read_jpeg(&images[2].jpeg));
-    // Between them each pixel is the mean of four, but for rounding.
+    // Derived levels are box means, apart from rounding.
     assert!(difference(&slide.region(0, 0, 1, 320, 164).unwrap(), &smaller(&whole, 2)) < 0.7);
     assert!(difference(&slide.region(0, 0, 5, 20, 10).unwrap(), &smaller(&read_jpeg(&images[2].jpeg), 8)) < 0.7);
 }
 
 #[test]
-fn a_wrong_list_of_restart_markers_gives_the_right_pixels_all_the_same() {
+fn a_wrong_restart_table_still_gives_correct_pixels() {
     let right = images();
     let whole = read_jpeg(&right[0].jpeg);
     let count = right[0].starts.len();
     let shifted = |by: i64| right[0].starts.iter().map(|&start| (i64::from(start) + by) as u32).collect::<Vec<_>>();
     let mut swapped = right[0].starts.clone();
     swapped.swap(10, 11);
-    // Eight further on the marker has the same number.
+    // Marker numbers repeat every eight intervals.
     let mut eight = right[0].starts.clone();
     eight[20] = eight[28];
     let wrong: [Vec<u32>; 8] = [
@@ -192,7 +192,7 @@ fn a_wrong_list_of_restart_markers_gives_the_right_pixels_all_the_same() {
 }
 
 #[test]
-fn markers_that_are_lost_or_out_of_order_are_damage_and_not_other_pixels() {
+fn missing_or_reordered_markers_never_give_wrong_pixels() {
     let images = images();
     let (bytes, places) = file(&images);
     let whole = read_jpeg(&images[0].jpeg);
@@ -213,7 +213,7 @@ fn markers_that_are_lost_or_out_of_order_are_damage_and_not_other_pixels() {
 fn a_level_without_restart_markers_is_decoded_as_a_whole_and_has_the_size_of_its_jpeg() {
     let top = picture(96, 64);
     let bytes = jpeg(&top, true);
-    // The tags are wrong, as those of small levels are at times.
+    // Wrong tags, as sometimes found in small levels.
     let image = Image { jpeg: bytes.clone(), size: (97, 63), lens: 10.0, plane: 0, starts: Vec::new() };
     let slide = open(file(&[image]).0).unwrap();
     assert_eq!(slide.levels().len(), 4);
@@ -222,7 +222,7 @@ fn a_level_without_restart_markers_is_decoded_as_a_whole_and_has_the_size_of_its
     let (bytes, starts) = restarting(&top, 12);
     let image = Image { jpeg: bytes, size: (97, 63), lens: 10.0, plane: 0, starts };
     assert!(matches!(open(file(&[image]).0), Err(SlideError::Damaged(_))));
-    // Intervals that do not end with a row are not cut, but decoded with the rest.
+    // If intervals do not align with rows, the JPEG is decoded whole.
     let (bytes, starts) = restarting(&top, 5);
     let image = Image { jpeg: bytes.clone(), size: (96, 64), lens: 10.0, plane: 0, starts };
     assert_eq!(open(file(&[image]).0).unwrap().region(0, 0, 0, 96, 64).unwrap(), read_jpeg(&bytes));
@@ -253,7 +253,7 @@ impl microtome_slide::ReadAt for Sparse {
 }
 
 #[test]
-fn offsets_beyond_4_gb_are_told_by_the_halves_behind_a_directory() {
+fn offsets_beyond_4_gb_use_the_high_bits_after_the_directory() {
     let top = picture(640, 328);
     let (jpeg, starts) = restarting(&top, 80);
     let (far, list_at, directory_at) = (5u64 << 30, 6u64 << 30, 7u64 << 30);
@@ -290,8 +290,8 @@ fn offsets_beyond_4_gb_are_told_by_the_halves_behind_a_directory() {
 }
 
 #[test]
-fn a_classic_file_whose_first_directory_looks_far_away_is_no_ndpi() {
-    // What follows the offset in a plain file is anything.
+fn a_classic_tiff_with_a_plausible_64_bit_offset_is_not_ndpi() {
+    // In a classic TIFF, arbitrary bytes follow the first offset.
     let file = File { big_endian: false, big: false };
     let image = crate::common::image(file, &picture(64, 64), crate::common::Form::tiles(crate::common::NONE, 64));
     let mut bytes = file.write(&[image.with(65000, Value::Short(vec![1]))]);

@@ -1,4 +1,4 @@
-//! OME-TIFF: which of the images of its XML is the slide, the levels below it, and channels shown together.
+//! OME-TIFF: selecting the main image, finding its levels and blending channels.
 
 use crate::common::{
     DEFLATE, FILES, Form, Image, NONE, Value, field_at, image,
@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 const FILE: crate::common::File = FILES[0];
 
-/// A file of `images`, of which those from `chained` on hang below the others by SubIFDs, one below each.
+/// Builds a file with the first `chained` images in the main chain. The rest become their SubIFDs, one each.
 fn write(images: &[Image], chained: usize) -> Vec<u8> {
     let with_place = |index: usize| match index + chained < images.len() && index < chained {
         true => images[index].clone().with(330, Value::Long(vec![0])),
@@ -33,7 +33,7 @@ fn write(images: &[Image], chained: usize) -> Vec<u8> {
     bytes
 }
 
-/// The image with the first sample of each pixel alone.
+/// Keeps only the first sample of each pixel.
 fn grey(mut image: Image) -> Image {
     for tile in &mut image.tiles {
         *tile = tile.iter().copied().step_by(3).collect();
@@ -58,7 +58,7 @@ fn open(bytes: Vec<u8>) -> Result<Slide, SlideError> {
 }
 
 #[test]
-fn the_slide_its_levels_and_the_pictures_beside_it_are_told_apart() {
+fn the_main_image_levels_and_associated_images_are_identified() {
     let (top, label) = (picture(300, 200), picture(40, 50));
     let xml =
         ome("<Image ID=\"Image:0\" Name=\"Label image\"><Pixels SizeX=\"40\" SizeY=\"50\" SizeC=\"3\" SizeZ=\"1\" \
@@ -77,13 +77,13 @@ fn the_slide_its_levels_and_the_pictures_beside_it_are_told_apart() {
     assert_eq!(slide.associated().len(), 1);
     assert_eq!(slide.associated_image("label").unwrap(), label);
     assert_eq!(slide.properties().get("ome.Image.Name").map(String::as_str), Some("Scan 1"));
-    assert!(!slide.properties().contains_key("openslide.comment"), "no pages of XML among the properties");
+    assert!(!slide.properties().contains_key("openslide.comment"), "the XML is not exposed as a property");
 }
 
 #[test]
-fn channels_are_added_up_in_their_colours_at_the_first_depth() {
+fn channels_of_the_first_z_plane_are_blended_in_their_colours() {
     let pictures: Vec<Rgb> = (0..6).map(|index| picture(150 + index, 100).crop(index, 0, 150, 100)).collect();
-    // Depth runs before channels: the planes of depth 0 are 0, 2 and 4.
+    // Z varies faster than C, so the planes at Z = 0 are 0, 2 and 4.
     let xml = ome(&format!(
         "<Image Name=\"cells\"><Pixels SizeC=\"3\" SizeZ=\"2\" SizeT=\"1\" DimensionOrder=\"XYZCT\">\
          <Channel Name=\"DAPI\" Color=\"{}\"/><Channel Color=\"{}\"/><Channel Color=\"-1\"/>\
@@ -98,7 +98,7 @@ fn channels_are_added_up_in_their_colours_at_the_first_depth() {
     images.extend(order.iter().map(|&plane| grey(tiled(&smaller(&pictures[plane], 2)))));
     let slide = open(write(&images, 6)).unwrap();
     assert_eq!(slide.levels().len(), 2);
-    // White tells nothing: the third has the third of the usual colours.
+    // White is ignored, so the third channel gets the third default colour.
     let colors = [[0, 0x40, 0xff], [0xff, 0, 0], [0, 0, 0xff]];
     let sum = |level: usize, x: u32, y: u32| {
         let mut sum = [0u32; 3];
@@ -120,7 +120,7 @@ fn channels_are_added_up_in_their_colours_at_the_first_depth() {
 }
 
 #[test]
-fn what_the_xml_claims_is_held_against_the_file() {
+fn the_xml_is_validated_against_the_file() {
     let top = || image(FILE, &picture(100, 80), Form::tiles(DEFLATE, 64));
     let opened = |images: &str| open(FILE.write(&[top().described(&ome(images))]));
     let refused = |images: &str, part: &str| {
@@ -142,7 +142,7 @@ fn what_the_xml_claims_is_held_against_the_file() {
         ),
         "the file lacks",
     );
-    // What cannot be understood hides nothing.
+    // Unparsable XML falls back to generic TIFF.
     for xml in [ome("<Image>"), ome(""), format!("<!DOCTYPE a [<!ENTITY b \"c\">]>{}", ome("<Image/>"))] {
         assert_eq!(open(FILE.write(&[top().described(&xml)])).unwrap().vendor(), "generic-tiff", "{xml}");
     }

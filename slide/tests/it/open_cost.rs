@@ -1,4 +1,4 @@
-//! Opening reads kilobytes, whatever the slide's size, and a tile reads little more than itself.
+//! Opening a slide of any size reads kilobytes, and fetching a tile reads little more than the tile.
 
 use crate::common::{FILES, File, Form, Image, JPEG, LZW, Value, image, memory::cost, pixels, shared};
 use microtome_slide::{FileSource, ReadAt, Slide};
@@ -11,7 +11,7 @@ use std::{
     },
 };
 
-/// Counts what is read of another source.
+/// Counts the reads and bytes of a source.
 struct Counting<S> {
     source: S,
     bytes: AtomicU64,
@@ -40,7 +40,7 @@ impl<S: ReadAt> ReadAt for Counting<S> {
     }
 }
 
-/// A long file of zeros with something in a few places.
+/// A large file that is zero except for `parts`.
 struct Sparse {
     len: u64,
     parts: BTreeMap<u64, Vec<u8>>,
@@ -71,7 +71,7 @@ const SIDE: u64 = 240;
 const COLUMNS: u64 = 1200;
 const ROWS: u64 = 1000;
 
-/// A BigTIFF of 24 GB: 1.2 million tiles, so 19 MB of tables, behind 24 GB of tiles.
+/// Builds a BigTIFF with 1.2 million tiles: 24 GB of tile data followed by 19 MB of tables.
 fn huge() -> Sparse {
     let file = File { big_endian: false, big: true };
     let (tables, tile) = pixels::jpeg_tile(&pixels::picture(SIDE as u32, SIDE as u32), false);
@@ -80,7 +80,7 @@ fn huge() -> Sparse {
     let tables_at = 16 + COLUMNS * ROWS * stride;
     let lens_at = tables_at + COLUMNS * ROWS * 8;
     let directory_at = lens_at + COLUMNS * ROWS * 8;
-    // Only the last tile and its entries are really there.
+    // Only the last tile and its table entries exist.
     let last = COLUMNS * ROWS - 1;
     parts.insert(tables_at + last * 8, (16 + last * stride).to_le_bytes().to_vec());
     parts.insert(lens_at + last * 8, (tile.len() as u64).to_le_bytes().to_vec());
@@ -102,7 +102,7 @@ fn huge() -> Sparse {
         .with(347, Value::Bytes(tables))
         .described("Aperio Image Library|MPP = 0.25");
     let mut directory = file.directory(&image.fields, directory_at, 0);
-    // The tables are far too long for the helper: their counts and places are put in by hand.
+    // The tables are too long for the helper, so patch in their counts and offsets.
     for (tag, at) in [(324u16, tables_at), (325, lens_at)] {
         let entry = (8..directory.len()).step_by(20).find(|&at| directory[at..at + 2] == tag.to_le_bytes()).unwrap();
         directory[entry + 4..entry + 12].copy_from_slice(&(COLUMNS * ROWS).to_le_bytes());
@@ -143,9 +143,9 @@ fn a_real_slide_opens_with_kilobytes() {
     assert_eq!(slide.levels().len(), 1);
 }
 
-/// The same on a disk: a file with holes, whose tables alone would be 19 MB.
+/// Uses a sparse file on disk whose tables alone are 19 MB.
 #[test]
-fn a_file_of_24_gb_opens_in_moments_and_shows_its_tile() {
+fn a_sparse_file_of_24_gb_opens_and_serves_a_tile_quickly() {
     let sparse = huge();
     let mut file = tempfile::NamedTempFile::new().unwrap();
     file.as_file().set_len(sparse.len).unwrap();
@@ -166,7 +166,7 @@ fn a_file_of_24_gb_opens_in_moments_and_shows_its_tile() {
     assert!(time.as_millis() < 20, "{time:?}");
 }
 
-/// A node keeps the slides that it opened: ten thousand of them with all that a scanner writes must not be felt.
+/// Nodes cache open slides, so ten thousand with typical scanner metadata must use little memory.
 #[test]
 fn ten_thousand_slides_stay_open_in_less_than_150_mb() {
     const EACH_MAX: u64 = 15_000;
@@ -189,13 +189,13 @@ fn ten_thousand_slides_stay_open_in_less_than_150_mb() {
     assert_eq!((slides.len(), slides[9_999].levels().len(), slides[0].associated().len()), (10_000, 3, 3));
     assert!(made.kept < 10_000 * EACH_MAX, "{} bytes each", made.kept / 10_000);
 
-    // The huge one holds no more, as its tables stay in the file.
+    // The huge slide uses no more, because its tables stay in the file.
     let source = Arc::new(huge());
     let (_slide, huge) = cost(|| Slide::open(source.clone()).unwrap());
-    eprintln!("the one of 24 GB {} bytes", huge.kept);
+    eprintln!("the 24 GB slide holds {} bytes", huge.kept);
     assert!(huge.kept < EACH_MAX, "{} bytes", huge.kept);
     let Some(folder) = shared::folder() else { return };
     let (_slide, real) = cost(|| Slide::open(shared::source(&folder.join("CMU-1-Small-Region.svs"))).unwrap());
-    eprintln!("a real one {} bytes", real.kept);
+    eprintln!("a real slide holds {} bytes", real.kept);
     assert!(real.kept < EACH_MAX, "{} bytes", real.kept);
 }

@@ -1,4 +1,4 @@
-//! Philips TIFF, as OpenSlide's reader has it; made files only.
+//! Philips TIFF, following OpenSlide's reader. Uses generated files only.
 
 use crate::common::{
     DEFLATE, FILES, Form, Image, Value, image,
@@ -46,7 +46,7 @@ fn xml(spacings: &[&str], label: &str) -> String {
     )
 }
 
-/// The picture with grey beyond its edge, as large as whole tiles.
+/// Pads an image with grey to whole tiles.
 fn padded(picture: &Rgb) -> Rgb {
     let whole = |side: u32| side.div_ceil(64) * 64;
     let mut padded = Rgb::white(whole(picture.width), whole(picture.height));
@@ -73,13 +73,13 @@ const SPACINGS: [&str; 3] =
 pub(crate) fn file() -> (Vec<u8>, Rgb, Vec<u8>) {
     let (top, label) = (picture(600, 420), jpeg(&picture(40, 30), true));
     let mut images = images(&top, &xml(&SPACINGS, &base64(&label)));
-    // Between scanned regions there is nothing.
+    // Tiles between scanned regions are omitted.
     images[0].tiles[13] = Vec::new();
     (FILE.write(&images), top, label)
 }
 
 #[test]
-fn levels_are_as_large_as_their_pixel_spacings_say() {
+fn level_sizes_are_derived_from_pixel_spacings() {
     let (bytes, top, label) = file();
     let slide = Slide::open(Arc::new(bytes)).unwrap();
     assert_eq!((slide.vendor(), slide.objective_power()), ("philips", Some(40.0)));
@@ -87,12 +87,12 @@ fn levels_are_as_large_as_their_pixel_spacings_say() {
     assert!((x - 0.227273).abs() < 1e-9 && x == y);
     let levels: Vec<_> = slide.levels().iter().map(|level| (level.width, level.height, level.downsample)).collect();
     assert_eq!(levels, [(600, 420, 1.0), (300, 210, 2.0), (150, 105, 4.0)]);
-    assert_eq!((slide.levels()[1].columns, slide.levels()[2].rows), (5, 2), "a column of padding alone is left out");
+    assert_eq!((slide.levels()[1].columns, slide.levels()[2].rows), (5, 2), "tiles that are only padding are excluded");
     for (level, by) in [(1, 2), (2, 4)] {
         let want = smaller(&top, by);
         assert_eq!(slide.region(0, 0, level, want.width, want.height).unwrap(), want);
     }
-    assert_eq!(slide.region(3 * 64, 64, 0, 64, 64).unwrap(), Rgb::white(64, 64), "what was not scanned");
+    assert_eq!(slide.region(3 * 64, 64, 0, 64, 64).unwrap(), Rgb::white(64, 64), "an unscanned area");
     assert_eq!(slide.region(2 * 64, 64, 0, 64, 64).unwrap(), top.crop(128, 64, 64, 64));
     assert_eq!(slide.associated_image("macro").unwrap(), picture(60, 20));
     assert_eq!(slide.associated_image("label").unwrap(), read_jpeg(&label), "from the XML");
@@ -107,7 +107,7 @@ fn levels_are_as_large_as_their_pixel_spacings_say() {
 }
 
 #[test]
-fn xml_that_contradicts_the_file_is_damage_and_a_broken_label_hides_nothing() {
+fn inconsistent_xml_is_damage_and_a_broken_label_is_ignored() {
     let top = picture(600, 420);
     let opened =
         |spacings: &[&str], label: &str| Slide::open(Arc::new(FILE.write(&images(&top, &xml(spacings, label)))));

@@ -1,4 +1,4 @@
-//! ICC profiles inside plain pictures, whose files are put together here by the standards' own words.
+//! ICC profiles in standalone images. The files are built directly from the specifications.
 
 use crate::common::pixels::{jpeg, picture};
 use flate2::{Compression, write::ZlibEncoder};
@@ -14,7 +14,7 @@ fn profile(len: usize) -> Vec<u8> {
     (0..len).map(|index| (index * 7 % 251) as u8).collect()
 }
 
-/// A JPEG with these pieces of a profile, each with its number and how many it says there are.
+/// Builds a JPEG with profile chunks given as (number, declared count, data).
 fn jpeg_with(pieces: &[(u8, u8, &[u8])]) -> Vec<u8> {
     let plain = jpeg(&picture(64, 48), false);
     let segment = |&(number, count, piece): &(u8, u8, &[u8])| {
@@ -26,7 +26,7 @@ fn jpeg_with(pieces: &[(u8, u8, &[u8])]) -> Vec<u8> {
 }
 
 #[test]
-fn a_jpegs_profile_is_put_together_from_its_pieces_in_their_order() {
+fn jpeg_profile_chunks_are_concatenated_in_order() {
     let whole = profile(100_000);
     let (first, second) = whole.split_at(60_000);
     assert_eq!(profile_of(jpeg_with(&[])).unwrap(), None);
@@ -39,10 +39,10 @@ fn a_jpegs_profile_is_put_together_from_its_pieces_in_their_order() {
 }
 
 #[test]
-fn a_pngs_profile_is_unpacked_and_may_not_be_without_end() {
+fn a_png_profile_is_decompressed_within_the_size_limit() {
     let mut plain = Vec::new();
     PngEncoder::new(&mut plain).write_image(&[9; 12], 2, 2, ExtendedColorType::Rgb8).unwrap();
-    // Behind IHDR, which is 25 bytes long; nobody checks the checksum of what lies beside the pixels.
+    // Insert after the 25-byte IHDR. The checksum of this ancillary chunk is not verified.
     let with = |content: &[u8]| {
         let len = (content.len() as u32).to_be_bytes();
         [&plain[..33], &len, b"iCCP", content, &[0; 4], &plain[33..]].concat()
@@ -67,13 +67,13 @@ fn a_jp2s_profile_is_in_its_colour_box() {
     let part = |kind: &[u8], content: &[u8]| [&(content.len() as u32 + 8).to_be_bytes()[..], kind, content].concat();
     let file = |colours: &[u8]| {
         let header = [part(b"ihdr", &[0, 0, 0, 8, 0, 0, 0, 8, 0, 3, 7, 7, 0, 0]), part(b"colr", colours)].concat();
-        // The codestream up to where its size is told.
+        // The codestream, up to the end of its size fields.
         let sides = [&[0, 0, 0, 8, 0, 0, 0, 8][..], &[0; 8], &[0; 16]].concat();
         let stream = [&[0xff, 0x4f, 0xff, 0x51, 0, 47, 0, 0][..], &sides, &[0, 3]].concat();
         [part(b"jP  ", b"\r\n\x87\n"), part(b"jp2h", &header), part(b"jp2c", &stream)].concat()
     };
     let whole = profile(3000);
-    assert_eq!(profile_of(file(&[1, 0, 0, 0, 0, 0, 16])).unwrap(), None, "sRGB by its number");
+    assert_eq!(profile_of(file(&[1, 0, 0, 0, 0, 0, 16])).unwrap(), None, "enumerated sRGB");
     assert_eq!(profile_of(file(&[&[2, 0, 0], &whole[..]].concat())).unwrap(), Some(whole));
     assert_eq!(profile_of(file(&[2, 0])).unwrap(), None);
 }

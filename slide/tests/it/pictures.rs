@@ -1,4 +1,4 @@
-//! Plain pictures: slides of one level, of which a few bytes are read until a tile is asked for.
+//! Standalone images open as single-level slides. Only a few bytes are read until a tile is requested.
 
 use crate::common::pixels::{alike, decode_jpeg, jpeg, picture};
 use image::{ExtendedColorType, ImageEncoder, codecs::png::PngEncoder};
@@ -39,7 +39,7 @@ impl ReadAt for Counting {
 }
 
 #[test]
-fn a_png_is_a_slide_of_one_level_whose_pixels_are_its_own() {
+fn a_png_opens_as_a_single_level_slide() {
     let whole = picture(1300, 700);
     let slide = open(png(&whole.data, 1300, 700, ExtendedColorType::Rgb8)).unwrap();
     assert_eq!((slide.vendor(), slide.levels().len(), slide.mpp()), ("png", 1, None));
@@ -72,10 +72,10 @@ fn every_kind_of_png_becomes_the_same_rgb_as_a_tiff_of_its_samples() {
 }
 
 #[test]
-fn opening_a_picture_reads_a_few_bytes_and_a_crowd_decodes_it_once() {
+fn opening_reads_a_few_bytes_and_concurrent_readers_decode_once() {
     let jpeg = jpeg(&picture(1100, 900), true);
     let whole = decode_jpeg(&jpeg);
-    // A long comment before the frame header is passed by.
+    // Long comments before the frame header are skipped.
     let comment = [&[0xff, 0xfe, 0x80, 0x02][..], &[7; 0x8000]].concat();
     let bytes = [&jpeg[..2], &comment, &comment, &jpeg[2..]].concat();
     let source = Arc::new(Counting { bytes, read: AtomicU64::new(0) });
@@ -98,7 +98,7 @@ fn opening_a_picture_reads_a_few_bytes_and_a_crowd_decodes_it_once() {
 }
 
 #[test]
-fn pictures_that_are_cut_off_or_overwritten_are_damaged_and_never_half_grey() {
+fn truncated_or_corrupt_images_are_errors_and_never_partly_grey() {
     let whole = picture(300, 200);
     for bytes in [jpeg(&whole, true), jpeg(&whole, false), png(&whole.data, 300, 200, ExtendedColorType::Rgb8)] {
         for len in [12, 20, 30, 200, bytes.len() / 2, bytes.len() - 60] {
@@ -111,25 +111,25 @@ fn pictures_that_are_cut_off_or_overwritten_are_damaged_and_never_half_grey() {
     {
         assert!(matches!(open(bytes.to_vec()), Err(SlideError::Damaged(_))), "{bytes:?}");
     }
-    // A box that goes nowhere must not be walked for ever.
+    // The search through empty boxes must be limited.
     let mut boxes = b"\0\0\0\x0cjP  \r\n\x87\n".to_vec();
     boxes.extend(b"\0\0\0\x08free".repeat(100_000));
     assert!(matches!(open(boxes), Err(SlideError::Damaged(_))));
 }
 
 #[test]
-fn a_picture_that_claims_to_be_huge_is_refused_before_anything_is_read_of_it() {
+fn a_huge_declared_size_is_rejected_before_decoding() {
     let mut bytes = png(&[0; 3], 1, 1, ExtendedColorType::Rgb8);
     bytes[16..24].copy_from_slice(&[0, 1, 0, 0, 0, 1, 0, 0]);
     let error = open(bytes).unwrap_err();
     assert!(matches!(&error, SlideError::Unsupported(why) if why.contains("65536 × 65536")), "{error}");
     let mut bytes = png(&[0; 3], 1, 1, ExtendedColorType::Rgb8);
-    // Sizes that the pixels contradict are found when they are decoded.
+    // A size that does not match the data is detected while decoding.
     bytes[16..24].copy_from_slice(&[0, 0, 16, 0, 0, 0, 16, 0]);
     assert!(matches!(open(bytes).unwrap().tile(0, 0, 0), Err(SlideError::Damaged(_))));
 }
 
-/// A codestream of one colour, 8 × 8 pixels, grey: too small to need an encoder. SIZ, COD, QCD, one empty packet.
+/// Builds a uniform grey 8 × 8 codestream without an encoder: SIZ, COD, QCD and one empty packet.
 fn codestream() -> Vec<u8> {
     let siz = [&[0xff, 0x51, 0, 41, 0, 0][..], &[0, 0, 0, 8], &[0, 0, 0, 8], &[0; 8], &[0, 0, 0, 8], &[0, 0, 0, 8]];
     let mut out = [&[0xff, 0x4f][..], &siz.concat(), &[0; 8], &[0, 1, 7, 1, 1]].concat();
@@ -155,7 +155,7 @@ fn a_jpeg_2000_codestream_is_read_with_boxes_and_without() {
         let slide = open(bytes).unwrap();
         assert_eq!((slide.vendor(), slide.levels()[0].compression), ("jpeg2000", Compression::Jpeg2000));
         assert_eq!((slide.levels()[0].width, slide.levels()[0].height), (8, 8));
-        // Nothing said of any coefficient: the middle grey.
+        // All coefficients are zero, which gives mid-grey.
         assert_eq!(slide.region(0, 0, 0, 8, 8).unwrap().data, [128; 192]);
     }
 }

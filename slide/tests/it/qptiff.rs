@@ -1,4 +1,4 @@
-//! QPTIFF, by its maker's description; made files only.
+//! QPTIFF, following the vendor's description. Uses generated files only.
 
 use crate::common::{
     FILES, Form, Image, NONE, Value, image,
@@ -51,7 +51,7 @@ pub(crate) fn file() -> Vec<u8> {
 }
 
 #[test]
-fn channels_levels_and_pictures_beside_them_are_told_apart_by_their_own_xml() {
+fn channels_levels_and_associated_images_are_identified_by_their_xml() {
     let slide = Slide::open(Arc::new(FILE.write(&images()))).unwrap();
     assert_eq!((slide.vendor(), slide.mpp(), slide.objective_power()), ("qptiff", Some((0.5, 0.5)), Some(20.0)));
     let levels: Vec<_> = slide.levels().iter().map(|level| (level.width, level.height)).collect();

@@ -1,4 +1,4 @@
-//! Leica SCN, as OpenSlide's reader has it; made files only.
+//! Leica SCN, following OpenSlide's reader. Uses generated files only.
 
 use crate::common::{
     DEFLATE, FILES, Form, image,
@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 const FILE: crate::common::File = FILES[0];
 
-/// An image of the collection, in pixels of 500 nm; the width and the place of its levels.
+/// Returns the XML of one image, in pixels of 500 nm. `levels` holds each level's directory and downsample.
 fn xml_image(x: u32, y: u32, width: u32, height: u32, levels: &[(u32, u32)]) -> String {
     let dimension = |(index, (width, height)): (usize, &(u32, u32)), ifd: usize| {
         format!("<dimension sizeX=\"{width}\" sizeY=\"{height}\" r=\"{index}\" ifd=\"{ifd}\"/>")
@@ -38,14 +38,14 @@ fn xml(images: &str) -> String {
     )
 }
 
-/// The slide, what it shows at its two levels, and its macro image.
+/// Returns the file, the expected pixels of its two levels, and its macro image.
 pub(crate) fn file() -> (Vec<u8>, [Rgb; 2], Rgb) {
     let (one, two, macro_image) = (picture(200, 100), picture(180, 90), picture(60, 40));
     let whole = xml_image(0, 0, 600, 400, &[(0, 10)]);
     let xml = xml(&format!(
         "{whole}{}{}",
         xml_image(50, 20, 200, 100, &[(1, 1), (2, 2)]),
-        // It overlaps the first, which is seen there.
+        // Overlaps the first image, which stays on top.
         xml_image(240, 110, 180, 90, &[(3, 1), (4, 2)])
     ));
     let tiled = |picture: &Rgb| image(FILE, picture, Form::tiles(DEFLATE, 64));
@@ -65,7 +65,7 @@ pub(crate) fn file() -> (Vec<u8>, [Rgb; 2], Rgb) {
 }
 
 #[test]
-fn the_images_of_a_collection_lie_where_its_xml_says() {
+fn images_are_positioned_as_the_xml_specifies() {
     let (bytes, seen, macro_image) = file();
     let slide = Slide::open(Arc::new(bytes)).unwrap();
     assert_eq!((slide.vendor(), slide.objective_power()), ("leica", Some(20.0)));
@@ -85,12 +85,12 @@ fn the_images_of_a_collection_lie_where_its_xml_says() {
 }
 
 #[test]
-fn a_collection_that_is_not_understood_is_refused() {
+fn invalid_or_unsupported_collections_are_rejected() {
     let opened = |images: &str| {
         let picture = image(FILE, &picture(100, 80), Form::tiles(DEFLATE, 64)).described(&xml(images));
         Slide::open(Arc::new(FILE.write(&[picture])))
     };
-    assert!(matches!(opened(""), Err(SlideError::Unsupported(why)) if why.contains("bright field")));
+    assert!(matches!(opened(""), Err(SlideError::Unsupported(why)) if why.contains("brightfield")));
     assert!(matches!(opened("<image/>"), Err(SlideError::Damaged(_))));
     assert!(matches!(opened(&xml_image(1, 1, 100, 80, &[(7, 1)])), Err(SlideError::Damaged(_))));
     let dark = xml_image(1, 1, 100, 80, &[(0, 1)]).replace("brightfield", "fluorescence");

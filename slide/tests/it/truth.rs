@@ -1,4 +1,4 @@
-//! Real slides beside what OpenSlide and other readers say of them, where the folder with them is there.
+//! Compares real slides with reference output from OpenSlide and other readers. Skipped without the test data folder.
 
 use crate::common::{
     pixels::{alike, at, decode_jpeg, decode_png, difference, farthest, read_jpeg},
@@ -8,7 +8,7 @@ use microtome_slide::{Compression, Rgb, Slide};
 use serde_json::Value;
 use std::path::Path;
 
-/// The files in a form that is read.
+/// Files in supported formats.
 const FILES: &[&str] = &[
     "12bit.cropped.rgb.tiff",
     "BigTIFFMotorola.tif",
@@ -44,11 +44,11 @@ const FILES: &[&str] = &[
     "yb10kx5k.zstd.tiff",
 ];
 
-/// Files with a truth that is for another reader: what they are refused for.
+/// Files that must be rejected, with part of the expected error.
 const REFUSED: &[(&str, &str)] =
-    &[("openslide-unopenable.tiff", "52479"), ("histolab-broken.svs", "does not begin like a TIFF")];
+    &[("openslide-unopenable.tiff", "52479"), ("histolab-broken.svs", "no TIFF header")];
 
-/// From this column on OpenSlide is wrong: libtiff reads tiles of 16-bit grey that go beyond the edge at a wrong step.
+/// Returns the first column at which OpenSlide is wrong. libtiff uses the wrong stride for 16-bit grey edge tiles.
 fn wrong_from(name: &str) -> u32 {
     if name == "gray.tiled.u2.tif" { 96 } else { u32::MAX }
 }
@@ -57,7 +57,7 @@ fn check_picture(name: &str, what: &str, picture: &Rgb, truth: &Value, folder: &
     let what = format!("{name} {what}");
     let number = |key: &str, all: u32| truth[key].as_u64().map_or(all, |number| number as u32);
     let inside = picture.crop(0, 0, number("inside_w", picture.width), number("inside_h", picture.height));
-    // OpenSlide's regions are transparent beyond the edge, so black in the truth; ours are white.
+    // Beyond the edge, OpenSlide's regions are transparent (black in the reference), while ours are white.
     let mut on_black = Rgb { data: vec![0; picture.data.len()], ..*picture };
     on_black.paste((0, 0), &inside, (0, 0), (inside.width, inside.height));
     if inside != *picture {
@@ -66,7 +66,7 @@ fn check_picture(name: &str, what: &str, picture: &Rgb, truth: &Value, folder: &
     let means = truth["mean_rgb"].as_array().unwrap();
     let wrong_from = wrong_from(name);
     if means.len() == 1 {
-        // The truth has the one sample as it is stored, where 0 is white; a slide shows white as white.
+        // The reference has the stored sample, in which 0 is white. The reader inverts it.
         let stored: Vec<u8> = picture.data.iter().step_by(3).map(|sample| 255 - sample).collect();
         assert_eq!(sha256(&stored), truth["sha256_rgb"].as_str().unwrap(), "{what}");
     } else if !lossless {
@@ -75,7 +75,7 @@ fn check_picture(name: &str, what: &str, picture: &Rgb, truth: &Value, folder: &
         }
     } else if wrong_from == u32::MAX {
         assert_eq!(sha256(&on_black.data), truth["sha256_rgb"].as_str().unwrap(), "{what}");
-        // With alpha the truth blends with white inside too, and not only beyond the edge.
+        // For images with alpha, the reference also blends with white inside the slide.
         if let Some(on_white) = truth["sha256_rgb_on_white"].as_str().filter(|_| !name.starts_with("rgba")) {
             assert_eq!(sha256(&picture.data), on_white, "{what}");
         }
@@ -109,7 +109,7 @@ fn real_files_agree_with_other_readers() {
         for region in truth["regions"].as_array().unwrap() {
             let number = |key: &str| region[key].as_i64().unwrap();
             let level = number("level") as usize;
-            // Beyond the edge OpenSlide's regions go on, whether its truth says so or not; other readers' end there.
+            // OpenSlide's regions always extend past the edge. Other readers clip them.
             let size = &slide.levels()[level];
             let inside = |at: &str, side: u64, len: &str| {
                 let at = (region[at].as_f64().unwrap() / size.downsample).round() as u64;
@@ -128,7 +128,7 @@ fn real_files_agree_with_other_readers() {
                 slide.region(number("x"), number("y"), level, number("w") as u32, number("h") as u32).unwrap();
             let region = &region;
             let lossy = [Compression::Jpeg, Compression::Jpeg2000, Compression::OldJpeg, Compression::WebP];
-            // The other reader of 12 bits takes them for 16, which is darker by a level or two.
+            // The reference reader treats 12-bit samples as 16-bit, which is one or two levels darker.
             let darker = *name == "12bit.cropped.rgb.tiff";
             let lossless = !lossy.contains(&slide.levels()[level].compression) && !darker;
             check_picture(name, &region["kind"].to_string(), &picture, region, &folder, lossless);
@@ -151,12 +151,12 @@ fn real_files_agree_with_other_readers() {
 fn check_properties(name: &str, slide: &Slide, truth: &Value) {
     for (key, want) in truth["properties"].as_object().unwrap() {
         let want = want.as_str().unwrap();
-        // OpenSlide shows an NDPI's restart intervals as its tiles, which nobody wants to look at.
+        // OpenSlide reports NDPI restart intervals as tiles. This reader re-tiles them for viewers.
         if key == "openslide.quickhash-1" || (name.ends_with(".ndpi") && key.contains("].tile-")) {
             continue;
         }
         let have = slide.properties().get(key).unwrap_or_else(|| panic!("{name}: {key} is missing"));
-        // OpenSlide reads resolutions as 32-bit floats here and there, and writes out more digits than they have.
+        // OpenSlide reads some resolutions as 32-bit floats and prints excess digits.
         let near = have
             .parse::<f64>()
             .ok()
@@ -167,7 +167,7 @@ fn check_properties(name: &str, slide: &Slide, truth: &Value) {
 }
 
 #[test]
-fn real_files_in_other_forms_are_refused_by_name() {
+fn unreadable_real_files_are_rejected_with_a_reason() {
     let Some(folder) = folder() else { return };
     for (name, part) in REFUSED {
         let error = Slide::open(source(&folder.join(name))).unwrap_err().to_string();
@@ -180,13 +180,13 @@ fn real_files_in_other_forms_are_refused_by_name() {
 }
 
 #[test]
-fn native_tiles_of_a_real_slide_are_its_own_bytes_and_show_the_right_colours() {
+fn native_tiles_of_a_real_slide_keep_their_bytes_and_colours() {
     let Some(folder) = folder() else { return };
     let path = folder.join("CMU-1-Small-Region.svs");
     let (bytes, slide) = (std::fs::read(&path).unwrap(), Slide::open(source(&path)).unwrap());
     let level = &slide.levels()[0];
     assert!(level.native && (level.columns, level.rows) == (10, 13));
-    // The tables are found without the reader's help: classic, little-endian, one directory after the pixels.
+    // Locate the tables independently of the reader. The file is a classic little-endian TIFF.
     let long = |at: usize| u32::from_le_bytes(bytes[at..at + 4].try_into().unwrap()) as usize;
     let (offsets, lens) =
         (long(crate::common::field_at(&bytes, 0, 324)), long(crate::common::field_at(&bytes, 0, 325)));
@@ -197,8 +197,8 @@ fn native_tiles_of_a_real_slide_are_its_own_bytes_and_show_the_right_colours() {
         assert!(slide.native_tile(&bytes, 0, column, row, &mut out).unwrap());
         let (offset, len) = (long(offsets + index as usize * 4), long(lens + index as usize * 4));
         assert!(out.ends_with(&bytes[offset + 2..offset + len]), "{column}, {row}");
-        assert_eq!(&out[2..18], b"\xff\xee\0\x0eAdobe\0\x64\0\0\0\0\0", "the mark of RGB");
-        assert_eq!(out.len(), 18 + 285 + len - 2, "SOI, mark, tables, tile without its SOI");
+        assert_eq!(&out[2..18], b"\xff\xee\0\x0eAdobe\0\x64\0\0\0\0\0", "the Adobe RGB marker");
+        assert_eq!(out.len(), 18 + 285 + len - 2, "SOI, marker, tables, tile without its SOI");
         let tile = slide.tile(0, column, row).unwrap();
         assert_eq!(read_jpeg(&out), tile, "{column}, {row}");
         assert!(farthest(&decode_jpeg(&out), &tile) <= 1, "another decoder: {column}, {row}");
@@ -206,7 +206,7 @@ fn native_tiles_of_a_real_slide_are_its_own_bytes_and_show_the_right_colours() {
 }
 
 #[test]
-fn a_jfif_tile_under_an_rgb_tag_passes_without_a_mark() {
+fn a_jfif_tile_tagged_as_rgb_gets_no_adobe_marker() {
     let Some(folder) = folder() else { return };
     let path = folder.join("OS-1-detail.ome.tif");
     let slide = Slide::open(source(&path)).unwrap();

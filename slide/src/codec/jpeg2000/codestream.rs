@@ -1,5 +1,5 @@
-//! What a JPEG 2000 codestream says of itself (ISO/IEC 15444-1, annex A), read before anything is made room for: its
-//! decoder makes room for all that it is told of.
+//! Validates the headers of a JPEG 2000 codestream (ISO/IEC 15444-1, annex A) before decoding, because the decoder
+//! allocates whatever they declare.
 
 use super::super::Pixels;
 
@@ -11,23 +11,23 @@ const SOT: u16 = 0xff90;
 const SOD: u16 = 0xff93;
 const EOC: u16 = 0xffd9;
 
-/// Most tiles inside one image, most components, and most parts of tiles; tiles of a slide have one, three and a few.
+/// Limits on tiles, components and tile-parts per codestream. A typical slide tile has one, three and a few.
 const TILES_MAX: u64 = 1024;
 const COMPONENTS_MAX: usize = 8;
 const PARTS_MAX: usize = 4096;
-/// Bytes that the decoder keeps for a precinct, for a code-block and for a layer of one, from the sizes of what it
-/// lists them in, rounded up; and how many bytes they may take in sum for a sample, on top of a start.
+/// Decoder memory in bytes per precinct, code-block and code-block layer, rounded up from the sizes of its structs.
 const PRECINCT_LEN: u64 = 600;
 const BLOCK_LEN: u64 = 160;
 const LAYER_LEN: u64 = 24;
+/// Budget in bytes per sample for these structs, in addition to [`OVERHEAD_BASE`].
 const KEPT_PER_SAMPLE_MAX: u64 = 8;
 const KEPT_START: u64 = 4 << 20;
-/// Most layers that the decoder takes.
+/// Maximum number of layers that the decoder supports.
 const LAYERS_MAX: u64 = 32;
 
-const STYLE_SHORT: &str = "its coding style is cut off";
+const STYLE_SHORT: &str = "its coding style segment is truncated";
 
-/// The codestream in `bytes`: all of them, or the first one in the boxes of a JP2 file.
+/// Returns `bytes` if it is a raw codestream, or the first codestream of a JP2 file.
 pub(super) fn find(bytes: &[u8]) -> Result<&[u8], String> {
     let mut rest = bytes;
     if bytes.first_chunk() == Some(&SOC.to_be_bytes()) {
@@ -37,9 +37,9 @@ pub(super) fn find(bytes: &[u8]) -> Result<&[u8], String> {
         let len = u32::from_be_bytes([*l0, *l1, *l2, *l3]) as usize;
         let (len, after) = match len {
             0 => (after.len(), after),
-            // A length of 64 bits, of which no tile has need.
-            1 => return Err("a box claims 4 GiB or more".into()),
-            len => (len.checked_sub(8).ok_or("a box is shorter than its head")?, after),
+            // A 64-bit length, which no tile needs.
+            1 => return Err("a box declares a length of 4 GiB or more".into()),
+            len => (len.checked_sub(8).ok_or("a box is shorter than its header")?, after),
         };
         let inside = after.get(..len).ok_or("it ends inside a box")?;
         if kind == b"jp2c" {
@@ -50,28 +50,28 @@ pub(super) fn find(bytes: &[u8]) -> Result<&[u8], String> {
     Err("it holds no codestream".into())
 }
 
-/// The sizes that a codestream claims, and what its decoder must keep for them, held against the tile.
+/// Codestream parameters, validated against the tile size and the decoder's memory budget.
 #[derive(Debug)]
 pub(super) struct Claims {
     size: Pixels,
-    /// Pixels across and down for which each component has a sample.
+    /// Horizontal and vertical subsampling factors of each component.
     pub(super) components: Vec<(usize, usize)>,
-    /// How often all components are transformed by the irreversible wavelet, from the image's corner on and as one tile;
-    /// nothing where they are not, or each in its way.
+    /// Number of decomposition levels, if all components use the same irreversible wavelet in a single tile at the
+    /// origin.
     pub(super) wavelet: Option<u8>,
-    /// Whether there are several tiles, or one with its corner elsewhere, or a component in a way of its own.
+    /// True if there are several tiles, an offset origin or a per-component coding style.
     mixed: bool,
 }
 
 impl Claims {
-    /// Reads the markers of all headers, of the image and of the parts of its tiles.
+    /// Parses the main header and all tile-part headers.
     pub(super) fn read(codestream: &[u8], size: Pixels) -> Result<Self, String> {
         let mut rest = codestream;
         if take_u16(&mut rest)? != SOC {
-            return Err("it does not begin with SOC".into());
+            return Err("it does not start with SOC".into());
         }
         if take_u16(&mut rest)? != SIZ {
-            return Err("its sizes do not come first".into());
+            return Err("SIZ does not follow SOC".into());
         }
         let mut claims = Self::sizes(segment(&mut rest)?, size)?;
         let mut parts = 0;
@@ -88,7 +88,7 @@ impl Claims {
                     }
                     _ => return Err(STYLE_SHORT.into()),
                 },
-                // The component's number has one byte, as there are few; the layers are the image's.
+                // With so few components, the component index is one byte. The layer count is set per image.
                 COC => match segment(&mut rest)? {
                     &[_, flags, ref style @ ..] => {
                         claims.check_style(flags, style, LAYERS_MAX)?;
@@ -104,26 +104,26 @@ impl Claims {
                     if parts > PARTS_MAX {
                         return Err(format!("it has more than {PARTS_MAX} parts"));
                     }
-                    // 0 stands for all that is left.
+                    // A length of 0 extends to the end of the codestream.
                     part_end =
                         Some(if len == 0 { 0 } else { start.checked_sub(len).ok_or("it ends inside a tile")? });
                 }
                 SOD => {
-                    let left = part_end.take().ok_or("data stands before a tile's header")?;
+                    let left = part_end.take().ok_or("tile data precedes the tile header")?;
                     let len = rest.len().checked_sub(left).ok_or("a tile's header is longer than the tile")?;
                     rest = &rest[len..];
-                    // A last part may be the end, as some writers leave out the marker.
+                    // Some writers omit EOC after the last tile-part.
                     if rest.len() < 2 {
                         return Ok(claims);
                     }
                 }
                 EOC => return Ok(claims),
-                // These have no segment.
+                // These markers have no segment.
                 0xff30..=0xff3f => {}
                 0xff00.. => {
                     segment(&mut rest)?;
                 }
-                _ => return Err("something else stands where a marker must be".into()),
+                _ => return Err("expected a marker".into()),
             }
         }
     }
@@ -131,9 +131,9 @@ impl Claims {
     fn sizes(siz: &[u8], size: Pixels) -> Result<Self, String> {
         let number = |at: usize| {
             let bytes = siz.get(at..at + 4).and_then(|bytes| bytes.try_into().ok());
-            bytes.map(|bytes| u64::from(u32::from_be_bytes(bytes))).ok_or("its sizes are cut off")
+            bytes.map(|bytes| u64::from(u32::from_be_bytes(bytes))).ok_or("its SIZ segment is truncated")
         };
-        // Capabilities, then the pairs of the image's end and start, of a tile's size and of the first one's start.
+        // SIZ layout: capabilities, then x and y of the image end, image origin, tile size and tile origin.
         let (right, bottom, left, top) = (number(2)?, number(6)?, number(10)?, number(14)?);
         let (width, height) = (right.saturating_sub(left), bottom.saturating_sub(top));
         if (width, height) != (size.width as u64, size.height as u64) {
@@ -143,10 +143,10 @@ impl Claims {
         let across = tiles(right, number(26)?, number(18)?);
         let down = tiles(bottom, number(30)?, number(22)?);
         if across.zip(down).is_none_or(|(across, down)| across.saturating_mul(down) > TILES_MAX) {
-            return Err(format!("it is cut into more than {TILES_MAX} tiles"));
+            return Err(format!("it has more than {TILES_MAX} tiles"));
         }
-        let listed = siz.get(36..).ok_or("its sizes are cut off")?.as_chunks::<3>().0;
-        // The first component has all samples: else the picture would be smaller than it says.
+        let listed = siz.get(36..).ok_or("its SIZ segment is truncated")?.as_chunks::<3>().0;
+        // The first component must not be subsampled, or the image would be smaller than declared.
         let starts = [left, top, number(26)?, number(30)?];
         match listed {
             [[_, 1, 1], ..] if listed.len() <= COMPONENTS_MAX => Ok(Self {
@@ -155,19 +155,19 @@ impl Claims {
                 wavelet: None,
                 mixed: starts != [0; 4] || number(18)? < width || number(22)? < height,
             }),
-            _ => Err("its components are too many or too small".into()),
+            _ => Err("it has too many components, or the first is subsampled".into()),
         }
     }
 
-    /// Holds what the decoder must keep against a limit: `flags`, `style` and `layers` of the image or of a component.
+    /// Checks the decoder's estimated memory use for the coding style of the image or of one component.
     fn check_style(&self, flags: u8, style: &[u8], layers: u64) -> Result<(), String> {
         let &[levels, width, height, _, _, ref precincts @ ..] = style else { return Err(STYLE_SHORT.into()) };
         let steps = u32::from(levels);
         if steps > 32 || width > 8 || height > 8 {
-            return Err("its coding style is none".into());
+            return Err("its coding style is invalid".into());
         }
         let samples = self.size.count() as u64;
-        // Blocks are cut off at the edges of precincts and of bands, and so more than the area says.
+        // Precinct and band boundaries split blocks, so there are more than the area suggests.
         let block = (1u64 << (width + 2)) * (1 << (height + 2));
         let mut kept = (samples / block) * (BLOCK_LEN + layers * LAYER_LEN);
         for step in 0..=steps {
@@ -178,25 +178,25 @@ impl Claims {
             };
             let side = |pixels: usize| (pixels as u64 >> (steps - step)) + 1;
             let count = ((side(self.size.width) >> across) + 2) * ((side(self.size.height) >> down) + 2);
-            // Each holds a part of at least one block in each of its bands.
+            // Each precinct holds at least part of one block per band.
             kept += count * (PRECINCT_LEN + 3 * (BLOCK_LEN + layers * LAYER_LEN));
         }
         match kept <= KEPT_START + samples * KEPT_PER_SAMPLE_MAX {
             true => Ok(()),
-            false => Err("it is cut into more precincts and blocks than its size calls for".into()),
+            false => Err("it has too many precincts and blocks for its size".into()),
         }
     }
 }
 
 fn take_u16(rest: &mut &[u8]) -> Result<u16, String> {
-    let (bytes, after) = rest.split_first_chunk().ok_or("it is cut off")?;
+    let (bytes, after) = rest.split_first_chunk().ok_or("it is truncated")?;
     *rest = after;
     Ok(u16::from_be_bytes(*bytes))
 }
 
-/// A marker's segment, without its length.
+/// Reads a marker segment and returns its payload.
 fn segment<'a>(rest: &mut &'a [u8]) -> Result<&'a [u8], String> {
-    let len = usize::from(take_u16(rest)?).checked_sub(2).ok_or("a segment is shorter than its length")?;
+    let len = usize::from(take_u16(rest)?).checked_sub(2).ok_or("a segment has an invalid length")?;
     let (segment, after) = rest.split_at_checked(len).ok_or("it ends inside a segment")?;
     *rest = after;
     Ok(segment)

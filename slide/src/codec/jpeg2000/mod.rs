@@ -1,8 +1,8 @@
-//! JPEG 2000 tiles, as codestreams or as JP2 files. What their samples mean is for the TIFF's tags to say.
+//! Decodes JPEG 2000 tiles stored as codestreams or JP2 files. The TIFF tags define the colour space.
 //!
-//! The decoder could leave out the finest resolutions, which would cost less. That is not done where a tile is
-//! drawn smaller: what a wavelet keeps of a square of pixels is not their mean. On real tissue it is off by 5 of 255 at
-//! half the size and by 10 at a quarter, and by up to 80 at edges.
+//! Skipping the finest resolutions would make downscaling cheaper, but the wavelet's low band is not the mean of the
+//! pixels. On real tissue it is off by 5/255 at half size, by 10 at quarter size and by up to 80 at edges. Tiles are
+//! therefore always decoded in full.
 
 mod codestream;
 #[cfg(test)]
@@ -14,14 +14,14 @@ use codestream::Claims;
 use hayro_jpeg2000::{ComponentData, DecodeSettings, DecoderContext, Image};
 use wavelet::Excess;
 
-/// The boxes of a JP2 file around a codestream that say that its samples are sRGB. Without them the decoder takes
-/// subsampled colours for YCbCr and turns them into RGB, by other rounding than other readers.
+/// JP2 boxes that declare the codestream as sRGB. Without them the decoder treats subsampled components as YCbCr and
+/// converts them with different rounding than other readers.
 const BOXES: &[u8] = b"\0\0\0\x0cjP  \r\n\x87\n\0\0\0\x14ftypjp2 \0\0\0\0jp2 \
     \0\0\0\x17jp2h\0\0\0\x0fcolr\x01\0\0\0\0\0\x10\0\0\0\0jp2c";
 const EOC: [u8; 2] = [0xff, 0xd9];
 
-/// The samples of a tile of `size` pixels across and down, `count` of them a pixel, scaled to 8 bits. Components with
-/// fewer samples are made larger by repeating them, as other readers do.
+/// Decodes a tile to `count` 8-bit samples per pixel. Subsampled components are upsampled by repetition, as in other
+/// readers.
 pub(super) fn decode(packed: &[u8], size: Pixels, count: usize) -> Result<Vec<u8>, String> {
     let codestream = codestream::find(packed)?;
     let claims = Claims::read(codestream, size)?;
@@ -29,7 +29,7 @@ pub(super) fn decode(packed: &[u8], size: Pixels, count: usize) -> Result<Vec<u8
     let mut file = Vec::with_capacity(BOXES.len() + codestream.len() + EOC.len());
     file.extend(BOXES);
     file.extend(codestream);
-    // Some writers leave out the end's marker, which the decoder insists on when it must not guess.
+    // Some writers omit the EOC marker, which the decoder requires in strict mode.
     if !codestream.ends_with(&EOC) {
         file.extend(EOC);
     }
@@ -42,7 +42,7 @@ pub(super) fn decode(packed: &[u8], size: Pixels, count: usize) -> Result<Vec<u8
     let decoded = image.decode(&mut context).map_err(|error| error.to_string())?;
     let count_decoded = decoded.components().len();
     if count_decoded != claims.components.len() {
-        return Err("it has other components than it says".into());
+        return Err("the number of components does not match the header".into());
     }
     let mut samples = vec![0; size.count() * count_decoded];
     let Some(levels) = claims.wavelet else {
@@ -52,13 +52,13 @@ pub(super) fn decode(packed: &[u8], size: Pixels, count: usize) -> Result<Vec<u8
     let mut excess = Excess::default();
     for (index, (component, &steps)) in decoded.components().iter().zip(&claims.components).enumerate() {
         let out = samples.iter_mut().skip(index).step_by(count_decoded);
-        store(component, size, steps, (levels, &mut excess), out).ok_or("a component has another size than it says")?;
+        store(component, size, steps, (levels, &mut excess), out).ok_or("a component's size does not match the header")?;
     }
     with_count(samples, count_decoded, count)
 }
 
-/// The samples of a component in 8 bits, as OpenJPEG decodes them. Of those that the decoder repeats, for `steps` pixels
-/// across and down, there is one.
+/// Writes a component as 8-bit samples that match OpenJPEG's. `steps` holds the subsampling factors: the correction is
+/// computed on the original samples, not on the decoder's repeated ones.
 fn store<'a>(
     component: &ComponentData,
     size: Pixels,

@@ -10,7 +10,7 @@ use streams::{GREY, HEIGHT, LOSSY, LOSSY_SAMPLES, PLAIN, RGB, SUBSAMPLED, WIDTH,
 const SIZE: Pixels = Pixels { width: WIDTH as usize, height: HEIGHT as usize };
 
 #[test]
-fn what_another_encoder_wrote_without_loss_comes_back_exactly() {
+fn lossless_streams_from_openjpeg_decode_exactly() {
     assert_eq!(decode(&bytes(RGB), SIZE, 3).unwrap(), picture());
     assert_eq!(decode(&bytes(PLAIN), SIZE, 3).unwrap(), picture());
     let grey: Vec<u8> = picture().into_iter().step_by(3).collect();
@@ -21,25 +21,25 @@ fn what_another_encoder_wrote_without_loss_comes_back_exactly() {
     assert!(decode(&bytes(GREY), SIZE, 3).is_err());
 }
 
-/// By the standard's wavelet two of these samples are 1 less.
+/// With the standard's exact wavelet, two of these samples would be lower by 1.
 #[test]
-fn what_was_written_with_loss_is_what_openjpeg_decodes_to_the_last_sample() {
+fn lossy_streams_decode_exactly_as_in_openjpeg() {
     let size = Pixels { width: 32, height: 24 };
     assert_eq!(decode(&bytes(LOSSY), size, 1).unwrap(), bytes(LOSSY_SAMPLES));
 }
 
 #[test]
-fn subsampled_components_are_repeated_and_not_taken_for_colours() {
+fn subsampled_components_are_repeated_without_colour_conversion() {
     let whole = |x: u32, y: u32| [pixel(x, y)[0], pixel(x & !1, y & !1)[1], pixel(x & !1, y & !1)[2]];
     let want: Vec<u8> = (0..HEIGHT).flat_map(|y| (0..WIDTH).flat_map(move |x| whole(x, y))).collect();
     let have = decode(&bytes(SUBSAMPLED), SIZE, 3).unwrap();
-    // This one stream is not wholly without loss.
+    // This stream is not quite lossless.
     assert!(have.iter().zip(&want).all(|(have, want)| have.abs_diff(*want) <= 1));
 }
 
-/// The same stream, said to be of the other wavelet: what it shows is no picture, but chroma must still lie where it did.
+/// Relabels the stream as irreversible. The pixels are then meaningless, but the chroma positions must not change.
 #[test]
-fn subsampled_components_are_repeated_where_they_are_corrected_too() {
+fn subsampled_components_are_repeated_after_wavelet_correction() {
     let mut stream = bytes(SUBSAMPLED);
     let style = stream.windows(2).position(|pair| pair == [0xff, 0x52]).unwrap();
     stream[style + 13] = 0;
@@ -52,7 +52,7 @@ fn subsampled_components_are_repeated_where_they_are_corrected_too() {
 }
 
 #[test]
-fn a_codestream_in_the_boxes_of_a_file_is_found_and_one_without_its_end_is_read() {
+fn jp2_boxes_and_a_missing_eoc_are_accepted() {
     let file = [BOXES, &bytes(RGB)].concat();
     assert_eq!(decode(&file, SIZE, 3).unwrap(), picture());
     let stream = bytes(RGB);
@@ -63,7 +63,7 @@ fn a_codestream_in_the_boxes_of_a_file_is_found_and_one_without_its_end_is_read(
 }
 
 #[test]
-fn another_size_and_what_is_cut_off_anywhere_are_errors() {
+fn a_wrong_size_and_truncation_are_errors() {
     let why = decode(&bytes(RGB), Pixels { height: 13, ..SIZE }, 3).unwrap_err();
     assert!(why.contains("an image of 16 × 12 pixels in a tile of 16 × 13"), "{why}");
     for stream in [RGB, GREY, SUBSAMPLED].map(bytes) {
@@ -92,7 +92,7 @@ fn changed_bytes_neither_panic_nor_hang() {
     assert!(changed_pixels > 0);
 }
 
-/// The stream with other bytes at a marker's segment, counted from the marker.
+/// Returns the RGB stream with bytes replaced at offset `at` from a marker.
 fn patched(marker: u8, at: usize, with: &[u8]) -> Vec<u8> {
     let mut stream = bytes(RGB);
     let start = stream.windows(2).position(|pair| pair == [0xff, marker]).unwrap() + at;
@@ -101,7 +101,7 @@ fn patched(marker: u8, at: usize, with: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn headers_that_claim_more_than_a_tile_calls_for_are_refused_before_room_is_made() {
+fn oversized_headers_are_rejected_before_allocating() {
     const SIZ: u8 = 0x51;
     const COD: u8 = 0x52;
     let refused = |stream: Vec<u8>, part: &str| {
@@ -110,9 +110,9 @@ fn headers_that_claim_more_than_a_tile_calls_for_are_refused_before_room_is_made
     };
     refused(patched(SIZ, 6, &[0, 0, 0xff, 0xf0]), "in a tile of 16 × 12");
     refused(patched(SIZ, 22, &[0, 0, 0, 0]), "more than 1024 tiles");
-    refused(patched(SIZ, 41, &[2]), "too many or too small");
+    refused(patched(SIZ, 41, &[2]), "the first is subsampled");
     refused(patched(COD, 9, &[33]), "coding style");
-    // A tile of 8 Mi pixels that all are of one colour, and one cut into many tiles or parts.
+    // Declare 8 Mi pixels in a few bytes, first as one tile and then as many.
     let large = Pixels { width: 4096, height: 2048 };
     let sizes = |stream: &mut [u8], tile: u32| {
         for (at, side) in [(8, 4096), (12, 2048), (24, tile), (28, tile)] {
@@ -130,12 +130,12 @@ fn headers_that_claim_more_than_a_tile_calls_for_are_refused_before_room_is_made
     let mut blocks = patched(COD, 6, &[0, 32]);
     let cod = blocks.windows(2).position(|pair| pair == [0xff, COD]).unwrap();
     blocks[cod + 10..cod + 12].copy_from_slice(&[0, 0]);
-    large_refused(blocks, 4096, "more precincts and blocks");
+    large_refused(blocks, 4096, "too many precincts and blocks");
     // Precincts of one sample, for each of the resolutions.
     let mut precincts = patched(COD, 4, &[1]);
     let levels = usize::from(precincts[cod + 9]);
     precincts[cod + 3] += levels as u8 + 1;
     let end = cod + 14;
     precincts.splice(end..end, vec![0; levels + 1]);
-    large_refused(precincts, 4096, "more precincts and blocks");
+    large_refused(precincts, 4096, "too many precincts and blocks");
 }

@@ -1,19 +1,21 @@
-//! The irreversible 9-7 wavelet (ISO/IEC 15444-1, annex F) as OpenJPEG has it, which scales the high bands by a number that
-//! is rounded short: 1.625732422 (`two_invK` in dwt.c) in place of 2/K. They count 33 millionths less than they should in each
-//! direction, which one sample of a thousand shows: it comes to lie on the other side of a half. What others have more is
-//! found here, to be taken from samples before they are rounded, so that OpenSlide's pixels and ours are the same.
+//! Corrects decoded samples to match OpenJPEG's irreversible 9-7 wavelet (ISO/IEC 15444-1, annex F), and so OpenSlide's
+//! pixels.
+//!
+//! OpenJPEG scales the high bands by 1.625732422 (`two_invK` in dwt.c), an approximation of 2/K. This makes them 33 ppm
+//! too small in each direction, so about one sample in a thousand rounds differently. This module computes the
+//! difference, which is subtracted before rounding.
 
 use fearless_simd::{Level, Simd, SimdBase, dispatch, f32x8};
 
-/// The lifting steps from samples to bands, the odd samples' first.
+/// Lifting factors of the forward transform, starting with the odd samples.
 const LIFTS: [f32; 4] = [-1.586_134_3, -0.052_980_12, 0.882_911_1, 0.443_506_85];
-/// How much more high bands count than OpenJPEG's: 1 - 1.230174105 · 1.625732422 / 2.
+/// Relative error of OpenJPEG's high bands: 1 - 1.230174105 · 1.625732422 / 2.
 const MORE: f32 = 3.303_64e-5;
 
-/// What samples have more than those that OpenJPEG decodes, and the memory in which it is found.
+/// Buffers for computing the difference between exact samples and OpenJPEG's.
 #[derive(Default)]
 pub(super) struct Excess {
-    /// The image, its low band, the low band of that and so on.
+    /// The image followed by its successive low bands.
     bands: Vec<Band>,
 }
 
@@ -24,8 +26,8 @@ struct Band {
 }
 
 impl Excess {
-    /// Of samples, row by row, that begin at an even place of the image's grid. `levels` is how often their low band was
-    /// transformed again.
+    /// Returns the amount to subtract from each sample. `samples` is row-major and must start at even grid coordinates.
+    /// `levels` is the number of decomposition levels.
     pub(super) fn of(&mut self, samples: &[f32], width: usize, levels: u8) -> &[f32] {
         self.bands.resize_with(usize::from(levels) + 1, Band::default);
         let [image, lower @ ..] = self.bands.as_mut_slice() else { return &[] };
@@ -39,11 +41,11 @@ impl Excess {
     }
 }
 
-/// Makes of samples so much of their high bands as they count too much; `lower` is memory for the lower bands.
+/// Replaces the samples with the error that their high bands contribute. `lower` is scratch space for the low bands.
 fn high_bands(image: &mut Band, lower: &mut [Band]) {
     let Band { samples, width } = image;
     let Some((low, lower)) = lower.split_first_mut().filter(|_| samples.len() > 1) else {
-        // The lowest counts what it should.
+        // The lowest band has no error.
         return samples.fill(0.0);
     };
     dispatch!(Level::new(), simd => transform(simd, samples, *width));
@@ -66,7 +68,7 @@ fn high_bands(image: &mut Band, lower: &mut [Band]) {
     dispatch!(Level::new(), simd => transform_back(simd, samples, *width));
 }
 
-/// Samples to bands: low rows are the even ones, low columns the first half of each row.
+/// Forward transform. Low-pass output goes to the even rows and the first half of each row.
 #[inline(always)]
 fn transform<S: Simd>(simd: S, samples: &mut [f32], width: usize) {
     for (step, factor) in LIFTS.into_iter().enumerate() {
@@ -85,7 +87,7 @@ fn transform<S: Simd>(simd: S, samples: &mut [f32], width: usize) {
     }
 }
 
-/// Bands to samples.
+/// Inverse transform.
 #[inline(always)]
 fn transform_back<S: Simd>(simd: S, bands: &mut [f32], width: usize) {
     let mut apart = vec![0.0; width];
@@ -105,7 +107,7 @@ fn transform_back<S: Simd>(simd: S, bands: &mut [f32], width: usize) {
     }
 }
 
-/// Adds to each second row from `first` on, 0 or 1, its neighbours times a factor; beyond the ends they are mirrored.
+/// Applies one vertical lifting step to every second row, starting at `first` (0 or 1). Mirrors at the edges.
 #[inline(always)]
 fn lift_rows<S: Simd>(simd: S, samples: &mut [f32], width: usize, first: usize, factor: f32) {
     let height = samples.len() / width;
@@ -122,8 +124,7 @@ fn lift_rows<S: Simd>(simd: S, samples: &mut [f32], width: usize, first: usize, 
     }
 }
 
-/// The same with the samples of a row whose even ones and odd ones lie apart: an odd one lies between the even one of its
-/// number and the next.
+/// Applies one horizontal lifting step to a deinterleaved row, in which `high[i]` is between `low[i]` and `low[i + 1]`.
 #[inline(always)]
 fn lift_halves<S: Simd>(simd: S, low: &mut [f32], high: &mut [f32], first: usize, factor: f32) {
     let (own, other) = match first {
@@ -142,7 +143,7 @@ fn lift_halves<S: Simd>(simd: S, low: &mut [f32], high: &mut [f32], first: usize
     }
 }
 
-/// As long as there are neighbours on both sides.
+/// Lifts the samples that have neighbours on both sides.
 #[inline(always)]
 fn lift<S: Simd>(simd: S, own: &mut [f32], before: &[f32], after: &[f32], factor: f32) {
     let len = own.len().min(before.len()).min(after.len());
@@ -162,13 +163,13 @@ fn lift<S: Simd>(simd: S, own: &mut [f32], before: &[f32], after: &[f32], factor
 mod tests {
     use super::*;
 
-    /// Bands that are what `number` says, at most 100, and how many levels there are.
+    /// Generates coefficients from -100 to 100 using `number`.
     fn bands(width: usize, height: usize, number: impl Fn(usize) -> usize) -> Vec<f32> {
         (0..width * height).map(|index| number(index) as f32 % 201.0 - 100.0).collect()
     }
 
     #[test]
-    fn samples_that_went_to_bands_come_back() {
+    fn the_transform_round_trips() {
         for (width, height) in [(1, 1), (1, 7), (8, 1), (2, 2), (3, 2), (9, 5), (16, 12), (31, 17)] {
             let samples = bands(width, height, |index| index * 7919 + index * index);
             let mut there_and_back = samples.clone();
@@ -182,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_flat_has_no_high_bands() {
+    fn a_uniform_image_needs_no_correction() {
         for (width, height, levels) in [(1, 1, 5), (7, 3, 2), (64, 48, 5)] {
             let mut memory = Excess::default();
             let excess = memory.of(&vec![201.0; width * height], width, levels);
@@ -193,7 +194,7 @@ mod tests {
         }
     }
 
-    /// The samples of bands, one level above the other, of which the high ones count `high`.
+    /// Reconstructs samples from all levels, scaling the high bands by `high`.
     fn synthesised(bands: &[Vec<f32>], sizes: &[(usize, usize)], high: f32) -> Vec<f32> {
         let mut low = bands.last().unwrap().clone();
         for (band, &(width, _)) in bands.iter().zip(sizes).rev().skip(1) {
@@ -213,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn the_high_bands_of_each_level_count_more_and_those_of_both_directions_twice() {
+    fn high_bands_are_corrected_at_every_level_and_diagonal_bands_twice() {
         let mut memory = Excess::default();
         for sizes in [&[(33, 20), (17, 10), (9, 5), (5, 3)][..], &[(16, 16), (8, 8)], &[(1, 9), (1, 5)]] {
             let bands: Vec<_> = sizes
@@ -222,7 +223,7 @@ mod tests {
                 .collect();
             let width = sizes[0].0;
             let samples = synthesised(&bands, sizes, 1.0);
-            // As much less as floats show well.
+            // Exaggerate the error so that it is well above float precision.
             let theirs = synthesised(&bands, sizes, 1.0 - MORE * 100.0);
             let excess = memory.of(&samples, width, sizes.len() as u8 - 1);
             let off =

@@ -1,4 +1,4 @@
-//! Samples to quantised coefficients: the transform of Arai, Agui and Nakajima, as in libjpeg's jfdctflt.c.
+//! Forward DCT and quantisation, using the Arai-Agui-Nakajima algorithm as in libjpeg's jfdctflt.c.
 
 use super::mcu::SIDE;
 use fearless_simd::{Simd, SimdBase, SimdFloat, f32x8, i16x16};
@@ -7,8 +7,8 @@ use fearless_simd::{Simd, SimdBase, SimdFloat, f32x8, i16x16};
 #[repr(align(64))]
 pub(super) struct Block(pub(super) [i16; 64]);
 
-/// Transforms the block that begins `samples`, whose rows are those of an MCU, and says by a bit for each coefficient
-/// which of them are not 0. What the transform leaves to be done is in `factors`.
+/// Transforms and quantises the block at the start of `samples`, which has the stride of an MCU. Returns a bit mask of
+/// the non-zero coefficients. `factors` includes the DCT's output scaling.
 #[inline(always)]
 pub(super) fn quantized<S: Simd>(simd: S, samples: &[f32], factors: &[f32; 64], block: &mut Block) -> u64 {
     let samples = &samples[..7 * SIDE + 8];
@@ -30,7 +30,7 @@ pub(super) fn quantized<S: Simd>(simd: S, samples: &[f32], factors: &[f32; 64], 
     places
 }
 
-/// The transform of eight vectors, lane by lane.
+/// Computes a one-dimensional DCT in each lane of eight vectors.
 #[inline(always)]
 fn pass<S: Simd>(x: [f32x8<S>; 8]) -> [f32x8<S>; 8] {
     let (s07, s16, s25, s34) = (x[0] + x[7], x[1] + x[6], x[2] + x[5], x[3] + x[4]);
@@ -55,7 +55,6 @@ fn pass<S: Simd>(x: [f32x8<S>; 8]) -> [f32x8<S>; 8] {
     ]
 }
 
-/// Rows become columns.
 #[inline(always)]
 fn transposed<S: Simd>(simd: S, mut rows: [f32x8<S>; 8]) -> [f32x8<S>; 8] {
     for _ in 0..3 {

@@ -1,12 +1,12 @@
-//! Pixels to luminance and chrominance. Loops are plain, and of lengths that the compiler knows, for it to make them wide.
+//! RGB to YCbCr conversion. The loops are simple and of constant length so that the compiler vectorises them.
 
 use crate::Rgb;
 
-/// Pixels of an MCU's side.
+/// Width and height of an MCU in pixels.
 pub(super) const SIDE: usize = 16;
 
-/// The samples of an MCU, around 0, in rows of 16: those of luminance, and below these blue's and red's side by side, which
-/// have half the columns and rows, each the mean of four.
+/// The samples of an MCU, centred on 0, in rows of 16. Luma comes first, followed by Cb and Cr side by side, each
+/// averaged over 2 × 2 pixels.
 #[repr(align(64))]
 pub(super) struct Mcu {
     rows: [[f32; SIDE]; SIDE * 3 / 2],
@@ -17,13 +17,13 @@ impl Mcu {
         Self { rows: [[0.0; SIDE]; SIDE * 3 / 2] }
     }
 
-    /// Its rows, one behind the other.
+    /// Returns all samples in row-major order.
     #[inline(always)]
     pub(super) fn samples(&self) -> &[f32] {
         self.rows.as_flattened()
     }
 
-    /// Takes the pixels of `image` from `left` and `top` on. Beyond its edges its last pixels repeat.
+    /// Loads the MCU at `left`, `top`. Repeats the last row and column beyond the image edges.
     #[inline(always)]
     pub(super) fn fill(&mut self, image: &Rgb, left: usize, top: usize) {
         let (luma, chroma) = self.rows.split_at_mut(SIDE);
@@ -34,7 +34,7 @@ impl Mcu {
     }
 }
 
-/// A row of an MCU's pixels.
+/// Returns one row of an MCU's pixels.
 #[inline(always)]
 fn row_of(image: &Rgb, left: usize, y: usize) -> [u8; SIDE * 3] {
     let row_len = image.width as usize * 3;
@@ -45,7 +45,7 @@ fn row_of(image: &Rgb, left: usize, y: usize) -> [u8; SIDE * 3] {
     }
 }
 
-/// Fewer pixels, the last of which is repeated.
+/// Pads a short row by repeating its last pixel.
 fn filled(pixels: &[u8]) -> [u8; SIDE * 3] {
     let mut row = [0; SIDE * 3];
     let (here, beyond) = row.split_at_mut(pixels.len());
@@ -56,7 +56,7 @@ fn filled(pixels: &[u8]) -> [u8; SIDE * 3] {
     row
 }
 
-/// Two rows of pixels to luminance (JFIF's), and to what blue and red are more than that.
+/// Converts two rows of pixels to JFIF luma and one row of subsampled chroma.
 #[inline(always)]
 fn convert(upper: &[u8; SIDE * 3], lower: &[u8; SIDE * 3], luma: &mut [[f32; SIDE]; 2], chroma: &mut [f32; SIDE]) {
     let [upper_luma, lower_luma] = luma;

@@ -1,4 +1,7 @@
-//! Baseline JPEG: YCbCr 4:2:0, the tables of the standard, one scan. Made for tiles: nothing is looked at twice.
+//! Baseline JPEG encoder: YCbCr 4:2:0, standard tables, one scan.
+//!
+//! Serving tiles is the project's main job, so this encoder is specialised for them and used instead of a general
+//! library. It makes a single pass over the pixels.
 
 mod fdct;
 mod mcu;
@@ -14,7 +17,8 @@ use mcu::{Mcu, SIDE};
 use tables::{AC, AC_CODES, AC_SHORT, DC, DC_CODES, Quantization};
 use writer::Writer;
 
-/// The JPEG of `image`, which has pixels, at most 65,535 a side, and as many as it says. `quality` is libjpeg's.
+/// Encodes `image`, which must be non-empty, at most 65,535 pixels per side, and have a buffer of matching length.
+/// `quality` is on libjpeg's scale.
 pub(super) fn encode(image: &Rgb, quality: u8) -> Vec<u8> {
     let quantizations = tables::quantizations(quality);
     let mut out = Vec::with_capacity(image.data.len() / 6 + 1024);
@@ -24,7 +28,7 @@ pub(super) fn encode(image: &Rgb, quality: u8) -> Vec<u8> {
     out
 }
 
-/// Writes what stands before the scan.
+/// Writes all segments before the scan data.
 fn head(image: &Rgb, quantizations: &[Quantization; 2], out: &mut Vec<u8>) {
     // JFIF 1.1, square pixels.
     out.extend(b"\xff\xd8\xff\xe0\0\x10JFIF\0\x01\x01\0\0\x01\0\x01\0\0");
@@ -59,7 +63,7 @@ fn scan<S: Simd>(simd: S, image: &Rgb, quantizations: &[Quantization; 2], out: &
                 #[inline(always)]
                 || mcu.fill(image, left, top),
             );
-            // Where blocks begin, their tables, and their components.
+            // Sample offset, table index and component of each block.
             for (start, kind, component) in [(0, 0, 0), (8, 0, 0), (128, 0, 0), (136, 0, 0), (256, 1, 1), (264, 1, 2)] {
                 let factors = &quantizations[kind].factors;
                 let places = fdct::quantized(simd, &mcu.samples()[start..], factors, &mut block);

@@ -1,8 +1,8 @@
-//! The tables of ITU-T T.81, annex K, and what is made of them.
+//! The tables of ITU-T T.81, annex K, and lookup tables derived from them.
 
 use crate::jpeg::ZIGZAG;
 
-/// K.1, for luminance, in the order of the scan.
+/// K.1, for luminance, in zigzag order.
 const LUMA: [u16; 64] = [
     16, 11, 12, 14, 12, 10, 16, 14, 13, 14, 18, 17, 16, 19, 24, 40, 26, 24, 22, 22, 24, 49, 35, 37, 29, 40, 58, 51, 61,
     60, 57, 51, 56, 55, 64, 72, 92, 78, 64, 68, 87, 69, 55, 56, 80, 109, 81, 87, 95, 98, 103, 104, 103, 62, 77, 113,
@@ -15,7 +15,7 @@ const CHROMA: [u16; 64] = [
     99, 99, 99, 99, 99, 99,
 ];
 
-/// A Huffman table as DHT has it: the counts of codes of each length, and the symbols.
+/// A Huffman table in DHT form: the number of codes of each length, and the symbols.
 pub(super) struct Definition {
     pub(super) counts: [u8; 16],
     pub(super) symbols: &'static [u8],
@@ -56,11 +56,11 @@ const AC_CHROMA_SYMBOLS: [u8; 162] = [
     0xea, 0xf2, 0xf3, 0xf4, 0xf5, 0xf6, 0xf7, 0xf8, 0xf9, 0xfa,
 ];
 
-/// A symbol's code, with room behind it for the bits that tell a value: as many as the symbol's lower half says.
+/// A Huffman code, shifted left by the number of value bits (the symbol's low nibble).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Code {
     pub(super) bits: u32,
-    /// Of both.
+    /// Total length of the code and the value bits.
     pub(super) len: u32,
 }
 
@@ -97,22 +97,22 @@ impl Definition {
 pub(super) static DC_CODES: [[Code; 256]; 2] = [DC[0].codes(), DC[1].codes()];
 pub(super) static AC_CODES: [[Code; 256]; 2] = [AC[0].codes(), AC[1].codes()];
 
-/// The bits that tell a value of `size` bits behind its code: of a negative one those of the number below it.
+/// Returns the `size` value bits that follow a code. Negative values are encoded as `value - 1`.
 pub(super) const fn extra(value: i32, size: u32) -> u32 {
     (value + (value >> 31)) as u32 & ((1 << size) - 1)
 }
 
-/// A code of AC with its value behind it: these bits, and above the lower 27 how many they are.
+/// An AC code and its value bits in the low 27 bits, with their total length in the high bits.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Short(pub(super) u32);
 
-/// What a value must be less than, and its negative not less than, to have such.
+/// Values in `-SHORT_MAX..SHORT_MAX` have a [`PackedCode`].
 pub(super) const SHORT_MAX: i32 = 32;
 
-/// By the run of zeros before a value, times 64, and the value more than the smallest one.
+/// Indexed by `zero_run * 64 + value + SHORT_MAX`.
 pub(super) static AC_SHORT: [[Short; 1024]; 2] = [AC[0].shorts(), AC[1].shorts()];
 
-/// Places of coefficients as the transform leaves them, column by column, in the order of the scan.
+/// Maps a zigzag index to a position in the DCT's column-major output.
 pub(super) static PLACES: [u8; 64] = {
     let (mut places, mut k) = ([0; 64], 0);
     while k < 64 {
@@ -121,7 +121,7 @@ pub(super) static PLACES: [u8; 64] = {
     }
     places
 };
-/// Of a bit for each of these places the bits in the order of the scan, by each byte and its value.
+/// Permutes a bit mask from column-major to zigzag order. Indexed by byte position and byte value.
 pub(super) static RANKS: [[u64; 256]; 8] = {
     let (mut ranks, mut k) = ([[0; 256]; 8], 0);
     while k < 64 {
@@ -135,15 +135,15 @@ pub(super) static RANKS: [[u64; 256]; 8] = {
     ranks
 };
 
-/// What coefficients are divided by.
+/// A quantisation table.
 pub(super) struct Quantization {
-    /// In the order of the scan.
+    /// Divisors in zigzag order.
     pub(super) quanta: [u8; 64],
-    /// Of these and of what the transform leaves to be done, in the transform's places.
+    /// Reciprocals of the divisors combined with the DCT's output scaling, in column-major order.
     pub(super) factors: [f32; 64],
 }
 
-/// The quantisation of luminance and of chrominance for libjpeg's `quality`, 1 to 100 (its jcparam.c).
+/// Returns the luma and chroma tables for a `quality` of 1 to 100, as in libjpeg's jcparam.c.
 pub(super) fn quantizations(quality: u8) -> [Quantization; 2] {
     let quality = u16::from(quality.clamp(1, 100));
     let percent = u32::from(if quality < 50 { 5000 / quality } else { 200 - 2 * quality });
@@ -159,6 +159,6 @@ pub(super) fn quantizations(quality: u8) -> [Quantization; 2] {
     [make(&LUMA), make(&CHROMA)]
 }
 
-/// What the transform leaves to be done (libjpeg's jfdctflt.c): √2 · cos(kπ/16), and 1 for k of 0.
+/// Output scaling of the DCT (libjpeg's jfdctflt.c): √2 · cos(kπ/16), and 1 for k = 0.
 const LEFT: [f64; 8] =
     [1.0, 1.387_039_845, 1.306_562_965, 1.175_875_602, 1.0, 0.785_694_958, 0.541_196_100, 0.275_899_379];

@@ -1,4 +1,4 @@
-//! What is written, read by another decoder and held against another encoder.
+//! Decodes the output with zune-jpeg and compares it with jpeg-encoder's.
 
 use super::*;
 use jpeg_encoder::{ColorType, Encoder, SamplingFactor};
@@ -42,7 +42,7 @@ fn psnr(a: &Rgb, b: &Rgb) -> f64 {
 }
 
 #[test]
-fn pictures_are_as_good_and_as_short_as_another_encoders() {
+fn quality_and_size_match_the_reference_encoder() {
     for noise in [0, 20, 80] {
         let image = picture(256, 240, noise);
         for quality in [30, 50, 75, 85, 95, 100] {
@@ -56,7 +56,7 @@ fn pictures_are_as_good_and_as_short_as_another_encoders() {
 }
 
 #[test]
-fn pictures_of_every_size_are_whole() {
+fn images_of_every_size_round_trip() {
     for width in [1, 2, 3, 7, 8, 15, 16, 17, 31, 33] {
         for height in [1, 2, 8, 9, 16, 23, 32, 33] {
             let image = picture(width, height, 0);
@@ -67,7 +67,7 @@ fn pictures_of_every_size_are_whole() {
 }
 
 #[test]
-fn the_loudest_pictures_are_written_as_they_are() {
+fn extreme_images_are_encoded_accurately() {
     let checks = |x: u32, y: u32| [0u8, 255][((x ^ y) & 1) as usize];
     let data = (0..64).flat_map(|y| (0..64).flat_map(move |x| [checks(x, y); 3])).collect();
     let checks = Rgb { width: 64, height: 64, data };

@@ -1,35 +1,33 @@
-//! Bits of a scan to bytes.
+//! Entropy coding and bit output for a scan.
 
 use super::tables::{self, Code, PLACES, RANKS, SHORT_MAX, Short};
 
-/// Bytes that are gathered before they are handed on, and what a block's bits may add to them: 64 coefficients of 26 bits
-/// at the most.
+/// Half the size of the output buffer in bytes.
 const GATHERED: usize = 1 << 11;
+/// Maximum encoded length of a block: 64 coefficients of 26 bits.
 const BLOCK_LEN_MAX: usize = 64 * 26 / 8;
 
-/// Writes bits, the highest of each byte first, with a zero behind each 0xff (T.81, F.1.2.3).
+/// Writes bits most significant first, stuffing a zero after each 0xff (T.81, F.1.2.3).
 pub(super) struct Writer<'a> {
     out: &'a mut Vec<u8>,
-    /// Bytes as they are without those zeros, and eight more, as bits come eight bytes at a time. It has room for twice
-    /// what is gathered, so that a place in it is found by a mask.
+    /// Output before byte stuffing. The size is a power of two so that indices can be masked, plus eight bytes because
+    /// each write stores a whole `u64`.
     gathered: Box<[u8; 2 * GATHERED + 8]>,
     bits: Bits,
 }
 
-/// Where the next bit goes.
 #[derive(Clone, Copy, Default)]
 struct Bits {
-    /// Whole bytes before.
+    /// Number of complete bytes written.
     at: usize,
-    /// The bits so far, the last one lowest, and how many of them are not whole bytes: up to 7. What is above these is
-    /// written already.
+    /// Recent bits, newest lowest. The low `count` bits (at most 7) do not yet form a complete byte. Higher bits have
+    /// been written.
     held: u64,
     count: u32,
 }
 
 impl Bits {
-    /// Writes the lower `len` bits, 1 to 32, above which there are none. Nothing depends on how many they are but where
-    /// they go, so that no branch has to be foreseen.
+    /// Writes the low `len` bits (1 to 32) of `bits`. Higher bits must be zero. Branchless, to avoid mispredictions.
     #[inline(always)]
     fn put(&mut self, gathered: &mut [u8; 2 * GATHERED + 8], bits: u32, len: u32) {
         self.held = (self.held << len) | u64::from(bits);
@@ -40,7 +38,7 @@ impl Bits {
         self.count &= 7;
     }
 
-    /// Writes a code with a value behind it (T.81, F.1.2.1).
+    /// Writes a code followed by its value bits (T.81, F.1.2.1).
     #[inline(always)]
     fn value(&mut self, gathered: &mut [u8; 2 * GATHERED + 8], code: Code, value: i32, size: u32) {
         self.put(gathered, code.bits | tables::extra(value, size), code.len);
@@ -52,7 +50,7 @@ impl<'a> Writer<'a> {
         Self { out, gathered: Box::new([0; 2 * GATHERED + 8]), bits: Bits::default() }
     }
 
-    /// Hands the whole bytes on.
+    /// Appends the complete bytes to the output, with byte stuffing.
     fn hand_on(&mut self) {
         let mut bytes = &self.gathered[..self.bits.at.min(2 * GATHERED)];
         while let Some(count) = before_stuffing(bytes) {
@@ -65,7 +63,7 @@ impl<'a> Writer<'a> {
         self.bits.at = 0;
     }
 
-    /// Fills up the last byte with ones.
+    /// Pads the last byte with ones and flushes.
     pub(super) fn finish(mut self) {
         if self.bits.count > 0 {
             let fill = 8 - self.bits.count;
@@ -74,7 +72,7 @@ impl<'a> Writer<'a> {
         self.hand_on();
     }
 
-    /// Writes a block: its coefficients in the transform's places, and a bit for each that is not 0.
+    /// Encodes a block, given its column-major coefficients and a bit mask of the non-zero ones.
     #[inline(always)]
     pub(super) fn block(
         &mut self,
@@ -88,7 +86,7 @@ impl<'a> Writer<'a> {
             self.hand_on();
         }
         let size = |value: i32| u32::BITS - value.unsigned_abs().leading_zeros();
-        // A copy stays in registers.
+        // A local copy stays in registers.
         let (mut bits, gathered) = (self.bits, &mut *self.gathered);
         let difference = i32::from(block[0]) - *last_dc;
         *last_dc = block[0].into();
@@ -107,7 +105,7 @@ impl<'a> Writer<'a> {
                 run -= 16;
             }
             let value = i32::from(block[usize::from(PLACES[rank as usize & 63]) & 63]);
-            // Nearly all are near 0.
+            // Fast path: nearly all values are small.
             let index = (value + SHORT_MAX) as u32;
             if index < 64 {
                 let Short(short) = short[((run << 6) | index) as usize & 1023];
@@ -124,7 +122,7 @@ impl<'a> Writer<'a> {
     }
 }
 
-/// How many bytes there are before the first 0xff.
+/// Returns the index of the first 0xff.
 fn before_stuffing(bytes: &[u8]) -> Option<usize> {
     let (eights, _) = bytes.as_chunks::<8>();
     let is_free = |eight: &[u8; 8]| {
@@ -140,7 +138,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bits_become_bytes_whatever_their_number() {
+    fn codes_of_every_length_are_packed_and_stuffed() {
         for len in 1..=26 {
             let (mut out, mut text) = (Vec::new(), String::new());
             let mut writer = Writer::new(&mut out);

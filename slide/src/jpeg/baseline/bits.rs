@@ -1,16 +1,16 @@
-//! The bits of a scan between two markers.
+//! Bit reader for the entropy-coded data between two markers.
 
 use super::{
     huffman::{Symbol, Table},
     looks::LOOK_LEN_MAX,
 };
 
-/// Bytes behind the last one that may be read.
+/// Padding that allows reads past the last byte.
 const AHEAD: usize = 8;
-/// Most bytes of memory that stay for the next JPEG.
+/// Maximum buffer size in bytes that is kept for the next JPEG.
 const KEPT_LEN_MAX: usize = 1 << 20;
 
-/// A scan's bytes up to the next marker, freed of the zeros that stand behind 0xff in them.
+/// Scan data up to the next marker, with byte stuffing removed.
 #[derive(Default)]
 pub(super) struct Stretch {
     bytes: Vec<u8>,
@@ -18,14 +18,14 @@ pub(super) struct Stretch {
 }
 
 impl Stretch {
-    /// Takes the bytes of `scan` before its next marker, and says where that is: at its 0xff, or at the end.
+    /// Loads `scan` up to the next marker. Returns the offset of the marker's 0xff, or the length of `scan`.
     pub(super) fn fill(&mut self, scan: &[u8]) -> usize {
         if self.bytes.len() < scan.len() + AHEAD {
             self.bytes.resize(scan.len() + AHEAD, 0);
         }
         let (mut from, mut to) = (0, 0);
         let end = loop {
-            // Eight bytes without 0xff at a time.
+            // Copy eight bytes at a time until one is 0xff.
             while let (Some(eight), Some(into)) = (scan[from..].first_chunk::<8>(), self.bytes[to..].first_chunk_mut())
             {
                 let inverted = !u64::from_le_bytes(*eight);
@@ -56,7 +56,7 @@ impl Stretch {
         end
     }
 
-    /// Lets go of memory that few JPEGs need.
+    /// Releases an unusually large buffer.
     pub(super) fn trim(&mut self) {
         if self.bytes.len() > KEPT_LEN_MAX {
             *self = Self::default();
@@ -68,21 +68,20 @@ impl Stretch {
     }
 }
 
-/// Reads bits, the highest of each byte first. Behind the end come zeros; whether that happened is to be
-/// [asked](Self::left).
+/// Reads bits most significant first. Reads past the end yield zeros, which [`remaining`](Self::remaining) detects.
 #[derive(Clone, Copy)]
 pub(super) struct Bits<'a> {
-    /// The bytes not yet taken, and those behind the last one.
+    /// Unread bytes, including the padding.
     rest: &'a [u8],
-    /// Bytes taken behind those.
+    /// Number of bytes consumed beyond `rest`.
     beyond: i64,
-    /// Bits not yet used, the next one highest. There may be more of them than are counted.
+    /// Unconsumed bits, left-aligned. May hold more than `count` bits.
     held: u64,
     count: u32,
 }
 
 impl Bits<'_> {
-    /// Holds at least 56 bits.
+    /// Buffers at least 56 bits.
     #[inline(always)]
     pub(super) fn refill(&mut self) {
         let bytes = (63 - self.count) >> 3 & 7;
@@ -96,7 +95,7 @@ impl Bits<'_> {
         self.count |= 56;
     }
 
-    /// The next bits, the first of them the highest: as many as are held, and others behind them.
+    /// Returns the buffered bits, left-aligned. Only the first `count` are guaranteed to be valid.
     #[inline(always)]
     pub(super) fn next(&self) -> u64 {
         self.held
@@ -108,7 +107,7 @@ impl Bits<'_> {
         self.count = self.count.wrapping_sub(bits);
     }
 
-    /// So many bits, at most 16.
+    /// Reads up to 16 bits.
     pub(super) fn take(&mut self, bits: u32) -> u32 {
         self.refill();
         let taken = (self.held >> 1) >> (u64::BITS - 1 - bits);
@@ -116,7 +115,7 @@ impl Bits<'_> {
         taken as u32
     }
 
-    /// The next code, without the value's bits.
+    /// Reads a Huffman code without its value bits.
     pub(super) fn code(&mut self, table: &Table) -> Option<Symbol> {
         self.refill();
         let symbol = table.symbol(self.held)?;
@@ -124,12 +123,12 @@ impl Bits<'_> {
         Some(symbol)
     }
 
-    /// Bits that were not read; negative where more were read than there are.
+    /// Returns the number of unread bits, which is negative after an overrun.
     pub(super) fn left(&self) -> i64 {
         (self.rest.len() as i64 - AHEAD as i64 - self.beyond) * 8 + i64::from(self.count)
     }
 
-    /// The next value, however long, with its steps; 31 bits must be held.
+    /// Reads a code of any length and returns its value and steps. Requires 31 buffered bits.
     #[inline]
     pub(super) fn value(&mut self, table: &Table) -> Option<(i32, usize)> {
         let symbol = table.symbol(self.held)?;
@@ -139,7 +138,7 @@ impl Bits<'_> {
     }
 }
 
-const _: () = assert!(LOOK_LEN_MAX + 31 <= 56, "a look and a long value fit into what a refill holds");
+const _: () = assert!(LOOK_LEN_MAX + 31 <= 56, "one refill must cover a lookup and a long value");
 
 #[cfg(test)]
 mod tests {
@@ -152,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stretch_ends_at_a_marker_and_has_no_stuffed_zeros() {
+    fn a_segment_ends_at_a_marker_and_is_unstuffed() {
         assert_eq!(filled(&[1, 2, 0xff, 0, 3, 0xff, 0xd9]), (vec![1, 2, 0xff, 3], 5));
         assert_eq!(filled(&[1, 2, 3]), (vec![1, 2, 3], 3));
         assert_eq!(filled(&[0xff]), (vec![], 0));

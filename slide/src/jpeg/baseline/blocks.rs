@@ -1,5 +1,5 @@
-//! The blocks of a few MCUs on their way from bits to samples: read one after the other, then transformed, so that each of
-//! the two loops has the processor's registers for itself.
+//! Decodes blocks in batches of a few MCUs. Entropy decoding and the inverse DCT run as separate loops so that they do
+//! not compete for registers.
 
 use super::{
     bits::Bits,
@@ -11,30 +11,30 @@ use super::{
 use fearless_simd::Simd;
 use std::{array, ops::Range};
 
-/// Most blocks of an MCU: four of luminance and two of chrominance.
+/// Maximum blocks per MCU: four luma and two chroma.
 const UNITS_MAX: usize = 6;
-/// Most blocks that are read before they are transformed.
+/// Maximum blocks per batch.
 const BLOCKS_MAX: usize = 8 * UNITS_MAX;
-/// Places of a block after DC.
+/// Index of the last coefficient.
 const LAST: usize = 63;
 
-/// One of the blocks that an MCU has, and what is needed of its like.
+/// One block position within an MCU, with its tables and the needed block range.
 pub(super) struct Unit<'a> {
-    /// Of its component.
+    /// Component index.
     index: usize,
     codes: Codes<'a>,
     quanta: &'a Quanta,
-    /// Blocks of the component in an MCU, and the place of this one among them, across and down.
+    /// The component's block columns and rows per MCU. `position` locates this block among them.
     blocks: (usize, usize),
     place: (usize, usize),
-    /// The first block that is needed, and how many are, across and down.
+    /// Start and length of the needed block columns and rows.
     columns: (usize, usize),
     rows: (usize, usize),
     shrink: u32,
 }
 
 impl<'a> Unit<'a> {
-    /// The blocks of an MCU of `plan`, in the order of the scan. Nothing where tables are missing.
+    /// Returns the blocks of an MCU in scan order, or `None` if a table is missing.
     pub(super) fn all(plan: &'a Plan, tables: &'a Tables, needs: &Needs) -> Option<Vec<Self>> {
         let mut units = Vec::with_capacity(UNITS_MAX);
         for (index, (component, need)) in plan.components.iter().zip(&needs.components).enumerate() {
@@ -56,7 +56,7 @@ impl<'a> Unit<'a> {
         Some(units)
     }
 
-    /// The rows of MCUs that any of `units` is needed of, and the end of the columns.
+    /// Returns the range of needed MCU rows and the end of the needed MCU columns.
     pub(super) fn needed(units: &[Self]) -> (Range<usize>, usize) {
         let first = |(start, _): (usize, usize), of: usize| start / of;
         let end = |(start, len): (usize, usize), of: usize| (start + len).div_ceil(of);
@@ -66,7 +66,8 @@ impl<'a> Unit<'a> {
         (first_row..end_row, end_column)
     }
 
-    /// The block's column, counted from the first that is needed, where it is in an MCU that is needed.
+    /// Returns this block's column in the given MCU, relative to the first needed column, or `None` if the block is not
+    /// needed.
     #[inline(always)]
     fn column(&self, (column, row): (usize, usize)) -> Option<usize> {
         let column = (column * self.blocks.0 + self.place.0).wrapping_sub(self.columns.0);
@@ -75,15 +76,15 @@ impl<'a> Unit<'a> {
     }
 }
 
-/// A block's place: its unit, and its column, counted from the first that is needed.
+/// A block's unit index and its column relative to the first needed column.
 #[derive(Debug, Clone, Copy, Default)]
 struct Spot {
     unit: usize,
     column: usize,
 }
 
-/// Blocks that were read and are needed: those that have coefficients, and those that have DC alone. As they are kept
-/// apart, what becomes of one need not be guessed anew.
+/// Decoded blocks awaiting the inverse DCT. DC-only blocks are kept in a separate list, which avoids a second
+/// unpredictable branch.
 pub(super) struct Blocks {
     full: [(Spot, Block); BLOCKS_MAX],
     full_len: usize,
@@ -99,7 +100,7 @@ impl Default for Blocks {
 }
 
 impl Blocks {
-    /// MCUs of so many blocks that can be read at once.
+    /// Returns the number of MCUs that fit in a batch.
     pub(super) fn room(units: &[Unit<'_>]) -> usize {
         BLOCKS_MAX / units.len().max(1)
     }
@@ -113,7 +114,7 @@ impl Blocks {
         (columns, row): (Range<usize>, usize),
         last_dc: &mut [i32; 3],
     ) -> Option<()> {
-        // A copy stays in registers.
+        // A local copy stays in registers.
         let mut bits = *scan;
         let (mut full_len, mut flat_len) = (0, 0);
         for mcu_column in columns {
@@ -132,7 +133,7 @@ impl Blocks {
                     *own_spot = spot;
                     full_len += 1;
                     read(&mut bits, &unit.codes, block)?;
-                    // What lay beyond the block's end was set here, too.
+                    // Set DC last, because writes past the end of the block land in its slot.
                     block.set(0, *last_dc);
                 }
             }
@@ -142,7 +143,7 @@ impl Blocks {
         Some(())
     }
 
-    /// Makes samples of them.
+    /// Applies the inverse DCT to the batch.
     #[inline(always)]
     pub(super) fn transform<S: Simd>(&self, simd: S, units: &[Unit<'_>], needs: &Needs, strips: &mut Strips) {
         for (spot, block) in self.full.iter().take(self.full_len) {
@@ -158,7 +159,7 @@ impl Blocks {
     }
 }
 
-/// The start of a block: the sum of DC, and whether the block ends with it.
+/// Reads a block's DC difference into `last_dc`. Returns true if it also read the end of the block.
 #[inline(always)]
 fn start(bits: &mut Bits<'_>, codes: &Codes<'_>, last_dc: &mut i32) -> Option<bool> {
     bits.refill();
@@ -173,7 +174,7 @@ fn start(bits: &mut Bits<'_>, codes: &Codes<'_>, last_dc: &mut i32) -> Option<bo
     Some(start.flat)
 }
 
-/// Reads the bits of a block after its start, and its coefficients but DC into `block`.
+/// Reads a block's AC coefficients into `block`.
 #[inline(always)]
 fn read(bits: &mut Bits<'_>, codes: &Codes<'_>, block: &mut Block) -> Option<()> {
     block.clear();
@@ -194,7 +195,7 @@ fn read(bits: &mut Bits<'_>, codes: &Codes<'_>, block: &mut Block) -> Option<()>
             }
             let first_at = at + usize::from(pair.steps);
             at = first_at + usize::from(pair.more);
-            // Where there is no second one, the first overwrites it.
+            // If there is no second value, the first overwrites this write.
             block.set(PLACES[at & 255], pair.second.into());
             block.set(PLACES[first_at & 255], pair.first(next));
             if at < LAST {
@@ -202,7 +203,7 @@ fn read(bits: &mut Bits<'_>, codes: &Codes<'_>, block: &mut Block) -> Option<()>
                 continue;
             }
             if first_at == LAST && pair.more > 0 {
-                // It is of the next block.
+                // The second code belongs to the next block.
                 at = first_at;
                 bits.skip(pair.first_len());
             } else {
@@ -214,7 +215,7 @@ fn read(bits: &mut Bits<'_>, codes: &Codes<'_>, block: &mut Block) -> Option<()>
     ended(at).then_some(())
 }
 
-/// Reads over a block.
+/// Skips a block, tracking only DC.
 #[inline(always)]
 fn skip(bits: &mut Bits<'_>, codes: &Codes<'_>, last_dc: &mut i32) -> Option<()> {
     let mut at = if start(bits, codes, last_dc)? { END } else { 0 };
@@ -238,7 +239,7 @@ fn skip(bits: &mut Bits<'_>, codes: &Codes<'_>, last_dc: &mut i32) -> Option<()>
     ended(at).then_some(())
 }
 
-/// Whether a block ends well with so many steps: all places were told, or its end was while some were not.
+/// Returns true if `at` is a valid end: exactly the last coefficient, or an end-of-block code before it.
 #[inline(always)]
 fn ended(at: usize) -> bool {
     at == LAST || (END..END + LAST).contains(&at)
@@ -251,8 +252,8 @@ mod tests {
         *,
     };
 
-    /// A table with the lengths that the standard proposes for AC (its K.3.2); short ones for an end and for small values
-    /// after few zeros.
+    /// Builds a table with the standard AC code lengths (K.3.2). End of block and small values after short runs get the
+    /// short codes.
     fn table() -> Table {
         let counts = [0, 2, 1, 3, 3, 2, 4, 3, 5, 5, 4, 4, 0, 0, 1, 125];
         let mut symbols: Vec<u8> = (0..=255).filter(|symbol| (1..=10).contains(&(symbol & 15))).collect();
@@ -262,7 +263,7 @@ mod tests {
         Table::new(&[&counts[..], &symbols].concat()).unwrap()
     }
 
-    /// The same code by code.
+    /// Reference decoder that reads one code at a time.
     fn plain(bits: &mut Bits<'_>, codes: &Codes<'_>, last_dc: &mut i32) -> Option<[i16; 64]> {
         let mut block = [0; 64];
         bits.refill();
@@ -281,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn looks_read_the_same_blocks_as_code_by_code_and_skip_as_many_bits() {
+    fn lookup_decoding_and_skipping_match_the_reference() {
         let dc = Table::new(
             &[&[0, 1, 5, 1, 1, 1, 1, 1, 1, 0, 0, 0, 0, 0, 0, 0][..], &[3, 0, 1, 2, 4, 5, 6, 7, 8, 9, 10, 11]].concat(),
         );
@@ -293,7 +294,7 @@ mod tests {
             let bytes: Vec<u8> = (0..200)
                 .map(|_| {
                     random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-                    // No 0xff, which would end it; and often few bits, so that values are small.
+                    // Avoid 0xff, which ends the segment, and favour zero bits, which give small values.
                     ((random >> 40) as u8 & (random >> 50) as u8) | (random >> 33) as u8 & 0x55
                 })
                 .collect();

@@ -1,11 +1,11 @@
-//! Rows of samples to rows of RGB. Most loops are plain, for the compiler to make them wide.
+//! Chroma upsampling and conversion to RGB. Most loops are simple so that the compiler vectorises them.
 //!
-//! The numbers are those of libjpeg's jdcolor.c and jdsample.c ('fancy' upsampling), so that pixels are the same as
-//! OpenSlide's to the bit.
+//! The arithmetic follows libjpeg's jdcolor.c and jdsample.c ('fancy' upsampling), so pixels are bit-identical to
+//! OpenSlide's.
 
 use fearless_simd::{Simd, SimdBase, SimdFrom, u8x32};
 
-/// Pixels that are made at once.
+/// Pixels converted per iteration.
 const PIXELS: usize = 32;
 const FRACTION_BITS: u32 = 16;
 const HALF: i32 = 1 << (FRACTION_BITS - 1);
@@ -14,13 +14,13 @@ const fn fixed(factor: f64) -> i32 {
     (factor * (1 << FRACTION_BITS) as f64 + 0.5) as i32
 }
 
-// Factors without their whole part, where they are not small, so that 16 bits hold them.
+// Large factors have their integer part removed so that they fit in 16 bits.
 const RED_OF_CR: i32 = fixed(1.402) - (1 << FRACTION_BITS);
 const GREEN_OF_CB: i32 = -fixed(0.34414);
 const GREEN_OF_CR: i32 = (1 << FRACTION_BITS) - fixed(0.71414);
 const BLUE_OF_CB: i32 = fixed(1.772) - (2 << FRACTION_BITS);
 
-/// Luminance and chrominance to colours; `out` has three bytes a pixel.
+/// Converts a row from YCbCr to RGB. `out` has three bytes per pixel.
 #[inline(always)]
 pub(super) fn ycbcr<S: Simd>(simd: S, luma: &[u8], blue: &[u8], red: &[u8], out: &mut [u8]) {
     each(simd, [luma, blue, red], out, color);
@@ -38,19 +38,19 @@ fn color([luma, blue, red]: [u8; 3]) -> [u8; 3] {
     ]
 }
 
-/// A small number times a factor that 16 bits hold, rounded: what is kept of the product's half is its upper 16 bits.
+/// Multiplies a small value by a 16-bit fixed-point factor with rounding, using only the product's high 16 bits.
 #[inline(always)]
 fn times(x: i16, factor: i32) -> i16 {
     (((i32::from(2 * x) * factor) >> FRACTION_BITS) as i16 + 1) >> 1
 }
 
-/// Three rows of samples that are colours already.
+/// Interleaves rows that are already red, green and blue.
 #[inline(always)]
 pub(super) fn rgb<S: Simd>(simd: S, red: &[u8], green: &[u8], blue: &[u8], out: &mut [u8]) {
     each(simd, [red, green, blue], out, |pixel| pixel);
 }
 
-/// Makes pixels of three rows of samples, so many at once; where that does not fill a row, the last of them once more.
+/// Converts three sample rows in chunks of [`PIXELS`]. The last chunk may overlap the previous one.
 #[inline(always)]
 fn each<S: Simd>(simd: S, rows: [&[u8]; 3], out: &mut [u8], color: impl Fn([u8; 3]) -> [u8; 3]) {
     let [first, second, third] = rows;
@@ -64,7 +64,7 @@ fn each<S: Simd>(simd: S, rows: [&[u8]; 3], out: &mut [u8], color: impl Fn([u8; 
             third.get(at..).and_then(|row| row.first_chunk::<PIXELS>()),
             out.get_mut(3 * at..).and_then(|out| out.first_chunk_mut()),
         ) else {
-            // It is a narrow one.
+            // The row is shorter than one chunk.
             let samples = first.iter().zip(second).zip(third);
             for (pixel, ((&first, &second), &third)) in out.as_chunks_mut().0.iter_mut().zip(samples) {
                 *pixel = color([first, second, third]);
@@ -81,8 +81,8 @@ fn each<S: Simd>(simd: S, rows: [&[u8]; 3], out: &mut [u8], color: impl Fn([u8; 
     }
 }
 
-/// For each of three pieces of 16 bytes that 16 pixels have, which of the pixels a byte is of, and twice for twice as many
-/// pixels; and for each colour which bytes are its own.
+/// Shuffle tables for the three 16-byte chunks that 16 RGB pixels occupy: the source pixel of each byte, and a byte
+/// mask per channel. Repeated for both halves of the vector.
 const WEAVE: [([u8; PIXELS], [[u8; PIXELS]; 3]); 3] = {
     let mut weave = [([0; PIXELS], [[0; PIXELS]; 3]); 3];
     let mut at = 0;
@@ -96,7 +96,6 @@ const WEAVE: [([u8; PIXELS], [[u8; PIXELS]; 3]); 3] = {
     weave
 };
 
-/// Three rows as one.
 #[inline(always)]
 fn woven<S: Simd>(simd: S, [red, green, blue]: &[[u8; PIXELS]; 3], out: &mut [u8; 3 * PIXELS]) {
     let (red, green, blue) =
@@ -114,12 +113,12 @@ fn woven<S: Simd>(simd: S, [red, green, blue]: &[[u8; PIXELS]; 3], out: &mut [u8
     }
 }
 
-/// The row of half as many samples `near` at twice their number, each an upper or lower neighbour's quarter more where
-/// `far` is given. The rows have one sample more at each end, as `out` has two.
+/// Upsamples `near` horizontally by 2. If the vertical neighbour `far` is given, it is blended in with weight 1/4. The
+/// inputs have one extra sample at each end.
 #[inline(always)]
 pub(super) fn wider(near: &[u8], far: Option<&[u8]>, sums: &mut Vec<u16>, out: &mut [u8]) {
     sums.resize(near.len(), 0);
-    // Halves are rounded up and down in turns, in the numbers of each case.
+    // Ties round up and down alternately, with libjpeg's bias for each case.
     match far {
         Some(far) => {
             for ((sum, &near), &far) in sums.iter_mut().zip(near).zip(far) {
@@ -136,18 +135,18 @@ pub(super) fn wider(near: &[u8], far: Option<&[u8]>, sums: &mut Vec<u16>, out: &
     }
 }
 
-/// Two samples for each sum, rounded after a quarter of the one before or after was added.
+/// Produces two samples per sum, weighted 3:1 with the left and the right neighbour.
 #[inline(always)]
 fn spread<const SHIFT: u32, const LEFT: u16, const RIGHT: u16>(sums: &[u16], out: &mut [u8]) {
     let neighbours = sums.iter().zip(sums.get(1..).unwrap_or_default()).zip(sums.get(2..).unwrap_or_default());
     for (pair, ((before, own), after)) in out.as_chunks_mut::<2>().0.iter_mut().zip(neighbours) {
         let (left, right) = ((3 * own + before + LEFT) >> SHIFT, (3 * own + after + RIGHT) >> SHIFT);
-        // Both are below 256; as one number they are stored without a shuffle.
+        // Both are below 256. Storing them as one `u16` avoids a shuffle.
         *pair = (left | (right << 8)).to_le_bytes();
     }
 }
 
-/// Three quarters of a row and one of its neighbour, which is the lower one or not.
+/// Blends a row 3:1 with its neighbour. `lower` is true if the neighbour is the row below.
 #[inline(always)]
 pub(super) fn between(near: &[u8], far: &[u8], lower: bool, out: &mut [u8]) {
     let round = if lower { 2 } else { 1 };
@@ -177,7 +176,7 @@ mod tests {
     use super::*;
     use fearless_simd::{Level, dispatch};
 
-    /// In whole numbers of 32 bits, as jdcolor.c has it.
+    /// Reference conversion in 32-bit integers, as in jdcolor.c.
     fn defined([y, cb, cr]: [u8; 3]) -> [u8; 3] {
         let (y, cb, cr) = (i32::from(y), i32::from(cb) - 128, i32::from(cr) - 128);
         let round = |sum: i32| (sum + HALF) >> FRACTION_BITS;
@@ -200,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn rows_of_every_width_have_all_their_pixels_and_no_more() {
+    fn rows_of_every_width_are_converted_exactly() {
         let rows: [Vec<u8>; 3] = [3, 5, 7].map(|step| (0..200u8).map(|i| i.wrapping_mul(step)).collect());
         for level in [Level::new(), Level::baseline()] {
             for width in 0..130 {

@@ -1,47 +1,46 @@
-//! Huffman tables as ITU-T T.81 has them (DHT, annexes C and F.2.2.3), made ready to be looked up.
+//! Huffman decoding tables (ITU-T T.81: DHT, annexes C and F.2.2.3).
 
-/// Bits that one look sees.
+/// Index width of the lookup table.
 const LOOK_BITS: u32 = 10;
-/// Steps of an end of block: more than there are places in one.
+/// Step count that represents end of block. Larger than any coefficient index.
 pub(super) const END: usize = 128;
 /// Longest code in bits.
 const CODE_LEN_MAX: u32 = 16;
 
-/// A table, as it is looked up.
 pub(super) struct Table {
-    /// The counts and symbols that it was made of.
+    /// The code counts and symbols from the DHT segment.
     definition: Vec<u8>,
     codes: [Code; 1 << LOOK_BITS],
-    /// For each length the first 16 bits, as a number, that belong to a longer code.
+    /// Per code length, the smallest 16-bit prefix that belongs to a longer code.
     ends: [u32; CODE_LEN_MAX as usize + 1],
-    /// For each length what is to be added to a code for its symbol's index.
+    /// Per code length, the offset from a code to its symbol index.
     first: [i32; CODE_LEN_MAX as usize + 1],
     symbols: [u8; 256],
 }
 
-/// The code that the next bits begin with.
+/// The code that matches a bit prefix.
 #[derive(Debug, Clone, Copy, Default)]
 struct Code {
-    /// Its bits; 0 where it is longer than a look.
+    /// Code length, or 0 if it exceeds [`LOOKUP_BITS`].
     len: u8,
     symbol: u8,
 }
 
-/// What a code stands for.
+/// A decoded Huffman symbol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Symbol {
-    /// Bits of the code.
+    /// Code length in bits.
     pub(super) len: u32,
     /// Zeros before the value.
     pub(super) run: u32,
-    /// Bits of the value.
+    /// Value length in bits.
     pub(super) size: u32,
-    /// Places to go on, the value's own included; [`END`] where nothing follows.
+    /// Coefficients to advance, including this one, or [`END`] for end of block.
     pub(super) steps: usize,
 }
 
 impl Table {
-    /// The table of `definition`: 16 counts of the codes of each length, and the symbols. Nothing where it is none.
+    /// Builds a table from 16 code counts followed by the symbols. Returns `None` if they are invalid.
     pub(super) fn new(definition: &[u8]) -> Option<Self> {
         let (counts, values) = definition.split_first_chunk::<16>()?;
         let mut symbols = [0; 256];
@@ -68,18 +67,17 @@ impl Table {
         (index == values.len()).then(|| Self { definition: definition.into(), codes, ends, first, symbols })
     }
 
-    /// Whether it was made of `definition`.
     pub(super) fn is(&self, definition: &[u8]) -> bool {
         self.definition == definition
     }
 
-    /// The symbol that the next bits are, the first of them the highest. Nothing where they are no code.
+    /// Decodes the code at the top of `bits`. Returns `None` if it is invalid.
     #[inline]
     pub(super) fn symbol(&self, bits: u64) -> Option<Symbol> {
         self.short(bits).or_else(|| self.walk(bits))
     }
 
-    /// The same where a look sees all of the code.
+    /// Decodes a code of at most [`LOOKUP_BITS`] bits.
     #[inline]
     pub(super) fn short(&self, bits: u64) -> Option<Symbol> {
         let Code { len, symbol } = self.codes[(bits >> (u64::BITS - LOOK_BITS)) as usize];
@@ -97,7 +95,7 @@ impl Table {
 }
 
 impl Symbol {
-    /// Its value, where `bits` begin with the code.
+    /// Extracts the value from `bits`, which must start with this symbol's code.
     #[inline(always)]
     pub(super) fn value(self, bits: u64) -> i32 {
         if self.size == 0 { 0 } else { extend(bits << (self.len & 63), self.size) }
@@ -111,17 +109,16 @@ impl Symbol {
     }
 }
 
-/// The value whose `size` bits, at least one, are the highest of `bits` (F.2.2.1, EXTEND): those that begin with 0 are
-/// negative.
+/// Decodes the top `size` bits (at least one) as a signed value (F.2.2.1, EXTEND). A leading 0 means negative.
 #[inline(always)]
 pub(super) fn extend(bits: u64, size: u32) -> i32 {
     let value = (bits >> (u64::BITS.wrapping_sub(size) & 63)) as i32;
-    // All ones where the first bit is 1.
+    // All ones if the first bit is 1.
     let positive = (bits as i64 >> (u64::BITS - 1)) as i32;
     value + (!positive & LESS[(size & 15) as usize])
 }
 
-/// For each size what is to be added to values that begin with 0.
+/// Offset for negative values, by size.
 const LESS: [i32; 16] = {
     let mut less = [0; 16];
     let mut size = 0;
@@ -145,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn a_look_and_a_walk_say_the_same_of_every_code() {
+    fn lookup_and_search_agree_on_every_code() {
         // Codes of 2, 3, 4 … 16 bits.
         let mut definition = vec![0; 16];
         let symbols = [0x01, 0x00, 0x52, 0xf0, 0x1a, 0x03, 0x11, 0x21, 0x31, 0x41, 0x51, 0x61, 0x71, 0x81, 0x91];
@@ -158,11 +155,11 @@ mod tests {
             assert_eq!(table.symbol(first << (64 - len)).unwrap(), walked);
             assert_eq!((walked.len, walked.size), (len, u32::from(symbol & 15)), "{symbol:#x}");
         }
-        assert!(table.symbol(u64::MAX).is_none(), "no code has ones alone");
+        assert!(table.symbol(u64::MAX).is_none(), "no code is all ones");
     }
 
     #[test]
-    fn tables_that_contradict_themselves_are_none() {
+    fn inconsistent_tables_are_rejected() {
         let table = |counts: &[u8], symbols: usize| {
             let mut definition = counts.to_vec();
             definition.resize(16 + symbols, 0);
@@ -170,7 +167,7 @@ mod tests {
         };
         assert!(table(&[2], 2));
         assert!(!table(&[3], 3), "three codes of one bit");
-        assert!(!table(&[2, 1], 3), "no room for a longer one");
+        assert!(!table(&[2, 1], 3), "no prefix is left for a longer code");
         assert!(!table(&[1], 2) && !table(&[2], 1), "more or fewer symbols than codes");
         assert!(!table(&[0, 0, 0, 0, 0, 0, 0, 0, 200, 200], 400));
         assert!(Table::new(&[0; 15]).is_none());

@@ -1,30 +1,30 @@
-//! Coefficients to samples, at a block's own size or at a half, a quarter or an eighth of it.
+//! Inverse DCT at scale 1, ½, ¼ or ⅛.
 //!
-//! At its own size it is the transform of libjpeg's jidctint.c (after Loeffler, Ligtenberg and Moschytz), with the same
-//! integers, so that samples are the same as OpenSlide's to the bit.
+//! The full-size transform uses the algorithm (Loeffler, Ligtenberg and Moschytz) and integers of libjpeg's jidctint.c,
+//! so samples are bit-identical to OpenSlide's.
 //!
-//! The smaller ones are means of squares of these samples, found without them. The transform makes of the coefficient
-//! X(k) the samples X(k) · cos((2n + 1)kπ/16); the mean of two neighbours is cos(kπ/16) · X(k) · cos((2m + 1)kπ/8),
-//! which is a transform of four points in which k and 8 − k fall together with opposite signs. The same again gives
-//! the mean of four. Only rounding differs, and samples that were clamped. The integers are those of libjpeg's jidctred.c,
-//! twice and four times the factors, so that levels which OpenSlide has it draw smaller are the same to the bit.
+//! The reduced transforms compute box means directly from the coefficients. Coefficient X(k) contributes X(k) · cos((2n
+//! + 1)kπ/16) to sample n. The mean of two neighbours is cos(kπ/16) · X(k) · cos((2m + 1)kπ/8), a 4-point transform in
+//! which k and 8 − k fold together with opposite signs. Folding again gives the mean of four. The result differs from
+//! averaging only by rounding and clamping. The integers are those of libjpeg's jidctred.c (twice and four times the
+//! factors), so levels that OpenSlide downscales with libjpeg are bit-identical too.
 
 use super::plan::ZIGZAG;
 use fearless_simd::{Bytes, Simd, SimdBase, i16x16, i32x4, i32x8, u8x32};
 
 /// Fractional bits of the factors.
 const FACTOR_BITS: u32 = 13;
-/// Bits that the first pass keeps of the fraction.
+/// Fractional bits kept after the first pass.
 const KEPT_BITS: u32 = 2;
-/// Bits to drop after each of the two passes. The last three are the transform's own factor of 8.
+/// Right shift after each pass. The extra three bits remove the transform's factor of 8.
 const DROPPED: [u32; 2] = [FACTOR_BITS - KEPT_BITS, FACTOR_BITS + KEPT_BITS + 3];
 
 const fn fixed(factor: f64) -> i32 {
     (factor * (1 << FACTOR_BITS) as f64 + if factor < 0.0 { -0.5 } else { 0.5 }) as i32
 }
 
-/// Where coefficients are in a [`Block`], in the order of the scan; those beyond its end take DC's place. As the transform
-/// takes them in pairs, the coefficient of row v and column u stands beside that of row v ± 4.
+/// Maps a zigzag index to a position in a [`Block`]. Indices past the end map to DC's position. Rows v and v + 4 are
+/// interleaved because the transform processes them in pairs.
 pub(super) const PLACES: [u8; 256] = {
     let mut places = [0; 256];
     let mut index = 0;
@@ -35,17 +35,18 @@ pub(super) const PLACES: [u8; 256] = {
     places
 };
 
-/// The place of a coefficient that has this one row by row.
+/// Maps a row-major index to a position in a [`Block`].
 const fn place(natural: u8) -> u8 {
     (natural << 1 | natural >> 5) & 63
 }
 
-/// The coefficients of a block, not yet multiplied by their quantisation.
+/// The quantised coefficients of a block.
 #[derive(Debug, Clone)]
 #[repr(align(64))]
 pub(super) struct Block([i16; 64]);
 
-/// The factors of a block's coefficients, at their places. They are unsigned; the lower 16 bits of products are the same.
+/// Quantisation factors in [`Block`] order. They are unsigned, but the low 16 bits of a product are the same with
+/// `i16`.
 #[derive(Debug, Clone)]
 #[repr(align(64))]
 pub(super) struct Quanta(pub(super) [i16; 64]);
@@ -58,7 +59,6 @@ impl Block {
         self.0[usize::from(place & 63)] = value as i16;
     }
 
-    /// Makes all coefficients 0.
     #[inline(always)]
     pub(super) fn clear(&mut self) {
         self.0 = [0; 64];
@@ -69,14 +69,14 @@ impl Block {
         self.0
     }
 
-    /// A coefficient in its natural place, multiplied.
+    /// Returns the dequantised coefficient at a row-major index.
     #[inline(always)]
     fn get(&self, quanta: &Quanta, natural: usize) -> i32 {
         let place = usize::from(place(natural as u8 & 63));
         self.0[place].wrapping_mul(quanta.0[place]).into()
     }
 
-    /// All coefficients, multiplied: pairs of those of the rows 0 and 4, 1 and 5, 2 and 6, 3 and 7.
+    /// Returns the dequantised coefficients as interleaved rows: 0 and 4, 1 and 5, 2 and 6, 3 and 7.
     #[inline(always)]
     fn pairs<S: Simd>(&self, simd: S, quanta: &Quanta) -> [i16x16<S>; 4] {
         let pair = |index: usize| {
@@ -87,7 +87,7 @@ impl Block {
     }
 }
 
-/// Makes samples of a block: a square of `8 >> shrink` a side at `at` of `plane`, whose rows are `stride` apart.
+/// Transforms a block into a square of `8 >> shrink` samples per side, at offset `at` of `plane`.
 #[inline(always)]
 pub(super) fn samples<S: Simd>(
     simd: S,
@@ -105,7 +105,7 @@ pub(super) fn samples<S: Simd>(
     }
 }
 
-/// The same of a block that has DC alone.
+/// Fast path for a DC-only block.
 #[inline(always)]
 pub(super) fn flat(dc: i32, quanta: &Quanta, shrink: u32, plane: &mut [u8], (at, stride): (usize, usize)) {
     let dc = (dc as i16).wrapping_mul(quanta.0[0]);
@@ -126,7 +126,7 @@ fn fill<const SIDE: usize>(sample: u8, plane: &mut [u8], stride: usize) {
     }
 }
 
-/// At the block's own size.
+/// Transforms a block to 8 × 8 samples.
 #[inline(always)]
 fn own<S: Simd>(simd: S, pairs: [i16x16<S>; 4], plane: &mut [u8], stride: usize) {
     let rows = pass(simd, pairs, DROPPED[0]);
@@ -136,7 +136,7 @@ fn own<S: Simd>(simd: S, pairs: [i16x16<S>; 4], plane: &mut [u8], stride: usize)
         [a, c, b, d]
     };
     let [a, b, c, d, e, f, g, h] = rows;
-    // Of 64 values in the order of row and column, 3 bits each, the last two bits come first.
+    // Rotate each value's 6-bit index (row, column) so that its last two bits come first.
     let pairs = two(two([narrow(a, b), narrow(c, d), narrow(e, f), narrow(g, h)]));
     let [a, b, c, d, e, f, g, h] = pass(simd, pairs, DROPPED[1]);
     let left = simd.saturating_narrow_i16x16(narrow(a, b), narrow(c, d));
@@ -153,13 +153,13 @@ fn own<S: Simd>(simd: S, pairs: [i16x16<S>; 4], plane: &mut [u8], stride: usize)
     }
 }
 
-/// Sixteen factors: two in turns.
+/// Returns a vector that alternates between two factors.
 #[inline(always)]
 fn factors<S: Simd>(simd: S, first: i32, second: i32) -> i16x16<S> {
     i32x8::splat(simd, (first & 0xffff) | (second << 16)).bitcast()
 }
 
-/// The transform of eight vectors, lane by lane, of which those that are four apart come as pairs.
+/// Computes a one-dimensional inverse DCT in each lane. Inputs k and k + 4 are interleaved.
 #[inline(always)]
 fn pass<S: Simd>(simd: S, [x04, x15, x26, x37]: [i16x16<S>; 4], dropped: u32) -> [i32x8<S>; 8] {
     const F0298: i32 = fixed(0.298_631_336);
@@ -180,7 +180,7 @@ fn pass<S: Simd>(simd: S, [x04, x15, x26, x37]: [i16x16<S>; 4], dropped: u32) ->
     let (x0, x4) = (sum(x04, ONE, ONE) + round, sum(x04, ONE, -ONE) + round);
     let (high, low) = (sum(x26, F0541 + F0765, F0541), sum(x26, F0541, F0541 - F1847));
     let even = [x0 + high, x4 + low, x4 - low, x0 - high];
-    // What jidctint.c adds up in steps, for each sample at once.
+    // The stepwise sums of jidctint.c, expanded to one expression per sample.
     let odd = [
         sum(x15, F1501 - F0899 + F1175 - F0390, F1175 - F0390) + sum(x37, F1175, F1175 - F0899),
         sum(x15, F1175, F1175 - F2562) + sum(x37, F3072 - F2562 + F1175 - F1961, F1175 - F1961),
@@ -195,7 +195,7 @@ fn pass<S: Simd>(simd: S, [x04, x15, x26, x37]: [i16x16<S>; 4], dropped: u32) ->
     out
 }
 
-/// What of four points' odd part each odd coefficient gives: cos(π/16) and the like, times √8 · cos(π/8) and cos(3π/8).
+/// Weights of the odd coefficients in the 4-point transform: cos(kπ/16) · √8 times cos(π/8) or cos(3π/8).
 const HALF_ODD: [[i32; 4]; 2] = [
     [fixed(2.562_915_447), fixed(0.899_976_223), fixed(-0.601_344_887), fixed(-0.509_795_579)],
     [fixed(1.061_594_337), fixed(-2.172_734_803), fixed(1.451_774_981), fixed(-0.211_164_243)],
@@ -203,7 +203,7 @@ const HALF_ODD: [[i32; 4]; 2] = [
 /// Twice cos(π/8) and sin(π/8).
 const HALF_EVEN: [i32; 2] = [fixed(1.847_759_065), fixed(0.765_366_865)];
 
-/// The transform of eight vectors to four, lane by lane. A macro, as lanes are eight at first and then four.
+/// Transforms eight vectors to four in each lane. A macro, because the first pass has eight lanes and the second four.
 macro_rules! half_pass {
     ($x:expr, $dropped:expr) => {{
         let x = $x;
@@ -223,7 +223,7 @@ macro_rules! half_pass {
     }};
 }
 
-/// Each sample the mean of four.
+/// Transforms a block to 4 × 4 samples.
 #[inline(always)]
 fn half<S: Simd>(simd: S, pairs: [i16x16<S>; 4], plane: &mut [u8], stride: usize) {
     let mut rows = [i32x8::splat(simd, 0); 8];
@@ -253,7 +253,7 @@ fn half<S: Simd>(simd: S, pairs: [i16x16<S>; 4], plane: &mut [u8], stride: usize
 const QUARTER_ODD: [i32; 4] =
     [fixed(3.624_509_785), fixed(-1.272_758_580), fixed(0.850_430_095), fixed(-0.720_959_822)];
 
-/// Each sample the mean of sixteen.
+/// Transforms a block to 2 × 2 samples.
 #[inline(always)]
 fn quarter(block: &Block, quanta: &Quanta, plane: &mut [u8], stride: usize) {
     let pass = |dc: i32, odd: [i32; 4], dropped: u32| {
@@ -281,7 +281,7 @@ mod tests {
     use fearless_simd::{Level, dispatch};
     use std::f64::consts::{FRAC_1_SQRT_2, PI};
 
-    /// The transform as it is defined (T.81, A.3.3), before it is rounded.
+    /// Reference transform (T.81, A.3.3) without rounding.
     fn defined(block: &Block, quanta: &Quanta) -> [[f64; 8]; 8] {
         let scale = |k: usize| if k == 0 { FRAC_1_SQRT_2 } else { 1.0 };
         let cos = |n: usize, k: usize| ((2 * n + 1) as f64 * k as f64 * PI / 16.0).cos();
@@ -330,7 +330,7 @@ mod tests {
     }
 
     #[test]
-    fn samples_are_those_of_the_definition_and_smaller_ones_their_means() {
+    fn samples_match_the_reference_at_every_scale() {
         for (block, quanta) in blocks() {
             let defined = defined(&block, &quanta);
             for shrink in 0..=3 {
@@ -346,7 +346,7 @@ mod tests {
     }
 
     #[test]
-    fn a_flat_block_is_one_whose_coefficients_are_all_0_but_one() {
+    fn the_dc_only_fast_path_matches_the_full_transform() {
         for dc in -3000..3000 {
             let (mut block, mut quanta) = (Block::ZERO, Quanta([99; 64]));
             quanta.0[0] = 3;
@@ -369,7 +369,7 @@ mod tests {
                 let samples = drawn(Level::new(), &block, &quanta, shrink);
                 assert_eq!(drawn(Level::baseline(), &block, &quanta, shrink), samples);
             }
-            // Those beyond reason overflow, alike everywhere.
+            // Extreme values overflow identically at every SIMD level.
             block.0.iter_mut().for_each(|x| *x = x.wrapping_mul(1111));
             quanta.0.iter_mut().for_each(|x| *x = x.wrapping_mul(-257));
             for shrink in 0..=3 {

@@ -1,20 +1,20 @@
-//! Tables in which one look at the next bits tells as much of a block as it can see: where most blocks have nothing but
-//! DC, or values have few bits, a look for each of them would be most of what decoding costs.
+//! Lookup tables that decode several Huffman codes at once. When most blocks are DC-only or values are short, one
+//! lookup per code would dominate the decoding time.
 
 use super::huffman::{END, Symbol, Table, extend};
 
-/// Bits that a look at the start of a block sees.
+/// Index width of the table for the start of a block.
 const START_BITS: u32 = 10;
-/// Bits that a look at values sees.
+/// Index width of the table for AC values.
 const PAIR_BITS: u32 = 10;
-/// Bits that a look sees where values do not matter.
+/// Index width of the table for skipping AC values.
 const OVER_BITS: u32 = 11;
-/// Most bits that a look at values tells of: a code that it sees all of, and the bits of a value behind it.
+/// Maximum bits consumed by one AC lookup: a code that fills the index, plus its value.
 pub(super) const LOOK_LEN_MAX: u32 = PAIR_BITS + 15;
-/// Places of a block after DC.
+/// Index of the last coefficient.
 const LAST: usize = 63;
 
-/// What the tables of a component's DC and AC tell together.
+/// Combined lookup tables for one DC and one AC table.
 pub(super) struct Looks {
     starts: [Start; 1 << START_BITS],
     pairs: [Pair; 1 << PAIR_BITS],
@@ -24,27 +24,27 @@ pub(super) struct Looks {
 /// The start of a block.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Start {
-    /// What DC differs by.
+    /// DC difference.
     pub(super) difference: i16,
-    /// Bits of all that is told; 0 where DC's own reach beyond the look.
+    /// Total bits consumed, or 0 if the DC code and value do not fit in the index.
     pub(super) len: u8,
-    /// Whether the block ends thereafter.
+    /// True if end of block follows.
     pub(super) flat: bool,
 }
 
-/// One value or two of AC. Of the first all of the code is seen, and its own bits may reach beyond the look.
+/// One or two AC values. The first code fits in the index, but its value bits may extend past it.
 #[derive(Debug, Clone, Copy, Default)]
 #[repr(align(8))]
 pub(super) struct Pair {
-    /// Bits of all that is told; 0 where the first code is longer than a look, or stands for zeros alone.
+    /// Total bits consumed, or 0 if the first code is too long or is a run of zeros only.
     pub(super) len: u8,
     /// Bits of the first code.
     code: u8,
     /// Bits of the first value.
     size: u8,
-    /// Places to go on to the first value, its own included; [`END`] where nothing follows.
+    /// Coefficients to advance to the first value, inclusive, or [`END`] for end of block.
     pub(super) steps: u8,
-    /// The same to the second; 0 where there is none.
+    /// Coefficients to advance to the second value, or 0 if there is none.
     pub(super) more: u8,
     /// The second value.
     pub(super) second: i16,
@@ -57,17 +57,17 @@ impl Pair {
         u32::from(self.code) + u32::from(self.size)
     }
 
-    /// The first value, where `bits` are those of the look and what follows. Of an end it is any.
+    /// Extracts the first value from the bits used for the lookup. The result is unspecified for end of block.
     #[inline(always)]
     pub(super) fn first(self, bits: u64) -> i32 {
         extend(bits << (self.code & 63), self.size.into())
     }
 }
 
-/// As many values as there are; the last one's own bits may reach beyond the look.
+/// Skips all codes that fit in the index. The last value's bits may extend past it.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Over {
-    /// Bits of all; 0 where the first code is longer than a look.
+    /// Total bits consumed, or 0 if the first code is too long.
     pub(super) len: u8,
     pub(super) steps: u8,
 }
@@ -111,7 +111,7 @@ impl Looks {
         for (index, over) in (0u64..).zip(&mut looks.overs) {
             let bits = index << (u64::BITS - OVER_BITS);
             let (mut len, mut steps) = (0, 0);
-            // Never so many that they could be taken for an end.
+            // Limit the steps so that they cannot be mistaken for end of block.
             while let Some(symbol) = ac.short(bits << len)
                 && len + symbol.len <= OVER_BITS
                 && (symbol.steps == END || steps + symbol.steps <= LAST)

@@ -1,9 +1,12 @@
-//! Baseline JPEG to pixels, and no more of it than is wanted: only a part, or a picture made smaller. Bits have to be
-//! read up to the part's last block, as no block says where it begins; but only blocks of the part are transformed,
-//! and pixels are written where they are wanted.
+//! Baseline JPEG decoder that crops and downscales while decoding.
 //!
-//! Owns JPEGs of 8 bits, Huffman-coded in one scan, grey or of three components of which the last two may have half the
-//! columns or rows (ITU-T T.81, its sequential mode). All others are for another decoder.
+//! Libraries decode whole images, but re-tiling a slide mostly needs part of a tile, often at ½, ¼ or ⅛ scale. Blocks
+//! have no index, so entropy decoding runs up to the last needed block. Only needed blocks are transformed, downscaling
+//! happens on the coefficients (see `idct`), and pixels go directly into the output. The results are bit-identical to
+//! libjpeg's.
+//!
+//! Supports 8-bit, Huffman-coded JPEG with one scan (ITU-T T.81, sequential mode), either grey or with three components
+//! whose chroma may be halved on either axis. Progressive and other rare variants fall back to zune-jpeg.
 
 mod bits;
 mod blocks;
@@ -29,7 +32,7 @@ use need::{Needs, Strips};
 use plan::{Plan, Tables};
 use std::cell::Cell;
 
-/// What stays from one JPEG to the next: memory, and tables that are likely the same.
+/// State reused between JPEGs: buffers, and tables that are usually identical.
 #[derive(Default)]
 struct Scratch {
     tables: Tables,
@@ -42,11 +45,11 @@ thread_local! {
     static SCRATCH: Cell<Option<Box<Scratch>>> = const { Cell::new(None) };
 }
 
-/// Draws `part` of `jpeg` into `picture` with its corner at `at`; `false`, and nothing drawn, where the JPEG is for
-/// another decoder. The part lies in the JPEG's picture, whose sides squares of `1 << shrink` pixels fill.
+/// Draws `part` of `jpeg` into the output image at `at`. The part must be inside the JPEG. Returns `false` without
+/// drawing if the variant is unsupported or `1 << shrink` does not divide the dimensions.
 ///
 /// # Errors
-/// `Damaged` where bits are none that the tables have, or end before the part does.
+/// `Damaged` if the scan has an invalid Huffman code or ends before the part is complete.
 pub(super) fn draw(jpeg: &[u8], part: Part, inverted: bool, picture: &mut Rgb, at: (u32, u32)) -> Result<bool> {
     let mut scratch = SCRATCH.take().unwrap_or_default();
     let drawn = match Plan::read(jpeg, &mut scratch.tables) {
@@ -85,7 +88,7 @@ impl Scratch {
         Ok(true)
     }
 
-    /// Reads the scan as far as it is needed.
+    /// Decodes the scan up to the last needed block.
     fn scan<S: Simd>(
         &mut self,
         simd: S,
@@ -155,22 +158,22 @@ impl Scratch {
     }
 }
 
-/// Does `work` as a function of its own: loops that are made one function share its registers, and have too few.
+/// Runs `work` in a separate function. Inlined together, the loops would run out of registers.
 #[inline(never)]
 fn apart<S: Simd, T>(simd: S, work: impl FnOnce() -> T) -> T {
     simd.vectorize(work)
 }
 
-/// Refuses what ended before its pixels.
+/// Fails if the reader has run past the end of the data.
 fn check(bits: &Bits<'_>) -> Result<()> {
-    if bits.left() < 0 { Err(damaged("it ends before its pixels")) } else { Ok(()) }
+    if bits.left() < 0 { Err(damaged("it is truncated")) } else { Ok(()) }
 }
 
 fn no_code() -> SlideError {
-    damaged("its bits are no code of its tables")
+    damaged("invalid Huffman code")
 }
 
-/// What follows the restart marker at the start of `scan`; they are counted from 0 to 7 (T.81, E.2.4).
+/// Skips the restart marker at the start of `scan`. Markers are numbered modulo 8 (T.81, E.2.4).
 fn after_restart(scan: &[u8], count: u8) -> Result<&[u8]> {
     let fill = scan.iter().take_while(|&&byte| byte == 0xff).count();
     match scan.get(fill) {
@@ -179,7 +182,7 @@ fn after_restart(scan: &[u8], count: u8) -> Result<&[u8]> {
     }
 }
 
-/// Where pixels go.
+/// The destination of decoded pixels.
 struct Target<'a> {
     picture: &'a mut Rgb,
     at: (u32, u32),
@@ -188,14 +191,14 @@ struct Target<'a> {
 }
 
 impl Target<'_> {
-    /// A row of the part.
+    /// Returns the output bytes for one row of the part.
     #[inline(always)]
     fn row(&mut self, row: usize) -> &mut [u8] {
         let start = (self.at.1 as usize + row) * self.picture.width as usize + self.at.0 as usize;
         &mut self.picture.data[start * 3..(start + self.width as usize) * 3]
     }
 
-    /// Does what is to be done to a row that was written.
+    /// Inverts a completed row if required.
     #[inline(always)]
     fn finish(&mut self, row: usize) {
         if self.inverted {

@@ -1,4 +1,4 @@
-//! What a part of a picture needs of each component, and the rows of samples that become it.
+//! Determines which blocks a crop needs from each component, and converts their sample rows to pixels.
 
 use super::{
     Target, color,
@@ -8,59 +8,58 @@ use crate::grid::Part;
 use fearless_simd::Simd;
 use std::ops::Range;
 
-/// Samples before the first one of a row, and at least as many after the last: room for what stands for those beyond
-/// the picture's edge.
+/// Padding on both sides of a row, for samples repeated beyond the image edge.
 const MARGIN: usize = 8;
 
-/// How chroma is brought to luma's places.
+/// How chroma is resampled to the luma resolution.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Chroma {
-    /// It is there.
+    /// The resolutions already match.
     Same,
-    /// It has half the columns, half the rows, or half of both, and is filled in.
+    /// Chroma has half the columns, half the rows or both.
     Fill { across: bool, down: bool },
-    /// It has twice the rows.
+    /// Chroma has twice the rows.
     MeanDown,
-    /// It has twice the columns.
+    /// Chroma has twice the columns.
     MeanAcross,
 }
 
-/// What is needed of a component. Its samples are those of the smaller picture.
+/// The needed part of one component. Sample counts are after downscaling.
 #[derive(Debug, Clone)]
 pub(super) struct Need {
-    /// Halvings in its transform.
+    /// Log2 of the downscaling in the inverse DCT.
     pub(super) shrink: u32,
-    /// Blocks across and down.
+    /// Needed block columns and rows.
     pub(super) columns: Range<usize>,
     pub(super) rows: Range<usize>,
-    /// Samples of the whole component across and down, as far as the picture goes.
+    /// Size of the whole component in samples, excluding padding.
     width: usize,
     height: usize,
 }
 
 impl Need {
-    /// Samples of a block's side.
+    /// Returns the width of a block in samples.
     pub(super) fn side(&self) -> usize {
         8 >> self.shrink
     }
 }
 
-/// What a part needs.
+/// The blocks and resampling needed for one crop.
 #[derive(Debug)]
 pub(super) struct Needs {
     pub(super) components: Vec<Need>,
     color: Color,
     chroma: Chroma,
-    /// Pixels of the smaller picture.
+    /// The crop in downscaled pixels.
     columns: Range<usize>,
     rows: Range<usize>,
     height: usize,
-    /// Rows of pixels that a row of MCUs has.
+    /// Pixel rows per MCU row.
     mcu_height: usize,
 }
 
 impl Needs {
-    /// What `part` needs, which lies in the picture of `plan`.
+    /// `part` must be inside the image.
     pub(super) fn new(plan: &Plan, part: Part) -> Self {
         let shrunk = |pixels: usize| pixels.div_ceil(1 << part.shrink);
         let range = |start: u32, len: u32| start as usize..start as usize + len as usize;
@@ -99,13 +98,13 @@ impl Needs {
         Self { components, color: plan.color, chroma, columns, rows, height, mcu_height }
     }
 
-    /// Rows that are filled in need the one before them and the one after: what was decoded last is kept, and the last
-    /// row of pixels waits.
+    /// Returns true if output lags by one row. Vertical upsampling needs both neighbouring rows, so the last row of
+    /// each MCU row is kept until the next one is decoded.
     fn waits(&self) -> bool {
         matches!(self.chroma, Chroma::Fill { down: true, .. })
     }
 
-    /// The rows of pixels that are ready when the row of MCUs `mcu_row` is decoded.
+    /// Returns the pixel rows that are ready once `mcu_row` is decoded.
     fn ready(&self, mcu_row: usize, is_last: bool) -> Range<usize> {
         let late = usize::from(self.waits());
         let start = (mcu_row * self.mcu_height).saturating_sub(late);
@@ -114,7 +113,7 @@ impl Needs {
     }
 }
 
-/// A component's samples of one row of MCUs.
+/// One component's samples for an MCU row.
 #[derive(Default)]
 struct Strip {
     samples: Vec<u8>,
@@ -122,7 +121,7 @@ struct Strip {
     rows: usize,
 }
 
-/// The samples of one row of MCUs, and memory for making pixels of them.
+/// The samples of an MCU row, and buffers for colour conversion.
 #[derive(Default)]
 pub(super) struct Strips {
     strips: [Strip; 3],
@@ -132,7 +131,7 @@ pub(super) struct Strips {
 }
 
 impl Strips {
-    /// Makes room for what is needed.
+    /// Grows the buffers as needed.
     pub(super) fn prepare(&mut self, plan: &Plan, needs: &Needs) {
         for ((strip, need), component) in self.strips.iter_mut().zip(&needs.components).zip(&plan.components) {
             strip.stride = need.columns.len() * need.side() + 2 * MARGIN;
@@ -144,7 +143,7 @@ impl Strips {
         }
     }
 
-    /// Lets go of the samples of the last row of MCUs, but for what is still needed.
+    /// Advances to the next MCU row, keeping the last sample row if upsampling needs it.
     pub(super) fn next(&mut self, needs: &Needs) {
         if needs.waits() {
             for strip in &mut self.strips[..needs.components.len()] {
@@ -154,8 +153,8 @@ impl Strips {
         }
     }
 
-    /// A component's samples, with the place of a block's first one, `column` and `row` being counted from the first
-    /// that is needed and from the row of MCUs, and the distance of rows.
+    /// Returns a component's buffer with a block's offset and the stride. `column` is relative to the first needed
+    /// block, and `row` to the MCU row.
     #[inline(always)]
     pub(super) fn block(
         &mut self,
@@ -168,7 +167,7 @@ impl Strips {
         (&mut strip.samples, (at, strip.stride))
     }
 
-    /// Makes pixels of what is ready when the row of MCUs `mcu_row` is decoded.
+    /// Writes the pixel rows that are ready once `mcu_row` is decoded.
     #[inline(always)]
     pub(super) fn draw<S: Simd>(
         &mut self,
@@ -243,7 +242,7 @@ impl Strips {
         }
     }
 
-    /// Repeats chroma's outermost samples beyond the picture's edge, where it is to be filled in across.
+    /// Repeats the outermost chroma samples beyond the image edge, for horizontal upsampling.
     #[inline(always)]
     fn extend(&mut self, needs: &Needs) {
         if !matches!(needs.chroma, Chroma::Fill { across: true, .. }) {
@@ -266,14 +265,14 @@ impl Strips {
 }
 
 impl Strip {
-    /// Samples of a row, which is counted in the strip.
+    /// Returns samples of a row. `row` is relative to the strip.
     #[inline(always)]
     fn row(&self, need: &Need, row: usize, columns: Range<usize>) -> &[u8] {
         let start = row * self.stride + MARGIN + columns.start - need.columns.start * need.side();
         &self.samples[start..start + columns.len()]
     }
 
-    /// The same with one sample more at each end.
+    /// Like [`row`](Self::row), with one extra sample at each end.
     #[inline(always)]
     fn row_and_margin(&self, need: &Need, row: usize, columns: Range<usize>) -> &[u8] {
         let start = row * self.stride + MARGIN + columns.start - need.columns.start * need.side();

@@ -1,5 +1,5 @@
-//! What the markers of a JPEG say of how its scan is to be read. Markers are trusted to be well-formed: the header was
-//! parsed before.
+//! Reads the tables and parameters needed to decode a scan. Assumes well-formed markers, because the header has already
+//! been parsed.
 
 use super::{
     huffman::Table,
@@ -7,19 +7,18 @@ use super::{
     looks::Looks,
 };
 
-/// The place of each coefficient in a block, row by row, in the order of the scan (T.81, figure A.6).
+/// Maps a zigzag index to a row-major index (T.81, figure A.6).
 pub(crate) const ZIGZAG: [u8; 64] = [
     0, 1, 8, 16, 9, 2, 3, 10, 17, 24, 32, 25, 18, 11, 4, 5, 12, 19, 26, 33, 40, 48, 41, 34, 27, 20, 13, 6, 7, 14, 21,
     28, 35, 42, 49, 56, 57, 50, 43, 36, 29, 22, 15, 23, 30, 37, 44, 51, 58, 59, 52, 45, 38, 31, 39, 46, 53, 60, 61, 54,
     47, 55, 62, 63,
 ];
 
-/// Huffman tables, for DC and for AC, and what they tell together. They stay from JPEG to JPEG, as an image's tiles have
-/// the same.
+/// DC and AC Huffman tables and their combined lookups. Cached between JPEGs, because the tiles of an image share them.
 #[derive(Default)]
 pub(super) struct Tables {
     tables: [[Option<Table>; 4]; 2],
-    /// For each table of DC those of AC that go with it.
+    /// Indexed by DC table, then AC table.
     looks: [[Option<Box<Looks>>; 4]; 4],
 }
 
@@ -41,7 +40,7 @@ impl Tables {
         })
     }
 
-    /// Makes a component's tables ready to be looked up.
+    /// Builds a component's combined lookup if it is not cached.
     fn prepare(&mut self, component: &Component) {
         let Component { dc, ac, .. } = *component;
         if self.looks[dc][ac].is_none()
@@ -51,7 +50,7 @@ impl Tables {
         }
     }
 
-    /// Makes the tables of a DHT ready, where they are not so already.
+    /// Builds the tables of a DHT segment unless identical ones are cached.
     fn define(&mut self, mut segment: &[u8], defined: &mut [[bool; 4]; 2]) -> Option<()> {
         while let Some((&kind, rest)) = segment.split_first() {
             let (class, slot) = (usize::from(kind >> 4), usize::from(kind & 15));
@@ -59,7 +58,7 @@ impl Tables {
             let (definition, rest) = rest.split_at_checked(16 + symbols)?;
             let table = self.tables.get_mut(class)?.get_mut(slot)?;
             if !table.as_ref().is_some_and(|table| table.is(definition)) {
-                // Sizes of a DC difference (F.1.2.1.1), so that no sum of them leaves its bounds.
+                // Limit the size of DC differences (F.1.2.1.1) so that sums stay in range.
                 if class == 0 && definition[16..].iter().any(|&size| size > 11) {
                     return None;
                 }
@@ -76,7 +75,6 @@ impl Tables {
     }
 }
 
-/// What the components are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Color {
     Grey,
@@ -88,14 +86,14 @@ pub(super) enum Color {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Component {
     id: u8,
-    /// Blocks of an MCU, across and down.
+    /// Block columns and rows per MCU.
     pub(super) blocks: (usize, usize),
     quantization: usize,
     dc: usize,
     ac: usize,
 }
 
-/// How to read a scan.
+/// Parameters for decoding a scan.
 #[derive(Debug)]
 pub(super) struct Plan {
     pub(super) width: usize,
@@ -103,15 +101,14 @@ pub(super) struct Plan {
     pub(super) components: Vec<Component>,
     pub(super) color: Color,
     quantization: [Option<Quanta>; 4],
-    /// MCUs between restart markers; 0 where there are none.
+    /// MCUs between restart markers, or 0 if there are none.
     pub(super) restart: usize,
-    /// Where the scan begins.
+    /// Offset of the scan data.
     pub(super) scan: usize,
 }
 
 impl Plan {
-    /// Reads the markers of a JPEG of 8 bits, and makes its `tables` ready. Nothing where it has another form than is
-    /// read here.
+    /// Reads the markers of an 8-bit JPEG and updates `tables`. Returns `None` for unsupported variants.
     pub(super) fn read(jpeg: &[u8], tables: &mut Tables) -> Option<Self> {
         let mut plan = Self {
             width: 0,
@@ -139,7 +136,7 @@ impl Plan {
                 0xe0 => jfif |= segment.starts_with(b"JFIF\0"),
                 0xee if segment.starts_with(b"Adobe") => adobe = segment.get(11).copied(),
                 0xda => break plan.scan(segment, &defined)?,
-                // Text, and applications' own.
+                // Comments and application segments.
                 0xe1..=0xed | 0xef | 0xfe | 0xee => {}
                 _ => return None,
             }
@@ -147,7 +144,7 @@ impl Plan {
         plan.scan = at;
         plan.components.iter().for_each(|component| tables.prepare(component));
         let ids: Vec<u8> = plan.components.iter().map(|component| component.id).collect();
-        // What libjpeg makes of the markers (its jdapimin.c).
+        // Infer the colour space as libjpeg does (jdapimin.c).
         plan.color = match adobe {
             _ if ids.len() == 1 => Color::Grey,
             _ if jfif => Color::YCbCr,
@@ -158,7 +155,7 @@ impl Plan {
         Some(plan)
     }
 
-    /// A component's quantisation.
+    /// Returns a component's quantisation table.
     pub(super) fn quanta(&self, component: &Component) -> Option<&Quanta> {
         self.quantization[component.quantization].as_ref()
     }
@@ -175,14 +172,14 @@ impl Plan {
         let listed = listed.get(..3 * usize::from(count))?.as_chunks().0;
         self.components = listed.iter().map(read).collect::<Option<_>>()?;
         let supported = match self.components.as_mut_slice() {
-            // The blocks of a single component stand row by row, whatever its sampling is said to be.
+            // A single component is not interleaved, regardless of its sampling factors.
             [grey] => {
                 grey.blocks = (1, 1);
                 true
             }
             [luma, blue, red] => {
                 let subsampled = luma.blocks != (1, 1);
-                // With fewer pixels libjpeg's way to fill in chroma is another.
+                // libjpeg upsamples narrower images differently.
                 matches!(luma.blocks, (1 | 2, 1 | 2))
                     && (blue.blocks, red.blocks) == ((1, 1), (1, 1))
                     && (!subsampled || self.width > 4)
@@ -211,7 +208,7 @@ impl Plan {
         Some(())
     }
 
-    /// Reads a scan's header; all components must be in it.
+    /// Reads a scan header, which must list all components.
     fn scan(&mut self, segment: &[u8], defined: &[[bool; 4]; 2]) -> Option<()> {
         let (&count, rest) = segment.split_first()?;
         let (listed, rest) = rest.split_at_checked(2 * usize::from(count))?;

@@ -1,4 +1,4 @@
-//! Parts and smaller pictures against whole ones, and damage.
+//! Compares cropped and downscaled decoding with full decoding, and tests damaged input.
 
 use super::*;
 use jpeg_encoder::{ColorType, Encoder, SamplingFactor};
@@ -6,7 +6,7 @@ use jpeg_encoder::{ColorType, Encoder, SamplingFactor};
 const SAMPLINGS: [SamplingFactor; 4] =
     [SamplingFactor::F_1_1, SamplingFactor::F_2_1, SamplingFactor::F_1_2, SamplingFactor::F_2_2];
 
-/// A picture of waves, whose colours stay away from black and white, and of some noise.
+/// Generates waves with some noise, avoiding black and white.
 fn picture(width: u32, height: u32) -> Rgb {
     let wave = |a: u32, period: f64| 128.0 + 70.0 * (f64::from(a) / period).sin();
     let sample = |x: u32, y: u32, channel: u32| {
@@ -44,7 +44,7 @@ fn farthest(a: &Rgb, b: &Rgb) -> u8 {
     a.data.iter().zip(&b.data).map(|(a, b)| a.abs_diff(*b)).max().unwrap_or(0)
 }
 
-/// Numbers from `from` up to `to`, in no order.
+/// A deterministic pseudo-random generator.
 struct Random(u64);
 
 impl Random {
@@ -55,7 +55,7 @@ impl Random {
 }
 
 #[test]
-fn a_whole_picture_is_as_another_decoder_has_it() {
+fn full_decoding_matches_zune_jpeg() {
     for (width, height) in [(64, 64), (240, 96), (37, 51), (5, 3)] {
         let picture = picture(width, height);
         for sampling in SAMPLINGS {
@@ -73,7 +73,7 @@ fn a_whole_picture_is_as_another_decoder_has_it() {
 }
 
 #[test]
-fn a_part_has_the_pixels_of_the_whole() {
+fn a_crop_matches_the_full_image() {
     let mut random = Random(1);
     for (width, height) in [(240, 240), (75, 53), (16, 7)] {
         let picture = picture(width, height);
@@ -91,16 +91,17 @@ fn a_part_has_the_pixels_of_the_whole() {
 }
 
 #[test]
-fn a_shrunk_part_is_the_mean_of_the_whole() {
+fn a_downscaled_crop_matches_the_averaged_full_image() {
     let mut random = Random(2);
     let (width, height) = (240, 160);
     let picture = picture(width, height);
     let jpegs = SAMPLINGS.map(|sampling| {
-        // Of components that are not transformed all means are exact; chroma is taken as it is, where it was noise.
+        // Without colour conversion the means are exact. Subsampled chroma is averaged without upsampling, which
+        // differs on noise.
         let limits = if sampling == SamplingFactor::F_1_1 { (ColorType::Ycbcr, 1) } else { (ColorType::Rgb, 16) };
         let jpeg = encoded(&picture, limits.0, |encoder| encoder.set_sampling_factor(sampling));
         match limits.0 {
-            // Marked as RGB, as tiles of Aperio's are.
+            // Mark it as RGB, like Aperio's tiles.
             ColorType::Ycbcr => ([&jpeg[..2], super::super::APP14_RGB, &jpeg[20..]].concat(), limits.1),
             _ => (jpeg, limits.1),
         }
@@ -123,7 +124,7 @@ fn a_shrunk_part_is_the_mean_of_the_whole() {
 }
 
 #[test]
-fn a_part_is_drawn_where_it_is_wanted_and_nowhere_else() {
+fn drawing_changes_only_the_target_rectangle() {
     let jpeg = encoded(&picture(48, 48), ColorType::Rgb, |_| {});
     let whole = whole(&jpeg, 48, 48);
     let mut out = Rgb::white(40, 40);
@@ -134,7 +135,7 @@ fn a_part_is_drawn_where_it_is_wanted_and_nowhere_else() {
     inverted.data.iter_mut().for_each(|sample| *sample = 255 - *sample);
     expected.paste((7, 9), &inverted, (0, 0), (20, 10));
     assert_eq!(out, expected);
-    // What lies outside of the target, or of the JPEG, is left out.
+    // The part is clipped to the target and to the JPEG.
     assert!(draw(&jpeg, part, false, &mut out, (39, 39)).unwrap());
     assert_eq!(out.crop(39, 39, 1, 1), whole.crop(3, 5, 1, 1));
     assert!(draw(&jpeg, Part { x: 60, ..part }, false, &mut out, (0, 0)).unwrap());
@@ -142,7 +143,7 @@ fn a_part_is_drawn_where_it_is_wanted_and_nowhere_else() {
 }
 
 #[test]
-fn restart_markers_change_nothing_and_must_be_there() {
+fn restart_markers_are_verified_and_do_not_affect_pixels() {
     let picture = picture(100, 80);
     for sampling in SAMPLINGS {
         let plain = encoded(&picture, ColorType::Rgb, |encoder| encoder.set_sampling_factor(sampling));
@@ -157,15 +158,15 @@ fn restart_markers_change_nothing_and_must_be_there() {
             if let Some(at) = jpeg.windows(2).position(|marker| marker == [0xff, 0xd1]) {
                 jpeg[at + 1] = 0xd2;
                 let part = Part { x: 0, y: 0, width: 100, height: 80, shrink: 0 };
-                assert!(draw(&jpeg, part, false, &mut Rgb::white(100, 80), (0, 0)).is_err(), "out of turn");
+                assert!(draw(&jpeg, part, false, &mut Rgb::white(100, 80), (0, 0)).is_err(), "marker out of order");
             }
         }
     }
 }
 
-/// What is missing must not turn into grey tissue.
+/// Missing data must not appear as grey tissue.
 #[test]
-fn a_picture_cut_off_anywhere_is_an_error() {
+fn truncation_at_any_byte_is_an_error() {
     let picture = picture(32, 32);
     for sampling in SAMPLINGS {
         let jpeg = encoded(&picture, ColorType::Rgb, |encoder| encoder.set_sampling_factor(sampling));
@@ -178,16 +179,16 @@ fn a_picture_cut_off_anywhere_is_an_error() {
                 Ok(true) => panic!("{len} of {} bytes", jpeg.len()),
                 Err(_) => {}
             }
-            // The same with an end that says that all is well.
+            // Appending EOI must not hide the truncation.
             let ended = [&jpeg[..len], &[0xff, 0xd9]].concat();
             assert!(!draw(&ended, part, false, &mut out, (0, 0)).is_ok_and(|drawn| drawn), "{len}");
         }
     }
 }
 
-/// A JPEG of several scans, that ends after some of them or within one and says that all is well, was filled up with grey.
+/// Regression test: a truncated multi-scan JPEG that ended with EOI was filled with grey.
 #[test]
-fn what_is_for_another_decoder_is_cut_off_nowhere_either() {
+fn truncation_is_detected_for_the_fallback_decoder() {
     let picture = picture(40, 32);
     let forms: [fn(&mut Encoder<&mut Vec<u8>>); 4] = [
         |encoder| encoder.set_progressive(true),
@@ -208,16 +209,16 @@ fn what_is_for_another_decoder_is_cut_off_nowhere_either() {
         assert!(farthest(&whole, &picture) < 120, "{index}: {}", farthest(&whole, &picture));
         for len in 2..jpeg.len() - 2 {
             let ended = [&jpeg[..len], &[0xff, 0xd9]].concat();
-            // The last byte of a scan may be filled up with ones alone.
+            // The last byte of a scan may be only padding.
             let last = len + 1 == jpeg.len() - 2;
             assert!(last || check_whole(&ended).is_err(), "{index}: {len} of {} bytes", jpeg.len());
         }
     }
 }
 
-/// The other decoder drew another picture.
+/// The fallback decoder renders this sampling incorrectly.
 #[test]
-fn a_quarter_of_the_rows_of_chroma_is_refused_unless_progressive() {
+fn vertical_subsampling_by_four_is_rejected_unless_progressive() {
     let tall = |progressive| {
         encoded(&picture(40, 32), ColorType::Rgb, |encoder| {
             encoder.set_sampling_factor(SamplingFactor::F_1_4);
@@ -253,7 +254,7 @@ fn overwritten_bytes_never_panic() {
 }
 
 #[test]
-fn what_is_for_another_decoder_is_left_to_it() {
+fn unsupported_variants_are_left_to_the_fallback_decoder() {
     let picture = picture(32, 32);
     let mut out = Rgb::white(32, 32);
     let part = Part { x: 0, y: 0, width: 32, height: 32, shrink: 0 };
@@ -263,7 +264,7 @@ fn what_is_for_another_decoder_is_left_to_it() {
         assert!(!draw(&jpeg, part, false, &mut out, (0, 0)).unwrap());
     }
     assert_eq!(out, Rgb::white(32, 32));
-    // Squares of four that do not fill it.
+    // The width is not divisible by 4.
     let jpeg = encoded(&self::picture(30, 32), ColorType::Rgb, |_| {});
     assert!(!draw(&jpeg, Part { shrink: 2, ..part }, false, &mut out, (0, 0)).unwrap());
 }

@@ -1,6 +1,7 @@
-//! Whether a JPEG that is for another decoder has all its pixels: such decoders take an end that comes too early for the
-//! right one, and fill up with grey. Owns the walk over all scans, sequential or progressive, whose codes are read and
-//! whose values are not (ITU-T T.81, F.2 and G.2), and over what they tell of each coefficient.
+//! Checks that a JPEG is complete before it goes to the fallback decoder, which would fill missing data with grey.
+//!
+//! Walks the codes of all sequential or progressive scans without decoding values (ITU-T T.81, F.2 and G.2), and tracks
+//! which bits of each coefficient they cover.
 
 use super::{
     after_restart,
@@ -12,32 +13,32 @@ use super::{
 use crate::{SlideError, error::Result, jpeg::header::damaged};
 use std::ops::RangeInclusive;
 
-/// Most Huffman tables that a JPEG may define; encoders write two for a scan, or four.
+/// Maximum number of Huffman table definitions. Encoders write two or four per scan.
 const TABLES_MAX: usize = 256;
-/// Most scans, as for the decoder.
+/// Same limit as in the decoder.
 const SCANS_MAX: usize = 32;
-/// Of a coefficient that no scan told.
+/// Marks a coefficient that no scan has covered.
 const UNTOLD: u8 = 0xff;
 
 struct Component {
     id: u8,
-    /// Blocks of an MCU, across and down.
+    /// Block columns and rows per MCU.
     blocks: (usize, usize),
-    /// Blocks of the whole component, across and down, in a scan of its own.
+    /// Block columns and rows in a non-interleaved scan.
     all: (usize, usize),
-    /// The lowest bit of each coefficient that was told.
+    /// Lowest bit of each coefficient that has been coded so far.
     told: [u8; 64],
-    /// For each block the coefficients that are not 0; kept where scans refine what others told.
+    /// Bit mask of the non-zero coefficients of each block, needed for refinement scans.
     nonzero: Vec<u64>,
 }
 
 #[derive(Default)]
 struct Walk {
     components: Vec<Component>,
-    /// MCUs of a scan of several components.
+    /// Number of MCUs in an interleaved scan.
     mcus: usize,
     progressive: bool,
-    /// Rows of blocks of an MCU.
+    /// Block rows per MCU.
     down: usize,
     /// For DC and for AC.
     tables: [[Option<Table>; 4]; 2],
@@ -46,17 +47,16 @@ struct Walk {
     stretch: Stretch,
 }
 
-/// What a scan's header says.
 struct Scan {
     /// The components' indices, with their tables for DC and AC.
     components: Vec<(usize, usize, usize)>,
     band: RangeInclusive<usize>,
-    /// Whether it goes on with what others told.
+    /// True for a successive approximation refinement scan.
     refines: bool,
 }
 
-/// Refuses a JPEG that ends before all bits of all coefficients, or that has codes that its tables have not, and what the
-/// other decoder does not draw as it should. The header was parsed before.
+/// Rejects a JPEG that lacks any coefficient bits, has invalid codes, or that the fallback decoder renders incorrectly.
+/// The header must already have been parsed.
 pub(crate) fn check_whole(jpeg: &[u8]) -> Result<()> {
     let mut walk = Walk::default();
     let (mut rest, mut scans) = (jpeg.get(2..).unwrap_or_default(), 0);
@@ -84,8 +84,8 @@ pub(crate) fn check_whole(jpeg: &[u8]) -> Result<()> {
         }
     }
     if walk.down > 2 && !walk.progressive {
-        // The decoder takes rows for others: what it gave for 1 × 4 was another picture than libjpeg's.
-        return Err(SlideError::Unsupported("JPEG with a third or a quarter of the rows of chroma".into()));
+        // The fallback decoder mixes up rows: its output for 1 × 4 sampling differs from libjpeg's.
+        return Err(SlideError::Unsupported("JPEG with vertical chroma subsampling by 3 or 4".into()));
     }
     let whole = walk.components.iter().all(|component| component.told == [0; 64]);
     if whole && !walk.components.is_empty() { Ok(()) } else { Err(early()) }
@@ -126,7 +126,7 @@ impl Walk {
         Some(())
     }
 
-    /// Reads a scan's header, and notes what the scan tells.
+    /// Reads a scan header and records which coefficient bits the scan covers.
     fn header(&mut self, segment: &[u8]) -> Option<Scan> {
         let (&count, rest) = segment.split_first()?;
         let (listed, rest) = rest.split_at_checked(2 * usize::from(count))?;
@@ -135,7 +135,7 @@ impl Walk {
             true => (usize::from(start)..=usize::from(end), bits >> 4, bits & 15),
             false => (0..=63, 0, 0),
         };
-        // DC comes by itself, and AC of one component at a time (G.1.1.1).
+        // Progressive scans code DC separately, and AC for one component at a time (G.1.1.1).
         let allowed = *band.end() < 64
             && band.start() <= band.end()
             && (!self.progressive || *band.start() > 0 || *band.end() == 0)
@@ -149,7 +149,7 @@ impl Walk {
             let index = self.components.iter().position(|component| component.id == id)?;
             let component = &mut self.components[index];
             for told in &mut component.told[band.clone()] {
-                // Bits come from the highest on, the first of them together.
+                // The first scan codes the high bits, and each later scan must continue from there.
                 if *told != if high == 0 { UNTOLD } else { high } {
                     return None;
                 }
@@ -163,7 +163,7 @@ impl Walk {
         Some(Scan { components, band, refines: high > 0 })
     }
 
-    /// Walks over a scan's codes, and gives what follows them.
+    /// Skips a scan's codes and returns the remaining bytes.
     fn scan<'a>(&mut self, scan: &Scan, mut rest: &'a [u8]) -> Result<&'a [u8]> {
         let Self { components, tables, stretch, .. } = self;
         let alone = scan.components.len() == 1;
@@ -211,13 +211,13 @@ impl Walk {
     }
 }
 
-/// A value, however long, and its steps.
+/// Skips one value and returns its steps.
 fn value(bits: &mut Bits<'_>, table: &Table) -> Option<usize> {
     bits.refill();
     bits.value(table).map(|(_, steps)| steps)
 }
 
-/// A block of a sequential scan.
+/// Skips a block of a sequential scan.
 fn sequential(bits: &mut Bits<'_>, dc: &Table, ac: &Table) -> Option<()> {
     value(bits, dc)?;
     let mut at = 0;
@@ -227,7 +227,7 @@ fn sequential(bits: &mut Bits<'_>, dc: &Table, ac: &Table) -> Option<()> {
     (at == 63 || at >= END).then_some(())
 }
 
-/// The first bits of a band of a block (G.1.2.2).
+/// Skips a block in the first scan of an AC band (G.1.2.2).
 fn first(
     bits: &mut Bits<'_>,
     table: &Table,
@@ -256,7 +256,7 @@ fn first(
     Some(())
 }
 
-/// One bit more of each coefficient of a band of a block, and those that are no longer 0 (G.1.2.3).
+/// Skips a block in an AC refinement scan and records new non-zero coefficients (G.1.2.3).
 fn refine(
     bits: &mut Bits<'_>,
     table: &Table,
@@ -298,9 +298,9 @@ fn refine(
 }
 
 fn early() -> SlideError {
-    damaged("it ends before its pixels")
+    damaged("it is truncated")
 }
 
 fn wrong() -> SlideError {
-    damaged("its scans contradict its header")
+    damaged("its scans do not match its header")
 }

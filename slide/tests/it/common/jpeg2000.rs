@@ -1,10 +1,10 @@
-//! Codestreams of JPEG 2000, written without loss by OpenJPEG 2.5 from [`picture`], as there is no encoder in Rust.
+//! JPEG 2000 codestreams encoded losslessly from [`picture`] by OpenJPEG 2.5, because no Rust encoder is available.
 #![allow(dead_code, unreachable_pub)]
 
 pub const WIDTH: u32 = 16;
 pub const HEIGHT: u32 = 12;
 
-/// Red, green and blue by way of the reversible colour transform.
+/// RGB with the reversible colour transform.
 pub const RGB: &str = concat!(
     "ff4fff51002f0000000000100000000c0000000000000000000000100000000c00000000000000000003070101070101070101ff",
     "52000c00000001010004040001ff5c00044040ff90000a00000000019d0001ff93c3e7a28012621cf021c2317e909130a1eb1df0",
@@ -30,21 +30,21 @@ pub const PLAIN: &str = concat!(
     "a6f15378a9bc55f08fc213393ef8e1e47745774a1eaaaaaaaaaaaaaaaaaaab5cc14ceb2512c4167f559759751bcdf37cdf37cdf3",
     "7cdf37cdf37cf58d00180c517fd2ab2f2f3fffd9",
 );
-/// The first of them alone.
+/// Only the first component.
 pub const GREY: &str = concat!(
     "ff4fff5100290000000000100000000c0000000000000000000000100000000c00000000000000000001070101ff52000c000000",
     "01000004040001ff5c00044040ff90000a00000000008a0001ff93cfb5e411504f6937c79b95aedca65e5b63d0603a2a987d385f",
     "cd2520274b8fa54992454d994251acf08a665f14175ba83af9be6f988428f056dd7cc4107dfdd7cdf37f49ff3b8822e24e739ce7",
     "39f0bb92c9ce739ce7c2cf5ab939ce739f0b39b1d2c6d000000006e1152000000003708a9000000001b845ae013f4fffd9",
 );
-/// Without a transform; the second and the third are every other sample across and down.
+/// No colour transform, with the second and third components subsampled 2 × 2.
 pub const SUBSAMPLED: &str = concat!(
     "ff4fff51002f0000000000100000000c0000000000000000000000100000000c00000000000000000003070101070202070202ff",
     "52000c00000001000204040001ff5c000a4040484850484850ff90000a00000000007a0001ff93cfb43808e2298cd9ef7af10390",
     "2d23627fcfb41404dabcebe3cfb414065ce559b0c1f38480f843001bf4a50f0cbf2fc1f3838021000e09ab01c0f901c03a080cf6",
     "f708c0f902403a20369d287f408dff7fc0f901c07c21801cf7df0e3e5fc07c21c1f384001bee3f0cbf281dffd9",
 );
-/// A grey picture of 32 × 24 pixels of black and white with noise, written by OpenJPEG with loss.
+/// A noisy black and white 32 × 24 image, encoded lossily by OpenJPEG.
 pub const LOSSY: &str = concat!(
     "ff4fff510029000000000020000000180000000000000000000000200000001800000000000000000001070101ff52000e010200",
     "010001040400008888ff5c000b42482457d357d35762ff640025000143726561746564206279204f70656e4a5045472076657273",
@@ -57,7 +57,7 @@ pub const LOSSY: &str = concat!(
     "dc2c111428e586edf04be2cac141359f22a8c96c954fe644fda3cb75f397a4ebaf5be3adff3c81fdd502429fdb963f235dc5607f",
     "1cabd065a14ef0c9b3ad34ffd9",
 );
-/// What OpenJPEG decodes of it.
+/// OpenJPEG's decoding of [`LOSSY`].
 pub const LOSSY_SAMPLES: &str = concat!(
     "00060ffaeee44a9ca1b4f4bb42467800142e4b0c47b2b2e3b4d0ffff8fc40c372b00b6d69281e9e0c0c8815c5805004f0113000b",
     "d3d8b9fffffafaff912f000d59fed7d1b4ccffdbcbff220c990e00240d0151dfffbed5f5f0f8ccba0063001ef1ffff99e6bd98f3",

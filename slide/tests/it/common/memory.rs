@@ -1,4 +1,4 @@
-//! How much memory and how much of a processor's time something takes, of this thread alone: other tests run beside it.
+//! Measures memory and CPU time per thread, because other tests run concurrently.
 
 use std::{
     alloc::{GlobalAlloc, Layout, System},
@@ -14,7 +14,7 @@ thread_local! {
 struct Counting;
 
 fn count(bytes: isize) {
-    // A thread that ends frees what it has when the counters are gone already.
+    // An exiting thread may free memory after its counters have been destroyed.
     let _ = LIVE.try_with(|live| {
         live.set(live.get() + bytes);
         let _ = PEAK.try_with(|peak| peak.set(peak.get().max(live.get())));
@@ -25,7 +25,7 @@ fn count(bytes: isize) {
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         count(layout.size() as isize);
-        // SAFETY: the caller's promises are handed on, here and below.
+        // SAFETY: this and the following methods forward the caller's guarantees to `System`.
         unsafe { System.alloc(layout) }
     }
 
@@ -48,18 +48,17 @@ unsafe impl GlobalAlloc for Counting {
 #[global_allocator]
 static ALLOCATOR: Counting = Counting;
 
-/// What something took.
 #[derive(Debug, Clone, Copy)]
 pub struct Cost {
-    /// Most bytes that were allocated at once beyond those before.
+    /// Peak additional bytes allocated.
     pub peak: u64,
-    /// Bytes that are still allocated: what the result holds.
+    /// Bytes still allocated afterwards, which the result owns.
     pub kept: u64,
-    /// The thread's time on a processor, or by the clock where the system does not tell it.
+    /// Thread CPU time, or wall-clock time if that is unavailable.
     pub time: Duration,
 }
 
-/// Does it, and says what it took.
+/// Runs `work` and returns its result and resource usage.
 pub fn cost<T>(work: impl FnOnce() -> T) -> (T, Cost) {
     let before = LIVE.get();
     PEAK.set(before);

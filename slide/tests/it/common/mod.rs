@@ -1,4 +1,4 @@
-//! Small TIFFs of every form, written for tests by the book and independently of the reader.
+//! A TIFF writer for tests, based on the specification and independent of the reader.
 #![allow(dead_code, unreachable_pub, clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr)]
 
 pub mod jpeg2000;
@@ -32,14 +32,13 @@ pub enum Value {
     Ratio(u32, u32),
 }
 
-/// The kind of file.
+/// Byte order, and classic TIFF or BigTIFF.
 #[derive(Debug, Clone, Copy)]
 pub struct File {
     pub big_endian: bool,
     pub big: bool,
 }
 
-/// All four kinds of file.
 pub const FILES: [File; 4] = [
     File { big_endian: false, big: false },
     File { big_endian: true, big: false },
@@ -47,7 +46,7 @@ pub const FILES: [File; 4] = [
     File { big_endian: true, big: true },
 ];
 
-/// One image: its fields and the packed bytes of its tiles or strips.
+/// One image: its fields and its compressed tiles or strips.
 #[derive(Debug, Clone, Default)]
 pub struct Image {
     pub fields: Vec<(u16, Value)>,
@@ -99,7 +98,7 @@ impl File {
         }
     }
 
-    /// The header, with the place of the first directory.
+    /// Serialises the header. `first` is the offset of the first directory.
     pub fn header(self, first: u64) -> Vec<u8> {
         let mut out = if self.big_endian { b"MM".to_vec() } else { b"II".to_vec() };
         out.extend(self.number(if self.big { 43 } else { 42 }, 2));
@@ -111,7 +110,7 @@ impl File {
         out
     }
 
-    /// A directory at `at` with its values behind it, and `next` as the place of the next.
+    /// Serialises a directory for offset `at`, followed by its values. `next` is the offset of the next directory.
     pub fn directory(self, fields: &[(u16, Value)], at: u64, next: u64) -> Vec<u8> {
         let (count_len, field_len) = if self.big { (8, 20) } else { (2, 12) };
         let mut fields = fields.to_vec();
@@ -137,7 +136,7 @@ impl File {
         out
     }
 
-    /// A file of these images. An empty tile gets no bytes: place and length 0.
+    /// Serialises a file. Empty tiles get offset and length 0.
     pub fn write(self, images: &[Image]) -> Vec<u8> {
         let mut out = self.header(0);
         let mut directories = Vec::new();
@@ -172,11 +171,11 @@ impl File {
     }
 }
 
-/// Tiles or strips to be written from a picture.
+/// How to store an image as tiles or strips.
 #[derive(Debug, Clone, Copy)]
 pub struct Form {
     pub tile_width: u32,
-    /// Rows of a strip where `striped`.
+    /// Rows per strip if `striped`.
     pub tile_height: u32,
     pub striped: bool,
     pub compression: u16,
@@ -185,7 +184,7 @@ pub struct Form {
     pub wide: bool,
     /// Whether JPEG tiles hold YCbCr 4:2:0, and not RGB.
     pub ycbcr: bool,
-    /// Whether red, green and blue have tiles of their own.
+    /// Whether red, green and blue are in separate planes.
     pub planar: bool,
 }
 
@@ -208,7 +207,7 @@ impl Form {
     }
 }
 
-/// An image of `picture` in this form, in the byte order of `file`.
+/// Encodes pixels with the given layout, in the byte order of `file`.
 pub fn image(file: File, picture: &Rgb, form: Form) -> Image {
     let tile_width = if form.striped { picture.width } else { form.tile_width };
     let (mut tiles, mut tables) = (Vec::new(), None);
@@ -261,7 +260,7 @@ pub fn image(file: File, picture: &Rgb, form: Form) -> Image {
     }
 }
 
-/// A part of the picture; beyond its edges the last pixels repeat, as scanners pad.
+/// Crops a tile, padding with the edge pixels as scanners do.
 fn stretched(picture: &Rgb, x: u32, y: u32, width: u32, height: u32) -> Rgb {
     let mut data = Vec::new();
     for row in y..y + height {
@@ -275,7 +274,7 @@ fn stretched(picture: &Rgb, x: u32, y: u32, width: u32, height: u32) -> Rgb {
 fn pack(file: File, samples: &[u8], (width, count): (usize, usize), form: Form) -> Vec<u8> {
     let mut raw = Vec::new();
     for row in samples.chunks_exact(width * count) {
-        // 257 × v is the 16-bit sample that comes back as v.
+        // The 16-bit sample 257 × v decodes to v.
         let samples: Vec<u16> = row.iter().map(|&v| if form.wide { u16::from(v) * 257 } else { v.into() }).collect();
         for (index, &sample) in samples.iter().enumerate() {
             let left = if form.predictor && index >= count { samples[index - count] } else { 0 };
@@ -302,7 +301,7 @@ pub fn compress(raw: &[u8], compression: u16) -> Vec<u8> {
     }
 }
 
-/// Runs of what repeats, and the rest in pieces as it is.
+/// Encodes repeated bytes as runs and the rest as literals.
 fn packbits(raw: &[u8]) -> Vec<u8> {
     let (mut packed, mut rest) = (Vec::new(), raw);
     while let Some(first) = rest.first() {
@@ -320,7 +319,7 @@ fn packbits(raw: &[u8]) -> Vec<u8> {
     packed
 }
 
-/// Where a value of a field lies in a little-endian classic file: for tests that overwrite it.
+/// Returns the offset of a field's value in a classic little-endian TIFF, so that tests can overwrite it.
 pub fn field_at(file: &[u8], directory: usize, tag: u16) -> usize {
     let u16_at = |at: usize| u16::from_le_bytes([file[at], file[at + 1]]);
     let u32_at = |at: usize| u32::from_le_bytes(file[at..at + 4].try_into().unwrap()) as usize;
@@ -329,5 +328,5 @@ pub fn field_at(file: &[u8], directory: usize, tag: u16) -> usize {
         at = u32_at(at + 2 + 12 * usize::from(u16_at(at)));
     }
     let fields = (0..usize::from(u16_at(at))).map(|index| at + 2 + index * 12);
-    fields.into_iter().find(|&at| u16_at(at) == tag).expect("the field is there") + 8
+    fields.into_iter().find(|&at| u16_at(at) == tag).expect("the field exists") + 8
 }

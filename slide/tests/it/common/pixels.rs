@@ -1,10 +1,10 @@
-//! Pictures for tests, how far they are apart, and JPEG tiles of them.
+//! Test images, comparisons and encoding helpers.
 
 use jpeg_encoder::{ColorType, Encoder, SamplingFactor};
 use microtome_slide::{Rgb, Slide};
 use std::sync::Arc;
 
-/// A picture whose pixels all differ from their neighbours, smooth enough for JPEG.
+/// Generates an image in which neighbouring pixels differ, but which is smooth enough for JPEG.
 pub fn picture(width: u32, height: u32) -> Rgb {
     let wave = |a: u32, period: f64| (127.0 + 100.0 * (f64::from(a) / period).sin()) as u8;
     let data = (0..height)
@@ -13,7 +13,7 @@ pub fn picture(width: u32, height: u32) -> Rgb {
     Rgb { width, height, data }
 }
 
-/// The picture made smaller by a whole number, each pixel the mean of a square, rounded down in size.
+/// Downscales by an integer factor with a box filter, rounding the size down.
 pub fn smaller(picture: &Rgb, by: u32) -> Rgb {
     let (width, height) = (picture.width / by, picture.height / by);
     let mut data = Vec::new();
@@ -33,14 +33,14 @@ pub fn at(picture: &Rgb, x: u32, y: u32) -> [u8; 3] {
     picture.data[start..start + 3].try_into().unwrap()
 }
 
-/// The mean absolute difference of two pictures of one size.
+/// Returns the mean absolute difference between two images of equal size.
 pub fn difference(a: &Rgb, b: &Rgb) -> f64 {
     assert_eq!((a.width, a.height), (b.width, b.height));
     let sum: u64 = a.data.iter().zip(&b.data).map(|(a, b)| u64::from(a.abs_diff(*b))).sum();
     sum as f64 / a.data.len() as f64
 }
 
-/// The largest difference of a sample in two pictures of one size.
+/// Returns the largest sample difference between two images of equal size.
 pub fn farthest(a: &Rgb, b: &Rgb) -> u8 {
     assert_eq!((a.width, a.height), (b.width, b.height));
     a.data.iter().zip(&b.data).map(|(a, b)| a.abs_diff(*b)).max().unwrap_or(0)
@@ -51,7 +51,7 @@ pub fn jpeg(picture: &Rgb, ycbcr: bool) -> Vec<u8> {
     let mut out = Vec::new();
     let mut encoder = Encoder::new(&mut out, 92);
     encoder.set_sampling_factor(if ycbcr { SamplingFactor::F_2_2 } else { SamplingFactor::F_1_1 });
-    // Told that red, green and blue are YCbCr already, the encoder leaves them as they are.
+    // Declaring the input as YCbCr stops the encoder from converting it.
     let color = if ycbcr { ColorType::Rgb } else { ColorType::Ycbcr };
     encoder.encode(&picture.data, picture.width as u16, picture.height as u16, color).unwrap();
     out
@@ -62,7 +62,7 @@ pub fn jpeg_tile(picture: &Rgb, ycbcr: bool) -> (Vec<u8>, Vec<u8>) {
     split(&jpeg(picture, ycbcr))
 }
 
-/// The same of one of the picture's channels alone.
+/// Like [`jpeg_tile`], for a single channel.
 pub fn jpeg_plane(picture: &Rgb, channel: usize) -> (Vec<u8>, Vec<u8>) {
     let samples: Vec<u8> = picture.data.iter().copied().skip(channel).step_by(3).collect();
     let mut out = Vec::new();
@@ -71,7 +71,7 @@ pub fn jpeg_plane(picture: &Rgb, channel: usize) -> (Vec<u8>, Vec<u8>) {
     split(&out)
 }
 
-/// A WebP without loss.
+/// Encodes a lossless WebP.
 pub fn webp(picture: &Rgb) -> Vec<u8> {
     let mut out = Vec::new();
     let encoder = image_webp::WebPEncoder::new(&mut out);
@@ -99,20 +99,19 @@ fn split(jpeg: &[u8]) -> (Vec<u8>, Vec<u8>) {
     }
 }
 
-/// Decodes a whole JPEG as the slide reader does a picture of its own: what parts of it are held against.
+/// Decodes a JPEG with this crate as a standalone image, as a reference for partial decoding.
 pub fn read_jpeg(bytes: &[u8]) -> Rgb {
     let slide = Slide::open(Arc::new(bytes.to_vec())).unwrap();
     let level = &slide.levels()[0];
     slide.region(0, 0, 0, level.width as u32, level.height as u32).unwrap()
 }
 
-/// Whether two decoders may have made these pictures of one JPEG: they round in their own ways, and fill in subsampled
-/// colours by different means.
+/// Returns true if two images differ no more than two JPEG decoders can, through rounding and chroma upsampling.
 pub fn alike(a: &Rgb, b: &Rgb) -> bool {
     farthest(a, b) <= 8 && difference(a, b) < 0.5
 }
 
-/// Decodes a whole JPEG by another decoder, as a browser would.
+/// Decodes a JPEG with an independent decoder, as a browser would.
 pub fn decode_jpeg(bytes: &[u8]) -> Rgb {
     use zune_jpeg::zune_core::{bytestream::ZCursor, colorspace::ColorSpace, options::DecoderOptions};
     let options = DecoderOptions::default().jpeg_set_out_colorspace(ColorSpace::RGB);

@@ -1,4 +1,4 @@
-//! The optional folder of real files: where it is, and the truth about each.
+//! Locates the optional folder of real files and their reference data.
 
 use microtome_slide::{FileSource, ReadAt, Rgb};
 use serde_json::Value;
@@ -8,10 +8,10 @@ use std::{
     sync::Arc,
 };
 
-/// What tells the folder from any other that happens to lie there.
+/// Files that identify the test data folder.
 const NEEDED: [&str; 2] = ["CMU-1-Small-Region.svs", "truth/CMU-1-Small-Region.svs.json"];
 
-/// The folder, or nothing, said aloud, where it is not there.
+/// Returns the folder, or prints a notice and returns `None` if it is missing.
 pub fn folder() -> Option<PathBuf> {
     let beside = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/data");
     let folder = std::env::var_os("MICROTOME_TEST_DATA").map_or(beside, PathBuf::from);
@@ -19,7 +19,7 @@ pub fn folder() -> Option<PathBuf> {
         return Some(folder);
     }
     let needed = NEEDED.join(" and ");
-    eprintln!("skipped: no {needed} in {} (MICROTOME_TEST_DATA names another folder)", folder.display());
+    eprintln!("skipped: no {needed} in {} (set MICROTOME_TEST_DATA to use another folder)", folder.display());
     None
 }
 
@@ -27,7 +27,7 @@ pub fn source(path: &Path) -> Arc<dyn ReadAt> {
     Arc::new(FileSource::open(path).unwrap())
 }
 
-/// The truth about a file.
+/// Loads the reference data for a file.
 pub fn truth(folder: &Path, name: &str) -> Value {
     let text = std::fs::read_to_string(folder.join("truth").join(format!("{name}.json"))).unwrap();
     serde_json::from_str(&text).unwrap()
