@@ -1,4 +1,4 @@
-//! What a node has to be told.
+//! Node configuration.
 
 use crate::{CheckConfig, NodeError, Programs};
 use microtome_proto::{
@@ -20,52 +20,52 @@ use std::{
 pub struct Config {
     /// `HOST:PORT` to listen on; port 0 lets the system choose.
     pub listen: String,
-    /// Base URL under which clients and other nodes reach it; from the address listened on if left out.
+    /// Base URL for clients and other nodes. Defaults to the listen address.
     pub url: Option<String>,
-    /// Where everything is kept.
+    /// The data folder.
     pub data_dir: PathBuf,
-    /// Base URLs of coordinators; one that answers is enough.
+    /// Base URLs of coordinators. One reachable coordinator is enough.
     pub coordinators: Vec<String>,
-    /// The node's name; the host's if left out.
+    /// Node name. Defaults to the host name.
     pub name: Option<String>,
-    /// The failure domain that it stands in.
+    /// The node's failure domain.
     pub zone: Option<String>,
-    /// Free labels.
+    /// Free-form labels.
     pub labels: BTreeMap<String, String>,
-    /// By what tokens are checked; with nothing set nothing is checked, and only loopback may be listened on.
+    /// Token verification. If nothing is set, authentication is off and the node may only listen on loopback.
     pub auth: token::Settings,
-    /// How connections are encrypted.
+    /// TLS settings.
     pub tls: tls::Settings,
-    /// The reverse proxies in front of it.
+    /// Reverse proxy settings.
     pub proxy: proxy::Settings,
-    /// Bytes kept back for deletes and repairs; a part of the file system if left out.
+    /// Disk space reserved for deletions and repairs. Defaults to a fraction of the file system.
     pub reserve_bytes: Option<u64>,
-    /// An upload that gets no bytes for so long ends and gives back its room; never, if left out.
+    /// Idle time after which an upload expires and releases its space. `None` means never.
     pub uploads_expire_after: Option<Duration>,
-    /// How what was uploaded is checked before it counts; not at all, if left out.
+    /// Checks that an upload must pass before it is accepted.
     pub checks: Option<CheckConfig>,
-    /// Runs carried out at once; 0 for none.
+    /// Maximum number of concurrent runs. 0 disables runs.
     pub runs_max: usize,
-    /// How programs of packages are carried out.
+    /// Settings for running package programs.
     pub programs: Programs,
-    /// Bytes a second that are read to find what the disk changed; 0 for none.
+    /// Read rate of the scrub. 0 disables scrubbing.
     pub scrub_bytes_per_s: u64,
-    /// How often all bytes are read for that.
+    /// Interval between scrubs.
     pub scrub_every: Duration,
-    /// Whose the data folder is.
+    /// Startup options for the data folder.
     pub folder: FolderOptions,
 }
 
-/// What is done with the data folder at a start.
+/// Startup options for the data folder.
 #[derive(Debug, Clone, Default)]
 pub struct FolderOptions {
-    /// Makes it another node's, which keeps its files; done once.
+    /// Gives the folder a new node identity and keeps its files. Takes effect only once.
     pub new_identity: bool,
-    /// Which disk must be mounted for it. Where nothing is said, one that this machine is configured to mount there.
+    /// The disk that must be mounted. Defaults to the one that the system is configured to mount there, if any.
     pub require_mount: Option<RequireMount>,
 }
 
-/// The secret is left out.
+/// Omits the secret.
 impl fmt::Debug for Config {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Config")
@@ -80,11 +80,11 @@ impl fmt::Debug for Config {
 }
 
 impl Config {
-    /// Refuses what cannot work.
+    /// Validates the settings.
     pub(crate) fn check(&self) -> Result<(), NodeError> {
         let refuse = |text: String| Err(NodeError::Config(text));
         if self.coordinators.is_empty() {
-            return refuse("a node needs the address of a coordinator: name one with --coordinator".to_owned());
+            return refuse("no coordinator address is configured: set one with --coordinator".to_owned());
         }
         for url in self.coordinators.iter().chain(&self.url).chain(&self.proxy.public_url) {
             microtome_client::check_address(url).map_err(|error| NodeError::Config(error.to_string()))?;
@@ -94,14 +94,15 @@ impl Config {
         let texts = self.name.iter().chain(&self.zone).chain(self.labels.iter().flat_map(|(key, value)| [key, value]));
         if texts.clone().any(|text| text.len() > NAME_LEN_MAX) || self.all_labels().len() > LABELS_MAX {
             return refuse(format!(
-                "a node has at most {LABELS_MAX} labels, and its name, zone and labels have at most {NAME_LEN_MAX} bytes"
+                "a node can have at most {LABELS_MAX} labels, and its name, zone and labels are limited to \
+                 {NAME_LEN_MAX} bytes each"
             ));
         }
         Ok(())
     }
 
-    /// Refuses all that a start would refuse of the configuration: also keys and certificates that cannot be used, and an
-    /// address that must not be listened on. The data folder is not looked at. May wait for the address of a host.
+    /// Runs all configuration checks of a startup, including those of keys, certificates and the listen address. Does
+    /// not access the data folder. May block on a DNS lookup.
     ///
     /// # Errors
     /// [`NodeError::Config`], [`NodeError::Exposed`].
@@ -110,7 +111,7 @@ impl Config {
         let auth = Auth::new(&self.auth).map_err(|error| NodeError::Config(error.to_string()))?;
         let tls = Tls::open(&self.tls, &self.auth, [self.listen.as_str()]);
         tls.map_err(|error| NodeError::Config(error.to_string()))?;
-        // A name may be known on its own machine only.
+        // The host name may resolve only on the machine that the configuration is for.
         let Some(address) = self.listen.to_socket_addrs().ok().and_then(|mut all| all.next()) else { return Ok(()) };
         auth.check_address(address.ip()).map_err(NodeError::Exposed)?;
         self.url_at(address).map(|_| ())
@@ -121,13 +122,13 @@ impl Config {
         match &self.url {
             Some(url) => microtome_client::check_address(url).map_err(|error| NodeError::Config(error.to_string())),
             None if address.ip().is_unspecified() => Err(NodeError::Config(format!(
-                "listening on {address} does not tell under which address others reach this node: name it with --url"
+                "cannot derive this node's URL from the listen address {address}: set it with --url"
             ))),
             None => Ok(format!("http://{address}")),
         }
     }
 
-    /// The node's labels, with those by which coordinators know its address for clients, and its machine.
+    /// Returns the configured labels plus the built-in ones for the public URL and the machine id.
     pub(crate) fn all_labels(&self) -> BTreeMap<String, String> {
         let public = self.proxy.public_url.as_ref().map(|url| url.trim_end_matches('/').to_owned());
         let public = public.map(|url| (proxy::PUBLIC_URL_LABEL.to_owned(), url));
@@ -146,7 +147,7 @@ impl Config {
     }
 }
 
-/// The same for all nodes under one kernel, in containers too; another one after each start of the machine.
+/// Returns the kernel's boot id. All nodes on a machine share it, even in containers. It changes on reboot.
 fn machine() -> Option<String> {
     let id = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
     Some(id.trim().to_owned()).filter(|id| !id.is_empty())
@@ -180,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_work_is_refused_with_a_way_out() {
+    fn invalid_settings_are_rejected_with_a_hint() {
         assert!(config().check().is_ok());
         for (bad, word) in [
             (Config { coordinators: vec![], ..config() }, "--coordinator"),
@@ -194,12 +195,12 @@ mod tests {
     }
 
     #[test]
-    fn the_secret_is_not_shown() {
+    fn debug_output_omits_the_secret() {
         assert!(!format!("{:?}", config()).contains("a secret"));
     }
 
     #[test]
-    fn others_must_be_able_to_reach_it() {
+    fn a_wildcard_listen_address_requires_a_url() {
         let everywhere: SocketAddr = "0.0.0.0:7500".parse().unwrap();
         assert!(config().url_at(everywhere).unwrap_err().to_string().contains("--url"));
         let named = Config { url: Some("http://node-1:7500/".to_owned()), ..config() };

@@ -1,33 +1,33 @@
-//! Why a node cannot start or go on, in sentences with a way out.
+//! Fatal node errors.
 
 use microtome_proto::Problem;
 use microtome_server::{ListenError, mounts::MissingMount};
 use std::{io, path::PathBuf};
 
-/// The node ended by a failure.
+/// An error that prevents the node from starting or forces it to stop.
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
-    /// It cannot listen.
+    /// The listen address cannot be bound.
     #[error(transparent)]
     Listen(#[from] ListenError),
-    /// It would be open to everybody.
+    /// The node would be reachable from the network without authentication.
     #[error("{0}")]
     Exposed(String),
-    /// A part of the configuration does not fit.
+    /// The configuration is invalid.
     #[error("{0}")]
     Config(String),
-    /// Another node runs on the data folder.
+    /// Another node has locked the data folder.
     #[error("another node already uses the data folder {0}: stop that one, or choose another folder with --data-dir")]
     FolderInUse(PathBuf),
     /// The disk that should hold the data folder is not mounted.
     #[error(
-        "the disk of the data folder {folder} is not mounted: {missing}. Mount it and start again; if the folder is to lie \
-         on the system disk, remove that entry or set 'require_mount = false' under [node]"
+        "the disk of the data folder {folder} is not mounted: {missing}. Mount it and restart the node. To keep the \
+         folder on the system disk, remove that entry or set 'require_mount = false' under [node]"
     )]
     NotMounted {
         /// The folder.
         folder: PathBuf,
-        /// What is configured and not mounted.
+        /// The mount that is configured but missing.
         missing: MissingMount,
     },
     /// The data folder cannot be used.
@@ -35,16 +35,16 @@ pub enum NodeError {
     Folder {
         /// The folder.
         folder: PathBuf,
-        /// Why.
+        /// The underlying error.
         cause: io::Error,
     },
-    /// An operator took it out of the cluster.
+    /// An operator removed the node from the cluster.
     #[error(
-        "an operator removed this node from the cluster: what lies in {0} does not count there any more, and is left as it \
-         is. To join as a new node with these files, start once with 'microtome node --new-identity'"
+        "an operator removed this node from the cluster: the files in {0} are untouched, but the cluster no longer \
+         uses them. To join as a new node with these files, start once with 'microtome node --new-identity'"
     )]
     Removed(PathBuf),
-    /// The cluster does not want it.
-    #[error("the cluster refuses this node: {}. {}", .0.detail.trim_end_matches('.'), .0.way_out)]
+    /// The coordinators rejected the registration.
+    #[error("the cluster rejected this node: {}. {}", .0.detail.trim_end_matches('.'), .0.way_out)]
     Refused(Problem),
 }

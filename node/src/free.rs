@@ -1,4 +1,8 @@
-//! Freeing what is here of a material. That it may be is decided elsewhere: by an order, or a deletion that was committed.
+//! Deletes the local data of a material.
+//!
+//! A node never decides this alone: the cluster state must say that the material is deleted or that the replica is
+//! surplus. Replicas that the state does not know are kept, because the state may have been restored from an older
+//! backup.
 
 use crate::{Node, blobs::Removed, clone::Clones, tasks::blocking, upload::Uploads};
 use microtome_proto::{Generation, MaterialId};
@@ -7,11 +11,8 @@ use std::{
     sync::{Arc, atomic::Ordering},
 };
 
-/// Frees what is under way here of a material, if its generation is at most `generation`. One that becomes whole first
-/// stays, and so does an upload where `keeps_upload` says so.
-///
-/// # Errors
-/// The disk's.
+/// Deletes an incomplete clone or upload if its generation is at most `generation`. A transfer that completes first is
+/// kept. With `keeps_upload`, only clones are deleted.
 pub(crate) async fn free_half(
     node: &Arc<Node>,
     material: &MaterialId,
@@ -26,11 +27,8 @@ pub(crate) async fn free_half(
     Ok(())
 }
 
-/// Frees what is here of a material, under way or whole, if its generation is at most `generation`. A whole copy with another
-/// hash than `blake3` is of another material, and is kept.
-///
-/// # Errors
-/// The disk's.
+/// Deletes a complete or incomplete replica if its generation is at most `generation`. A complete replica whose hash
+/// differs from `blake3` belongs to another material and is kept.
 pub(crate) async fn free(
     node: &Arc<Node>,
     material: &MaterialId,
@@ -41,8 +39,8 @@ pub(crate) async fn free(
     let (owner, id, blake3) = (Arc::clone(node), material.clone(), blake3.map(str::to_owned));
     let removed = blocking(move || owner.blobs.remove(&id, generation, blake3.as_deref()));
     match removed.await? {
-        Removed::Gone => tracing::info!(%material, "a copy is freed"),
-        // The coordinators are to hear of it under its new id.
+        Removed::Gone => tracing::info!(%material, "deleted replica"),
+        // The next inventory reports the replica under its new id.
         Removed::Other => node.differs.store(true, Ordering::Relaxed),
         Removed::Absent | Removed::Newer => {}
     }

@@ -1,4 +1,6 @@
-//! Who the node is: `node.json` in its data folder.
+//! The node's identity, stored as `node.json` in the data folder.
+//!
+//! A wiped disk therefore means a new node id. A data folder belongs to one cluster for life.
 
 use crate::disk;
 use microtome_proto::{
@@ -24,16 +26,17 @@ struct Stored {
     node: Option<NodeId>,
     #[serde(default)]
     cluster: Option<ClusterId>,
-    /// Base URLs of its coordinators, in order: a node that was told of one alone finds the others after a start.
+    /// Sorted base URLs of all coordinators. Lets a node that is configured with only one of them find the others after
+    /// a restart.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     coordinators: Vec<String>,
-    /// Whether the instance was drawn by `--new-identity` and no other node has claimed it since: a flag that stays in a
-    /// service's command line must not make another node at each start.
+    /// True if `--new-identity` generated the instance id and no other node has claimed it since. Prevents a flag left
+    /// in a service's command line from creating a new node on every start.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_renewed: bool,
 }
 
-/// The node's identity: the instance is drawn once for a data folder; the cluster gives the id for it.
+/// A random instance id, generated once per data folder, and the node id that the cluster assigned to it.
 #[derive(Debug)]
 pub(crate) struct Identity {
     path: PathBuf,
@@ -43,15 +46,15 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
-    /// Reads the identity at `path`, or draws one and writes it down.
+    /// Reads the identity at `path`, or generates and stores a new one.
     ///
     /// # Errors
-    /// Where the file cannot be read, understood or written. A file that is not understood is never overwritten: the
-    /// node would lose its name to the cluster.
+    /// Fails if the file cannot be read, parsed or written. An invalid file is never overwritten, because the node
+    /// would lose its id.
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
         let stored = match std::fs::read(path) {
             Ok(bytes) => read(&bytes)
-                .map_err(|reason| io::Error::other(format!("{} is not understood: {reason}", path.display())))?,
+                .map_err(|reason| io::Error::other(format!("cannot parse {}: {reason}", path.display())))?,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 let stored = Stored {
                     version: VERSION,
@@ -74,8 +77,8 @@ impl Identity {
         })
     }
 
-    /// Makes the data folder another node's, which keeps its files: for a copy of a folder whose original runs on, or a node
-    /// that was removed. Does nothing where that was done before. Blocks.
+    /// Gives the data folder a new identity and keeps its files. Used for a copy of a running node's folder, or after
+    /// the node was removed. Returns `false` if it was already renewed. Blocks.
     pub(crate) fn renew(&self) -> io::Result<bool> {
         let is_new = !self.stored.read().is_renewed;
         if is_new {
@@ -84,34 +87,34 @@ impl Identity {
         Ok(is_new)
     }
 
-    /// Random, drawn for this process: see [`NodeIdentity::start`].
+    /// Random id of this process. See [`NodeIdentity::start`].
     pub(crate) fn start(&self) -> &str {
         &self.start
     }
 
-    /// What this process says to a coordinator that checks who answers here.
+    /// Returns the response to a coordinator's address check.
     pub(crate) fn answer(&self) -> NodeIdentity {
         let stored = self.stored.read();
         NodeIdentity { instance: stored.instance.clone(), start: self.start.clone(), node: stored.node.clone() }
     }
 
-    /// Whether another process has this node's identity at the coordinators: what happens here is not reported meanwhile.
+    /// Whether another process is registered with this identity. Reports are held back while that is the case.
     pub(crate) fn is_contested(&self) -> bool {
         self.is_contested.load(Ordering::Relaxed)
     }
 
-    /// The coordinators refuse this process, since another one has its identity. Blocks.
+    /// Records that the coordinators rejected this process because another one has its identity. Blocks.
     pub(crate) fn set_contested(&self) -> io::Result<()> {
         self.is_contested.store(true, Ordering::Relaxed);
         self.admit_renewal()
     }
 
-    /// The coordinators do not take this identity any more: the next [renewal](Self::renew) draws another one. Blocks.
+    /// Lets the next [`renew`](Self::renew) take effect, after the coordinators rejected this identity. Blocks.
     pub(crate) fn admit_renewal(&self) -> io::Result<()> {
         self.change(|stored| Stored { is_renewed: false, ..stored })
     }
 
-    /// Random, drawn once for the data folder.
+    /// Random id of the data folder.
     pub(crate) fn instance(&self) -> String {
         self.stored.read().instance.clone()
     }
@@ -121,29 +124,28 @@ impl Identity {
         self.stored.read().node.clone()
     }
 
-    /// The cluster that it belongs to.
     pub(crate) fn cluster(&self) -> Option<ClusterId> {
         self.stored.read().cluster.clone()
     }
 
-    /// Writes down who the cluster says that it is. Blocks.
+    /// Stores the node id and cluster id from a registration. Blocks.
     pub(crate) fn registered(&self, answer: &Registered) -> io::Result<()> {
         self.is_contested.store(false, Ordering::Relaxed);
         let (node, cluster) = (Some(answer.node.clone()), Some(answer.cluster.clone()));
         self.change(|stored| Stored { node, cluster, ..stored })
     }
 
-    /// The coordinators that the cluster last told of.
+    /// The last known list of coordinators.
     pub(crate) fn coordinators(&self) -> Vec<String> {
         self.stored.read().coordinators.clone()
     }
 
-    /// Whether these are others than are written down.
+    /// Whether `coordinators` differs from the stored list.
     pub(crate) fn has_others_than(&self, coordinators: &[String]) -> bool {
         self.stored.read().coordinators != in_order(coordinators)
     }
 
-    /// Writes the coordinators down. Blocks.
+    /// Stores the list of coordinators. Blocks.
     pub(crate) fn remember(&self, coordinators: &[String]) -> io::Result<()> {
         self.change(|stored| Stored { coordinators: in_order(coordinators), ..stored })
     }
@@ -163,14 +165,14 @@ fn random_text() -> String {
     format!("{:032x}", rand::rng().random::<u128>())
 }
 
-/// Who leads changes, and is nothing to be written down.
+/// Sorts the URLs, so that a leader change does not cause a write.
 fn in_order(coordinators: &[String]) -> Vec<String> {
     let mut all = coordinators.to_vec();
     all.sort();
     all
 }
 
-/// The node whose identity is written at `path`.
+/// Reads the node id from the identity file at `path`.
 pub(crate) fn node_of(path: &Path) -> io::Result<NodeId> {
     let stored =
         std::fs::read(path).map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))?;
@@ -181,7 +183,7 @@ pub(crate) fn node_of(path: &Path) -> io::Result<NodeId> {
 fn read(bytes: &[u8]) -> Result<Stored, String> {
     let stored: Stored = serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
     if stored.version != VERSION {
-        return Err(format!("its version is {}, and this program knows {VERSION}", stored.version));
+        return Err(format!("unsupported version {} (expected {VERSION})", stored.version));
     }
     Ok(stored)
 }
@@ -195,7 +197,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_identity_stays_over_a_start() {
+    fn the_identity_survives_a_restart() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("node.json");
         let first = Identity::open(&path).unwrap();
@@ -220,14 +222,14 @@ mod tests {
     }
 
     #[test]
-    fn a_new_identity_is_drawn_once_until_another_node_claims_it() {
+    fn the_identity_is_renewed_only_once_until_another_node_claims_it() {
         let dir = tempfile::tempdir().unwrap();
         let identity = Identity::open(&dir.path().join("node.json")).unwrap();
         let first = identity.instance();
         assert!(identity.renew().unwrap());
         let second = identity.instance();
         assert_ne!(second, first);
-        assert!(!identity.renew().unwrap(), "a restart with the flag draws none");
+        assert!(!identity.renew().unwrap(), "a restart with the flag keeps the identity");
         assert_eq!(identity.instance(), second);
         identity.set_contested().unwrap();
         assert!(identity.is_contested() && identity.renew().unwrap());
@@ -235,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn an_identity_that_is_not_understood_is_left_alone() {
+    fn an_invalid_identity_file_is_not_overwritten() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("node.json");
         std::fs::write(&path, b"{\"version\":9}").unwrap();

@@ -1,8 +1,8 @@
-//! A storage node: holds whole copies of materials, takes uploads, pulls clones, serves bytes and pixels, carries out
-//! runs.
+//! A storage node: stores replicas, receives uploads, clones replicas from other nodes, serves files and tiles, and
+//! executes runs.
 //!
-//! The node's disk is the truth about bytes: what it says it holds it can prove by hash. It never decides where copies
-//! should be, it is told so by the coordinators, whose crate it must never see.
+//! The node's disk is the source of truth for file data, and every replica can be verified against its hash. The
+//! coordinators decide where replicas are placed. This crate must not depend on the coordinator crate.
 
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 

@@ -1,7 +1,7 @@
-//! Files that get into the data folder by a hard link, without a copy, from a program on the same machine.
+//! Imports a local file into the data folder by hard link, without copying it.
 //!
-//! Who may enter the data folder is trusted as the node is. Such a program lays a file's hash tree into the folder of its upload,
-//! and then the file itself; the node takes both up when it is asked for the upload's offset.
+//! A process with access to the data folder is trusted like the node. It writes the file's hash tree into the upload's
+//! folder and then links the file. The node picks up both on the next request for the upload's offset.
 
 use crate::{
     blobs::{
@@ -21,10 +21,10 @@ use std::{
     path::Path,
 };
 
-/// Bytes that are read at once.
+/// Size of the read buffer.
 const PIECE_LEN: usize = 1 << 20;
 
-/// The data folder of a node on this machine, in the hands of another program than the node.
+/// A local node's data folder, opened by another process.
 #[derive(Debug)]
 pub struct DataFolder {
     layout: Layout,
@@ -32,10 +32,10 @@ pub struct DataFolder {
 }
 
 impl DataFolder {
-    /// The folder that a node was given as `--data-dir`.
+    /// Opens a node's `--data-dir`.
     ///
     /// # Errors
-    /// Where it cannot be read, or its node has not joined a cluster yet.
+    /// Fails if the folder cannot be read or the node has not joined a cluster yet.
     pub fn open(path: &Path) -> io::Result<Self> {
         let layout = Layout::existing(path)?;
         let node = identity::node_of(&layout.identity())?;
@@ -48,21 +48,21 @@ impl DataFolder {
         &self.node
     }
 
-    /// Links the file at `source` into the folder of an upload that has not begun. `progress` is told how many bytes are
+    /// Links `source` into the folder of an upload that has not started. Calls `progress` with the number of bytes
     /// hashed. Blocks.
     ///
     /// # Errors
-    /// Where this cannot be done: the upload is another node's or has begun, the file lies on another file system, may not be
-    /// written to, or changes meanwhile. The upload can go on as any other then.
+    /// Fails if the upload belongs to another node or has started, or if the file is on another file system, is not
+    /// writable or changes during hashing. The caller can then fall back to a normal upload.
     pub fn link(&self, upload: &MaterialId, source: &Path, progress: &dyn Fn(u64)) -> io::Result<()> {
         let folder = self.layout.incoming_of(upload);
         if !folder.is_dir() {
-            return Err(io::Error::other("another node takes it"));
+            return Err(io::Error::other("the upload is assigned to another node"));
         }
         if folder.join(FILE).exists() {
-            return Err(io::Error::other("its upload has begun"));
+            return Err(io::Error::other("the upload has already started"));
         }
-        // A symbolic link would be linked itself.
+        // `hard_link` does not follow symbolic links.
         let source = source.canonicalize()?;
         let begun = folder.join(LINK_BEGUN);
         for earlier in [&begun, &folder.join(LINKED)] {
@@ -82,7 +82,7 @@ impl DataFolder {
 
 /// Writes the leaves of the file at `path`, and makes both durable.
 fn hash(path: &Path, leaves: &Path, progress: &dyn Fn(u64)) -> io::Result<()> {
-    // The node writes, too: it mends what its disk has damaged.
+    // The node needs write access to repair damaged groups.
     let mut file = File::options().read(true).write(true).open(path)?;
     let before = file.metadata()?;
     let size = before.len();
@@ -100,7 +100,7 @@ fn hash(path: &Path, leaves: &Path, progress: &dyn Fn(u64)) -> io::Result<()> {
         });
         written?;
         if size >= PASSING_FROM {
-            // It would push out of memory what is looked at.
+            // Avoid evicting tiles from the page cache.
             let _ = fadvise(&file, offset, Some(len), Advice::DontNeed);
         }
         offset += len.get();
@@ -110,12 +110,12 @@ fn hash(path: &Path, leaves: &Path, progress: &dyn Fn(u64)) -> io::Result<()> {
     file.sync_all()?;
     let after = file.metadata()?;
     if offset != size || after.len() != size || after.modified()? != before.modified()? {
-        return Err(io::Error::other("it changes while it is read"));
+        return Err(io::Error::other("the file changed while it was being read"));
     }
     Ok(())
 }
 
-/// Removes a file, if it is there.
+/// Removes a file if it exists.
 pub(crate) fn remove(path: &Path) -> io::Result<()> {
     match fs::remove_file(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),

@@ -1,7 +1,8 @@
-//! Damaged copies are mended with what other nodes have.
+//! Background repair of damaged replicas with data from other nodes.
 //!
-//! A read mends what it meets on the spot. What could not be mended then is tried again from here until it can; a copy whose
-//! disk takes no more bytes is set aside, and the cluster makes another one elsewhere.
+//! Reads repair damage as they find it. This task retries the repairs that failed. Meanwhile every heartbeat lists the
+//! replica as damaged, and the replica still serves its intact groups. If the disk no longer accepts writes to it, the
+//! replica is quarantined and the cluster creates a new one elsewhere.
 
 use crate::{
     Node,
@@ -19,25 +20,24 @@ use std::{
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
-/// Pause before damage that could not be mended is tried again; doubles up to the second.
+/// Delay before retrying failed repairs. Doubles up to `RETRY_DELAY_MAX`.
 const PAUSE_FIRST: Duration = Duration::from_secs(1);
 const PAUSE_LONGEST: Duration = Duration::from_secs(60);
-/// Groups of a copy that could not be mended after which others have their turn.
+/// Number of failed groups after which a round moves on to the next replica.
 const FAILURES_MAX: usize = 8;
-/// Groups that are read at once: 1 MiB.
+/// Groups per read (1 MiB).
 const GROUPS_AT_ONCE: u64 = 64;
-/// How long a node has to begin its answer, and to give the whole piece. A reader waits for it.
+/// Timeouts for the start of a response and for all of it. They are short because a reader may be waiting.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 const FETCH_WITHIN: Duration = Duration::from_secs(10);
 
-/// The copies on other nodes.
+/// Fetches repair data from replicas on other nodes.
 pub(crate) struct Others {
     node: Weak<Node>,
     runtime: Handle,
 }
 
 impl Others {
-    /// Fetches on the present runtime.
     pub(crate) fn of(node: &Arc<Node>, runtime: Handle) -> Self {
         Self { node: Arc::downgrade(node), runtime }
     }
@@ -63,14 +63,14 @@ async fn fetch(
 ) -> Result<Vec<u8>, String> {
     let located = node.locator.locate(material).await;
     let located =
-        located.as_ref().as_ref().map_err(|problem| format!("where another copy is, is not known: {problem}"))?;
-    let mut last = "no other node that answers has a copy".to_owned();
+        located.as_ref().as_ref().map_err(|problem| format!("other replicas cannot be located: {problem}"))?;
+    let mut last = "no other reachable node has a replica".to_owned();
     for holder in located.holders.iter().filter(|url| **url != node.url) {
         last = match tokio::time::timeout(FETCH_WITHIN, ask(node, holder, material, piece)).await {
             Ok(Ok(bytes)) if is_right(&bytes) => return Ok(bytes),
-            Ok(Ok(_)) => format!("{holder} has it wrong, too"),
-            Ok(Err(error)) => format!("{holder} does not give it: {error}"),
-            Err(_) => format!("{holder} did not give it within {} s", FETCH_WITHIN.as_secs()),
+            Ok(Ok(_)) => format!("the replica on {holder} is damaged too"),
+            Ok(Err(error)) => format!("fetching from {holder} failed: {error}"),
+            Err(_) => format!("fetching from {holder} timed out after {} s", FETCH_WITHIN.as_secs()),
         };
     }
     Err(last)
@@ -85,7 +85,7 @@ async fn ask(node: &Node, holder: &str, material: &MaterialId, piece: &Piece) ->
     gathered(stream, len).await
 }
 
-/// The first `len` bytes at most: more prove nothing.
+/// Collects the first `len` bytes of the stream and ignores the rest.
 async fn gathered(mut stream: ByteStream, len: u64) -> Result<Vec<u8>, ClientError> {
     let mut bytes = Vec::new();
     while (bytes.len() as u64) < len {
@@ -96,7 +96,7 @@ async fn gathered(mut stream: ByteStream, len: u64) -> Result<Vec<u8>, ClientErr
     Ok(bytes)
 }
 
-/// Mends what is known to be damaged until the node stops.
+/// Repairs known damage until the node stops.
 pub(crate) async fn run(node: Arc<Node>) {
     let mut pause = PAUSE_FIRST;
     for round in 0.. {
@@ -121,13 +121,13 @@ async fn mend(node: &Arc<Node>, blob: Arc<Blob>, round: usize) {
         if mending.knows_a_part() { survey(&mending, &stop) } else { Ok(()) }
     });
     match mended.await {
-        Ok(()) => tracing::info!(material = %blob.manifest().material, "a damaged copy is whole again"),
+        Ok(()) => tracing::info!(material = %blob.manifest().material, "repaired damaged replica"),
         Err(error) => unmended(node, blob, &error).await,
     }
 }
 
-/// Mends what is noted, beginning elsewhere each round: where holders do not answer other copies wait, too, and it is left
-/// after some failures.
+/// Repairs the recorded groups, starting at a different one each round. Stops after `FAILURES_MAX` failures, so that
+/// unreachable sources do not delay the repair of other replicas.
 fn mend_noted(blob: &Blob, round: usize) -> io::Result<()> {
     let mut groups = blob.damaged_groups();
     let first = round * FAILURES_MAX % groups.len().max(1);
@@ -144,7 +144,7 @@ fn mend_noted(blob: &Blob, round: usize) -> io::Result<()> {
     result
 }
 
-/// Walks over a copy of which more is damaged than could be noted, and mends what it finds.
+/// Scans and repairs a whole replica. Needed when the list of damaged groups is incomplete.
 fn survey(blob: &Arc<Blob>, stop: &CancellationToken) -> io::Result<()> {
     blob.survey_begins();
     let mut walk = Walk::open(Arc::clone(blob))?;
@@ -161,39 +161,39 @@ fn survey(blob: &Arc<Blob>, stop: &CancellationToken) -> io::Result<()> {
     Ok(())
 }
 
-/// What becomes of a copy that could not be mended. It stays, damaged as it is, and is tried again, unless its disk says that
-/// it does not keep it and another node has it: then it is set aside, and made anew elsewhere. A copy that may be the last
-/// one is never given up.
+/// Handles a failed repair. Normally the replica stays and is retried later. If the disk error is permanent and another
+/// node has an intact replica, this one is quarantined and recreated elsewhere. A replica that may be the last one is
+/// never quarantined.
 pub(crate) async fn unmended(node: &Arc<Node>, blob: Arc<Blob>, error: &io::Error) {
     let (material, generation) = (blob.manifest().material.clone(), blob.manifest().generation);
     if !node.blobs.holds(&blob) {
-        // Dropped meanwhile.
+        // Deleted in the meantime.
         return;
     }
     if !is_final(error) || !is_elsewhere(node, &material).await {
-        tracing::warn!(%material, %error, "a copy stays damaged for now");
+        tracing::warn!(%material, %error, "cannot repair replica; will retry");
         return;
     }
-    let reason = format!("the disk of its node does not keep it: {error}");
+    let reason = format!("permanent disk error on the node: {error}");
     let (owner, why, failing) = (Arc::clone(node), reason.clone(), node.failing(&material));
     match blocking(move || owner.blobs.give_up(&blob, &why)).await {
         Ok(true) => {
-            tracing::error!(%material, %error, "a copy cannot be mended on this disk; it is set aside, and made elsewhere");
+            tracing::error!(%material, %error, "cannot repair replica on this disk; quarantined it so that it is recreated elsewhere");
             failing.failed(generation, reason);
         }
         Ok(false) => {}
-        Err(error) => tracing::error!(%material, %error, "a copy that cannot be mended cannot be set aside either"),
+        Err(error) => tracing::error!(%material, %error, "cannot quarantine unrepairable replica"),
     }
 }
 
-/// Whether the disk itself says so; all else, too few open files say, may pass.
+/// Whether the error comes from the disk itself. Others, such as running out of file descriptors, may be transient.
 fn is_final(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::ReadOnlyFilesystem)
         || error.raw_os_error() == Some(Errno::IO.raw_os_error())
 }
 
-/// Whether others have it whole, and the books do not count this one: as long as they do the others' may be dropped on its word,
-/// and where no copy is whole those that are damaged are told.
+/// Whether another node has an intact replica and the cluster state no longer counts this one. While this one counts,
+/// the others may be deleted as surplus. If no replica is intact, the damaged ones are listed, including this one.
 async fn is_elsewhere(node: &Node, material: &MaterialId) -> bool {
     let located = node.locator.locate(material).await;
     located.as_ref().as_ref().is_ok_and(|located| !located.holders.is_empty() && !located.holders.contains(&node.url))
@@ -204,7 +204,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_may_pass_costs_no_copy() {
+    fn transient_errors_do_not_quarantine_a_replica() {
         for errno in [Errno::IO, Errno::ROFS, Errno::NOENT] {
             assert!(is_final(&errno.into()), "{errno}");
         }

@@ -1,4 +1,4 @@
-//! What all parts of a node share.
+//! State shared by all components of a node.
 
 use crate::{
     blobs::{Blob, Blobs},
@@ -31,62 +31,58 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 /// A running node.
 pub(crate) struct Node {
-    /// Who it is.
     pub(crate) identity: Identity,
-    /// Base URL under which clients and other nodes reach it.
+    /// Base URL for clients and other nodes.
     pub(crate) url: String,
-    /// What lies where.
+    /// Paths in the data folder.
     pub(crate) layout: Layout,
-    /// The room that is left.
+    /// Free space accounting.
     pub(crate) space: Arc<Space>,
-    /// Whole copies.
+    /// Complete replicas.
     pub(crate) blobs: Blobs,
-    /// Whether something is here that the coordinators do not know what to do with: they are to be told all once more.
+    /// Set when the disk differs from the cluster state, so that the inventory is reported again.
     pub(crate) differs: AtomicBool,
-    /// Notified when a coordinator says that it has orders.
+    /// Notified when a coordinator has new orders for this node.
     pub(crate) orders_due: Notify,
-    /// Uploads under way.
+    /// Uploads in progress.
     pub(crate) uploads: Uploads,
-    /// Whether the coordinators have heard all that is here. Written while they are told, and read while an upload is
-    /// admitted: what came in between would be taken for lost.
+    /// True once the inventory has been reported. The agent holds the write lock while reporting, and admitting an
+    /// upload takes the read lock, so that a new upload is not mistaken for a lost one.
     pub(crate) has_told: tokio::sync::RwLock<bool>,
-    /// Materials whose copies have ended without being one, while the coordinators have not heard of it.
+    /// Failed replicas that have not been reported yet.
     pub(crate) failing: Mutex<HashSet<MaterialId>>,
-    /// Who reads what.
+    /// Read activity to report, for idle expiry.
     pub(crate) readers: Mutex<Readers>,
-    /// Checks what was uploaded, where the operator wants that.
+    /// The operator's upload checks, if configured.
     pub(crate) checks: Option<Checks>,
-    /// The protocol of the coordinator that it registered with.
+    /// Protocol version of the coordinator that the node registered with.
     pub(crate) spoken: AtomicU32,
-    /// Clones under way.
+    /// Clones in progress.
     pub(crate) clones: Clones,
-    /// Copies that the cluster state does not know.
+    /// Replicas that the cluster state does not know.
     pub(crate) recovery: Recovery,
-    /// Opened slides and ready pictures.
+    /// Slide cache, image cache and render pool.
     pub(crate) pixels: Pixels,
-    /// Runs under way.
+    /// Runs in progress.
     pub(crate) runs: Runs,
-    /// Walks over all copies.
+    /// Progress of the scrub.
     pub(crate) scrub: Scrub,
-    /// Knows where other materials are.
+    /// Locates materials on other nodes.
     pub(crate) locator: Locator,
-    /// The coordinators, asked with a server's token.
+    /// API client that authenticates with a server token.
     pub(crate) cluster: Cluster,
-    /// Checks and makes tokens.
+    /// Verifies and issues tokens.
     pub(crate) auth: Auth,
-    /// What is encrypted, and by which certificate.
     pub(crate) tls: Tls,
-    /// The node's metrics.
     pub(crate) metrics: Metrics,
-    /// Requests being answered just now.
+    /// Number of requests in progress.
     pub(crate) requests_active: AtomicU32,
-    /// Tiles answered since start.
+    /// Number of tiles served since startup.
     pub(crate) tiles_served: AtomicU64,
-    /// When the node was started.
     pub(crate) started: Instant,
     /// Cancelled when the node stops.
     pub(crate) stop: CancellationToken,
-    /// Work that outlives its request and must end before the program does.
+    /// Background tasks that must finish before the process exits.
     pub(crate) tasks: TaskTracker,
 }
 
@@ -96,18 +92,18 @@ impl Node {
         self.identity.node()
     }
 
-    /// What users can read of a material here: a whole copy, or what has come of a clone. Who asks for it uses it.
+    /// Returns a replica that users may read: a complete one, or a clone in progress. Counts as a read for idle expiry.
     pub(crate) fn readable(&self, id: &MaterialId) -> Option<Arc<Blob>> {
         let blob = self.blobs.get(id).or_else(|| self.clones.readable(id));
         blob.filter(|blob| !blob.manifest().is_partial()).inspect(|blob| blob.note_read())
     }
 
-    /// Whether what is here of a material is a part of a file that is put together: there is nothing to read then.
+    /// Whether the local replica is an upload part. Users cannot read parts.
     pub(crate) fn hides(&self, id: &MaterialId) -> bool {
         self.blobs.get(id).is_some_and(|blob| blob.manifest().is_partial())
     }
 
-    /// Deletes in the background what is in the trash.
+    /// Empties the trash in the background.
     pub(crate) fn empty_trash(&self) {
         let layout = self.layout.clone();
         drop(self.tasks.spawn_blocking(move || disk::empty_trash(&layout)));

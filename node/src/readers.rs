@@ -1,7 +1,8 @@
-//! Who reads what here, told until the coordinators say that it is written down where it has to be.
+//! Read activity for idle expiry. Every heartbeat repeats a read until the leader confirms that it is no longer needed.
 //!
-//! It is memory: a node that is killed forgets it, and what it holds is then waited for longer. One that is stopped writes it
-//! down, and takes it up again at its next start; the note is gone before anything is served, so that it never counts twice.
+//! The data is kept in memory. A crash loses it, which only delays the expiry of this node's materials. A clean
+//! shutdown saves it for the next start. The file is deleted before the node serves anything, so that it is never used
+//! twice.
 
 use crate::{
     blobs::Reads,
@@ -19,33 +20,33 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// The version written.
+/// File format version.
 const VERSION: u32 = 1;
 
-/// Reads that are to be told, each with the latest time at which it can have been.
+/// Unconfirmed reads, each with the latest time at which it can have happened.
 #[derive(Debug)]
 pub(crate) struct Readers {
     reads: BTreeMap<MaterialId, Instant>,
     started: Instant,
-    /// For how long all reads were known when this was started.
+    /// Length of the gap-free read history at startup.
     before: Duration,
 }
 
-/// What is written down at a stop.
+/// Contents of `readers.json`, written at shutdown.
 #[derive(Debug, Serialize, Deserialize)]
 struct Note {
     version: u32,
     at: Timestamp,
-    /// Since when all reads are known.
+    /// Start of the gap-free read history.
     since: Timestamp,
     reads: Vec<(MaterialId, Timestamp)>,
 }
 
 impl Readers {
-    /// With what a proper stop has left behind, which is gone from the disk then. Blocks.
+    /// Loads and deletes the file left by a clean shutdown. Blocks.
     ///
     /// # Errors
-    /// Where it cannot be taken away.
+    /// Fails if the file cannot be deleted.
     pub(crate) fn open(layout: &Layout) -> io::Result<Self> {
         let path = layout.readers();
         let note = fs::read(&path).ok().and_then(|bytes| serde_json::from_slice::<Note>(&bytes).ok());
@@ -54,7 +55,7 @@ impl Readers {
             _ => disk::sync_folder(layout.root())?,
         }
         let (started, now) = (Instant::now(), Timestamp::of_machine());
-        // A clock that was set back tells nothing.
+        // The times are unusable if the clock was set back.
         let Some(note) = note.filter(|note| note.version == VERSION && note.at <= now) else {
             return Ok(Self { reads: BTreeMap::new(), started, before: Duration::ZERO });
         };
@@ -64,10 +65,10 @@ impl Readers {
         Ok(Self { reads: reads.collect(), started, before: ago(note.since) })
     }
 
-    /// Writes it down, where nobody reads any more. Blocks.
+    /// Saves the state. Call it after the node has stopped serving. Blocks.
     pub(crate) fn keep(&mut self, reads: &Reads, layout: &Layout) -> io::Result<()> {
         self.take(reads);
-        // Corrections of the clock are not known at the next start.
+        // Use the uncorrected clock, because the correction is unknown at the next start.
         let now = Timestamp::of_machine();
         let at = |read_at: &Instant| now.minus_millis(millis(read_at.elapsed()));
         let reads = self.reads.iter().map(|(material, read_at)| (material.clone(), at(read_at))).collect();
@@ -76,7 +77,7 @@ impl Readers {
         disk::write(&layout.readers(), &serde_json::to_vec(&note).map_err(io::Error::other)?)
     }
 
-    /// What the next heartbeat tells. It stays to be told until that was [`heard`](Self::heard).
+    /// Returns the activity for the next heartbeat. Reads stay pending until [`acknowledge`](Self::acknowledge).
     pub(crate) fn tell(&mut self, reads: &Reads) -> Uses {
         self.take(reads);
         let told = |(material, read_at): (&MaterialId, &Instant)| Read {
@@ -94,7 +95,7 @@ impl Readers {
         Uses { read, open: open.into_iter().collect(), more_read, more_open, known_for_ms }
     }
 
-    /// A leader has heard what was told; of `due` it wants to hear again.
+    /// Removes the reads that the leader has received, except those in `due`, which it wants repeated.
     pub(crate) fn heard(&mut self, told: &Uses, due: &[MaterialId]) {
         for read in &told.read {
             if !due.contains(&read.material) {
@@ -123,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_proper_stop_forgets_nothing_and_its_note_counts_once() {
+    fn a_clean_shutdown_saves_reads_for_exactly_one_start() {
         let dir = tempfile::tempdir().unwrap();
         let layout = Layout::create(dir.path()).unwrap();
         let (read, other): (MaterialId, MaterialId) = ("m-1".parse().unwrap(), "m-2".parse().unwrap());
@@ -140,7 +141,7 @@ mod tests {
         assert!(told.known_for_ms >= 3_600_000);
         let [Read { material, ago_ms }] = &told.read[..] else { panic!("{told:?}") };
         assert!(*material == read && (60_000..120_000).contains(ago_ms), "{told:?}");
-        // It was killed then.
+        // Simulates a crash.
         let mut anew = Readers::open(&layout).unwrap();
         let told = anew.tell(&Reads::default());
         assert!(told.read.is_empty() && told.known_for_ms < 3_600_000, "{told:?}");

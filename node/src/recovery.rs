@@ -1,7 +1,8 @@
-//! Copies that the cluster state does not know, and descriptions beside copies that are out of date.
+//! Tracks replicas that the cluster state does not know, and replicas with outdated material descriptions.
 //!
-//! The coordinators say which they are, in the answers to inventories and heartbeats. Unknown copies are kept and listed for
-//! whoever recovers them; descriptions are asked for and written in the background.
+//! The coordinators list both in their responses to inventories and heartbeats. Unknown replicas are kept, because the
+//! state may have been restored from an older backup. `microtome recover` recreates their materials from the
+//! description stored with each replica. Outdated descriptions are refreshed in the background.
 
 use crate::{Node, tasks::blocking};
 use microtome_proto::{
@@ -18,7 +19,7 @@ use std::{
     },
 };
 
-/// What the coordinators said of copies here.
+/// Local replicas that the coordinators reported as unknown or outdated.
 #[derive(Debug, Default)]
 pub(crate) struct Recovery {
     unknown: Mutex<BTreeSet<MaterialId>>,
@@ -27,35 +28,35 @@ pub(crate) struct Recovery {
 }
 
 impl Recovery {
-    /// Copies that the cluster state did not know when it heard of all of them.
+    /// Sets the replicas that were unknown in the last complete inventory.
     pub(crate) fn set_unknown(&self, unknown: BTreeSet<MaterialId>) {
         let mut known = self.unknown.lock();
         if !unknown.is_empty() && *known != unknown {
             tracing::warn!(
                 copies = unknown.len(),
-                "copies here belong to no material that the cluster knows; they are kept: 'microtome recover --dry-run' lists them"
+                "keeping replicas of materials that the cluster does not know; list them with 'microtome recover \
+                 --dry-run'"
             );
         }
         *known = unknown;
     }
 
-    /// How many unknown copies there are.
     pub(crate) fn unknown_count(&self) -> u64 {
         self.unknown.lock().len() as u64
     }
 
-    /// Descriptions of these copies have changed.
+    /// Queues these materials for a description refresh.
     pub(crate) fn add_outdated_descriptions(&self, materials: Vec<MaterialId>) {
         self.outdated_descriptions.lock().extend(materials);
     }
 
-    /// Takes out as many of them as are asked for at once: one that changes meanwhile is added, and asked for again.
+    /// Dequeues one batch. A description that changes during the request is queued again.
     fn take_outdated_descriptions(&self) -> Vec<MaterialId> {
         let mut outdated = self.outdated_descriptions.lock();
         (0..DESCRIPTIONS_MAX).map_while(|_| outdated.pop_first()).collect()
     }
 
-    /// A page of unknown copies, from the first one after `after` on.
+    /// Returns the page of unknown replicas that follows `after`.
     pub(crate) fn page(node: &Node, after: Option<&MaterialId>) -> UnknownCopies {
         let unknown = node.recovery.unknown.lock();
         let start = after.map_or(Bound::Unbounded, Bound::Excluded);
@@ -65,7 +66,7 @@ impl Recovery {
         UnknownCopies { copies, last: rest.next().is_none() }
     }
 
-    /// Brings descriptions up to date in the background, unless that is under way.
+    /// Starts refreshing outdated descriptions in the background, unless that is already in progress.
     pub(crate) fn describe_copies(node: &Arc<Node>) {
         let recovery = &node.recovery;
         if recovery.outdated_descriptions.lock().is_empty() || recovery.describing.swap(true, Ordering::Relaxed) {
@@ -83,7 +84,7 @@ impl Recovery {
     }
 }
 
-/// Until there are none, or the coordinators or the disk fail: it goes on with the next heartbeat then.
+/// Drains the queue. Stops at the first error, and the next heartbeat restarts it.
 async fn describe_all(node: &Arc<Node>) {
     let Some(id) = node.id() else { return };
     loop {
@@ -94,7 +95,7 @@ async fn describe_all(node: &Arc<Node>) {
         let descriptions = match node.cluster.descriptions(&id, &batch).await {
             Ok(descriptions) => descriptions,
             Err(error) => {
-                tracing::debug!(%error, "descriptions of copies are asked for again");
+                tracing::debug!(%error, "cannot fetch material descriptions; will retry");
                 node.recovery.add_outdated_descriptions(batch);
                 return;
             }
@@ -106,7 +107,7 @@ async fn describe_all(node: &Arc<Node>) {
                 .try_for_each(|(material, description)| owner.blobs.describe(&material, description))
         });
         if let Err(error) = written.await {
-            tracing::warn!(%error, "the description beside a copy cannot be written; it is tried again");
+            tracing::warn!(%error, "cannot write material description; will retry");
             node.recovery.add_outdated_descriptions(batch);
             return;
         }
@@ -118,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_description_that_changes_while_it_is_asked_for_is_asked_for_again() {
+    fn a_description_that_changes_during_the_request_is_fetched_again() {
         let recovery = Recovery::default();
         let id = |nth: usize| format!("m-{nth:04}").parse::<MaterialId>().unwrap();
         recovery.add_outdated_descriptions((0..=DESCRIPTIONS_MAX).map(id).collect());

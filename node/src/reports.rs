@@ -1,4 +1,4 @@
-//! What became of a replica, told to the coordinator until it has heard.
+//! Reports changes of a replica's state to the coordinators, with retries.
 
 use crate::Node;
 use microtome_client::ClientError;
@@ -9,36 +9,34 @@ use std::{
 };
 use tokio::task::JoinHandle;
 
-/// What became of a report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Heard {
-    /// It is in the books.
+    /// Committed to the cluster state.
     Yes,
-    /// It will never be.
+    /// Rejected permanently.
     Refused(Code),
-    /// The node stops, or was never registered.
+    /// The node is stopping or has never registered.
     No,
 }
 
-/// A copy that ends without being one. As long as this lives nothing is taken under its assignment: the report of it, which
-/// may be late, would end that, too.
+/// Guard for a failed upload or clone. While it exists, no new transfer starts under the same assignment, because the
+/// delayed failure report would cancel that one too.
 pub(crate) struct Failing {
     node: Arc<Node>,
     material: MaterialId,
 }
 
 impl Failing {
-    /// Of which material.
     pub(crate) fn material(&self) -> &MaterialId {
         &self.material
     }
 
-    /// It has ended: tells that.
+    /// Reports the replica as failed.
     pub(crate) fn failed(self, generation: Generation, reason: String) {
         self.tell(ReplicaReport::Failed { generation, reason });
     }
 
-    /// It has ended: tells what became of it.
+    /// Sends the report in the background, then releases the guard.
     pub(crate) fn tell(self, report: ReplicaReport) {
         let told = self.node.report(self.material.clone(), report);
         self.node.tasks.clone().spawn(async move {
@@ -54,12 +52,12 @@ impl Drop for Failing {
     }
 }
 
-/// Pause between two tries; the client itself has tried for a while before.
+/// Delay between attempts, on top of the client's own retries.
 const PAUSE: Duration = Duration::from_secs(1);
 
 impl Node {
-    /// Tells what became of a replica. The task ends when the coordinator has heard it, has refused it or the node
-    /// stops: what was not heard then is told by the inventory after the next start.
+    /// Spawns a task that sends the report until it is accepted or rejected, or the node stops. The inventory after the
+    /// next start covers undelivered reports.
     pub(crate) fn report(self: &Arc<Self>, material: MaterialId, report: ReplicaReport) -> JoinHandle<Heard> {
         let node = Arc::clone(self);
         self.tasks.spawn(async move {
@@ -71,19 +69,19 @@ impl Node {
         })
     }
 
-    /// A copy of a material begins to end without being one.
+    /// Marks a replica as failed until the guard is dropped.
     pub(crate) fn failing(self: &Arc<Self>, material: &MaterialId) -> Failing {
         self.failing.lock().insert(material.clone());
         Failing { node: Arc::clone(self), material: material.clone() }
     }
 
-    /// Whether the coordinators have not heard yet that a copy of a material has ended.
+    /// Whether the replica has a failure that has not been reported yet.
     pub(crate) fn is_failing(&self, material: &MaterialId) -> bool {
         self.failing.lock().contains(material)
     }
 }
 
-/// Whether a refusal stays one. What hangs on the clock, on the secret or on how much there is to do may pass.
+/// Whether a rejection is permanent. Those caused by the clock, the secret or overload may be transient.
 pub(crate) fn is_final(code: Code) -> bool {
     code == Code::QuotaExceeded
         || (400..500).contains(&code.status()) && !matches!(code.status(), 401 | 403 | 423 | 429)
@@ -91,7 +89,7 @@ pub(crate) fn is_final(code: Code) -> bool {
 
 async fn tell(node: &Node, material: &MaterialId, report: &ReplicaReport) -> Heard {
     loop {
-        // A node that was never registered has nothing to report but what its first inventory tells.
+        // The first inventory covers everything that happened before registration.
         let Some(id) = node.id() else { return Heard::No };
         if node.identity.is_contested() {
             tokio::time::sleep(PAUSE).await;
@@ -100,17 +98,17 @@ async fn tell(node: &Node, material: &MaterialId, report: &ReplicaReport) -> Hea
         match node.cluster.replica_report(&id, material, report).await {
             Ok(()) => return Heard::Yes,
             Err(ClientError::Problem(problem)) if is_final(problem.code) => {
-                // It is out of date. Where the books do not know of the copy any more no order will name it: both sides
-                // settle the difference.
-                tracing::info!(%material, ?report, %problem, "a report was refused");
-                // One whose material was refused they know, and have it dropped.
+                // The report is stale. If the cluster state no longer knows the replica, no order will mention it, so
+                // the inventory must be reconciled.
+                tracing::info!(%material, ?report, %problem, "replica report was rejected");
+                // If the material itself was rejected, the coordinators know the replica and will order its deletion.
                 let is_known = matches!(problem.code, Code::PreconditionFailed | Code::QuotaExceeded);
                 if matches!(report, ReplicaReport::Verified { .. }) && !is_known {
                     node.differs.store(true, Ordering::Relaxed);
                 }
                 return Heard::Refused(problem.code);
             }
-            Err(error) => tracing::debug!(%material, %error, "a report was not heard yet"),
+            Err(error) => tracing::debug!(%material, %error, "cannot deliver replica report; will retry"),
         }
         tokio::time::sleep(PAUSE).await;
     }

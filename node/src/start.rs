@@ -37,18 +37,18 @@ use tokio::{
 };
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-/// Open files that one open copy takes: its file and its leaves.
+/// File descriptors per open replica: the data file and the leaves.
 const FILES_PER_COPY: u64 = 2;
-/// Bounds on the copies that stay open.
+/// Lower and upper limit on the size of the open replica cache.
 const OPEN_COPIES: (u64, u64) = (16, 8192);
-/// Time that uploads, clones and runs get to make durable what they have.
+/// Time that uploads, clones and runs get at shutdown to persist their progress.
 const STOP_WITHIN: Duration = Duration::from_secs(15);
 
-/// Runs a node until `stop` is cancelled. It serves what it holds as soon as it listens, which `ready` is told, whether
-/// or not a coordinator answers.
+/// Runs a node until `stop` is cancelled. Sends the bound address to `ready` once it listens. The node serves its
+/// replicas even if no coordinator is reachable.
 ///
 /// # Errors
-/// [`NodeError`]: why it cannot start or go on, with a way out.
+/// Fails if the node cannot start or must stop.
 pub async fn run(config: Config, stop: CancellationToken, ready: oneshot::Sender<SocketAddr>) -> Result<(), NodeError> {
     config.check()?;
     let auth = Auth::new(&config.auth).map_err(|error| NodeError::Config(error.to_string()))?;
@@ -59,12 +59,12 @@ pub async fn run(config: Config, stop: CancellationToken, ready: oneshot::Sender
     let url = config.url_at(address)?;
     let tls = Tls::open(&config.tls, &config.auth, [url.as_str(), config.listen.as_str()]);
     let tls = tls.map_err(|error| NodeError::Config(error.to_string()))?;
-    // Ends also where this future is dropped or the node fails.
+    // Also stop the tasks if this future is dropped or the node fails.
     let stop = stop.child_token();
     let _stopped = stop.clone().drop_guard();
     let (owned, token, security) = (config.clone(), stop.clone(), (auth, tls));
     let opened = tokio::task::spawn_blocking(move || open(&owned, url, security, token)).await;
-    // The folder is this process's until this function ends.
+    // The folder stays locked until this function returns.
     let (node, left_behind, _lock) = opened.map_err(|error| folder_error(io::Error::other(error)))??;
     Uploads::take_up(&node, left_behind);
     node.blobs.damage().supply(Others::of(&node, Handle::current()));
@@ -78,14 +78,14 @@ pub async fn run(config: Config, stop: CancellationToken, ready: oneshot::Sender
     node.empty_trash();
 
     let _ = ready.send(address);
-    tracing::info!(%address, url = node.url, data_dir = %config.data_dir.display(), "the node serves");
+    tracing::info!(%address, url = node.url, data_dir = %config.data_dir.display(), "node is listening");
     let introduction = Introduction {
         name: config.name_or_host(),
         zone: config.zone.clone(),
         labels: config.all_labels(),
         coordinators: node.cluster.servers(),
     };
-    // Of those that it was told to ask none may run just now.
+    // Add the stored coordinators, in case all configured ones are down.
     let known = introduction.coordinators.iter().cloned().chain(node.identity.coordinators());
     node.cluster.set_servers(known.collect::<Vec<_>>());
     let at_hand = Some(http::at_hand(&node));
@@ -100,18 +100,18 @@ pub async fn run(config: Config, stop: CancellationToken, ready: oneshot::Sender
     let ((), ended) = tokio::join!(serving, ended);
     node.tasks.close();
     if tokio::time::timeout(STOP_WITHIN, node.tasks.wait()).await.is_err() {
-        tracing::warn!("some work did not end in time; it goes on with the next start");
+        tracing::warn!("some tasks did not finish before the shutdown timeout; they resume at the next start");
     }
-    // Nothing is served any more.
+    // The server has stopped, so no further reads can occur.
     let kept = tasks::blocking(move || node.readers.lock().keep(node.blobs.reads(), &node.layout)).await;
     if let Err(error) = kept {
-        tracing::warn!(%error, "who has read what is forgotten: idle materials here live longer");
+        tracing::warn!(%error, "cannot save read activity; idle materials on this node will expire later");
     }
     ended
 }
 
-/// Refuses a data folder whose disk is not mounted: the node would join as a new one, and fill the system disk. One that has
-/// run on the system disk before goes on there, unless a mount is required.
+/// Rejects a data folder whose disk is not mounted, because the node would join as a new node and fill the system disk.
+/// A node that already ran on the system disk may continue there, unless a mount is required.
 fn check_mount(config: &Config) -> Result<(), NodeError> {
     if let Some(required) = &config.folder.require_mount {
         return required.check(&config.data_dir).map_err(NodeError::Config);
@@ -138,17 +138,17 @@ pub(crate) fn open(
     let lock = lock.ok_or_else(|| NodeError::FolderInUse(config.data_dir.clone()))?;
     let identity = Identity::open(&layout.identity()).map_err(folder)?;
     if config.folder.new_identity && identity.renew().map_err(folder)? {
-        tracing::info!("the data folder is another node's from now on");
+        tracing::info!("assigned a new node identity to the data folder");
     }
     let space = Space::new(layout.root().to_owned(), config.reserve_bytes).map_err(folder)?;
     let metrics = Metrics::default();
     let damage = Damage::default();
     metrics.register(|registry| {
-        registry.register("damaged_reads", "Reads that met bytes which the disk had changed", damage.reads());
-        registry.register("mended_groups", "Groups of 16 KiB that were damaged and made right again", damage.mended());
+        registry.register("damaged_reads", "Reads that found damaged data", damage.reads());
+        registry.register("mended_groups", "Damaged 16 KiB groups that were repaired", damage.mended());
     });
     let (least, most) = OPEN_COPIES;
-    // A quarter of the open files is for copies, half of them for connections.
+    // Replicas get a quarter of the file descriptors, connections get half.
     let open_max = (raise_open_files_max() / 4 / FILES_PER_COPY).clamp(least, most);
     let blobs = Blobs::open(layout.clone(), open_max as usize, damage).map_err(folder)?;
     let left_behind = Incoming::left_behind(&layout, &blobs).map_err(folder)?;

@@ -1,24 +1,18 @@
-//! Where work runs that must not hold up its caller, or must outlive it.
+//! Helpers for blocking work and for work that must outlive its caller.
 
 use microtome_proto::{Code, Problem};
 use std::io;
 use tokio_util::task::TaskTracker;
 
-/// Runs blocking work on the blocking pool.
-///
-/// # Errors
-/// The work's own, or that it panicked.
+/// Runs `work` on the blocking pool. A panic becomes an error.
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
     tokio::task::spawn_blocking(work).await.map_err(io::Error::other)?
 }
 
-/// Runs work in a task of its own: what has begun ends properly also when the client goes away, and one that asks again
-/// waits for the same work.
-///
-/// # Errors
-/// The work's own, or that it panicked.
+/// Runs `work` in a separate task, so that it completes even if the client disconnects. A retrying client then waits
+/// for the same work. A panic becomes an error.
 pub(crate) async fn in_task<T: Send + 'static>(
     tasks: &TaskTracker,
     work: impl Future<Output = Result<T, Problem>> + Send + 'static,

@@ -1,7 +1,11 @@
-//! What connects a node to its coordinators: it registers, tells what it holds, beats, and hands their orders on.
+//! The node's connection to the coordinators: registration, inventory, heartbeats and dispatch of orders.
 //!
-//! It owns the rhythm and nothing else. Without any coordinator the node goes on serving what it holds; this goes on
-//! trying.
+//! The disk is the source of truth, so the node reports its inventory after every start and both sides reconcile the
+//! differences. It announces an inventory before taking it. That lets later replica reports take precedence over a
+//! delayed page. The node reports again if the leader's applied index goes backwards, which means that the cluster
+//! state was restored.
+//!
+//! If no coordinator is reachable, the node keeps serving its replicas and the agent keeps retrying.
 
 mod clock;
 mod orders;
@@ -24,21 +28,23 @@ use std::{
 };
 use tokio::time::{Instant, MissedTickBehavior};
 
-/// How long a call is tried before it counts as failed; the loop around it goes on for ever.
+/// Deadline of one call. Failed calls are retried indefinitely.
 const CALL_WITHIN: Duration = Duration::from_secs(5);
-/// Pause after a failed registration: first, and at most.
+/// Initial delay after a failed registration.
 const PAUSE_FIRST: Duration = Duration::from_millis(500);
-/// Coordinators that have lost their state found a cluster unless they hear a node of the old one within two heartbeats.
+/// Must be short: coordinators that lost their state create a new cluster unless a node of the old one contacts them
+/// within two heartbeats.
 const PAUSE_LONGEST: Duration = Duration::from_secs(1);
-/// Bounds on the rhythm that a coordinator may ask for; the first holds also where it has orders.
+/// Limits on the heartbeat interval that a coordinator may set. The minimum also applies when new orders trigger a
+/// heartbeat.
 const HEARTBEAT_RANGE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(60));
 
-/// What a node says of itself when it registers.
+/// Configuration needed for registration.
 pub(crate) struct Introduction {
     pub(crate) name: String,
     pub(crate) zone: Option<String>,
     pub(crate) labels: BTreeMap<String, String>,
-    /// Base URLs of coordinators from the configuration: never forgotten.
+    /// Base URLs of the configured coordinators. They always stay in the client's list.
     pub(crate) coordinators: Vec<String>,
 }
 
@@ -49,17 +55,17 @@ pub(crate) struct Agent {
     reporter: Reporter,
     orders: Orders,
     reached: Option<bool>,
-    /// The code of the last refusal, where a coordinator refused the last call.
+    /// Error code of the last call, if a coordinator rejected it.
     refused: Option<Code>,
     /// Whether this process was registered before.
     was_registered: bool,
-    /// Whether the coordinators could not be written down.
+    /// Whether storing the coordinator list failed last time.
     forgets: bool,
-    /// Whether the coordinator has not heard yet all that is here.
+    /// Whether the inventory must be reported.
     inventory_due: bool,
-    /// The protocol of the coordinator that it registered with.
+    /// Protocol version of the coordinator that the node registered with.
     spoken: u32,
-    /// Entries of the log that the leader had applied at the last heartbeat.
+    /// The leader's applied log index at the last heartbeat.
     applied: u64,
 }
 
@@ -82,11 +88,12 @@ impl Agent {
         }
     }
 
-    /// Goes on until the node stops.
+    /// Runs until the node stops.
     ///
     /// # Errors
-    /// [`NodeError::Refused`] where the data folder belongs to another cluster or another node runs on a copy of it, [`NodeError::Removed`] where the node was
-    /// removed from this one, [`NodeError::Folder`] where its id cannot be written down.
+    /// - [`NodeError::Rejected`] if the data folder belongs to another cluster, or another node runs on a copy of it.
+    /// - [`NodeError::Removed`] if the node was removed from the cluster.
+    /// - [`NodeError::Folder`] if the node id cannot be stored.
     pub(crate) async fn run(mut self) -> Result<(), NodeError> {
         let stop = self.node.stop.clone();
         tokio::select! {
@@ -122,7 +129,7 @@ impl Agent {
             match self.node.cluster.with_deadline(CALL_WITHIN).register(&registration).await {
                 Ok(registered) if !protocol::work_together(registered.protocol, PROTOCOL) => {
                     let detail =
-                        format!("the coordinator speaks protocol {}, this node {PROTOCOL}", registered.protocol);
+                        format!("the coordinator uses protocol {}, but this node uses protocol {PROTOCOL}", registered.protocol);
                     self.failed(&ClientError::Problem(Problem::new(Code::VersionGap, detail)));
                 }
                 Ok(registered) => {
@@ -144,10 +151,10 @@ impl Agent {
                 Err(ClientError::Problem(problem)) if problem.code == Code::WrongCluster => {
                     let node = Arc::clone(&self.node);
                     if let Err(error) = blocking(move || node.identity.set_contested()).await {
-                        tracing::warn!(%error, "node.json cannot be written");
+                        tracing::warn!(%error, "cannot write node.json");
                     }
-                    // A copy that is started second ends. The original, which was cut off when the copy came, has its place
-                    // again as soon as the copy is stopped.
+                    // A duplicate that starts second exits. An original that was unreachable when the duplicate
+                    // registered keeps retrying, and takes over again once the duplicate stops.
                     if !self.was_registered {
                         return Err(NodeError::Refused(problem));
                     }
@@ -161,14 +168,14 @@ impl Agent {
         }
     }
 
-    /// Tells all that is here, page by page.
+    /// Reports the inventory page by page.
     async fn tell_inventory(&mut self, id: &NodeId) -> Result<(), ClientError> {
         let coordinators = self.node.cluster.with_deadline(CALL_WITHIN);
         let count = match self.spoken {
             protocol::FIRST => None,
             _ => Some(coordinators.begin_inventory(id).await?.count),
         };
-        // What is under way is looked up first: an upload that becomes a copy in between is told twice, not never.
+        // List transfers first, so that an upload that completes in between is reported twice instead of never.
         let mut incoming = self.incoming();
         let held = self.held();
         let mut pages = held.chunks(INVENTORY_PAGE_SENT).peekable();
@@ -191,7 +198,7 @@ impl Agent {
                     (None, Some(&generation)) => (generation, DropScope::Half { keeps_upload: false }),
                     (None, None) => continue,
                 };
-                tracing::info!(%material, "a copy that was deleted, or is surplus, is dropped");
+                tracing::info!(%material, "deleting replica: it is surplus or its material was deleted");
                 self.orders.free(material, generation, what);
             }
             for material in settled.misnamed {
@@ -209,17 +216,17 @@ impl Agent {
         }
     }
 
-    /// A copy whose id belongs to another material gets one of its own, and is told of again.
+    /// Moves a replica whose id belongs to another material to a new id, and schedules another inventory.
     async fn keep_misnamed(&self, material: MaterialId, blake3: String) {
         let (node, id) = (Arc::clone(&self.node), material.clone());
         match blocking(move || node.blobs.rename_misnamed(&id, &blake3)).await {
             Ok(_) => self.node.differs.store(true, Ordering::Relaxed),
-            Err(error) => tracing::warn!(%material, %error, "a copy with the id of another material cannot be renamed"),
+            Err(error) => tracing::warn!(%material, %error, "cannot rename replica whose id belongs to another material"),
         }
     }
 
-    /// Whole copies, but for those that are being freed. Which these are is looked up first: no other is begun meanwhile, and
-    /// one that ends meanwhile is not here any more.
+    /// Lists complete replicas, except those being deleted. The deletions are read first: none can start in between,
+    /// and one that finishes in between has already removed its replica.
     fn held(&self) -> Vec<Held> {
         let freeing = self.orders.freeing();
         let mut held = self.node.blobs.held();
@@ -232,7 +239,7 @@ impl Agent {
         all.map(|incoming| (incoming.material, incoming.generation)).collect()
     }
 
-    /// Copies of which something is damaged.
+    /// Lists damaged replicas.
     fn damaged(&self) -> Vec<(MaterialId, Generation)> {
         let damaged = self.node.blobs.damaged().into_iter();
         let mut damaged: Vec<_> =
@@ -242,7 +249,7 @@ impl Agent {
         damaged
     }
 
-    /// Beats until the coordinator does not know the node any more.
+    /// Sends heartbeats until the node has to register again.
     async fn beat(&mut self, registered: &Registered) -> Result<(), NodeError> {
         let (shortest, longest) = HEARTBEAT_RANGE;
         let every = Duration::from_millis(registered.heartbeat_ms).clamp(shortest, longest);
@@ -264,7 +271,7 @@ impl Agent {
                     tracing::warn!(%error, "the coordinator does not know this node; registering again");
                     return Ok(());
                 }
-                // Another process has this node's place: registering finds out which of the two keeps it.
+                // Another process has registered as this node. Registering again decides which one stays.
                 Err(error) if error.code() == Some(Code::WrongCluster) => return Ok(()),
                 Err(error) if error.code() == Some(Code::Gone) => return Err(self.removed().await),
                 Err(error) => self.failed(&error),
@@ -278,18 +285,18 @@ impl Agent {
         let mut told = Ok(());
         if self.inventory_due {
             let node = Arc::clone(&self.node);
-            // No upload is admitted meanwhile.
+            // Blocks the admission of uploads during the inventory.
             let mut has_told = node.has_told.write().await;
             told = self.tell_inventory(id).await;
             *has_told = told.is_ok();
         }
-        // Whatever keeps it from being heard, the node is there.
+        // Send the heartbeat even if the inventory failed, so that the node is not marked as down.
         self.beat_once(id).await?;
         match told {
             Ok(()) => {}
-            // A copy came or went meanwhile: all is told with the next heartbeat.
-            Err(error) if error.code() == Some(Code::Conflict) => tracing::debug!(%error, "counting again"),
-            Err(error) => tracing::warn!(%error, "what is here could not be told; it is with the next heartbeat"),
+            // A replica was added or removed during the inventory. Retry with the next heartbeat.
+            Err(error) if error.code() == Some(Code::Conflict) => tracing::debug!(%error, "restarting the inventory"),
+            Err(error) => tracing::warn!(%error, "cannot report inventory; will retry with the next heartbeat"),
         }
         Ok(())
     }
@@ -316,20 +323,20 @@ impl Agent {
 
     async fn take(&mut self, answer: HeartbeatAnswer) {
         if self.reached != Some(true) {
-            tracing::info!("a coordinator answers again");
+            tracing::info!("a coordinator is reachable again");
             self.reached = Some(true);
         }
         self.node.locator.keep_public(&answer.coordinators, &answer.public);
         self.follow(&answer.coordinators).await;
         self.inventory_due |= answer.inventory_wanted;
-        // None is told by coordinators of the version before.
+        // Coordinators of the previous version send 0.
         if (1..self.applied).contains(&answer.applied) {
-            tracing::warn!("the cluster state is older than it was: it was restored, and is told all that is here");
+            tracing::warn!("the cluster state was restored to an earlier point; reporting the inventory again");
             self.inventory_due = true;
         }
         self.applied = answer.applied;
         if let Some(revoked) = answer.revoked {
-            tracing::info!(version = revoked.version, tokens = revoked.tokens.len(), "tokens that were taken back");
+            tracing::info!(version = revoked.version, tokens = revoked.tokens.len(), "updated the list of revoked tokens");
             self.node.auth.revoke(revoked.version, revoked.tokens);
         }
         self.node.recovery.add_outdated_descriptions(answer.outdated_descriptions);
@@ -339,9 +346,8 @@ impl Agent {
         }
     }
 
-    /// The leader is asked first from now on. Addresses from the configuration stay: what the coordinators call
-    /// themselves may not be reachable from here. All are remembered over a start, where the disk takes it: a node with a
-    /// full one goes on without.
+    /// Updates the coordinator list, leader first. Configured addresses stay, because the advertised ones may not be
+    /// reachable from this node. Storing the list is best effort, so that a node with a full disk keeps working.
     async fn follow(&mut self, coordinators: &[String]) {
         let own = &self.introduction.coordinators;
         let all = coordinators.iter().chain(own.iter().filter(|url| !coordinators.contains(url)));
@@ -352,7 +358,7 @@ impl Agent {
         let (node, told) = (Arc::clone(&self.node), coordinators.to_vec());
         let remembered = blocking(move || node.identity.remember(&told)).await;
         if let (Err(error), false) = (&remembered, self.forgets) {
-            tracing::warn!(%error, "the coordinators cannot be written down; it is tried again with each heartbeat");
+            tracing::warn!(%error, "cannot store the coordinator list; will retry with each heartbeat");
         }
         self.forgets = remembered.is_err();
     }
@@ -360,12 +366,12 @@ impl Agent {
     async fn removed(&self) -> NodeError {
         let node = Arc::clone(&self.node);
         if let Err(error) = blocking(move || node.identity.admit_renewal()).await {
-            tracing::warn!(%error, "node.json cannot be written");
+            tracing::warn!(%error, "cannot write node.json");
         }
         NodeError::Removed(self.node.layout.root().to_owned())
     }
 
-    /// One line for each change, not for each try.
+    /// Logs a warning when the kind of failure changes, not on every attempt.
     fn failed(&mut self, error: &ClientError) {
         if self.reached == Some(false) && self.refused == error.code() {
             tracing::debug!(%error, "still no coordinator");
@@ -377,7 +383,7 @@ impl Agent {
         match error {
             ClientError::Problem(problem) => {
                 let way_out = &problem.way_out;
-                tracing::warn!("no coordinator at {servers} takes this node: {problem}. {way_out} Trying again");
+                tracing::warn!("the coordinators at {servers} rejected this node: {problem}. {way_out} Trying again");
             }
             _ => tracing::warn!("cannot reach any coordinator at {servers}; trying again"),
         }
@@ -391,9 +397,9 @@ mod tests {
     use microtome_proto::token::Settings;
     use tokio_util::sync::CancellationToken;
 
-    /// Its end may be told before a list on which it still stands, and would be undone by that.
+    /// The deletion report could arrive before an inventory that still lists the replica, which would undo it.
     #[tokio::test]
-    async fn a_copy_that_is_being_freed_is_not_told_as_held() {
+    async fn the_inventory_omits_a_replica_that_is_being_deleted() {
         let dir = tempfile::tempdir().unwrap();
         let config = Config {
             listen: "127.0.0.1:0".to_owned(),
@@ -427,10 +433,10 @@ mod tests {
         let agent = Agent::new(Arc::clone(&node), introduction);
         assert_eq!(agent.held(), copies);
 
-        // Held up in the middle.
+        // Stall the deletion halfway.
         let still = node.clones.still().await;
         agent.orders.free(copies[0].material.clone(), copies[0].generation, DropScope::All { blake3: None });
-        assert_eq!(node.blobs.held(), copies, "it is here yet");
+        assert_eq!(node.blobs.held(), copies, "the replica is still on disk");
         assert_eq!(agent.held(), copies[1..]);
         drop(still);
         node.tasks.close();

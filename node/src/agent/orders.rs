@@ -1,4 +1,7 @@
-//! Orders are handed to who carries them out. Each repeats until it is met, so all are idempotent and none waits here.
+//! Dispatches the orders in a heartbeat response.
+//!
+//! Orders are level-triggered: they repeat until they are fulfilled, so any of them may be lost, rejected or
+//! duplicated. All handlers are therefore idempotent. None blocks the heartbeat loop.
 
 use crate::{
     Node,
@@ -15,21 +18,20 @@ use microtome_proto::{
 use parking_lot::Mutex;
 use std::{collections::HashSet, sync::Arc};
 
-/// How much of a material is to be freed.
+/// Which local data of a material to delete.
 pub(super) enum DropScope {
-    /// Only a copy that is not whole.
+    /// Only an incomplete replica.
     Half {
-        /// Only a clone: an upload goes on.
+        /// Delete only a clone and let an upload continue.
         keeps_upload: bool,
     },
-    /// All of it.
+    /// Complete and incomplete replicas.
     All {
-        /// The material's hash: a copy with another one stays.
+        /// The material's hash. A replica with a different hash is kept.
         blake3: Option<String>,
     },
 }
 
-/// What is being carried out.
 pub(super) struct Orders {
     node: Arc<Node>,
     freeing: Arc<Mutex<HashSet<MaterialId>>>,
@@ -40,7 +42,7 @@ impl Orders {
         Self { node, freeing: Arc::default() }
     }
 
-    /// Starts to carry an order out.
+    /// Starts executing an order.
     pub(super) fn carry_out(&self, order: Order) {
         match order {
             Order::Copy {
@@ -91,12 +93,12 @@ impl Orders {
         }
     }
 
-    /// What is being freed: it is not to be told as held any more.
+    /// Materials that are being deleted. The inventory must omit them.
     pub(super) fn freeing(&self) -> HashSet<MaterialId> {
         self.freeing.lock().clone()
     }
 
-    /// Frees what is here of a material, if its generation is at most `generation`.
+    /// Starts deleting the local data of a material if its generation is at most `generation`.
     pub(super) fn free(&self, material: MaterialId, generation: Generation, scope: DropScope) {
         if !self.freeing.lock().insert(material.clone()) {
             return;
@@ -110,8 +112,8 @@ impl Orders {
             match freed {
                 Ok(()) if matches!(scope, DropScope::Half { .. }) => {}
                 Ok(()) => drop(node.report(material.clone(), ReplicaReport::Dropped { generation })),
-                // The order comes again.
-                Err(error) => tracing::warn!(%material, %error, "a copy cannot be freed"),
+                // The coordinator repeats the order.
+                Err(error) => tracing::warn!(%material, %error, "cannot delete replica"),
             }
             freeing.lock().remove(&material);
         });

@@ -1,4 +1,4 @@
-//! How the node does, for its heartbeats.
+//! Collects the node statistics sent with each heartbeat.
 
 use crate::Node;
 use microtome_proto::{node::NodeReport, protocol::PROTOCOL};
@@ -8,14 +8,14 @@ use prometheus_client::metrics::gauge::Gauge;
 use std::sync::{Arc, atomic::Ordering};
 use sysinfo::System;
 
-/// Looks at the machine; CPU use is told since the look before.
+/// Samples system statistics. CPU usage is averaged since the previous sample.
 pub(super) struct Reporter {
     node: Arc<Node>,
     system: Arc<Mutex<System>>,
     gauges: Gauges,
 }
 
-/// The report's numbers that operators are alerted by.
+/// Values of the report that are exported as metrics for alerting.
 #[derive(Clone, Default)]
 struct Gauges {
     disk_full: Gauge,
@@ -29,11 +29,11 @@ impl Gauges {
             let Self { disk_full, damaged, scrub_left } = self.clone();
             registry.register(
                 "disk_full",
-                "1 while somebody else has filled the disk: nothing new is taken",
+                "1 while another process has filled the disk and the node accepts no new data",
                 disk_full,
             );
-            registry.register("damaged_copies", "Copies of which something is damaged and not mended yet", damaged);
-            registry.register("scrub_left_bytes", "Bytes that the present scrub has still to read", scrub_left);
+            registry.register("damaged_copies", "Damaged replicas that have not been repaired yet", damaged);
+            registry.register("scrub_left_bytes", "Bytes left to read in the current scrub", scrub_left);
         });
     }
 
@@ -51,7 +51,7 @@ impl Reporter {
         Self { node, system: Arc::new(Mutex::new(System::new())), gauges }
     }
 
-    /// The present report. What the system does not tell is zero.
+    /// Returns the current report. Unavailable values are zero.
     pub(super) async fn report(&self) -> NodeReport {
         let (node, system) = (Arc::clone(&self.node), Arc::clone(&self.system));
         let looked = tokio::task::spawn_blocking(move || look(&node, &mut system.lock()));
@@ -66,7 +66,7 @@ fn look(node: &Node, system: &mut System) -> NodeReport {
     system.refresh_memory();
     let usage = node.space.look();
     if let Err(error) = &usage {
-        tracing::warn!(%error, "the free space of the data folder cannot be told");
+        tracing::warn!(%error, "cannot determine the free space of the data folder");
     }
     let (materials, stored) = node.blobs.totals();
     NodeReport {

@@ -1,9 +1,9 @@
-//! Which bytes are there of a copy that is being made.
+//! Tracks which ranges of an incomplete replica have been received.
 
 use super::bits::Bits;
 use std::ops::Range;
 
-/// Stretches of a file that have arrived: all of one length, but for the last.
+/// The received ranges of a file. All ranges except the last have the same length.
 #[derive(Debug)]
 pub(crate) struct Arrived {
     stretch_len: u64,
@@ -11,17 +11,17 @@ pub(crate) struct Arrived {
 }
 
 impl Arrived {
-    /// None yet, of a file of `size` bytes in stretches of `stretch_len` bytes.
+    /// Creates an empty set for a file of `size` bytes.
     pub(crate) fn new(size: u64, stretch_len: u64) -> Self {
         Self { stretch_len, stretches: Bits::new(size.div_ceil(stretch_len)) }
     }
 
-    /// Stretch `index` is there from now on.
+    /// Marks range `index` as received.
     pub(crate) fn insert(&self, index: u64) {
         self.stretches.set(index);
     }
 
-    /// Whether all bytes of `range` are there.
+    /// Whether all bytes of `range` have been received.
     pub(crate) fn has(&self, range: &Range<u64>) -> bool {
         self.stretches.all(range.start / self.stretch_len..range.end.div_ceil(self.stretch_len))
     }
@@ -32,7 +32,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_range_is_there_when_all_its_stretches_are() {
+    fn bytes_are_available_once_all_ranges_covering_them_are_received() {
         let arrived = Arrived::new(25, 10);
         arrived.insert(0);
         arrived.insert(2);

@@ -1,4 +1,4 @@
-//! A set of small numbers that threads share without a lock.
+//! A lock-free bit set.
 
 use std::{
     array,
@@ -9,15 +9,12 @@ use std::{
     },
 };
 
-/// Words of a page.
 const PAGE_WORDS: u64 = 64;
-/// Bits of a page.
 const PAGE_BITS: u64 = PAGE_WORDS * 64;
 
 type Page = [AtomicU64; PAGE_WORDS as usize];
 
-/// Bits, none of them set at first. Memory is taken for those stretches alone in which one is: of a slide of 20 GB mostly
-/// little is looked at.
+/// An initially empty bit set. Pages are allocated lazily, because usually only a small part of a 20 GB slide is read.
 #[derive(Debug)]
 pub(crate) struct Bits(Box<[OnceLock<Box<Page>>]>);
 
@@ -27,7 +24,7 @@ impl Bits {
         Self((0..pages).map(|_| OnceLock::new()).collect())
     }
 
-    /// Whether the bit was set; none is beyond the last page.
+    /// Whether the bit is set. Returns `false` beyond the last page.
     pub(crate) fn get(&self, index: u64) -> bool {
         let word = self.page(index).and_then(OnceLock::get).map(|page| &page[Self::word(index)]);
         word.is_some_and(|word| word.load(Ordering::Acquire) & (1 << (index % 64)) != 0)
@@ -48,7 +45,7 @@ impl Bits {
         usize::try_from(index / PAGE_BITS).ok().and_then(|page| self.0.get(page))
     }
 
-    /// Its word in its page.
+    /// Index of the bit's word within its page.
     const fn word(index: u64) -> usize {
         (index / 64 % PAGE_WORDS) as usize
     }
@@ -59,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bits_stay_set_and_alone() {
+    fn setting_a_bit_does_not_affect_others() {
         let bits = Bits::new(130);
         bits.set(64);
         bits.set(129);
@@ -69,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn pages_that_nobody_sets_take_no_memory() {
+    fn untouched_pages_are_not_allocated() {
         let bits = Bits::new(10 * PAGE_BITS);
         bits.set(7 * PAGE_BITS + 5);
         assert!(bits.get(7 * PAGE_BITS + 5) && !bits.get(6 * PAGE_BITS + 5));

@@ -1,4 +1,4 @@
-//! One copy, read with proof.
+//! Verified reads from one replica.
 
 use super::{
     Arrived, Damage, Manifest,
@@ -20,17 +20,17 @@ use std::{
     sync::{Arc, atomic::AtomicU32},
 };
 
-/// Longest read, in bytes, that is taken for a look-up in a table.
+/// Reads of up to this many bytes are treated as table lookups.
 const LOOK_UP_LEN_MAX: usize = 8;
 
-/// A whole, verified, durable copy of a material; or one that is being made, of which what has arrived can be read.
+/// A complete replica, or the received ranges of a clone in progress.
 ///
-/// The first read of a group after the copy was opened, and each that has to wait for the disk, reads the group whole and
-/// compares it with its proven leaf; others compare their pages with the checksums of what was proven. So a read gives
-/// the right bytes or an error, never wrong bytes; and where another copy can be reached, it gives the right ones.
+/// The first read of a group after opening, and every read that misses the page cache, verifies the whole group against
+/// its leaf. Other reads are checked against page checksums of the verified data. A read therefore returns correct data
+/// or an error. Damage is repaired transparently if another replica is reachable.
 #[derive(Debug)]
 pub(crate) struct Blob {
-    /// Without the description, which changes.
+    /// Excludes the description, which can change.
     pub(super) manifest: Manifest,
     pub(super) described: RwLock<Option<Described>>,
     pub(super) root: Leaf,
@@ -39,14 +39,14 @@ pub(crate) struct Blob {
     open_files: Arc<OpenFiles>,
     pub(super) damage: Damage,
     pub(super) noted: Noted,
-    /// See [`Reads`](super::Reads).
+    /// See [`ReadTracker`](super::ReadTracker).
     read_in: AtomicU32,
-    /// Nothing where all of it is there.
+    /// `None` if the replica is complete.
     arrived: Option<Arc<Arrived>>,
 }
 
 impl Blob {
-    /// `None` where the manifest's hash is none.
+    /// Returns `None` if the manifest's hash is invalid.
     pub(super) fn new(
         mut manifest: Manifest,
         folder: PathBuf,
@@ -60,32 +60,31 @@ impl Blob {
         Some(Self { manifest, described, root, folder, slot, open_files, damage, noted, read_in, arrived: None })
     }
 
-    /// The same, of which only what has `arrived` is there.
+    /// Restricts reads to the ranges in `arrived`.
     pub(super) fn arriving(self, arrived: Arc<Arrived>) -> Self {
         Self { arrived: Some(arrived), ..self }
     }
 
-    /// Whether the bytes of `range` are there.
+    /// Whether all bytes of `range` are available.
     pub(crate) fn has(&self, range: &Range<u64>) -> bool {
         self.arrived.as_ref().is_none_or(|arrived| arrived.has(range))
     }
 
-    /// Its manifest, without the material's description.
+    /// The manifest, without the material description.
     pub(crate) fn manifest(&self) -> &Manifest {
         &self.manifest
     }
 
-    /// Its length in bytes.
+    /// Size in bytes.
     pub(crate) fn len(&self) -> u64 {
         self.manifest.size
     }
 
-    /// How many groups it has.
     pub(crate) fn group_count(&self) -> u64 {
         tree::group_count(self.len())
     }
 
-    /// How many bytes `groups` have.
+    /// Total size of `groups` in bytes.
     pub(crate) fn bytes_of(&self, groups: Range<u64>) -> u64 {
         let start = |group: u64| tree::group_range(self.len(), group).start;
         start(groups.end) - start(groups.start)
@@ -95,11 +94,12 @@ impl Blob {
         &self.folder
     }
 
-    /// Fills `buf` from `offset` on. What is damaged is mended first. Blocks.
+    /// Fills `buf` from `offset`, repairing damaged groups first. Blocks.
     ///
     /// # Errors
-    /// `UnexpectedEof` beyond the end, `InvalidData` where the disk has changed the bytes and nothing mends them,
-    /// `NotFound` where they have not arrived yet or the copy has been dropped meanwhile.
+    /// - `UnexpectedEof` beyond the end of the file.
+    /// - `InvalidData` if the data is damaged and cannot be repaired.
+    /// - `NotFound` if the data has not been received yet or the replica was deleted.
     pub(crate) fn read_exact_at(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
         let read = self.read_as_it_is(buf, offset);
         if !read.as_ref().is_err_and(is_damage) {
@@ -112,7 +112,8 @@ impl Blob {
         self.read_as_it_is(buf, offset)
     }
 
-    /// The same, but damage is noted and mended later: for those who mend their own copies with this one.
+    /// Like [`Self::read_exact_at`], but only records damage for a later repair. Used for requests from other nodes, so
+    /// that nodes repairing from each other cannot deadlock.
     pub(crate) fn read_for_others(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
         let read = self.read_as_it_is(buf, offset);
         if read.as_ref().is_err_and(is_damage) {
@@ -130,25 +131,25 @@ impl Blob {
         read.map_err(as_damage).inspect_err(|error| self.tell(error))
     }
 
-    /// Somebody reads it: it is not idle.
+    /// Records a read for idle expiry.
     pub(crate) fn note_read(&self) {
         self.open_files.reads.note(&self.read_in, &self.manifest.material);
     }
 
-    /// Somebody reads it for a while.
+    /// Marks the replica as being read until the guard is dropped.
     pub(crate) fn reading(&self) -> Reading {
         let reading = Reading { open_files: Arc::clone(&self.open_files), material: self.manifest.material.clone() };
         reading.open_files.reads.begin(&reading.material);
         reading
     }
 
-    /// The copy for reads that need no wait; nothing where its files are not open. A use of it.
+    /// Returns a non-blocking reader, or `None` if the files are not open. Counts as a read for idle expiry.
     pub(crate) fn at_hand(&self) -> Option<AtHand<'_>> {
         self.note_read();
         Some(AtHand { blob: self, opened: self.open_files.get(&self.slot)? })
     }
 
-    /// The leaves' bytes of `groups`, proven as they are now. Damage is noted, to be mended. Blocks.
+    /// Verifies and returns the serialised leaves of `groups`. Records damage for a later repair. Blocks.
     pub(crate) fn leaves(&self, groups: Range<u64>) -> io::Result<Vec<u8>> {
         let leaves = self.opened().and_then(|opened| opened.proof.leaves_anew(groups.clone()));
         leaves.map(|leaves| tree::to_bytes(&leaves)).map_err(as_damage).inspect_err(|error| {
@@ -159,7 +160,7 @@ impl Blob {
         })
     }
 
-    /// Lets go of the files once nobody reads them any more.
+    /// Closes the files once the last read has finished.
     pub(crate) fn close(&self) {
         self.open_files.close(&self.slot);
     }
@@ -168,7 +169,7 @@ impl Blob {
         self.open_files.get_or_open(&self.slot, &self.folder, self.len(), &self.root)
     }
 
-    /// The groups that have bytes of a stretch, which must be there.
+    /// Returns the groups that cover a byte range. Fails if the range is not available.
     pub(super) fn groups(&self, len: usize, offset: u64) -> io::Result<Range<u64>> {
         let range = match offset.checked_add(len as u64) {
             Some(end) if end <= self.len() => offset..end,
@@ -180,7 +181,8 @@ impl Blob {
         Ok(range.start / GROUP_LEN..range.end.div_ceil(GROUP_LEN))
     }
 
-    /// Groups that lie whole in `buf` are read and checked in place; a part of a group needs the rest of it beside.
+    /// Groups that fit entirely in `buf` are read and verified in place. Partly requested groups go through a scratch
+    /// buffer.
     fn read_checking(&self, opened: &Opened, groups: Range<u64>, buf: &mut [u8], offset: u64) -> io::Result<()> {
         let leaves = opened.proof.leaves(groups.clone())?;
         let end = offset + buf.len() as u64;
@@ -224,12 +226,12 @@ impl Blob {
     fn tell(&self, error: &io::Error) {
         if is_damage(error) {
             self.damage.reads().inc();
-            tracing::error!(material = %self.manifest.material, %error, "a copy is damaged on this node's disk");
+            tracing::error!(material = %self.manifest.material, %error, "replica is damaged on this node's disk");
         }
     }
 }
 
-/// Somebody reads a copy, as long as this lives.
+/// Marks a replica as being read until dropped.
 #[derive(Debug)]
 pub(crate) struct Reading {
     open_files: Arc<OpenFiles>,
@@ -242,23 +244,22 @@ impl Drop for Reading {
     }
 }
 
-/// A copy whose files are open, read where nothing has to be waited for: pages that have been proven and are in the page
-/// cache.
+/// Reads an open replica without blocking. Only verified pages in the page cache are readable.
 pub(crate) struct AtHand<'a> {
     blob: &'a Blob,
     opened: Arc<Opened>,
 }
 
 impl AtHand<'_> {
-    /// The copy's length in bytes.
+    /// Size of the replica in bytes.
     pub(crate) fn len(&self) -> u64 {
         self.blob.len()
     }
 
-    /// Fills `buf` from `offset` on.
+    /// Fills `buf` from `offset`.
     ///
     /// # Errors
-    /// `WouldBlock` where it would have to wait: use [`Blob::read_exact_at`] on the blocking pool then.
+    /// `WouldBlock` if the read would block. Fall back to [`Blob::read_exact_at`] on the blocking pool.
     pub(crate) fn read_exact_at(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
         self.blob.groups(buf.len(), offset)?;
         match buf.len() {
@@ -267,7 +268,7 @@ impl AtHand<'_> {
         }
     }
 
-    /// The same of bytes that have been checked, without a call of the kernel where their page is kept.
+    /// Reads through the lookup cache, which avoids a system call on a hit.
     fn look_up(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
         let (number, at) = (offset / PAGE_LEN as u64, (offset % PAGE_LEN as u64) as usize);
         let pages = &self.blob.open_files.pages;
@@ -283,7 +284,7 @@ impl AtHand<'_> {
                 buf.copy_from_slice(wanted);
                 Ok(())
             }
-            // They end in the next page.
+            // The range crosses a page boundary.
             None => self.read(buf, offset),
         }
     }
@@ -291,24 +292,23 @@ impl AtHand<'_> {
     fn read(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
         match self.opened.read_cached(buf, offset) {
             true => Ok(()),
-            // Any failure is left to the blocking read, which tells it properly.
+            // The blocking read diagnoses and reports any failure.
             false => Err(io::ErrorKind::WouldBlock.into()),
         }
     }
 }
 
-/// Of a copy that is being made, some bytes are not there yet.
+/// The error for a range that a clone has not received yet.
 pub(crate) fn not_arrived(range: &Range<u64>) -> io::Error {
-    let what = format!("bytes {} to {} have not arrived here yet", range.start, range.end);
+    let what = format!("bytes {} to {} have not arrived on this node yet", range.start, range.end);
     io::Error::new(io::ErrorKind::NotFound, what)
 }
 
-/// A file on disk that ends before its manifest says so, or that the disk cannot read, is damaged; the reader had asked for
-/// what should be there.
+/// Classifies truncation and `EIO` as damage. The requested range has already been checked against the manifest.
 fn as_damage(error: io::Error) -> io::Error {
     match error.kind() {
-        io::ErrorKind::UnexpectedEof => damaged("the file is cut short"),
-        _ if error.raw_os_error() == Some(Errno::IO.raw_os_error()) => damaged("the disk cannot read it"),
+        io::ErrorKind::UnexpectedEof => damaged("the file is truncated"),
+        _ if error.raw_os_error() == Some(Errno::IO.raw_os_error()) => damaged("the disk reported a read error"),
         _ => error,
     }
 }
@@ -316,5 +316,5 @@ fn as_damage(error: io::Error) -> io::Error {
 fn part(buf: &mut [u8], range: Range<u64>) -> io::Result<&mut [u8]> {
     let len = buf.len();
     buf.get_mut(range.start as usize..range.end as usize)
-        .ok_or_else(|| io::Error::other(format!("{range:?} lies outside a buffer of {len} bytes")))
+        .ok_or_else(|| io::Error::other(format!("{range:?} is outside a buffer of {len} bytes")))
 }

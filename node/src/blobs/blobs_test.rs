@@ -29,7 +29,7 @@ pub(crate) fn publish(blobs: &Blobs, number: u8) -> Arc<Blob> {
     blobs.publish(&folder, &manifest).unwrap()
 }
 
-/// The folder of a file that has arrived, and what is to be written down of it.
+/// Creates a complete incoming folder and returns it with its manifest.
 pub(crate) fn incoming(blobs: &Blobs, number: u8, data: &[u8]) -> (PathBuf, Manifest) {
     let folder = blobs.layout.incoming_of(&id(number));
     disk::create_folder(&folder).unwrap();
@@ -73,7 +73,7 @@ pub(super) fn flip(blob: &Blob, offset: u64) {
 }
 
 #[test]
-fn any_range_is_read_right_the_first_time_and_later() {
+fn any_range_is_read_correctly_on_first_and_later_reads() {
     let dir = tempfile::tempdir().unwrap();
     let blobs = blobs(dir.path(), 8);
     let data = data(1);
@@ -82,7 +82,7 @@ fn any_range_is_read_right_the_first_time_and_later() {
     let mut generation = 3;
     for &start in &cuts {
         for &end in cuts.iter().filter(|end| **end >= start) {
-            // Opened anew: nothing of it has been checked.
+            // Reopen the replica, so that nothing is verified yet.
             generation += 1;
             let blob = blobs.adopt(&id(1), Generation(generation)).unwrap();
             for _ in 0..2 {
@@ -98,7 +98,7 @@ fn any_range_is_read_right_the_first_time_and_later() {
     }
 }
 
-/// Reads without waiting; nothing where the system cannot tell, or a page was thrown out meanwhile.
+/// Reads without blocking. May return `None` if `RWF_NOWAIT` is unsupported or a page was evicted.
 fn at_hand<const LEN: usize>(blob: &Blob, offset: u64) -> Option<[u8; LEN]> {
     let mut buf = [0; LEN];
     match blob.at_hand()?.read_exact_at(&mut buf, offset) {
@@ -111,7 +111,7 @@ fn at_hand<const LEN: usize>(blob: &Blob, offset: u64) -> Option<[u8; LEN]> {
 }
 
 #[test]
-fn a_read_without_waiting_gives_only_what_was_checked() {
+fn a_non_blocking_read_returns_only_verified_data() {
     let dir = tempfile::tempdir().unwrap();
     let blobs = blobs(dir.path(), 8);
     let blob = publish(&blobs, 1);
@@ -127,12 +127,12 @@ fn a_read_without_waiting_gives_only_what_was_checked() {
 }
 
 #[test]
-fn look_ups_give_what_the_file_has_at_any_place() {
+fn lookups_return_the_right_bytes_at_any_offset() {
     let dir = tempfile::tempdir().unwrap();
     let blobs = blobs(dir.path(), 8);
     let (blob, data) = (publish(&blobs, 1), data(1));
     blob.read_exact_at(&mut vec![0; LEN], 0).unwrap();
-    // Also from one page into the next, and up to the file's end.
+    // Includes page boundaries and the end of the file.
     for offset in (4085..4100).chain(16_370..16_390).chain(LEN - 12..LEN - 7) {
         for _ in 0..2 {
             if let Some(read) = at_hand::<8>(&blob, offset as u64) {
@@ -142,9 +142,9 @@ fn look_ups_give_what_the_file_has_at_any_place() {
     }
 }
 
-/// What is kept of a file that was closed must not stand for the one that is opened later.
+/// Cached pages of a closed file must not be used after it is reopened.
 #[test]
-fn look_ups_in_a_copy_that_is_opened_again_wait_for_its_check() {
+fn lookups_in_a_reopened_replica_require_verification() {
     let dir = tempfile::tempdir().unwrap();
     let blobs = blobs(dir.path(), 1);
     let (first, second) = (publish(&blobs, 1), publish(&blobs, 2));
@@ -157,9 +157,8 @@ fn look_ups_in_a_copy_that_is_opened_again_wait_for_its_check() {
     assert_eq!(at_hand::<8>(&first, 0), None, "its first group was checked only before");
 }
 
-/// A copy that was closed in between is not trusted for what it was.
 #[test]
-fn a_copy_that_is_opened_again_is_checked_again() {
+fn a_reopened_replica_is_verified_again() {
     let dir = tempfile::tempdir().unwrap();
     let blobs = blobs(dir.path(), 1);
     let (first, second) = (publish(&blobs, 1), publish(&blobs, 2));
@@ -172,7 +171,7 @@ fn a_copy_that_is_opened_again_is_checked_again() {
 }
 
 #[test]
-fn a_dropped_copy_is_gone_for_those_who_still_know_it() {
+fn reads_through_an_old_handle_fail_after_deletion() {
     let dir = tempfile::tempdir().unwrap();
     let blobs = blobs(dir.path(), 8);
     let blob = publish(&blobs, 1);
@@ -185,9 +184,9 @@ fn a_dropped_copy_is_gone_for_those_who_still_know_it() {
     assert_eq!(fs::read_dir(blobs.layout.trash()).unwrap().count(), 0);
 }
 
-/// Older versions may have issued an id twice after a restore: neither file may go for the other's sake.
+/// Older versions may have issued an id twice after a restore. Both files must be kept.
 #[test]
-fn a_copy_with_the_id_of_another_material_is_kept_under_one_of_its_own() {
+fn a_replica_with_another_materials_id_moves_to_a_fallback_id() {
     let dir = tempfile::tempdir().unwrap();
     let blobs = blobs(dir.path(), 8);
     let first = publish(&blobs, 1);
@@ -199,7 +198,7 @@ fn a_copy_with_the_id_of_another_material_is_kept_under_one_of_its_own() {
     assert_eq!((blobs.totals().0, &own.blake3, own.material.is_random()), (2, &blake3, true));
     drop(blobs);
 
-    // A start finds both, also where the machine stopped between the renaming and the note of it.
+    // A restart finds both, even after a crash between the rename and the manifest update.
     let layout = Layout::create(dir.path()).unwrap();
     let manifest = Manifest { material: id(1), ..first.manifest().clone() };
     write_manifest(&layout.material(&own.material), &manifest).unwrap();
@@ -209,7 +208,7 @@ fn a_copy_with_the_id_of_another_material_is_kept_under_one_of_its_own() {
     blobs.get(&own.material).unwrap().read_exact_at(&mut read, 0).unwrap();
     assert!(read == data(1));
 
-    // The coordinators judged the one that was here before.
+    // The coordinators' response refers to the previous replica.
     assert_eq!(blobs.rename_misnamed(&id(1), &blake3).unwrap(), None);
     assert_eq!(blobs.rename_misnamed(&id(7), &blake3).unwrap(), None);
     assert!(blobs.get(&id(1)).is_some());
@@ -217,9 +216,9 @@ fn a_copy_with_the_id_of_another_material_is_kept_under_one_of_its_own() {
     assert!(blobs.get(&id(1)).is_none() && blobs.totals().0 == 2);
 }
 
-/// The disk was full after the folder was moved, and no other file could take the id any more.
+/// Regression test: the disk filled up after the folder was moved, and the id stayed blocked.
 #[test]
-fn a_copy_that_was_given_half_an_id_of_its_own_gets_it_when_it_is_tried_again() {
+fn an_interrupted_move_to_the_fallback_id_can_be_retried() {
     let dir = tempfile::tempdir().unwrap();
     let blobs = blobs(dir.path(), 8);
     let blob = publish(&blobs, 1);
@@ -230,7 +229,7 @@ fn a_copy_that_was_given_half_an_id_of_its_own_gets_it_when_it_is_tried_again() 
 }
 
 #[test]
-fn a_damaged_copy_of_the_same_file_is_replaced_and_one_that_is_right_stays() {
+fn a_damaged_duplicate_is_replaced_and_an_intact_one_is_kept() {
     let dir = tempfile::tempdir().unwrap();
     let blobs = blobs(dir.path(), 8);
     let blake3 = publish(&blobs, 1).manifest().blake3.clone();
@@ -250,7 +249,7 @@ fn a_damaged_copy_of_the_same_file_is_replaced_and_one_that_is_right_stays() {
 }
 
 #[test]
-fn a_copy_keeps_the_description_of_its_material_over_a_start_and_while_it_is_read() {
+fn a_description_update_persists_and_does_not_disturb_reads() {
     let dir = tempfile::tempdir().unwrap();
     let blobs = blobs(dir.path(), 8);
     let blob = publish(&blobs, 1);
@@ -259,7 +258,7 @@ fn a_copy_keeps_the_description_of_its_material_over_a_start_and_while_it_is_rea
     let description = MaterialDescription { name: "new".to_owned(), population: 3, ..blob.unknown_copy().description };
     blobs.describe(&id(1), description.clone()).unwrap();
     blobs.describe(&id(2), description.clone()).unwrap();
-    assert!(blobs.holds(&blob) && blob.at_hand().is_some(), "open slides and a scrub go on");
+    assert!(blobs.holds(&blob) && blob.at_hand().is_some(), "open slides and the scrub are not interrupted");
     let adopted = blobs.adopt(&id(1), Generation(9)).unwrap();
     let again = tests::blobs(dir.path(), 8);
     for blob in [blob, adopted, again.get(&id(1)).unwrap()] {
@@ -268,9 +267,9 @@ fn a_copy_keeps_the_description_of_its_material_over_a_start_and_while_it_is_rea
     }
 }
 
-/// Its folder was moved by an order before, whose sync the disk failed.
+/// An earlier order moved the folder, but its fsync failed.
 #[test]
-fn a_drop_that_failed_half_way_ends_when_it_is_ordered_again() {
+fn a_partly_failed_deletion_can_be_retried() {
     let dir = tempfile::tempdir().unwrap();
     let blobs = blobs(dir.path(), 8);
     let blob = publish(&blobs, 1);
@@ -280,7 +279,7 @@ fn a_drop_that_failed_half_way_ends_when_it_is_ordered_again() {
 }
 
 #[test]
-fn copies_are_there_again_after_a_start() {
+fn replicas_are_loaded_after_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     let first = blobs(dir.path(), 8);
     publish(&first, 2);
@@ -295,9 +294,9 @@ fn copies_are_there_again_after_a_start() {
     assert!(buf == data(2));
 }
 
-/// The disk would read it a second time, and what tiles are read from would be pushed out.
+/// Otherwise the disk would read the data twice, and tiles would be evicted.
 #[test]
-fn what_goes_by_does_not_enter_the_page_cache() {
+fn uncached_reads_do_not_fill_the_page_cache() {
     let dir = tempfile::tempdir().unwrap();
     let blob = publish(&blobs(dir.path(), 8), 1);
     let path = blob.folder().join(FILE);
@@ -312,7 +311,7 @@ fn what_goes_by_does_not_enter_the_page_cache() {
     let mut memory = Memory::default();
     Passing::open(blob).read(&mut memory, LEN, 0).unwrap();
     assert!(memory.filled(LEN) == data(1));
-    // To ask for a page has it read: a fast disk may bring one of them before the answer, and not all.
+    // Probing a page starts reading it. A fast disk may deliver some pages in time, but not all.
     let is_cached = |page: usize| {
         let mut byte = [0];
         preadv2(&file, &mut [io::IoSliceMut::new(&mut byte)], page as u64 * 4096, ReadWriteFlags::NOWAIT).is_ok()
@@ -320,10 +319,10 @@ fn what_goes_by_does_not_enter_the_page_cache() {
     assert!(!(0..LEN / 4096).all(is_cached));
 }
 
-/// The disk changes bytes past the page cache and puts them right again, while readers of small and large ranges, those that
-/// wait and those that do not, have some groups checked and others not. Each gets the right bytes or an error.
+/// One thread corrupts and restores pages with direct I/O, while others mix small, large, blocking and non-blocking
+/// reads. Every read must return correct data or an error.
 #[test]
-fn nobody_sees_what_the_disk_changed_whoever_else_reads() {
+fn concurrent_readers_never_see_corrupted_data() {
     let dir = tempfile::tempdir().unwrap();
     let blobs = blobs(dir.path(), 8);
     let (blob, data) = (publish(&blobs, 1), data(1));

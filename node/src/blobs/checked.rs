@@ -1,8 +1,8 @@
-//! What was found right of an open copy: a checksum of each page, which every later read is held against.
+//! Checksums of the verified pages of an open replica. Every later read is checked against them.
 //!
-//! What is in the page cache was brought there by somebody, not always by us and not always before the disk changed it; no call
-//! of the system tells. So nothing is trusted for having been right once: a read gives what has the checksum of what was proven
-//! by the hash tree, or proves it anew.
+//! Any process can load a page into the page cache, possibly after the disk has corrupted it, and no system call
+//! reveals when a page was loaded. One successful verification is therefore not enough. A read must either match the
+//! checksum of the verified data or go through the hash tree again.
 
 use std::{
     array,
@@ -13,36 +13,35 @@ use std::{
     },
 };
 
-/// Bytes of a page: reads that are held against checksums begin and end at multiples of it. A part of a group.
+/// Page size in bytes. Checksummed reads are aligned to it. It divides the group size.
 pub(super) const PAGE_LEN: u64 = 4096;
-/// Pages of a block: a mebibyte.
+/// Pages per block (1 MiB).
 const BLOCK: u64 = 256;
-/// Blocks of a stretch.
+/// Blocks per segment.
 const STRETCH: u64 = 64;
-/// The checksum of a page of which nothing is known. One that happens to be the same counts as another.
+/// Marks a page without a checksum. A real checksum of 0 is stored as 1.
 const UNKNOWN: u32 = 0;
 
 type Block = [AtomicU32; BLOCK as usize];
 type Stretch = [OnceLock<Box<Block>>; STRETCH as usize];
 
-/// The checksums. Memory is taken for those stretches alone of which something was read: of a slide of 20 GB mostly little is
-/// looked at.
+/// A table of page checksums. It is allocated lazily, because usually only a small part of a 20 GB slide is read.
 #[derive(Debug)]
 pub(super) struct Checked(Box<[OnceLock<Box<Stretch>>]>);
 
 impl Checked {
-    /// Of a file of `size` bytes nothing is known.
+    /// Creates an empty table for a file of `size` bytes.
     pub(super) fn new(size: u64) -> Self {
         let stretches = usize::try_from(size.div_ceil(PAGE_LEN * BLOCK * STRETCH)).unwrap_or(0);
         Self((0..stretches).map(|_| OnceLock::new()).collect())
     }
 
-    /// Whether something is known of each page of a stretch of bytes.
+    /// Whether every page of the range has a checksum.
     pub(super) fn knows(&self, bytes: &Range<u64>) -> bool {
         (bytes.start / PAGE_LEN..bytes.end.div_ceil(PAGE_LEN)).all(|page| self.get(page) != UNKNOWN)
     }
 
-    /// Whether the pages from `start` on, of which `parts` are the bytes in order, are what was proven.
+    /// Whether the concatenated `parts`, read at `start`, match the checksums.
     pub(super) fn are_right(&self, start: u64, parts: [&[u8]; 3]) -> bool {
         let mut sums = PageSums { page: start / PAGE_LEN, hasher: crc32fast::Hasher::new(), len: 0, are_right: true };
         for part in parts {
@@ -51,7 +50,7 @@ impl Checked {
         sums.finish(|page, sum| sum == self.get(page))
     }
 
-    /// The bytes from `start` on, which begin with a page, were proven.
+    /// Stores the checksums of verified bytes. `start` must be page-aligned.
     pub(super) fn found_right(&self, start: u64, bytes: &[u8]) {
         for (page, bytes) in (start / PAGE_LEN..).zip(bytes.chunks(PAGE_LEN as usize)) {
             if let Some(place) = self.place(page) {
@@ -82,11 +81,11 @@ const fn sum_of(crc: u32) -> u32 {
     if crc == UNKNOWN { 1 } else { crc }
 }
 
-/// The checksums of pages whose bytes come in pieces.
+/// Checks pages whose bytes are split over several buffers.
 struct PageSums {
     page: u64,
     hasher: crc32fast::Hasher,
-    /// Bytes of the page so far.
+    /// Bytes hashed of the current page.
     len: usize,
     are_right: bool,
 }
@@ -104,7 +103,7 @@ impl PageSums {
         }
     }
 
-    /// The last page may be cut short, as the file is.
+    /// The last page of the file may be short.
     fn finish(mut self, is_right: impl Fn(u64, u32) -> bool) -> bool {
         if self.len > 0 {
             self.end_page(&is_right);
@@ -126,7 +125,7 @@ mod tests {
     const LEN: usize = 3 * PAGE_LEN as usize + 100;
 
     #[test]
-    fn what_was_proven_is_known_again_in_any_pieces_and_nothing_else_is() {
+    fn only_verified_data_matches_however_it_is_split() {
         let far = BLOCK * STRETCH * PAGE_LEN * 3 + 5 * PAGE_LEN;
         let checked = Checked::new(far + LEN as u64);
         let bytes: Vec<u8> = (0..LEN).map(|i| (i * 7 + i / 256) as u8).collect();
@@ -142,12 +141,12 @@ mod tests {
             wrong[at] ^= 1;
             assert!(!checked.are_right(far, [&wrong, &[], &[]]), "{at}");
         }
-        assert!(!checked.are_right(far + PAGE_LEN, [&bytes, &[], &[]]), "another place");
+        assert!(!checked.are_right(far + PAGE_LEN, [&bytes, &[], &[]]), "wrong offset");
         assert!(!checked.are_right(far, [&bytes[..LEN - 1], &[], &[]]), "the last page is shorter");
     }
 
     #[test]
-    fn little_memory_is_taken_for_what_nobody_reads() {
+    fn unread_segments_are_not_allocated() {
         let checked = Checked::new(25 << 30);
         checked.found_right(7 << 30, &[0; 16 << 10]);
         assert_eq!(checked.0.iter().filter(|stretch| stretch.get().is_some()).count(), 1);

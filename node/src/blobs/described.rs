@@ -1,4 +1,4 @@
-//! The description of a copy's material, as last received from the coordinators. It can change while the copy is read.
+//! A replica's material description, as last received from the coordinators. It can change while the replica is read.
 
 use super::{Blob, Manifest};
 use microtome_proto::{
@@ -8,7 +8,7 @@ use microtome_proto::{
     recovery::{MaterialDescription, UnknownCopy},
 };
 
-/// A description, and its fingerprint, which is told with each inventory.
+/// A description and its fingerprint, which is reported in the inventory.
 #[derive(Debug)]
 pub(super) struct Described {
     description: MaterialDescription,
@@ -22,24 +22,23 @@ impl From<MaterialDescription> for Described {
 }
 
 impl Blob {
-    /// The material's name, as far as it is known here.
+    /// The material's last known name.
     pub(crate) fn name(&self) -> String {
         let described = self.described.read();
         described.as_ref().map_or(&self.manifest.name, |described| &described.description.name).clone()
     }
 
-    /// When the material was created; where that is not known, when the copy was made.
+    /// Creation time of the material, or of the replica if there is no description.
     pub(crate) fn material_created_at(&self) -> Timestamp {
         let described = self.described.read();
         described.as_ref().map_or(self.manifest.created_at, |described| described.description.created_at)
     }
 
-    /// Where the material belongs, and what its sender said of it, as far as that is known here.
+    /// The material's last known storage options.
     pub(crate) fn terms(&self) -> Terms {
         self.described.read().as_ref().map(|described| described.description.terms.clone()).unwrap_or_default()
     }
 
-    /// As the coordinator is told.
     pub(crate) fn held(&self) -> Held {
         Held {
             material: self.manifest.material.clone(),
@@ -50,7 +49,7 @@ impl Blob {
         }
     }
 
-    /// The copy, as it is listed where its material is not known.
+    /// Returns the replica's entry in the recovery listing.
     pub(crate) fn unknown_copy(&self) -> UnknownCopy {
         let Manifest { name, media_type, created_at, owner, .. } = &self.manifest;
         let known = || MaterialDescription {
@@ -70,7 +69,7 @@ impl Blob {
         }
     }
 
-    /// All that is to be written down of it.
+    /// The manifest including the description, as stored on disk.
     pub(super) fn whole_manifest(&self) -> Manifest {
         Manifest { description: self.description(), ..self.manifest.clone() }
     }

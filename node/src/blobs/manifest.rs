@@ -1,66 +1,65 @@
-//! What a node writes down of a whole copy.
+//! Metadata stored with each complete replica.
 
 use super::tree::Leaf;
 use microtome_proto::{Generation, MaterialId, Timestamp, material::Owner, recovery::MaterialDescription, tus};
 use serde::{Deserialize, Serialize};
 
-/// The version written.
+/// File format version.
 pub(crate) const MANIFEST_VERSION: u32 = 1;
 
-/// `manifest.json` beside a whole copy. Its presence says that file, leaves and spine were durable before.
+/// Contents of `manifest.json`. It is written only after the file, leaves and spine are durable.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Manifest {
-    /// The format: [`MANIFEST_VERSION`].
+    /// Always [`MANIFEST_VERSION`].
     pub(crate) version: u32,
-    /// The material.
     pub(crate) material: MaterialId,
-    /// The assignment under which the copy was made.
+    /// Generation of the replica's assignment.
     pub(crate) generation: Generation,
-    /// Its length in bytes.
+    /// Size in bytes.
     pub(crate) size: u64,
-    /// Its BLAKE3, 64 hexadecimal digits.
+    /// BLAKE3 hash as 64 hexadecimal digits.
     pub(crate) blake3: String,
-    /// The material's name when the copy was made.
+    /// The material's name when the replica was created.
     pub(crate) name: String,
-    /// Its media type.
     pub(crate) media_type: String,
-    /// The header `Upload-Concat` that it was created with.
+    /// The `Upload-Concat` header of the creation request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) concat: Option<String>,
-    /// Whose upload it was, where it was not an administrator's.
+    /// The uploader, unless that was an administrator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) owner: Option<Owner>,
-    /// The header `Upload-Metadata` that it was created with, where it came here and is not too long.
+    /// The `Upload-Metadata` header of the creation request, if this node received the upload and the header is not too
+    /// long.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) metadata: Option<String>,
-    /// When the copy was made.
+    /// Creation time of the replica.
     pub(crate) created_at: Timestamp,
-    /// What the material is, so that it can be made again from the copy alone; none where an older version made the copy and
-    /// no coordinator has told it since.
+    /// Allows recovering the material from the replica alone. `None` if an older version created the replica and no
+    /// coordinator has sent a description since.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) description: Option<MaterialDescription>,
 }
 
 impl Manifest {
-    /// From the file's bytes.
+    /// Parses `manifest.json`.
     ///
     /// # Errors
-    /// A sentence where it is not of the form, or of a newer one.
+    /// Returns a message if the file is malformed or has an unsupported version.
     pub(crate) fn read(bytes: &[u8]) -> Result<Self, String> {
         let manifest: Self = serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
         if manifest.version != MANIFEST_VERSION {
-            return Err(format!("its version is {}, and this program knows {MANIFEST_VERSION}", manifest.version));
+            return Err(format!("unsupported version {} (expected {MANIFEST_VERSION})", manifest.version));
         }
-        manifest.root().ok_or_else(|| format!("'{}' is no BLAKE3 hash", manifest.blake3))?;
+        manifest.root().ok_or_else(|| format!("'{}' is not a BLAKE3 hash", manifest.blake3))?;
         Ok(manifest)
     }
 
-    /// Whether it is a part of a file that is put together, which is shown to nobody.
+    /// Whether this is an upload part. Parts are hidden from users.
     pub(crate) fn is_partial(&self) -> bool {
         self.concat.as_deref() == Some(tus::PARTIAL)
     }
 
-    /// Whether it was put together from parts.
+    /// Whether the file was concatenated from parts.
     pub(crate) fn is_final(&self) -> bool {
         self.concat.as_deref().is_some_and(tus::is_final)
     }
@@ -71,12 +70,12 @@ impl Manifest {
     }
 }
 
-/// A hash from 64 hexadecimal digits.
+/// Parses a hash of 64 hexadecimal digits.
 pub(crate) fn parse_hash(text: &str) -> Option<Leaf> {
     blake3::Hash::from_hex(text).ok().map(|hash| *hash.as_bytes())
 }
 
-/// A hash as hexadecimal digits.
+/// Formats a hash in hexadecimal.
 pub(crate) fn format_hash(hash: &Leaf) -> String {
     blake3::Hash::from_bytes(*hash).to_hex().to_string()
 }
@@ -85,20 +84,20 @@ pub(crate) fn format_hash(hash: &Leaf) -> String {
 mod tests {
     use super::*;
 
-    /// Written by version 0.1.0: stays readable for ever.
+    /// Written by version 0.1.0. Must stay readable.
     const WRITTEN_BY_0_1: &str = r#"{"version":1,"material":"m-0123456789","generation":7,"size":3,
         "blake3":"6437b3ac38465133ffb63b75273a8db548c558465d79db03fd359c6cd5bd9d85",
         "name":"a.svs","media_type":"image/tiff","created_at":"2026-11-22T10:00:00.000Z"}"#;
 
     #[test]
-    fn yesterdays_manifest_is_read() {
+    fn a_manifest_from_version_0_1_is_readable() {
         let manifest = Manifest::read(WRITTEN_BY_0_1.as_bytes()).unwrap();
         assert_eq!(manifest.generation, Generation(7));
         assert_eq!(manifest.root().as_ref(), Some(blake3::hash(b"abc").as_bytes()));
     }
 
     #[test]
-    fn what_is_not_understood_is_refused() {
+    fn invalid_manifests_are_rejected() {
         let newer = WRITTEN_BY_0_1.replace("\"version\":1", "\"version\":2");
         let hash = WRITTEN_BY_0_1.replace("6437", "zzzz");
         for text in [newer.as_str(), hash.as_str(), "", "{}", "[1"] {

@@ -1,8 +1,12 @@
-//! Damage that the disk did to a copy: which of its groups, and how they are made right again.
+//! Tracks and repairs the damaged groups of a replica.
 //!
-//! A group's bytes come from the page cache where that has them still, or from another copy; nothing is written that its
-//! leaf does not prove. A damaged hash tree comes from another copy, or from the file itself where that is whole. Groups are
-//! written in place: what is torn by a crash was damaged before. How other copies are reached is for the [`Supply`].
+//! A group is restored from the page cache if it is still intact there, otherwise from another replica. Only data that
+//! matches the group's leaf is written. Writing in place is safe, because a crash can only tear a group that was
+//! already damaged. A damaged hash tree is fetched from another replica, or recomputed if the file is intact. A
+//! [`RepairSource`] provides access to other replicas.
+//!
+//! Groups that cannot be repaired immediately are recorded on disk, so that the replica still counts as damaged after a
+//! restart.
 
 use super::{
     Blob, FILE, LEAVES, SPINE,
@@ -30,32 +34,33 @@ use std::{
 };
 use tokio::sync::Notify;
 
-/// The damaged groups of a copy, in a file beside it while there are any.
+/// File that lists a replica's damaged groups. It exists only while there are any.
 const DAMAGED: &str = "damaged.json";
-/// Most damaged groups that are written down of a copy. Where there are more, a walk over all of it finds the others again.
+/// Maximum number of damaged groups recorded per replica. Any others are found by a full scan.
 pub(super) const NOTED_MAX: usize = 1024;
-/// How long a reader waits for those who mend the same copy.
+/// How long a read waits for a concurrent repair of the same replica.
 const READER_WAITS_MAX: Duration = Duration::from_secs(2);
-/// How long what could not be mended is not tried again for a reader.
+/// How long reads skip a repair after it has failed.
 const HOPELESS_FOR: Duration = Duration::from_secs(5);
-/// The same of a hash tree, also for a scrub: all of the file would be read for each of its groups.
+/// Cooldown after a failed hash tree repair. It also applies to the scrub, which would otherwise read the whole file
+/// once per group.
 const TREE_HOPELESS_FOR: Duration = Duration::from_secs(60);
 
-/// A part of another copy.
+/// Data to fetch from another replica.
 #[derive(Debug, Clone)]
 pub(crate) enum Piece {
-    /// Bytes of its file.
+    /// A byte range of the file.
     Bytes(Range<u64>),
-    /// All leaves of its hash tree, so many bytes.
+    /// All leaves of the hash tree, with their total size in bytes.
     Leaves(u64),
 }
 
-/// Brings pieces of other copies.
+/// Fetches data from other replicas.
 pub(crate) trait Supply: Send + Sync {
-    /// The piece from a copy whose piece `is_right`. Blocks.
+    /// Fetches `piece` from the first replica whose data passes `is_valid`. Blocks.
     ///
     /// # Errors
-    /// Why none can be had, as the end of a sentence.
+    /// Returns the reason, worded to be appended to another message.
     fn fetch(
         &self,
         material: &MaterialId,
@@ -64,7 +69,7 @@ pub(crate) trait Supply: Send + Sync {
     ) -> Result<Vec<u8>, String>;
 }
 
-/// What all copies of a node share in this.
+/// Repair source, counters and wake-up signal shared by all replicas of a node.
 #[derive(Clone, Default)]
 pub(crate) struct Damage(Arc<Shared>);
 
@@ -78,32 +83,31 @@ struct Shared {
 
 impl fmt::Debug for Damage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Damage").finish_non_exhaustive()
+        f.debug_struct("RepairContext").finish_non_exhaustive()
     }
 }
 
 impl Damage {
-    /// From now on damage is mended with what `supply` brings.
     pub(crate) fn supply(&self, supply: impl Supply + 'static) {
         let _ = self.0.supply.set(Box::new(supply));
     }
 
-    /// Counts reads that met damage.
+    /// Counter of reads that found damage.
     pub(crate) fn reads(&self) -> Counter {
         self.0.reads.clone()
     }
 
-    /// Counts groups that were made right again.
+    /// Counter of repaired groups.
     pub(crate) fn mended(&self) -> Counter {
         self.0.mended.clone()
     }
 
-    /// Returns when damage was noticed that could not be mended on the spot.
+    /// Waits until damage is recorded that could not be repaired immediately.
     pub(crate) async fn noticed(&self) {
         self.0.noticed.notified().await;
     }
 
-    /// Damage is there that was not mended on the spot.
+    /// Wakes the background repair task.
     pub(super) fn notice(&self) {
         self.0.noticed.notify_one();
     }
@@ -111,49 +115,49 @@ impl Damage {
     fn fetch(&self, material: &MaterialId, piece: Piece, is_right: &(dyn Fn(&[u8]) -> bool + Sync)) -> Fetched {
         match self.0.supply.get() {
             Some(supply) => supply.fetch(material, piece, is_right),
-            None => Err("other copies are out of reach".to_owned()),
+            None => Err("no other replica is reachable".to_owned()),
         }
     }
 }
 
 type Fetched = Result<Vec<u8>, String>;
 
-/// What the file says. One that is not understood, an empty one say, stands for some that are not told.
+/// Contents of `damaged.json`. An empty or invalid file means that unknown groups are damaged.
 #[derive(Serialize, Deserialize)]
 #[serde(untagged)]
 enum Stored {
-    /// All damaged groups; of 0.1.0 some of them, where they are as many as are noted at most.
+    /// All damaged groups. Version 0.1.0 also wrote this form for a list truncated at `RECORDED_GROUPS_MAX`.
     All(BTreeSet<u64>),
-    /// Some of them.
+    /// An incomplete list.
     Some { some: BTreeSet<u64> },
 }
 
-/// Which groups of a copy are damaged, as far as is known.
+/// The known damaged groups of a replica.
 #[derive(Debug, Default)]
 pub(super) struct Noted {
     groups: Mutex<BTreeSet<u64>>,
-    /// Others may be damaged, too: the copy is not whole before all of it has been walked over.
+    /// Other groups may be damaged too. The replica counts as damaged until a full scan succeeds.
     is_cut: AtomicBool,
-    /// The same, found out since the walk began.
+    /// The list became incomplete again after the current scan started.
     is_cut_anew: AtomicBool,
     is_any: AtomicBool,
-    /// The file does not say so yet: the disk did not take it.
+    /// The last write of the file failed, so it is out of date.
     is_unwritten: AtomicBool,
-    /// Held while groups are mended, so that each is fetched once.
+    /// Held during a repair, so that each group is fetched only once.
     mending: Mutex<Hopeless>,
 }
 
-/// When it was last found that nothing mends…
+/// The most recent failed repairs, for the cooldowns.
 #[derive(Debug, Default)]
 struct Hopeless {
-    /// …these groups, which are noted.
+    /// The groups whose repair failed, and when.
     groups: Option<(Range<u64>, Instant)>,
-    /// …the hash tree.
+    /// When the repair of the hash tree failed.
     tree: Option<Instant>,
 }
 
 impl Noted {
-    /// What was written down in a copy's folder.
+    /// Loads the list from a replica's folder.
     pub(super) fn read(folder: &Path) -> Self {
         let stored = match fs::read(folder.join(DAMAGED)) {
             Ok(bytes) => serde_json::from_slice(&bytes).ok(),
@@ -176,7 +180,7 @@ impl Noted {
         self.is_cut.store(true, Ordering::Relaxed);
     }
 
-    /// Whether anything changed. It is seen by all when this returns.
+    /// Applies `change` and persists the result. Returns whether the list changed.
     fn change(&self, folder: &Path, change: impl FnOnce(&mut BTreeSet<u64>) -> bool) -> bool {
         let mut groups = self.groups.lock();
         if !change(&mut groups) {
@@ -187,7 +191,7 @@ impl Noted {
         true
     }
 
-    /// Writes down what is known. Where a list does not fit on the disk an empty file may, and says enough.
+    /// Writes the list. If the disk is too full, falls back to an empty file, which still marks the replica as damaged.
     fn write_down(&self, folder: &Path, groups: &BTreeSet<u64>) {
         let path = folder.join(DAMAGED);
         let written = if self.is_cut.load(Ordering::Relaxed) || !groups.is_empty() {
@@ -203,7 +207,7 @@ impl Noted {
         };
         self.is_unwritten.store(written.is_err(), Ordering::Relaxed);
         if let Err(error) = written {
-            tracing::warn!(path = %path.display(), %error, "damaged groups cannot be written down; it is tried again");
+            tracing::warn!(path = %path.display(), %error, "cannot write the list of damaged groups; will retry");
         }
     }
 
@@ -223,30 +227,29 @@ impl Blob {
         self.noted.groups.lock().iter().copied().collect()
     }
 
-    /// Whether any group is known to be damaged, or not all are known that may be.
+    /// Whether any group is known to be damaged, or the list is incomplete.
     pub(crate) fn is_damaged(&self) -> bool {
         self.noted.is_any.load(Ordering::Relaxed) || self.knows_a_part()
     }
 
-    /// Whether more groups may be damaged than are known to be.
+    /// Whether the list of damaged groups is incomplete.
     pub(crate) fn knows_a_part(&self) -> bool {
         self.noted.is_cut.load(Ordering::Relaxed)
     }
 
-    /// A walk over all of the copy begins.
+    /// Marks the start of a full scan.
     pub(crate) fn survey_begins(&self) {
         self.noted.is_cut_anew.store(false, Ordering::Relaxed);
     }
 
-    /// The walk has found everything right: what is not noted is.
+    /// Marks the end of a successful full scan. All groups that are not in the list are intact.
     pub(crate) fn survey_ends(&self) {
         let groups = self.noted.groups.lock();
         self.noted.is_cut.store(self.noted.is_cut_anew.load(Ordering::Relaxed), Ordering::Relaxed);
         self.noted.write_down(&self.folder, &groups);
     }
 
-    /// Writes down what is known to be damaged, where the disk did not take it before: after a restart the copy would count
-    /// as whole. Blocks.
+    /// Retries a failed write of the damage list. Without it the replica would count as intact after a restart. Blocks.
     pub(crate) fn note_again(&self) {
         let groups = self.noted.groups.lock();
         if self.noted.is_unwritten.load(Ordering::Relaxed) {
@@ -254,7 +257,7 @@ impl Blob {
         }
     }
 
-    /// Some of `groups` are damaged; which of them shows when they are mended. Blocks.
+    /// Records that some of `groups` are damaged. The repair determines which. Blocks.
     pub(crate) fn note_damage(&self, groups: Range<u64>) {
         let is_more = self.noted.change(&self.folder, |noted| {
             let before = noted.len();
@@ -272,20 +275,20 @@ impl Blob {
         }
     }
 
-    /// Of its file only the first `len` bytes are there.
+    /// Records everything after the first `len` bytes as damaged.
     pub(super) fn note_missing(&self, len: u64) {
         if len < self.len() {
-            tracing::error!(material = %self.manifest.material, len, size = self.len(), "a copy has lost bytes");
+            tracing::error!(material = %self.manifest.material, len, size = self.len(), "replica is truncated");
             self.note_damage(len / GROUP_LEN..self.group_count());
         }
     }
 
-    /// Makes the damaged ones of `groups` right again. With `rewrite` also those are written that only the page cache
-    /// has right: the disk had them wrong. Blocks.
+    /// Repairs the damaged groups among `groups`. With `rewrite`, also writes groups that are intact in the page cache,
+    /// for callers that found them damaged on disk. Blocks.
     ///
     /// # Errors
-    /// `InvalidData` where there is nothing to mend them with, the disk's own where it does not take them. What is
-    /// damaged still is [noted](Self::note_damage).
+    /// `InvalidData` if no intact data is available, or the I/O error if writing fails. Remaining damage is
+    /// [recorded](Self::record_damage).
     pub(crate) fn mend(&self, groups: Range<u64>, rewrite: bool) -> io::Result<()> {
         let mut hopeless = self.noted.mending.lock();
         if !rewrite {
@@ -294,19 +297,17 @@ impl Blob {
         self.mend_alone(&mut hopeless, groups, rewrite)
     }
 
-    /// The same for a reader, who is not held up for long: where a mend failed a moment ago it is not tried again.
-    ///
-    /// # Errors
-    /// Those of [`mend`](Self::mend).
+    /// Like [`repair`](Self::repair), but limits the wait for the lock and does not retry a repair that has just
+    /// failed.
     pub(super) fn mend_to_read(&self, groups: Range<u64>) -> io::Result<()> {
         let Some(mut hopeless) = self.noted.mending.try_lock_for(READER_WAITS_MAX) else {
-            return Err(damaged("the copy is being mended"));
+            return Err(damaged("the replica is being repaired"));
         };
         let is_hopeless = |(failed, when): &(Range<u64>, Instant)| {
             failed.start <= groups.start && groups.end <= failed.end && when.elapsed() < HOPELESS_FOR
         };
         if hopeless.groups.as_ref().is_some_and(is_hopeless) {
-            return Err(damaged("it could not be mended a moment ago"));
+            return Err(damaged("a recent repair attempt failed"));
         }
         self.mend_alone(&mut hopeless, groups, false)
     }
@@ -331,7 +332,7 @@ impl Blob {
         result
     }
 
-    /// The file, at its whole length.
+    /// Opens the file for writing and restores its full length.
     fn writable(&self) -> io::Result<File> {
         self.detach_from_original()?;
         let file = File::options().read(true).write(true).open(self.folder.join(FILE))?;
@@ -360,11 +361,11 @@ impl Blob {
         file.write_all_at(&bytes, index * GROUP_LEN)?;
         file.sync_data()?;
         self.damage.0.mended.inc();
-        tracing::warn!(material = %self.manifest.material, group = index, "a damaged group of a copy is mended");
+        tracing::warn!(material = %self.manifest.material, group = index, "repaired a damaged group of a replica");
         Ok(())
     }
 
-    /// The leaves of `groups`, proven anew, from a mended tree where it was damaged.
+    /// Verifies and returns the leaves of `groups`, repairing the hash tree if necessary.
     fn mended_leaves(&self, hopeless: &mut Hopeless, groups: Range<u64>) -> io::Result<Vec<Leaf>> {
         let proven = || Proof::open(&self.folder, self.len(), &self.root)?.leaves(groups.clone());
         match proven() {
@@ -392,18 +393,18 @@ impl Blob {
             Ok(leaves) => leaves,
             Err(_) => self.leaves_of_file()?,
         };
-        let spine = spine(&leaves).ok_or_else(|| damaged("the hash tree is damaged, and so is the file"))?;
+        let spine = spine(&leaves).ok_or_else(|| damaged("both the hash tree and the file are damaged"))?;
         disk::write(&self.folder.join(LEAVES), &leaves)?;
         if spine.len() > 1 {
             disk::write(&self.folder.join(SPINE), &tree::to_bytes(&spine))?;
         }
         self.close();
         self.damage.0.mended.inc();
-        tracing::warn!(material = %self.manifest.material, "the damaged hash tree of a copy is mended");
+        tracing::warn!(material = %self.manifest.material, "repaired the damaged hash tree of a replica");
         Ok(())
     }
 
-    /// The leaves that the file has as it is.
+    /// Recomputes the leaves from the file's current contents.
     fn leaves_of_file(&self) -> io::Result<Vec<u8>> {
         let file = File::open(self.folder.join(FILE))?;
         let mut bytes = Vec::new();

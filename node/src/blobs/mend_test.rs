@@ -8,7 +8,7 @@ use futures_util::FutureExt as _;
 use parking_lot::Mutex;
 use std::{fs, ops::Range};
 
-/// Another copy of the file with [`data`] of 1, with a hash tree.
+/// A fake remote replica of `data(1)`.
 struct Other {
     leaves: Vec<u8>,
     lies: bool,
@@ -34,11 +34,11 @@ impl Supply for &'static Other {
             }
         };
         bytes[0] ^= u8::from(self.lies);
-        if is_right(&bytes) { Ok(bytes) } else { Err("it lies".to_owned()) }
+        if is_right(&bytes) { Ok(bytes) } else { Err("the source is corrupt".to_owned()) }
     }
 }
 
-/// A copy, and another one of the same material on another node.
+/// Creates a local replica and a fake remote one.
 fn copies(folder: &Path, lies: bool) -> (Blobs, Arc<Blob>, &'static Other) {
     let blobs = blobs(folder, 8);
     let blob = publish(&blobs, 1);
@@ -62,20 +62,20 @@ fn mended(blobs: &Blobs) -> u64 {
 }
 
 #[test]
-fn a_reader_does_not_notice_a_damaged_group_where_another_copy_has_it() {
+fn a_read_repairs_damaged_groups_from_another_replica() {
     let dir = tempfile::tempdir().unwrap();
     let (blobs, blob, other) = copies(dir.path(), false);
     flip(&blob, 20_000);
     flip(&blob, LEN as u64 - 1);
     assert!(read(&blob).unwrap() == data(1));
-    assert!(on_disk(&blob) == data(1), "the disk has it right again");
+    assert!(on_disk(&blob) == data(1), "the file on disk is repaired");
     let last = LEN as u64 / GROUP_LEN * GROUP_LEN..LEN as u64;
-    assert_eq!(*other.fetched.lock(), [GROUP_LEN..2 * GROUP_LEN, last], "no more than that");
+    assert_eq!(*other.fetched.lock(), [GROUP_LEN..2 * GROUP_LEN, last], "only damaged groups are fetched");
     assert_eq!((mended(&blobs), blobs.damage().reads().get(), blob.is_damaged()), (2, 1, false));
 }
 
 #[test]
-fn a_file_that_is_cut_short_is_filled_up() {
+fn a_truncated_file_is_restored() {
     let dir = tempfile::tempdir().unwrap();
     let (blobs, blob, _) = copies(dir.path(), false);
     fs::File::options().write(true).open(blob.folder().join(FILE)).unwrap().set_len(50_000).unwrap();
@@ -85,19 +85,19 @@ fn a_file_that_is_cut_short_is_filled_up() {
 }
 
 #[test]
-fn what_nobody_has_right_is_an_error_and_noted_until_somebody_has() {
+fn unrepairable_damage_is_an_error_and_stays_recorded_until_repaired() {
     let dir = tempfile::tempdir().unwrap();
     let (_, blob, _) = copies(dir.path(), true);
     flip(&blob, 40_000);
     let error = read(&blob).unwrap_err();
     assert_eq!(error.kind(), io::ErrorKind::InvalidData);
-    assert_eq!(error.to_string(), "bytes 32768 to 49152 are damaged, and it lies");
+    assert_eq!(error.to_string(), "bytes 32768 to 49152 are damaged, and the source is corrupt");
     assert_eq!(blob.damaged_groups(), [2]);
     let mut buf = vec![0; 32_768];
     blob.read_exact_at(&mut buf, 0).unwrap();
-    assert!(buf == data(1)[..32_768], "all else is read");
+    assert!(buf == data(1)[..32_768], "other groups are readable");
 
-    // It is known after a restart, too.
+    // The record survives a restart.
     let again = blobs(dir.path(), 8);
     let blob = again.get(&id(1)).unwrap();
     assert_eq!((blob.damaged_groups(), again.damaged().len()), (vec![2], 1));
@@ -110,21 +110,21 @@ fn what_nobody_has_right_is_an_error_and_noted_until_somebody_has() {
 }
 
 #[test]
-fn those_who_mend_with_this_copy_are_told_of_damage_at_once() {
+fn reads_for_other_nodes_fail_without_attempting_a_repair() {
     let dir = tempfile::tempdir().unwrap();
     let (_, blob, other) = copies(dir.path(), false);
     flip(&blob, 5);
     let error = blob.read_for_others(&mut [0; 100], 0).unwrap_err();
     assert_eq!(error.kind(), io::ErrorKind::InvalidData);
-    assert!(other.fetched.lock().is_empty(), "it would wait for the one who waits for it");
+    assert!(other.fetched.lock().is_empty(), "a repair could deadlock with the requesting node");
     assert_eq!(blob.damaged_groups(), [0]);
     blob.mend(0..1, false).unwrap();
     blob.read_for_others(&mut [0; 100], 0).unwrap();
 }
 
-/// The tree follows from the file where that is whole, whether or not anybody else has it.
+/// An intact file is enough to rebuild the tree.
 #[test]
-fn a_damaged_hash_tree_is_mended_from_the_file_or_from_another_copy() {
+fn a_damaged_hash_tree_is_repaired_from_the_file_or_another_replica() {
     let flip_leaf = |blob: &Blob, leaf: u64| {
         let mut leaves = fs::read(blob.folder().join(LEAVES)).unwrap();
         leaves[(leaf * LEAF_LEN) as usize] ^= 1;
@@ -145,27 +145,27 @@ fn a_damaged_hash_tree_is_mended_from_the_file_or_from_another_copy() {
     let (_, blob, other) = copies(dir.path(), false);
     blob.read_exact_at(&mut [0; 10], 0).unwrap();
     flip_leaf(&blob, 5);
-    assert!(read(&blob).unwrap() == data(1), "the leaves were proven before the disk changed one");
+    assert!(read(&blob).unwrap() == data(1), "a leaf was damaged after verification");
     assert!(other.fetched.lock().is_empty(), "no byte of the file was wrong");
 
     fs::remove_file(blob.folder().join(LEAVES)).unwrap();
     blob.close();
-    assert!(read(&blob).unwrap() == data(1), "they are not there at all");
+    assert!(read(&blob).unwrap() == data(1), "the leaves file is missing");
 }
 
 #[test]
-fn a_tree_and_a_file_that_are_both_damaged_and_nobody_has_are_an_error() {
+fn a_damaged_tree_and_file_without_a_source_are_an_error() {
     let dir = tempfile::tempdir().unwrap();
     let (_, blob, _) = copies(dir.path(), true);
     fs::write(blob.folder().join(LEAVES), b"short").unwrap();
     flip(&blob, 60_000);
     let error = read(&blob).unwrap_err();
-    assert_eq!(error.to_string(), "the hash tree is damaged, and so is the file");
+    assert_eq!(error.to_string(), "both the hash tree and the file are damaged");
     assert!(blob.is_damaged());
 }
 
 #[test]
-fn a_walk_finds_every_damaged_group_and_no_other() {
+fn the_disk_verifier_finds_exactly_the_damaged_groups() {
     let dir = tempfile::tempdir().unwrap();
     let (_, blob, _) = copies(dir.path(), false);
     let mut walk = Walk::open(Arc::clone(&blob)).unwrap();
@@ -176,14 +176,14 @@ fn a_walk_finds_every_damaged_group_and_no_other() {
     assert_eq!(walk.wrong(0..blob.group_count()).unwrap(), [0, 3, 6]);
     assert_eq!(walk.wrong(1..4).unwrap(), [3]);
     fs::File::options().write(true).open(blob.folder().join(FILE)).unwrap().set_len(70_000).unwrap();
-    assert_eq!(walk.wrong(1..7).unwrap(), [3, 4, 5, 6], "it is cut short");
+    assert_eq!(walk.wrong(1..7).unwrap(), [3, 4, 5, 6], "the file is truncated");
     blob.mend(0..7, true).unwrap();
     assert!(walk.wrong(0..7).unwrap().is_empty());
     assert_eq!(blob.bytes_of(0..7), LEN as u64);
 }
 
 #[test]
-fn a_copy_that_is_given_up_is_set_aside_and_only_once() {
+fn a_replica_is_quarantined_only_once() {
     let dir = tempfile::tempdir().unwrap();
     let (blobs, blob, _) = copies(dir.path(), false);
     assert!(blobs.give_up(&blob, "the test wants it").unwrap());
@@ -192,9 +192,9 @@ fn a_copy_that_is_given_up_is_set_aside_and_only_once() {
     assert!(!blobs.give_up(&blob, "the test wants it").unwrap());
 }
 
-/// Only copies are mended. What readers met before it was one has to be noticed once more, or nobody would wake for it.
+/// The repair task handles only complete replicas, so it must be woken again when the clone is published.
 #[test]
-fn what_readers_met_while_a_copy_was_made_is_noticed_when_it_is_one() {
+fn damage_found_during_a_clone_is_signalled_on_publication() {
     let dir = tempfile::tempdir().unwrap();
     let blobs = blobs(dir.path(), 8);
     let is_noticed = || blobs.damage().noticed().now_or_never().is_some();
@@ -209,7 +209,7 @@ fn what_readers_met_while_a_copy_was_made_is_noticed_when_it_is_one() {
     let copy = blobs.publish(&folder, &manifest).unwrap();
     assert!(is_noticed() && !is_noticed());
     assert_eq!((blobs.damaged().len(), copy.damaged_groups()), (1, vec![2]));
-    // The same where it is counted under another generation.
+    // The same applies when the generation is raised.
     let copy = blobs.adopt(&id(1), Generation(4)).unwrap();
     assert!(is_noticed() && !is_noticed());
     assert_eq!((blobs.damaged().len(), copy.damaged_groups()), (1, vec![2]));
@@ -218,24 +218,24 @@ fn what_readers_met_while_a_copy_was_made_is_noticed_when_it_is_one() {
     assert!(!is_noticed(), "nothing is wrong with this one");
 }
 
-/// After a restart a copy would count as whole whose damage the disk did not take down.
+/// Otherwise the replica would count as intact after a restart.
 #[test]
-fn notes_that_the_disk_does_not_take_are_written_when_it_does() {
+fn a_failed_write_of_the_damage_list_is_retried() {
     let dir = tempfile::tempdir().unwrap();
     let (at, blob, _) = copies(dir.path(), true);
     let note = blob.folder().join("damaged.json");
-    // No file can take its place.
+    // A non-empty folder makes the write fail.
     fs::create_dir_all(note.join("in the way")).unwrap();
     flip(&blob, 40_000);
     read(&blob).unwrap_err();
     assert!(blob.is_damaged() && blob.knows_a_part());
     blob.note_again();
     fs::remove_dir_all(&note).unwrap();
-    assert!(!blobs(dir.path(), 8).get(&id(1)).unwrap().is_damaged(), "nothing tells of it yet");
+    assert!(!blobs(dir.path(), 8).get(&id(1)).unwrap().is_damaged(), "the damage is not recorded on disk yet");
     blob.note_again();
     assert!(blobs(dir.path(), 8).get(&id(1)).unwrap().is_damaged());
 
-    // The same where it is counted under another generation before.
+    // Raising the generation also retries the write.
     fs::remove_file(&note).unwrap();
     fs::create_dir_all(note.join("in the way")).unwrap();
     flip(&blob, 60_000);
@@ -248,15 +248,15 @@ fn notes_that_the_disk_does_not_take_are_written_when_it_does() {
     flip(&blob, 40_000);
     flip(&blob, 60_000);
     blob.mend(2..4, false).unwrap();
-    assert!(blobs(dir.path(), 8).get(&id(1)).unwrap().is_damaged(), "of the others nothing is known");
+    assert!(blobs(dir.path(), 8).get(&id(1)).unwrap().is_damaged(), "the list is still incomplete");
     blob.survey_begins();
     blob.survey_ends();
     assert!(!note.exists() && !blob.is_damaged());
 }
 
-/// Others may be damaged than those that were noted: that some of these are mended says nothing of them.
+/// Repairing recorded groups says nothing about the unrecorded ones.
 #[test]
-fn that_more_is_damaged_than_is_noted_is_known_after_a_restart() {
+fn an_incomplete_damage_list_stays_incomplete_after_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     let at = blobs(dir.path(), 8);
     let data = vec![7; (NOTED_MAX + 2) * GROUP_LEN as usize];
@@ -269,7 +269,7 @@ fn that_more_is_damaged_than_is_noted_is_known_after_a_restart() {
     let again = blobs(dir.path(), 8).get(&id(1)).unwrap();
     assert!(again.knows_a_part());
     assert_eq!(again.damaged_groups(), blob.damaged_groups());
-    // As 0.1.0 wrote it.
+    // The format of version 0.1.0.
     let all: Vec<_> = (0..NOTED_MAX).collect();
     for (text, is_cut) in [("[1,2]".to_owned(), false), (format!("{all:?}"), true), (String::new(), true)] {
         fs::write(blob.folder().join("damaged.json"), &text).unwrap();

@@ -1,5 +1,6 @@
-//! Copies whose id belongs to another material: an older version issued it twice after the cluster state was restored.
-//! They are kept under an id of their own, which follows from the copy alone, so that all nodes come to the same one.
+//! Replicas whose id belongs to another material. Older versions could issue an id twice after the cluster state was
+//! restored. Such a replica moves to a new id that is derived from the replica alone, so that all nodes choose the same
+//! one.
 
 use super::{Blob, Blobs, Manifest, write_manifest};
 use crate::disk;
@@ -7,7 +8,7 @@ use microtome_proto::{MaterialId, Timestamp};
 use std::{io, sync::Arc};
 
 impl Manifest {
-    /// The id under which a copy is kept whose id belongs to another material.
+    /// The id to use if the replica's id belongs to another material.
     pub(super) fn own_id(&self) -> MaterialId {
         let hash = blake3::hash(format!("{} {}", self.material, self.blake3).as_bytes());
         let bits = hash.as_bytes().iter().take(10).fold(0, |bits: u128, byte| bits << 8 | u128::from(*byte));
@@ -16,19 +17,19 @@ impl Manifest {
 }
 
 impl Blobs {
-    /// Moves the copy of a material to an id of its own if its hash is still `blake3`: another copy may have replaced the one that
-    /// the coordinators judged. Returns the new id, or `None` if there is no such copy. Blocks.
+    /// Moves a replica to its fallback id if its hash is still `blake3`: it may have been replaced since the inventory.
+    /// Returns the new id, or `None` if there is no such replica. Blocks.
     pub(crate) fn rename_misnamed(&self, id: &MaterialId, blake3: &str) -> io::Result<Option<MaterialId>> {
         let _moving = self.moving.lock();
         let judged = self.get(id).filter(|blob| blob.manifest().blake3 == blake3);
         judged.map(|blob| self.move_misnamed(&blob)).transpose()
     }
 
-    /// The same while `moving` is held.
+    /// Moves a replica to its fallback id. The caller must hold `moving`.
     pub(super) fn move_misnamed(&self, blob: &Arc<Blob>) -> io::Result<MaterialId> {
         let own = blob.manifest().own_id();
         let to = self.layout.material(&own);
-        // An earlier try may have moved it, and failed then.
+        // An earlier attempt may have failed after the move.
         let is_here = blob.folder().try_exists()?;
         let same = self.get(&own);
         if same.as_ref().is_some_and(|same| !same.is_damaged()) {
@@ -38,10 +39,10 @@ impl Blobs {
         } else {
             if is_here {
                 if to.try_exists()? {
-                    disk::set_aside(&self.layout, &to, "another copy of the same file takes its place")?;
+                    disk::set_aside(&self.layout, &to, "replaced by another replica of the same file")?;
                 }
                 blob.note_again();
-                // A start between the two steps finds the folder's id in the manifest's: see `scan`.
+                // `scan` handles a crash between the rename and the manifest update.
                 disk::rename(blob.folder(), &to)?;
             }
             let manifest = Manifest { material: own.clone(), ..blob.whole_manifest() };
@@ -53,7 +54,7 @@ impl Blobs {
         }
         self.held.write().remove(&blob.manifest().material);
         blob.close();
-        tracing::warn!(material = %blob.manifest().material, kept_as = %own, "a copy has the id of another material");
+        tracing::warn!(material = %blob.manifest().material, kept_as = %own, "renamed replica whose id belongs to another material");
         Ok(own)
     }
 }

@@ -1,7 +1,13 @@
-//! Whole, verified copies of materials on this node's disk.
+//! Complete, verified replicas on this node's disk.
 //!
-//! It owns `materials/`: what is there is durable and has the hash that its manifest names. A copy comes in by one
-//! rename and goes out by one. It must never know how bytes arrive, only which have, nor what is in them.
+//! This module owns `materials/`. Everything in it is durable and has the hash in its manifest. A replica is added or
+//! removed with a single rename. The module must not depend on how data is transferred or on file formats.
+//!
+//! Each replica is a folder:
+//! - `file`: the unmodified original, so that any tool can open it.
+//! - `leaves`, and `spine` above 16 MiB: the hash tree. See [`tree`].
+//! - `manifest.json`: hash, generation and material description.
+//! - `damaged.json`: present while groups await repair.
 
 mod arrived;
 mod bits;
@@ -38,41 +44,41 @@ use open_files::OpenFiles;
 use parking_lot::{Mutex, RwLock};
 use std::{collections::HashMap, io, path::Path, sync::Arc, time::Duration};
 
-/// The name of the plain file in a copy's folder.
+/// Name of the data file in a replica's folder.
 pub(crate) const FILE: &str = "file";
-/// The name of the manifest in a copy's folder.
+/// Name of the manifest in a replica's folder.
 pub(crate) const MANIFEST: &str = "manifest.json";
 
-/// What became of an order to free a copy.
+/// Result of [`Blobs::remove`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Removed {
-    /// It is gone.
+    /// The replica was deleted.
     Gone,
-    /// There is none.
+    /// There is no replica.
     Absent,
-    /// The one that is here is of a newer generation, and stays.
+    /// The replica has a newer generation and was kept.
     Newer,
-    /// The one that is here has another hash, so it is of another material: it is kept under an id of its own.
+    /// The replica has a different hash, so it belongs to another material. It was kept under a new id.
     Other,
 }
 
-/// All whole copies on this node.
+/// All complete replicas on this node.
 #[derive(Debug)]
 pub(crate) struct Blobs {
     layout: Layout,
     held: RwLock<HashMap<MaterialId, Arc<Blob>>>,
-    /// Held while folders are moved, so that two changes of one copy do not meet.
+    /// Serialises changes to replica folders.
     moving: Mutex<()>,
     open_files: Arc<OpenFiles>,
     damage: Damage,
 }
 
 impl Blobs {
-    /// Reads all manifests, no contents. What cannot be understood is set aside; a copy that has lost bytes is damaged. At most
-    /// `open_max` copies are kept open at once.
+    /// Loads all manifests without reading file data. Quarantines invalid folders and marks truncated replicas as
+    /// damaged. Keeps at most `open_max` replicas open.
     ///
     /// # Errors
-    /// Where the folder cannot be read or changed.
+    /// Fails if the folder cannot be read or modified.
     pub(crate) fn open(layout: Layout, open_max: usize, damage: Damage) -> io::Result<Self> {
         let blobs = Self {
             layout,
@@ -81,7 +87,8 @@ impl Blobs {
             open_files: Arc::new(OpenFiles::new(open_max)),
             damage,
         };
-        // A rename that a former life did not live to sync is shown, and the disk may not have it: what is told of is there.
+        // The previous process may have crashed between a rename and its fsync. Everything in the inventory must be
+        // durable.
         disk::sync_folder(&blobs.layout.materials())?;
         for (id, folder) in disk::entries(&blobs.layout, &blobs.layout.materials())? {
             let copy = scan::copy(&id, &folder)?;
@@ -96,25 +103,24 @@ impl Blobs {
         Ok(blobs)
     }
 
-    /// The copy of a material, if it is here.
     pub(crate) fn get(&self, id: &MaterialId) -> Option<Arc<Blob>> {
         self.held.read().get(id).cloned()
     }
 
-    /// How many copies are here, and how many bytes they have.
+    /// Returns the number of replicas and their total size in bytes.
     pub(crate) fn totals(&self) -> (u64, u64) {
         let held = self.held.read();
         (held.len() as u64, held.values().map(|blob| blob.len()).sum())
     }
 
-    /// All copies, in ascending order of materials.
+    /// Lists all replicas, sorted by material id.
     pub(crate) fn held(&self) -> Vec<Held> {
         let mut all: Vec<_> = self.held.read().values().map(|blob| blob.held()).collect();
         all.sort_unstable_by(|a, b| a.material.cmp(&b.material));
         all
     }
 
-    /// Takes in the finished folder `from`, whose file, leaves and spine are whole and durable. Blocks.
+    /// Turns the folder `from` into a replica. Its file, leaves and spine must be complete and durable. Blocks.
     pub(crate) fn publish(&self, from: &Path, manifest: &Manifest) -> io::Result<Arc<Blob>> {
         let _moving = self.moving.lock();
         let to = self.layout.material(&manifest.material);
@@ -129,18 +135,18 @@ impl Blobs {
             disk::to_trash(&self.layout, &to)?;
         }
         disk::rename(from, &to).inspect_err(|_| {
-            // It is tried again from there, also where only making it durable failed.
+            // Move it back for the retry, in case only the fsync failed.
             let _ = std::fs::rename(&to, from);
         })?;
         self.insert(manifest.clone(), &to)
     }
 
-    /// A copy that is being made in `folder`, as its manifest will describe it: read as far as it has `arrived`.
+    /// Returns a readable view of the incomplete replica in `folder`, limited to the ranges in `arrived`.
     pub(crate) fn arriving(&self, manifest: Manifest, folder: &Path, arrived: Arc<Arrived>) -> Option<Arc<Blob>> {
         Some(Arc::new(self.blob(manifest, folder).ok()?.arriving(arrived)))
     }
 
-    /// The copy of a material that is here under an older generation is counted under a newer one. Blocks.
+    /// Raises the generation of an existing replica. Blocks.
     pub(crate) fn adopt(&self, id: &MaterialId, generation: Generation) -> io::Result<Arc<Blob>> {
         let _moving = self.moving.lock();
         let blob = self.get(id).ok_or(io::ErrorKind::NotFound)?;
@@ -149,13 +155,13 @@ impl Blobs {
         }
         let manifest = Manifest { generation, ..blob.whole_manifest() };
         write_manifest(blob.folder(), &manifest)?;
-        // The new one reads it there.
+        // The new `Blob` loads the damage list from disk.
         blob.note_again();
         blob.close();
         self.insert(manifest, blob.folder())
     }
 
-    /// Writes down what the material of a copy is now, where the copy is here. Blocks.
+    /// Updates the stored material description if the replica exists. Blocks.
     pub(crate) fn describe(&self, id: &MaterialId, description: MaterialDescription) -> io::Result<()> {
         let _moving = self.moving.lock();
         let Some(blob) = self.get(id) else { return Ok(()) };
@@ -168,18 +174,18 @@ impl Blobs {
         Ok(())
     }
 
-    /// Copies of which groups are known to be damaged.
+    /// Lists replicas with known damage.
     pub(crate) fn damaged(&self) -> Vec<Arc<Blob>> {
         self.held.read().values().filter(|blob| blob.is_damaged()).cloned().collect()
     }
 
-    /// Parts of files that are put together.
+    /// Lists upload parts.
     pub(crate) fn parts(&self) -> Vec<Arc<Blob>> {
         self.held.read().values().filter(|blob| blob.manifest().is_partial()).cloned().collect()
     }
 
-    /// Moves a copy of at most `generation` to the trash, if it has the hash `blake3`, where one is told. One with another hash
-    /// gets an id of its own. Blocks.
+    /// Moves a replica to the trash if its generation is at most `generation`. If `blake3` is given and differs, moves
+    /// it to a new id instead. Blocks.
     pub(crate) fn remove(&self, id: &MaterialId, generation: Generation, blake3: Option<&str>) -> io::Result<Removed> {
         let _moving = self.moving.lock();
         let Some(blob) = self.get(id) else { return Ok(Removed::Absent) };
@@ -191,7 +197,7 @@ impl Blobs {
             return Ok(Removed::Other);
         }
         match disk::to_trash(&self.layout, blob.folder()) {
-            // It was moved before, and the disk failed to make that durable.
+            // An earlier attempt moved it, but the fsync failed.
             Err(error) if error.kind() == io::ErrorKind::NotFound => disk::sync_folder(&self.layout.materials())?,
             moved => moved?,
         }
@@ -200,12 +206,12 @@ impl Blobs {
         Ok(Removed::Gone)
     }
 
-    /// Whether it is this very copy that is here.
+    /// Whether `blob` is still the current replica of its material.
     pub(crate) fn holds(&self, blob: &Arc<Blob>) -> bool {
         self.get(&blob.manifest().material).is_some_and(|held| Arc::ptr_eq(&held, blob))
     }
 
-    /// Sets a copy aside that cannot be mended: it is no copy any more. `false` where it was not here. Blocks.
+    /// Quarantines an unrepairable replica. Returns `false` if it is no longer current. Blocks.
     pub(crate) fn give_up(&self, blob: &Arc<Blob>, reason: &str) -> io::Result<bool> {
         let _moving = self.moving.lock();
         if !self.holds(blob) {
@@ -220,24 +226,22 @@ impl Blobs {
         Ok(true)
     }
 
-    /// The materials of all copies, in ascending order.
+    /// Returns the sorted material ids of all replicas.
     pub(crate) fn ids(&self) -> Vec<MaterialId> {
         let mut ids: Vec<_> = self.held.read().keys().cloned().collect();
         ids.sort_unstable();
         ids
     }
 
-    /// Lets go of what was opened longer ago than `age`: what is read next is checked again.
+    /// Closes replicas opened more than `age` ago, so that later reads verify them again.
     pub(crate) fn close_opened_before(&self, age: Duration) {
         self.open_files.close_opened_before(age);
     }
 
-    /// Which copies are read.
     pub(crate) fn reads(&self) -> &Reads {
         &self.open_files.reads
     }
 
-    /// What all copies here share in damage.
     pub(crate) fn damage(&self) -> &Damage {
         &self.damage
     }
@@ -247,7 +251,7 @@ impl Blobs {
         let blob = Arc::new(self.blob(manifest, folder).map_err(io::Error::other)?);
         self.held.write().insert(id, Arc::clone(&blob));
         if blob.is_damaged() {
-            // Readers met it while the copy was being made.
+            // A read found damage while the clone was in progress.
             self.damage.notice();
         }
         Ok(blob)
@@ -255,7 +259,7 @@ impl Blobs {
 
     fn blob(&self, manifest: Manifest, folder: &Path) -> Result<Blob, String> {
         Blob::new(manifest, folder.to_owned(), Arc::clone(&self.open_files), self.damage.clone())
-            .ok_or_else(|| "its manifest names no BLAKE3 hash".to_owned())
+            .ok_or_else(|| "the manifest has no valid BLAKE3 hash".to_owned())
     }
 }
 

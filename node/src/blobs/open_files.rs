@@ -1,4 +1,4 @@
-//! A bound on the copies that are open at once.
+//! LRU cache of open replicas.
 
 use super::{
     FILE, MANIFEST,
@@ -26,14 +26,14 @@ use std::{
 };
 
 thread_local! {
-    /// What lies before and behind the wanted bytes in their pages, and is read for the checksum alone.
+    /// Buffers for the unrequested start and end of the outer pages, which are only read for the checksum.
     static EDGES: RefCell<[[u8; PAGE_LEN as usize]; 2]> = const { RefCell::new([[0; PAGE_LEN as usize]; 2]) };
 }
 
-/// A copy's open files, and what of it has been found right since it was opened.
+/// A replica's open files, and the checksums of the pages verified since opening.
 #[derive(Debug)]
 pub(super) struct Opened {
-    /// No other one has it.
+    /// Unique id, used as the key in the lookup cache.
     pub(super) number: u64,
     pub(super) file: File,
     pub(super) proof: Proof,
@@ -43,7 +43,7 @@ pub(super) struct Opened {
 }
 
 impl Opened {
-    /// Fills `buf` from `offset` on, if its pages are in the page cache and are what was proven of them.
+    /// Fills `buf` from `offset` if the pages are in the page cache and match their checksums.
     pub(super) fn read_cached(&self, buf: &mut [u8], offset: u64) -> bool {
         let end = offset + buf.len() as u64;
         let (first, last) = (offset / PAGE_LEN * PAGE_LEN, end.next_multiple_of(PAGE_LEN).min(self.size));
@@ -60,26 +60,26 @@ impl Opened {
 
     fn open(number: u64, folder: &Path, size: u64, root: &tree::Leaf) -> io::Result<Self> {
         let file = File::open(folder.join(FILE)).map_err(|error| match error.kind() {
-            // It is the file that is not there, not the copy.
+            // The replica exists, so a missing file is damage.
             io::ErrorKind::NotFound if folder.join(MANIFEST).exists() => damaged("the file is missing"),
             _ => error,
         })?;
-        // Tiles lie scattered: what is read ahead of one is seldom wanted.
+        // Tile reads are scattered, so readahead rarely helps.
         let _ = fadvise(&file, 0, None, Advice::Random);
         let checked = Checked::new(size);
         Ok(Self { number, file, proof: Proof::open(folder, size, root)?, checked, size, since: Instant::now() })
     }
 }
 
-/// One copy's place among the open ones.
+/// A replica's entry in the cache.
 #[derive(Debug, Default)]
 pub(super) struct Slot {
     opened: RwLock<Option<Arc<Opened>>>,
     used: AtomicU64,
 }
 
-/// The open copies, least recently used ones of which are closed when there are too many. What is opened again is
-/// proven again, and what is known of it takes no memory meanwhile.
+/// The open replicas. The least recently used are closed at the limit. Closing frees a replica's checksums, so it is
+/// verified again after reopening.
 #[derive(Debug)]
 pub(super) struct OpenFiles {
     max: usize,
@@ -100,10 +100,10 @@ impl OpenFiles {
         }
     }
 
-    /// The slot's files if they are open. Never waits for those who open or close them.
+    /// Returns the slot's files if they are open. Never blocks.
     pub(super) fn get(&self, slot: &Slot) -> Option<Arc<Opened>> {
         let opened = slot.opened.try_read()?.clone()?;
-        // Written only when it changes: a tile's thread should not take this line of memory from the others.
+        // Store only on change, to avoid cache line contention between connection threads.
         let now = self.clock.load(Ordering::Relaxed);
         if slot.used.load(Ordering::Relaxed) != now {
             slot.used.store(now, Ordering::Relaxed);
@@ -111,7 +111,6 @@ impl OpenFiles {
         Some(opened)
     }
 
-    /// The slot's files, opened where they are not.
     pub(super) fn get_or_open(
         &self,
         slot: &Arc<Slot>,
@@ -135,13 +134,13 @@ impl OpenFiles {
         Ok(opened)
     }
 
-    /// Closes the slot's files once nobody reads them any more.
+    /// Closes the slot's files once the last read has finished.
     pub(super) fn close(&self, slot: &Arc<Slot>) {
         slot.opened.write().take();
         self.open.lock().retain(|other| !Arc::ptr_eq(other, slot));
     }
 
-    /// Closes what was opened longer ago than `age`.
+    /// Closes replicas opened more than `age` ago.
     pub(super) fn close_opened_before(&self, age: Duration) {
         self.open.lock().retain(|slot| {
             let mut opened = slot.opened.write();

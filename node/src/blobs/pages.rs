@@ -1,7 +1,7 @@
-//! Pages of files that are read again and again for a few bytes: the tables in which slides look up their tiles.
+//! Cache of file pages that get many tiny reads, such as the tile offset tables of slides.
 //!
-//! One table for all files, with a bound; a page takes memory when it is first kept. Readers write nothing and wait for
-//! nobody, so that processors do not take memory from one another. It must never be given bytes that were not checked.
+//! All files share one fixed-size, set-associative table. Pages are allocated on first use. Each slot is a seqlock, so
+//! readers never block or contend for cache lines. Only verified data may be inserted.
 
 use super::checked;
 use std::{
@@ -12,18 +12,18 @@ use std::{
     },
 };
 
-/// Bytes of a page.
+/// Page size in bytes.
 pub(super) const PAGE_LEN: usize = checked::PAGE_LEN as usize;
-/// Pages kept: 16 MiB, the tables of a million tiles.
+/// Capacity in pages: 16 MiB, enough for the tables of a million tiles.
 const PAGES: usize = 4096;
-/// Places among which a page has its own.
+/// Slots per set.
 const WAYS: usize = 2;
 
-/// A place for a page: in one line of memory what tells whether the page that is looked for is here.
+/// A slot for one page. Its key and version share one cache line.
 #[derive(Debug, Default)]
 #[repr(align(64))]
 struct Place {
-    /// Odd while the rest is being changed, and another one after each change. 0 where nothing was ever kept.
+    /// Sequence number: odd during a write, increased by every write, and 0 if the slot was never used.
     version: AtomicU64,
     owner: AtomicU64,
     number: AtomicU64,
@@ -31,7 +31,7 @@ struct Place {
 }
 
 impl Place {
-    /// Copies the bytes from `at` on, if it has this page; of one that changes meanwhile nothing is taken.
+    /// Copies from offset `at` of the page. Returns `false` on a miss or a concurrent write.
     fn get(&self, owner: u64, number: u64, at: usize, buf: &mut [u8]) -> bool {
         let version = self.version.load(Ordering::Acquire);
         let is_it = self.owner.load(Ordering::Relaxed) == owner && self.number.load(Ordering::Relaxed) == number;
@@ -40,12 +40,12 @@ impl Place {
         for (to, from) in buf.iter_mut().zip(bytes) {
             *to = from.load(Ordering::Relaxed);
         }
-        // What was read before this was not changed before the version was.
+        // Orders the reads above before the second version check.
         fence(Ordering::Acquire);
         version & 1 == 0 && self.version.load(Ordering::Relaxed) == version
     }
 
-    /// Takes this page in, unless somebody else is changing the place.
+    /// Stores a page, unless another thread is writing to the slot.
     fn put(&self, owner: u64, number: u64, bytes: &[u8; PAGE_LEN]) {
         let version = self.version.load(Ordering::Relaxed);
         let odd = version | 1;
@@ -53,7 +53,7 @@ impl Place {
         {
             return;
         }
-        // Nothing that follows is seen before the version is odd.
+        // Makes the odd version visible before the writes below.
         fence(Ordering::Release);
         self.owner.store(owner, Ordering::Relaxed);
         self.number.store(number, Ordering::Relaxed);
@@ -65,11 +65,10 @@ impl Place {
     }
 }
 
-/// The pages of all files.
 #[derive(Debug)]
 pub(super) struct Pages {
     places: Box<[Place]>,
-    /// Which way the next page goes where all are taken.
+    /// Round-robin counter that selects the slot to evict.
     turn: AtomicU64,
 }
 
@@ -80,13 +79,13 @@ impl Default for Pages {
 }
 
 impl Pages {
-    /// Fills `buf` from the byte `at` of a page of the file `owner` on; `false` where it is not kept, and then `buf` may
-    /// have anything in it.
+    /// Fills `buf` from offset `at` of a page of the file `owner`. Returns `false` on a miss, which leaves `buf`
+    /// unspecified.
     pub(super) fn get(&self, owner: u64, number: u64, at: usize, buf: &mut [u8]) -> bool {
         self.ways(owner, number).iter().any(|place| place.get(owner, number, at, buf))
     }
 
-    /// Keeps a page; what lies beyond the file's end is never asked for.
+    /// Inserts a page. Bytes beyond the end of the file are never read.
     pub(super) fn put(&self, owner: u64, number: u64, bytes: &[u8; PAGE_LEN]) {
         let ways = self.ways(owner, number);
         let turn = self.turn.fetch_add(1, Ordering::Relaxed) as usize % WAYS;
@@ -97,7 +96,7 @@ impl Pages {
     }
 
     fn ways(&self, owner: u64, number: u64) -> &[Place] {
-        // Fibonacci hashing: neighbours, which a table's pages are, go to sets far apart.
+        // Fibonacci hashing spreads a table's consecutive pages over distant sets.
         let mixed = (owner.rotate_left(32) ^ number).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         let set = (mixed >> 32) as usize % (PAGES / WAYS) * WAYS;
         self.places.get(set..set + WAYS).unwrap_or_default()
@@ -114,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_is_its_owners_alone() {
+    fn pages_are_keyed_by_file_and_number() {
         let pages = Pages::default();
         pages.put(1, 7, &page(3));
         let mut buf = [0; 8];
@@ -125,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn there_are_no_more_than_were_allowed_and_the_last_ones_stay() {
+    fn the_cache_is_limited_and_keeps_recent_pages() {
         let pages = Pages::default();
         let mut buf = [0];
         for number in 0..3 * PAGES as u64 {
@@ -137,12 +136,12 @@ mod tests {
     }
 
     #[test]
-    fn who_reads_while_a_page_changes_gets_the_old_or_the_new_or_nothing() {
+    fn a_concurrent_read_never_sees_a_torn_page() {
         let (pages, ended) = (Pages::default(), AtomicBool::new(false));
         thread::scope(|scope| {
             scope.spawn(|| {
                 for round in 0..2_000_u64 {
-                    // Two pages in one place.
+                    // Two pages compete for one slot.
                     pages.ways(1, 0)[0].put(1, round % 2, &[round as u8 % 2; PAGE_LEN]);
                 }
                 ended.store(true, Ordering::Release);

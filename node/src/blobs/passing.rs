@@ -1,8 +1,8 @@
-//! A copy that is read from end to end to be sent on. A long one is read past the page cache: neither does it push out what
-//! tiles are read from, nor are its bytes copied once more.
+//! Sequential reads of a whole replica, for sending it elsewhere. Large files use direct I/O, which saves a copy and
+//! does not evict tiles from the page cache.
 //!
-//! Whether some of it is in the cache is not asked: Linux answers a read that must not wait (`RWF_NOWAIT`) by beginning to
-//! read what is missing (`filemap_get_pages` in mm/filemap.c), and the disk reads everything twice.
+//! The page cache is not probed first. Linux starts reading the missing pages even for `RWF_NOWAIT`
+//! (`filemap_get_pages` in mm/filemap.c), so the disk would read everything twice.
 
 use super::{
     Blob, FILE,
@@ -15,10 +15,10 @@ use crate::disk::{
 };
 use std::{fs::File, io, os::unix::fs::FileExt as _, sync::Arc};
 
-/// A copy that goes by.
+/// Reads a replica, bypassing the page cache if it is large.
 pub(crate) struct Passing {
     blob: Arc<Blob>,
-    /// Nothing where it is short, or the file system knows no direct reads.
+    /// `None` if the file is small or the file system does not support direct I/O.
     direct: Option<File>,
 }
 
@@ -30,19 +30,16 @@ impl Passing {
         Self { blob, direct: direct.flatten() }
     }
 
-    /// Fills the first `len` bytes of `memory` from `offset` on, as [`Blob::read_for_others`] does. Blocks.
-    ///
-    /// # Errors
-    /// Those of [`Blob::read_for_others`].
+    /// Reads `len` bytes at `offset` into `memory`, like [`Blob::read_without_repair`]. Blocks.
     pub(crate) fn read(&self, memory: &mut Memory, len: usize, offset: u64) -> io::Result<()> {
         match self.read_groups(memory, len, offset) {
             Ok(true) => Ok(()),
-            // There it is found out what is wrong, and told.
+            // The buffered read diagnoses and reports any failure.
             Ok(false) | Err(_) => self.blob.read_for_others(memory.first(len), offset),
         }
     }
 
-    /// Whether whole groups could be read, and are right.
+    /// Returns `true` if whole groups were read with direct I/O and verified.
     fn read_groups(&self, memory: &mut Memory, len: usize, offset: u64) -> io::Result<bool> {
         let (end, size) = (offset + len as u64, self.blob.len());
         let is_whole = offset.is_multiple_of(GROUP_LEN) && (end.is_multiple_of(GROUP_LEN) || end == size);
@@ -50,7 +47,7 @@ impl Passing {
         let groups = self.blob.groups(len, offset)?;
         let opened = self.blob.opened()?;
         let leaves = opened.proof.leaves(groups.clone())?;
-        // A group begins at a multiple of the alignment; what is read must end at one, too.
+        // Groups start at aligned offsets, but the length must be aligned too.
         let buffer = memory.first(len.next_multiple_of(ALIGNMENT));
         if direct.read_at(buffer, offset)? < len {
             return Ok(false);

@@ -1,8 +1,8 @@
-//! Leaves that are proven when they are first needed.
+//! Lazy verification of a replica's leaves.
 //!
-//! The spine (32 bytes for 16 MiB) is proven against the hash when the copy is opened, in microseconds; a block of
-//! leaves against its place in the spine when one of them is first wanted. So the first tile of a 20 GB slide waits
-//! for the proof of 1024 leaves, not of a million.
+//! The spine (32 bytes per 16 MiB) is verified against the root hash when the replica is opened, which takes
+//! microseconds. A block of leaves is verified against its spine entry on first use. The first tile of a 20 GB slide
+//! therefore waits for 1024 leaves instead of a million.
 
 use super::{
     FILE,
@@ -12,12 +12,12 @@ use super::{
 use crate::disk;
 use std::{fs::File, io, ops::Range, os::unix::fs::FileExt as _, path::Path};
 
-/// The name of the leaves' file.
+/// Name of the leaves file.
 pub(crate) const LEAVES: &str = "leaves";
-/// The name of the spine's file, absent where a file has one block only.
+/// Name of the spine file. Files with a single block have none.
 pub(crate) const SPINE: &str = "spine";
 
-/// A copy's leaves on disk.
+/// A replica's hash tree on disk.
 #[derive(Debug)]
 pub(crate) struct Proof {
     size: u64,
@@ -26,7 +26,7 @@ pub(crate) struct Proof {
     proven: Bits,
 }
 
-/// The file does not have the bytes that were written: the disk changed them.
+/// The data on disk differs from the data that was written.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(crate) struct Damaged(pub(crate) String);
@@ -35,7 +35,7 @@ pub(crate) fn damaged(what: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, Damaged(what.into()))
 }
 
-/// Whether an error says that the disk changed what had been written.
+/// Whether the error indicates damaged data.
 pub(crate) fn is_damage(error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::InvalidData
 }
@@ -44,7 +44,7 @@ impl Proof {
     /// Opens the leaves in `folder` of a file of `size` bytes with the hash `root`.
     pub(crate) fn open(folder: &Path, size: u64, root: &Leaf) -> io::Result<Self> {
         let leaves = File::open(folder.join(LEAVES)).map_err(|error| match error.kind() {
-            // It is the leaves that are not there, not the copy.
+            // The replica exists, so missing leaves are damage.
             io::ErrorKind::NotFound if folder.join(FILE).exists() => damaged("the hash tree is missing"),
             _ => error,
         })?;
@@ -59,18 +59,18 @@ impl Proof {
         Ok(Self { size, leaves, spine, proven: Bits::new(tree::block_count(size)) })
     }
 
-    /// The spine, proven.
+    /// The verified spine.
     pub(crate) fn spine(&self) -> &[Leaf] {
         &self.spine
     }
 
-    /// The leaves of `groups`, of blocks that were proven when one of them was first wanted: the disk may have changed them
-    /// since, so that no bytes have them.
+    /// Returns the leaves of `groups`, verifying each block only on first use. A leaf that was damaged since then
+    /// matches no data.
     pub(crate) fn leaves(&self, groups: Range<u64>) -> io::Result<Vec<Leaf>> {
         self.read(groups, true)
     }
 
-    /// The leaves of `groups`, proven now.
+    /// Returns the leaves of `groups`, always verifying their blocks.
     pub(crate) fn leaves_anew(&self, groups: Range<u64>) -> io::Result<Vec<Leaf>> {
         self.read(groups, false)
     }
@@ -104,7 +104,7 @@ fn read_leaves(file: &File, groups: Range<u64>) -> io::Result<Vec<Leaf>> {
     Ok(leaves)
 }
 
-/// The spine as stored, if it is there and proves the root.
+/// Returns the stored spine if it exists and matches the root.
 fn stored_spine(folder: &Path, size: u64, root: &Leaf) -> io::Result<Option<Vec<Leaf>>> {
     if tree::block_count(size) == 1 {
         return Ok(Some(vec![*root]));
@@ -119,18 +119,18 @@ fn stored_spine(folder: &Path, size: u64, root: &Leaf) -> io::Result<Option<Vec<
     Ok((whole && tree::root(&spine) == *root).then_some(spine))
 }
 
-/// The spine follows from the leaves: a lost or damaged one is made anew.
+/// Rebuilds a missing or damaged spine from the leaves.
 fn spine_again(folder: &Path, leaves: &File, size: u64, root: &Leaf) -> io::Result<Vec<Leaf>> {
     let spine = spine_of(leaves, size)?;
     if tree::root(&spine) != *root {
         return Err(damaged("the hash tree is damaged"));
     }
-    tracing::warn!(folder = %folder.display(), "the spine of the hash tree was damaged; it has been made anew");
+    tracing::warn!(folder = %folder.display(), "rebuilt the damaged spine of a hash tree");
     disk::write(&folder.join(SPINE), &tree::to_bytes(&spine))?;
     Ok(spine)
 }
 
-/// Reads all leaves and folds them.
+/// Computes the spine from all leaves.
 fn spine_of(leaves: &File, size: u64) -> io::Result<Vec<Leaf>> {
     let mut spine = Vec::new();
     for index in 0..tree::block_count(size) {

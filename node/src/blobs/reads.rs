@@ -1,4 +1,4 @@
-//! Which copies are read, for the coordinators: what is read is not idle, and what is being read does not end.
+//! Tracks reads for the coordinators. A read resets a material's idle time, and a read in progress prevents its expiry.
 
 use microtome_proto::MaterialId;
 use parking_lot::Mutex;
@@ -8,14 +8,14 @@ use std::{
     sync::atomic::{AtomicU32, Ordering},
 };
 
-/// What was read since it was last asked, and what is being read.
+/// Materials read since the last [`take`](Self::take), and reads in progress.
 #[derive(Debug)]
 pub(crate) struct Reads {
-    /// Each time between two questions has a number. A copy that was read in the present one is noted already: so a tile
-    /// costs a look at two numbers, and one of many a lock.
+    /// Incremented by each `take`. Only a replica's first read in a period takes the lock. Later reads just compare two
+    /// numbers.
     period: AtomicU32,
     fresh: Mutex<BTreeSet<MaterialId>>,
-    /// How often each is being read.
+    /// Number of reads in progress per material.
     open: Mutex<BTreeMap<MaterialId, usize>>,
 }
 
@@ -26,7 +26,7 @@ impl Default for Reads {
 }
 
 impl Reads {
-    /// A copy is read that was read last in the period `last`.
+    /// Records a read. `last` is the period of the replica's previous read.
     pub(super) fn note(&self, last: &AtomicU32, material: &MaterialId) {
         let period = self.period.load(Ordering::Relaxed);
         if last.load(Ordering::Relaxed) != period {
@@ -47,18 +47,18 @@ impl Reads {
                 open.remove(material);
             }
         }
-        // All of its time it was in use.
+        // The idle time starts when the read ends.
         self.fresh.lock().insert(material.clone());
     }
 
-    /// What was read since this was asked last. A read that is not among it comes with the next answer.
+    /// Returns the materials read since the last call. A concurrent read is included in this call or the next.
     pub(crate) fn take(&self) -> BTreeSet<MaterialId> {
         let mut fresh = self.fresh.lock();
         self.period.fetch_add(1, Ordering::Relaxed);
         mem::take(&mut fresh)
     }
 
-    /// What is being read.
+    /// Returns the materials with reads in progress.
     pub(crate) fn open(&self) -> BTreeSet<MaterialId> {
         self.open.lock().keys().cloned().collect()
     }
@@ -73,21 +73,21 @@ mod tests {
     }
 
     #[test]
-    fn each_read_is_told_once_in_each_period() {
+    fn a_read_is_reported_once_per_period() {
         let (reads, copies) = (Reads::default(), [AtomicU32::default(), AtomicU32::default()]);
         let read = |nth: usize| reads.note(&copies[nth], &format!("m-{nth}").parse().unwrap());
         assert_eq!(reads.take(), ids(&[]));
         read(1);
         read(1);
         assert_eq!(reads.take(), ids(&[1]));
-        assert_eq!(reads.take(), ids(&[]), "told already");
+        assert_eq!(reads.take(), ids(&[]), "already reported");
         read(0);
         read(1);
         assert_eq!(reads.take(), ids(&[0, 1]));
     }
 
     #[test]
-    fn what_is_being_read_is_told_until_its_last_reader_ends() {
+    fn a_material_is_in_use_until_its_last_read_ends() {
         let (reads, material) = (Reads::default(), "m-1".parse().unwrap());
         reads.begin(&material);
         reads.begin(&material);

@@ -1,4 +1,4 @@
-//! What is found of a copy at a start.
+//! Inspects a replica's folder at startup.
 
 use super::{FILE, MANIFEST, Manifest};
 use crate::disk::is_lost;
@@ -6,13 +6,13 @@ use microtome_proto::MaterialId;
 use rustix::io::Errno;
 use std::{fs, io, path::Path};
 
-/// How often more what the disk cannot read is tried.
+/// Number of retries after `EIO`.
 const READ_AGAIN: usize = 2;
 
-/// The manifest in a copy's folder and how many of its bytes are there, or why it is no copy.
+/// Returns the folder's manifest and the actual file size, or the reason why it is not a valid replica.
 ///
 /// # Errors
-/// What may pass, as too few open files do: nothing is said of the copy then.
+/// The outer error may be transient, such as running out of file descriptors, and says nothing about the replica.
 pub(super) fn copy(id: &MaterialId, folder: &Path) -> io::Result<Result<(Manifest, u64), String>> {
     let bytes = match read_again(&folder.join(MANIFEST)) {
         Err(error) if is_lost(&error) => return Ok(Err(format!("its manifest cannot be read: {error}"))),
@@ -20,9 +20,9 @@ pub(super) fn copy(id: &MaterialId, folder: &Path) -> io::Result<Result<(Manifes
     };
     let manifest = match Manifest::read(&bytes) {
         Ok(manifest) if manifest.material == *id => manifest,
-        // It was being given an id of its own.
+        // The move to the fallback id was interrupted.
         Ok(manifest) if manifest.own_id() == *id => Manifest { material: id.clone(), ..manifest },
-        Ok(manifest) => return Ok(Err(format!("its manifest speaks of {}", manifest.material))),
+        Ok(manifest) => return Ok(Err(format!("its manifest belongs to {}", manifest.material))),
         Err(reason) => return Ok(Err(format!("its manifest cannot be read: {reason}"))),
     };
     let len = match fs::metadata(folder.join(FILE)) {
@@ -32,7 +32,7 @@ pub(super) fn copy(id: &MaterialId, folder: &Path) -> io::Result<Result<(Manifes
     Ok(Ok((manifest, len)))
 }
 
-/// What a disk cannot read at first it may read after all.
+/// Reads a file, retrying after `EIO`, which can be transient.
 fn read_again(path: &Path) -> io::Result<Vec<u8>> {
     let mut read = fs::read(path);
     for _ in 0..READ_AGAIN {

@@ -1,11 +1,20 @@
-//! The BLAKE3 hash tree over groups of 16 KiB, as a flat list.
+//! The BLAKE3 hash tree over groups of 16 KiB, stored as a flat list.
 //!
-//! A material's *leaves* are the chaining values of its groups in order, 32 bytes each. A file of one group or none has
-//! one leaf, which is its hash. 1024 groups (16 MiB) are a *block*; the *spine* is the list of the blocks' chaining
-//! values. Both lists have the tree's own shape: with the hash the spine is proven by a merge of few values, with the
-//! spine a block of leaves on its own, and with a leaf its group.
+//! A material's *leaves* are the chaining values of its groups in order, 32 bytes each. A file of at most one group has
+//! a single leaf, which is its hash. 1024 groups (16 MiB) form a *block*, and the *spine* lists the blocks' chaining
+//! values. The root hash in the cluster state verifies the spine, a spine entry verifies a block of leaves, and a leaf
+//! verifies its group.
 //!
-//! Source of the shape: section 2.1 of the BLAKE3 paper; a left subtree holds the largest power of two of groups.
+//! The list has four uses:
+//! - An upload appends to it as data arrives, so it needs no second pass and no rehash when it resumes.
+//! - A clone fetches it first, and can then verify ranges from all sources before writing them.
+//! - A read verifies a group on first access and whenever it comes from the disk again.
+//! - The scrub verifies the whole file.
+//!
+//! An outboard in tree order, as in `bao-tree`, would also work, but a flat list is simpler to append to, index and
+//! resume.
+//!
+//! The shape follows section 2.1 of the BLAKE3 paper: a left subtree holds the largest power of two of groups.
 
 use blake3::{
     Hasher,
@@ -13,27 +22,27 @@ use blake3::{
 };
 use std::ops::Range;
 
-/// Bytes of a group. Sixteen chunks: as many as the widest vector unit hashes at once.
+/// Group size in bytes: 16 BLAKE3 chunks, which the widest SIMD implementation hashes in parallel.
 pub(crate) const GROUP_LEN: u64 = 16 << 10;
-/// Groups of a block.
+/// Groups per block.
 pub(crate) const BLOCK_GROUPS: u64 = 1024;
-/// Bytes of a chaining value.
+/// Size of a chaining value in bytes.
 pub(crate) const LEAF_LEN: u64 = 32;
 
-/// A chaining value: the hash of a part of the tree.
+/// A chaining value, which is the hash of a subtree.
 pub(crate) type Leaf = [u8; LEAF_LEN as usize];
 
-/// How many groups, and so leaves, a file of `size` bytes has.
+/// Number of groups, and of leaves, in a file of `size` bytes.
 pub(crate) fn group_count(size: u64) -> u64 {
     size.div_ceil(GROUP_LEN).max(1)
 }
 
-/// How many blocks it has.
+/// Number of blocks in a file of `size` bytes.
 pub(crate) fn block_count(size: u64) -> u64 {
     group_count(size).div_ceil(BLOCK_GROUPS)
 }
 
-/// The bytes of group `index`.
+/// Byte range of group `index`.
 pub(crate) fn group_range(size: u64, index: u64) -> Range<u64> {
     let start = (index * GROUP_LEN).min(size);
     start..(start + GROUP_LEN).min(size)
@@ -45,7 +54,7 @@ pub(crate) fn block_range(size: u64, index: u64) -> Range<u64> {
     start..(start + BLOCK_GROUPS).min(group_count(size))
 }
 
-/// The leaf of group `index` of a file of `size` bytes, whose bytes (or first bytes) are `bytes`.
+/// Computes the leaf of group `index` in a file of `size` bytes. `bytes` is the group or a prefix of it.
 pub(crate) fn leaf(size: u64, index: u64, bytes: &[u8]) -> Leaf {
     if group_count(size) == 1 || bytes.is_empty() {
         return *blake3::hash(bytes).as_bytes();
@@ -53,7 +62,7 @@ pub(crate) fn leaf(size: u64, index: u64, bytes: &[u8]) -> Leaf {
     Hasher::new().set_input_offset(index * GROUP_LEN).update(bytes).finalize_non_root()
 }
 
-/// Splits where the tree does.
+/// Splits the leaves into the left and right subtree.
 fn halves(leaves: &[Leaf]) -> (&[Leaf], &[Leaf]) {
     leaves.split_at(leaves.len().div_ceil(2).next_power_of_two())
 }
@@ -87,7 +96,7 @@ pub(crate) fn block(size: u64, leaves: &[Leaf]) -> Leaf {
     if block_count(size) == 1 { root(leaves) } else { subtree(leaves) }
 }
 
-/// Folds leaves into the spine as they come, in order.
+/// Builds the spine incrementally from leaves in order.
 #[derive(Debug)]
 pub(crate) struct SpineBuilder {
     size: u64,
@@ -96,7 +105,7 @@ pub(crate) struct SpineBuilder {
 }
 
 impl SpineBuilder {
-    /// For a file of `size` bytes.
+    /// Creates a builder for a file of `size` bytes.
     pub(crate) fn new(size: u64) -> Self {
         Self { size, leaves: Vec::new(), spine: Vec::new() }
     }
@@ -109,7 +118,7 @@ impl SpineBuilder {
         }
     }
 
-    /// The spine, from which [`root`] makes the hash; `None` where leaves are missing or too many.
+    /// Returns the spine, or `None` if the number of leaves is wrong. [`root`] turns it into the file's hash.
     pub(crate) fn finish(mut self) -> Option<Vec<Leaf>> {
         let count = self.spine.len() as u64 * BLOCK_GROUPS + self.leaves.len() as u64;
         if count != group_count(self.size) {
@@ -127,28 +136,27 @@ impl SpineBuilder {
     }
 }
 
-/// Hashes a file's bytes as they come, whatever pieces they come in; whole groups in one piece are the fast way.
+/// Computes leaves incrementally from input of any length. Whole groups are fastest.
 #[derive(Debug)]
 pub(crate) struct LeafHasher {
     size: u64,
     offset: u64,
-    /// The group that has begun and not ended. Boxed: a hasher is 2 KB.
+    /// State of the incomplete group. Boxed because a hasher takes 2 KB.
     begun: Option<Box<Hasher>>,
 }
 
 impl LeafHasher {
-    /// For a file of `size` bytes, from group `index` on.
+    /// Starts at group `index` of a file of `size` bytes.
     pub(crate) fn new(size: u64, index: u64) -> Self {
         Self { size, offset: group_range(size, index).start, begun: None }
     }
 
-    /// Where the next byte belongs.
+    /// File offset of the next byte.
     pub(crate) fn offset(&self) -> u64 {
         self.offset
     }
 
-    /// Hashes the next bytes and hands out the leaves of the groups that they complete. What would lie beyond the
-    /// file's size is left out.
+    /// Hashes `bytes` and calls `done` with the leaf of each completed group. Ignores bytes beyond the file size.
     pub(crate) fn update(&mut self, mut bytes: &[u8], mut done: impl FnMut(Leaf)) {
         while !bytes.is_empty() && self.offset < self.size {
             let index = self.offset / GROUP_LEN;
@@ -175,7 +183,7 @@ impl LeafHasher {
         }
     }
 
-    /// The group that has begun: the leaf that its bytes so far would have, and how many they are.
+    /// Returns the provisional leaf and the length of the incomplete group.
     pub(crate) fn begun(&self) -> Option<(Leaf, u64)> {
         self.begun.as_ref().map(|hasher| (finished(self.size, hasher), hasher.count()))
     }
@@ -185,12 +193,12 @@ fn finished(size: u64, hasher: &Hasher) -> Leaf {
     if group_count(size) == 1 { *hasher.finalize().as_bytes() } else { hasher.finalize_non_root() }
 }
 
-/// The list's bytes, as they lie on disk and travel.
+/// Serialises leaves in the disk and wire format.
 pub(crate) fn to_bytes(leaves: &[Leaf]) -> Vec<u8> {
     leaves.as_flattened().to_vec()
 }
 
-/// The reverse of [`to_bytes`]; a torn leaf at the end is left out.
+/// The inverse of [`to_bytes`]. Ignores a torn leaf at the end.
 pub(crate) fn from_bytes(bytes: &[u8]) -> Vec<Leaf> {
     bytes.as_chunks().0.to_vec()
 }
@@ -234,7 +242,7 @@ mod tests {
                 let (leaves, found) = hashed(&data[..len], 1 << 20);
                 assert_eq!(&found, blake3::hash(&data[..len]).as_bytes(), "{len} bytes");
                 assert_eq!(leaves.len() as u64, group_count(len as u64));
-                assert_eq!(root(&leaves), found, "the leaves alone prove as much as the spine, {len} bytes");
+                assert_eq!(root(&leaves), found, "leaves and spine give the same root, {len} bytes");
             }
         }
     }
@@ -255,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn a_begun_group_is_told_as_its_first_bytes() {
+    fn a_partial_group_has_the_leaf_of_its_prefix() {
         for size in [10_000, 100_000] {
             let data = bytes(40_000_usize.min(size as usize));
             let mut hasher = LeafHasher::new(size, 0);
@@ -268,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn missing_leaves_make_no_spine() {
+    fn the_spine_requires_all_leaves() {
         assert!(SpineBuilder::new(GROUP_LEN + 1).finish().is_none());
     }
 }

@@ -1,8 +1,8 @@
-//! The operator's check of what was uploaded: a program, a service, or both, asked when all bytes are durable and before
-//! anything of them counts.
+//! Operator-defined upload checks: a program, a service or both. They run after all data is durable and before the
+//! upload becomes a replica.
 //!
-//! It owns how many are made at once, how long one may take, and what was refused lately. A check has three ends: the file
-//! is accepted, it is refused, or nothing can be told, which never counts as either. It must never change a file.
+//! This module enforces the concurrency limit and the timeout, and remembers recent rejections. A check accepts the
+//! file, rejects it, or is unavailable, which counts as neither. A check must never modify the file.
 
 mod program;
 mod refused;
@@ -19,37 +19,37 @@ use std::{
 };
 use tokio::sync::Semaphore;
 
-/// How what is uploaded is checked.
+/// Configuration of upload checks.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CheckConfig {
-    /// A program and its arguments, in which `{file}` stands for the file's path and `{id}` for the material's id; none,
-    /// where this is empty.
+    /// The program and its arguments, or empty for none. `{file}` expands to the file's path and `{id}` to the material
+    /// id.
     pub program: Vec<String>,
-    /// Exit statuses of the program that refuse the file: 0 accepts it, and all others decide nothing. Where there are none, 1
-    /// to 125 refuse it, and of `clamdscan` and `clamscan` 1 alone.
+    /// Exit statuses that reject the file. 0 accepts it, and any other status is inconclusive. Defaults to 1 for
+    /// `clamdscan` and `clamscan`, and to 1 to 125 for other programs.
     pub refuse_on: Vec<u8>,
-    /// A text in the program's output that says that it did not scan the file: the file is accepted, with that noted. Where the
-    /// exit status refuses the file, the text must stand in each line.
+    /// Text in the program's output that means it skipped the file. The file is then accepted and marked as not
+    /// scanned. If the exit status rejects the file, every line must contain the text.
     pub not_scanned: Option<String>,
-    /// A service that is asked by POST.
+    /// URL of a check service, which receives a POST request.
     pub url: Option<String>,
-    /// How long each of them may take.
+    /// Timeout, applied separately to the program and the service.
     pub within: Duration,
-    /// Files that are checked at once.
+    /// Maximum number of concurrent checks.
     pub at_once: usize,
 }
 
 impl CheckConfig {
-    /// Whether a service can be asked at an address.
+    /// Validates the URL of a check service.
     ///
     /// # Errors
-    /// A sentence, where it can not.
+    /// Returns a message if the URL is unusable.
     pub fn check_url(url: &str) -> Result<(), String> {
         microtome_server::outside::address(url).map(drop)
     }
 }
 
-/// What is to be checked.
+/// The upload to check.
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct Subject {
     pub(crate) id: MaterialId,
@@ -59,29 +59,29 @@ pub(crate) struct Subject {
     pub(crate) blake3: String,
     pub(crate) space: Option<String>,
     pub(crate) case: Option<String>,
-    /// Where a service gets its bytes, while they are checked.
+    /// URL from which the service can download the file during the check.
     #[serde(rename = "file")]
     pub(crate) url: String,
     #[serde(skip)]
     pub(crate) path: PathBuf,
 }
 
-/// What a check came to.
+/// Result of a check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Verdict {
     /// The file may be published.
     Accepted,
-    /// It may be published, though the program did not scan it, for this reason.
+    /// The file may be published, but the program skipped it for the given reason.
     NotScanned(String),
-    /// It may not, for this reason.
+    /// The file is rejected for the given reason.
     Refused(String),
 }
 
-/// Nothing can be told about the file, for this reason.
+/// The check reached no verdict, for the given reason.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Untold(pub(crate) String);
 
-/// Asks the operator's program and service.
+/// Runs the configured checks.
 pub(crate) struct Checks {
     config: CheckConfig,
     turns: Semaphore,
@@ -94,20 +94,16 @@ impl Checks {
         Self { config, turns, refused: Refused::default() }
     }
 
-    /// How long a check may take in all, once it has its turn.
+    /// Maximum duration of a check, excluding time in the queue.
     pub(crate) fn within(&self) -> Duration {
         self.config.within * 2
     }
 
-    /// What was refused lately.
     pub(crate) fn refused(&self) -> &Refused {
         &self.refused
     }
 
-    /// Has the file checked, when it is its turn. Where this is dropped the check is ended.
-    ///
-    /// # Errors
-    /// Where nothing can be told.
+    /// Waits for a permit and checks the file. Dropping the future cancels the check.
     pub(crate) async fn judge(&self, subject: &Subject) -> Result<Verdict, Untold> {
         let _turn = self.turns.acquire().await.map_err(|error| Untold(error.to_string()))?;
         let by_program = match self.config.program.is_empty() {
@@ -123,7 +119,7 @@ impl Checks {
         }
     }
 
-    /// What the API tells of an accepted file's check.
+    /// Returns the check result that the API shows for an accepted file.
     pub(crate) fn result(&self, verdict: &Verdict) -> CheckResult {
         let program = self.config.program.first().and_then(|program| Path::new(program).file_name());
         let program = program.map(|name| name.to_string_lossy().into_owned());
@@ -136,7 +132,7 @@ impl Checks {
     }
 }
 
-/// The last lines of what a check says, as they can be told: bounded, and plain text.
+/// Returns the end of a check's output as one line of limited length without control characters.
 fn reason(said: &str) -> String {
     let plain = said.chars().map(|c| if c.is_control() { ' ' } else { c });
     let words = plain.collect::<String>().split_whitespace().collect::<Vec<_>>().join(" ");
@@ -150,7 +146,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_check_says_is_bounded_and_plain() {
+    fn check_output_is_truncated_and_sanitised() {
         assert_eq!(reason("a.svs:\u{1b}[31m Eicar\r\n\nFOUND\0"), "a.svs: [31m Eicar FOUND");
         let long = reason(&"é".repeat(CHECK_REASON_LEN_MAX));
         assert!(long.len() <= CHECK_REASON_LEN_MAX && long.starts_with('é'), "{}", long.len());

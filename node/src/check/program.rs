@@ -1,6 +1,8 @@
-//! A check by a program: exit status 0 accepts, those that are configured refuse with the last lines of its output, and all
-//! others decide nothing. Where none are configured 1 to 125 refuse (a shell has others for a program that is not found or was
-//! killed), and of ClamAV's scanners 1 alone: 2 is their status for errors.
+//! Checks an upload by running a program.
+//!
+//! Exit status 0 accepts the file. The configured statuses reject it, with the end of the output as the reason. Any
+//! other status is inconclusive. By default 1 to 125 reject, because shells use higher values for missing or killed
+//! programs. For ClamAV only 1 rejects, because 2 means an error.
 
 use super::{CheckConfig, Subject, Untold, Verdict, reason};
 use microtome_proto::limits::CHECK_REASON_LEN_MAX;
@@ -11,38 +13,38 @@ use tokio::{
     process::{Child, Command},
 };
 
-/// Output of children that outlive the program is waited for this long.
+/// How long to wait for output from child processes that outlive the program.
 const OUTPUT_WITHIN: Duration = Duration::from_secs(1);
 
 /// ClamAV's scanners.
 const CLAMAV: [&str; 2] = ["clamdscan", "clamscan"];
 
-/// The last of what a program has said.
+/// The end of a program's output.
 struct Output {
     text: String,
-    /// Whether it said nothing before.
+    /// False if earlier output was discarded.
     is_whole: bool,
 }
 
-/// The program and all that it has started: they end with this.
+/// Kills the program's process group when dropped.
 struct Group(Option<Pid>);
 
 impl Drop for Group {
     fn drop(&mut self) {
         if let Some(group) = self.0 {
-            // Where all have ended there is none.
+            // Fails harmlessly if all processes have exited.
             let _ = kill_process_group(group, Signal::KILL);
         }
     }
 }
 
-/// Runs the program on a file. What comes from outside reaches it through variables and the path alone, which has the
-/// material's id in it and no name.
+/// Runs the program on a file. User input reaches it only through environment variables. The path contains the material
+/// id, not the file name.
 ///
 /// # Errors
-/// Where it cannot be started, is killed, ends with another code, or does not end in time.
+/// Fails if the program cannot start, is killed, times out or exits with an inconclusive status.
 pub(super) async fn run(config: &CheckConfig, subject: &Subject) -> Result<Verdict, Untold> {
-    let (program, arguments) = config.program.split_first().ok_or_else(|| Untold("there is no program".to_owned()))?;
+    let (program, arguments) = config.program.split_first().ok_or_else(|| Untold("no check program is configured".to_owned()))?;
     let within = config.within;
     let path = subject.path.to_string_lossy();
     let filled =
@@ -50,7 +52,7 @@ pub(super) async fn run(config: &CheckConfig, subject: &Subject) -> Result<Verdi
     let mut command = Command::new(program);
     command.args(filled).current_dir(Path::new("/")).process_group(0).kill_on_drop(true);
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    // The cluster's secret may be among them.
+    // These variables may contain the cluster secret.
     for (name, _) in env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("MICROTOME_")) {
         command.env_remove(name);
     }
@@ -73,11 +75,11 @@ pub(super) async fn run(config: &CheckConfig, subject: &Subject) -> Result<Verdi
     let (code, said) = match ended {
         Ok(ended) => ended.map_err(|error| Untold(format!("{program}: {error}")))?,
         Err(_) => {
-            return Err(Untold(format!("{program} did not end within {} s and was killed", within.as_secs_f32())));
+            return Err(Untold(format!("{program} did not finish within {} s and was killed", within.as_secs_f32())));
         }
     };
     match code {
-        Some(code) => decide(config, code, &said).ok_or_else(|| format!("{program} ended with {code}")),
+        Some(code) => decide(config, code, &said).ok_or_else(|| format!("{program} exited with status {code}")),
         None => Err(format!("{program} was killed")),
     }
     .map_err(|end| Untold(format!("{end}: {}", reason(&said.text))))
@@ -92,7 +94,7 @@ fn decide(config: &CheckConfig, status: i32, said: &Output) -> Option<Verdict> {
     Some(match status {
         _ if is_not_scanned(config, status, said) => Verdict::NotScanned(why),
         0 => Verdict::Accepted,
-        _ if why.is_empty() => Verdict::Refused(format!("the check ended with {status}")),
+        _ if why.is_empty() => Verdict::Refused(format!("the check exited with status {status}")),
         _ => Verdict::Refused(why),
     })
 }
@@ -106,8 +108,8 @@ fn refuses(config: &CheckConfig, status: i32) -> bool {
     }
 }
 
-/// Whether the program says that it did not scan the file. Where its status refuses the file, each line must say so: another one
-/// may name a virus, found in a part of the file that was scanned.
+/// Whether the program skipped the file. If the exit status rejects the file, every line must say so, because another
+/// line may report a virus in the part that was scanned.
 fn is_not_scanned(config: &CheckConfig, status: i32, said: &Output) -> bool {
     let Some(text) = &config.not_scanned else { return false };
     let mut lines = said.text.split(['\n', '\r']).filter(|line| !line.trim().is_empty());
@@ -118,7 +120,7 @@ fn is_not_scanned(config: &CheckConfig, status: i32, said: &Output) -> bool {
     }
 }
 
-/// How it ended, and what it said.
+/// Waits for the program and returns its exit status and output.
 async fn watch(child: &mut Child, group: Group) -> std::io::Result<(Option<i32>, Output)> {
     let (out, err) = (child.stdout.take(), child.stderr.take());
     let listening = tokio::spawn(async move {
@@ -126,14 +128,14 @@ async fn watch(child: &mut Child, group: Group) -> std::io::Result<(Option<i32>,
         Output { text: format!("{}\n{}", out.text, err.text), is_whole: out.is_whole && err.is_whole }
     });
     let status = child.wait().await?;
-    // What it has left behind holds its output open.
+    // Leftover child processes may keep the pipes open.
     let said = tokio::time::timeout(OUTPUT_WITHIN, listening).await.ok().and_then(Result::ok);
     let said = said.unwrap_or(Output { text: String::new(), is_whole: false });
     drop(group);
     Ok((status.code(), said))
 }
 
-/// The last bytes of an output, which is read to its end: who writes is never held up.
+/// Returns the last bytes of a stream. Reads all of it, so that the writer never blocks.
 async fn last_of(output: Option<impl AsyncRead + Unpin>) -> Output {
     let (mut last, mut is_whole) = (VecDeque::new(), true);
     if let Some(mut output) = output {
@@ -179,11 +181,11 @@ mod tests {
     const LONG: Duration = Duration::from_secs(60);
 
     #[tokio::test]
-    async fn exit_codes_accept_refuse_or_tell_nothing() {
+    async fn exit_statuses_accept_reject_or_are_inconclusive() {
         assert_eq!(shell("exit 0", LONG).await, Ok(Verdict::Accepted));
         let refused = shell("echo Eicar; echo FOUND >&2; exit 1", LONG).await;
         assert_eq!(refused, Ok(Verdict::Refused("Eicar FOUND".to_owned())));
-        assert_eq!(shell("exit 125", LONG).await, Ok(Verdict::Refused("the check ended with 125".to_owned())));
+        assert_eq!(shell("exit 125", LONG).await, Ok(Verdict::Refused("the check exited with status 125".to_owned())));
         for script in ["exit 126", "exit 127", "exit 130", "kill -9 $$"] {
             assert!(shell(script, LONG).await.is_err(), "{script}");
         }
@@ -191,9 +193,10 @@ mod tests {
         assert!(run(&missing, &subject()).await.unwrap_err().0.contains("/no/such/program"));
     }
 
-    /// As clamdscan is documented: 1 for a virus, 2 for an error, and a name of its own for what is over a limit.
+    /// Mimics the documented behaviour of clamdscan: 1 for a virus, 2 for an error, and a special signature name for
+    /// files over a limit.
     #[tokio::test]
-    async fn a_scanners_error_decides_nothing_and_what_it_did_not_scan_is_noted() {
+    async fn scanner_errors_are_inconclusive_and_skipped_files_are_marked() {
         let scan = async |script: &str| {
             let not_scanned = Some("Heuristics.Limits.Exceeded".to_owned());
             run(&CheckConfig { refuse_on: vec![1], not_scanned, ..sh(script, LONG) }, &subject()).await
@@ -209,7 +212,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_virus_beside_a_part_that_was_not_scanned_is_refused() {
+    async fn a_virus_in_a_partly_scanned_file_is_rejected() {
         let found = "file: Eicar-Signature FOUND";
         let large = "file: Heuristics.Limits.Exceeded.MaxFileSize FOUND";
         let many = format!("for n in $(seq 200); do echo {large}; done");
@@ -225,9 +228,9 @@ mod tests {
         }
     }
 
-    /// Uploads were deleted while `clamd` was not running.
+    /// Regression test: uploads were deleted while `clamd` was not running.
     #[test]
-    fn an_error_of_clamavs_scanners_refuses_nothing_by_default() {
+    fn clamav_errors_do_not_reject_by_default() {
         for (program, refused) in [("/usr/bin/clamdscan", 1..=1), ("clamscan", 1..=1), ("/opt/scan", 1..=125)] {
             let config = CheckConfig { program: vec![program.to_owned()], ..CheckConfig::default() };
             for status in 1..256 {
@@ -237,7 +240,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn it_is_told_of_the_file_by_path_and_variables() {
+    async fn the_program_receives_the_path_and_environment_variables() {
         let script = r#"[ "$1|$2" = "/some where/file|m-0123456789" ] || exit 3
             [ "$MICROTOME_NAME" = '; touch "$(pwd)"' ] || exit 4
             [ "$MICROTOME_SIZE|$MICROTOME_MEDIA_TYPE|$MICROTOME_SPACE|$MICROTOME_CASE" = "7|image/tiff|lab|" ] || exit 5
@@ -247,7 +250,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn one_that_hangs_is_killed_with_all_that_it_has_started() {
+    async fn a_hanging_program_is_killed_with_its_children() {
         let dir = tempfile::tempdir().unwrap();
         let begun = dir.path().join("begun");
         let script = format!("sleep 1000 & echo $! > {}; wait", begun.display());
@@ -260,13 +263,13 @@ mod tests {
             status.is_empty() || status.contains(") Z ")
         };
         while !is_gone() {
-            assert!(start.elapsed() < LONG, "its child goes on");
+            assert!(start.elapsed() < LONG, "the child process is still running");
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     }
 
     #[tokio::test]
-    async fn who_says_much_is_heard_to_the_end() {
+    async fn long_output_is_read_to_the_end() {
         let told = shell("yes no | head -c 9999999; echo last; exit 1", LONG).await;
         let Ok(Verdict::Refused(reason)) = told else { panic!("{told:?}") };
         assert!(reason.len() <= CHECK_REASON_LEN_MAX && reason.ends_with("no last"), "{}", reason.len());

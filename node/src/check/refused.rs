@@ -1,4 +1,4 @@
-//! What was refused lately: a sender whose connection broke before it heard so asks again.
+//! Remembers recent rejections for clients that lost the response and retry.
 
 use microtome_proto::{Code, MaterialId, Problem, material::Owner};
 use parking_lot::Mutex;
@@ -7,12 +7,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// For how long.
 const KEPT_FOR: Duration = Duration::from_secs(24 * 3600);
-/// Refusals that are kept; of more the oldest go.
+/// Maximum number of entries. The oldest is evicted first.
 const KEPT_MAX: usize = 10_000;
 
-/// The refusals, until they are too old or the node is stopped.
+/// Kept in memory only.
 #[derive(Debug, Default)]
 pub(crate) struct Refused(Mutex<HashMap<MaterialId, Refusal>>);
 
@@ -34,14 +33,14 @@ impl Refused {
         all.insert(material.clone(), Refusal { at: Instant::now(), owner, reason });
     }
 
-    /// Whose a refused upload was, and what its sender is told.
+    /// Returns the owner of a rejected upload and the error for the client.
     pub(crate) fn get(&self, material: &MaterialId) -> Option<(Option<Owner>, Problem)> {
         let refusal = self.0.lock().get(material).cloned()?;
         Some((refusal.owner, problem(&refusal.reason)))
     }
 }
 
-/// What the sender of a refused file is told.
+/// The error returned for a rejected upload.
 pub(crate) fn problem(reason: &str) -> Problem {
     Problem::new(Code::RefusedByCheck, reason)
 }

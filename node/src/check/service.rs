@@ -1,5 +1,5 @@
-//! A check by a service: it is sent what is known of the file, and an address to fetch it from. 2xx accepts, 403 and 422
-//! refuse, and all else tells nothing.
+//! Checks an upload by posting its metadata and a download URL to a service. 2xx accepts the file, 403 and 422 reject
+//! it, and any other status is inconclusive.
 
 use super::{Subject, Untold, Verdict, reason};
 use http::StatusCode;
@@ -7,25 +7,25 @@ use microtome_server::outside;
 use serde_json::Value;
 use std::time::Duration;
 
-/// Asks the service at `url`.
+/// Calls the service at `url`.
 ///
 /// # Errors
-/// Where it cannot be reached, does not answer in time, or with another status.
+/// Fails if the service is unreachable, times out or returns an inconclusive status.
 pub(super) async fn ask(url: &str, subject: &Subject, within: Duration) -> Result<Verdict, Untold> {
     let body = serde_json::to_vec(subject).map_err(|error| Untold(error.to_string()))?;
     let (status, said) = outside::post_json(url, body, within).await.map_err(Untold)?;
     let why = || match reason(&told(&said)) {
-        empty if empty.is_empty() => format!("the check answered {status}"),
+        empty if empty.is_empty() => format!("the check service returned {status}"),
         reason => reason,
     };
     match status {
         accepted if accepted.is_success() => Ok(Verdict::Accepted),
         StatusCode::FORBIDDEN | StatusCode::UNPROCESSABLE_ENTITY => Ok(Verdict::Refused(why())),
-        other => Err(Untold(format!("the check answers {other}"))),
+        other => Err(Untold(format!("the check service returned {other}"))),
     }
 }
 
-/// The reason in an answer: that of a problem, or its text.
+/// Extracts the reason from a problem document, or returns the body as text.
 fn told(said: &[u8]) -> String {
     let json = serde_json::from_slice::<Value>(said).ok();
     let field = |name| json.as_ref()?.get(name)?.as_str().map(str::to_owned);

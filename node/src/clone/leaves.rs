@@ -1,4 +1,4 @@
-//! The first step of a clone: the leaves of the hash tree, proven before anything else is fetched.
+//! First step of a clone: fetches and verifies the leaves of the hash tree.
 
 use super::{CloneError, Cloning};
 use crate::{
@@ -13,12 +13,11 @@ use crate::{
 };
 use std::{io, os::unix::fs::FileExt as _, sync::Arc, time::Duration};
 
-/// Bytes written at once.
+/// Size of the write buffer.
 const BUFFER_BYTES: usize = 1 << 20;
-/// A source has to begin its answer within this.
+/// Timeout for the start of a source's response.
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 
-/// Why one source brought no leaves.
 #[derive(Debug)]
 enum Failure {
     Network(String),
@@ -26,17 +25,17 @@ enum Failure {
     Disk(io::Error),
 }
 
-/// The clone's proven leaves: those on disk, or those of the first source that has the right ones.
+/// Returns the verified leaves from disk, or from the first source that sends valid ones.
 pub(super) async fn proof(node: &Arc<Node>, cloning: &Arc<Cloning>, root: Leaf) -> Result<Proof, CloneError> {
     if let Some(proof) = stored(cloning, root).await? {
         return Ok(proof);
     }
-    let mut last = "none is known".to_owned();
+    let mut last = "no source is known".to_owned();
     while let Some(source) = cloning.sources.take() {
         match fetch(node, cloning, &source, root).await {
             Ok(()) => {
                 cloning.sources.served(&source);
-                return stored(cloning, root).await?.ok_or_else(|| io::Error::other("the leaves are gone").into());
+                return stored(cloning, root).await?.ok_or_else(|| io::Error::other("the leaves file is missing").into());
             }
             Err(Failure::Network(error)) => {
                 cloning.sources.failed(&source);
@@ -44,7 +43,7 @@ pub(super) async fn proof(node: &Arc<Node>, cloning: &Arc<Cloning>, root: Leaf) 
             }
             Err(Failure::Lied) => {
                 cloning.sources.lied(&source);
-                last = format!("{source}: its hash tree is not the material's");
+                last = format!("{source}: the hash tree does not match the material's hash");
                 tracing::warn!(material = %cloning.expected().material, %source, "a source sent a wrong hash tree");
             }
             Err(Failure::Disk(error)) => return Err(error.into()),
@@ -53,7 +52,8 @@ pub(super) async fn proof(node: &Arc<Node>, cloning: &Arc<Cloning>, root: Leaf) 
     Err(CloneError::Sources(last))
 }
 
-/// Leaves lie under their name only when they were proven; a disk that changed them since brings them once more.
+/// Opens the stored leaves. The file gets its final name only after verification. Returns `None` if it is missing or
+/// has been damaged since.
 async fn stored(cloning: &Arc<Cloning>, root: Leaf) -> io::Result<Option<Proof>> {
     let cloning = Arc::clone(cloning);
     blocking(move || match Proof::open(cloning.incoming.folder(), cloning.expected().size, &root) {
@@ -99,7 +99,7 @@ async fn fetch(node: &Node, cloning: &Arc<Cloning>, source: &str, root: Leaf) ->
         }
     }
     if written != expected {
-        return Err(Failure::Network(format!("{written} bytes of leaves came instead of {expected}")));
+        return Err(Failure::Network(format!("received {written} bytes of leaves instead of {expected}")));
     }
     let spine = spine.finish().filter(|spine| tree::root(spine) == root).ok_or(Failure::Lied)?;
     let cloning = Arc::clone(cloning);

@@ -1,8 +1,9 @@
-//! Clones: copies pulled from the nodes that have one already.
+//! Cloning: creates a replica by pulling it from the nodes that already have one.
 //!
-//! It owns the clones under way. Bytes come from all holders at once, in ranges, and none is written before it is
-//! proven; what is durable is not fetched again, whatever happens in between. Where copies should be is decided
-//! elsewhere: an order repeats until it is met. What has come of a clone can be read meanwhile.
+//! Ranges are fetched from all sources in parallel and verified before they are written. Durable ranges are never
+//! fetched again, even after a crash. The coordinators decide placement and repeat the order until the replica exists.
+//! Received ranges are readable during the clone, so coordinators can send readers here if no complete replica is
+//! reachable.
 
 mod leaves;
 mod pull;
@@ -37,22 +38,22 @@ use std::{
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
-/// Clones that pull at once; more wait.
+/// Maximum number of clones that transfer data concurrently. Others wait.
 const PULLING_MAX: usize = 2;
-/// Pause after a clone found no source that could serve; doubles up to the second.
+/// Delay after a clone found no usable source. Doubles up to `RETRY_DELAY_MAX`.
 const PAUSE_FIRST: Duration = Duration::from_secs(1);
 const PAUSE_LONGEST: Duration = Duration::from_secs(15);
 
-/// The clones under way on this node.
+/// The clones in progress on this node.
 #[derive(Debug)]
 pub(crate) struct Clones {
     clones: Mutex<HashMap<MaterialId, Arc<Cloning>>>,
-    /// Held while one is admitted or ended, so that no two work in one folder.
+    /// Held while a clone is admitted or aborted, so that two clones never share a folder.
     changing: tokio::sync::Mutex<()>,
     slots: Semaphore,
 }
 
-/// One clone. It stays in the books as long as its folder is there, whether it pulls or waits for its next order.
+/// One clone. It stays registered as long as its folder exists, even while it waits for the next order.
 #[derive(Debug)]
 struct Cloning {
     incoming: Incoming,
@@ -61,28 +62,25 @@ struct Cloning {
     written: AtomicU64,
     /// Ranges written.
     arrived: Arc<Arrived>,
-    /// What is there of it, for readers.
+    /// A readable view of the received ranges.
     readable: Option<Arc<Blob>>,
     sources: Sources,
     over: CancellationToken,
-    /// Held while it pulls.
+    /// Held during the transfer.
     busy: tokio::sync::Mutex<()>,
     pause: Mutex<Option<(Instant, Duration)>>,
 }
 
-/// Why a clone did not become a copy.
 #[derive(Debug, thiserror::Error)]
 enum CloneError {
-    /// It was ended, or the node stops.
-    #[error("it was ended")]
+    /// The clone was aborted or the node is stopping.
+    #[error("the clone was cancelled")]
     Over,
-    /// No source has served what is still missing.
-    #[error("no source can serve what is missing; the last one: {0}")]
+    /// No source delivered the missing data.
+    #[error("no source can deliver the missing data; last error: {0}")]
     Sources(String),
-    /// There is no room for it.
     #[error(transparent)]
     NoSpace(#[from] NoSpace),
-    /// The disk failed.
     #[error("the disk failed: {0}")]
     Disk(#[from] io::Error),
 }
@@ -94,7 +92,7 @@ impl Default for Clones {
 }
 
 impl Clones {
-    /// How far each is, for the heartbeat.
+    /// Progress of each clone, for the heartbeat.
     pub(crate) fn progress(&self) -> Vec<internal::Incoming> {
         let progress = |cloning: &Arc<Cloning>| internal::Incoming {
             material: cloning.expected().material.clone(),
@@ -105,7 +103,7 @@ impl Clones {
         self.clones.lock().values().map(progress).collect()
     }
 
-    /// Takes up what a former start left behind; it goes on with its next order. Blocks.
+    /// Registers the clones interrupted by a restart. Each resumes with its next order. Blocks.
     pub(crate) fn take_up(node: &Node, left_behind: Vec<Incoming>) {
         for incoming in left_behind {
             let durable = Ranges::read(incoming.folder(), incoming.expected().size);
@@ -114,8 +112,8 @@ impl Clones {
         }
     }
 
-    /// Carries out an order to copy: returns when the copy is here and reported, or cannot go on for now. An order
-    /// that is being carried out already only brings its sources up to date.
+    /// Executes a clone order. Returns when the replica is complete or cannot make progress. If the clone is already
+    /// running, only updates its sources.
     pub(crate) async fn copy(node: &Arc<Node>, wanted: Expected, sources: &[String]) {
         if let Some(blob) = node.blobs.get(&wanted.material) {
             if Some(&blob.manifest().blake3) == wanted.blake3.as_ref() {
@@ -124,12 +122,12 @@ impl Clones {
             let (owner, id) = (Arc::clone(node), wanted.material.clone());
             let other = blob.manifest().blake3.clone();
             if let Err(error) = blocking(move || owner.blobs.rename_misnamed(&id, &other)).await {
-                return tracing::warn!(material = %wanted.material, %error, "a copy of another material is in the way");
+                return tracing::warn!(material = %wanted.material, %error, "cannot move a replica of another material that has the same id");
             }
             node.differs.store(true, Ordering::Relaxed);
         }
         if node.is_failing(&wanted.material) {
-            // The report that it could not be made may end what is made now.
+            // The pending failure report could cancel the new clone.
             return;
         }
         let id = wanted.material.clone();
@@ -148,14 +146,14 @@ impl Clones {
             Ok(blob) => {
                 node.clones.remove(&cloning);
                 let held = blob.held();
-                tracing::info!(material = %id, size = held.size, "a clone is whole and durable");
+                tracing::info!(material = %id, size = held.size, "clone completed");
                 let (size, blake3) = (held.size, held.blake3);
                 drop(node.report(id, ReplicaReport::Verified { generation, size, blake3 }));
             }
             Err(CloneError::Over) => {}
             Err(error @ CloneError::Sources(_)) => {
                 cloning.pause();
-                tracing::warn!(material = %id, %error, "a clone waits");
+                tracing::warn!(material = %id, %error, "clone stalled; will retry");
             }
             Err(error @ (CloneError::NoSpace(_) | CloneError::Disk(_))) => {
                 if matches!(&error, CloneError::Disk(cause) if cause.kind() == io::ErrorKind::StorageFull) {
@@ -171,7 +169,7 @@ impl Clones {
         }
     }
 
-    /// Ends the clone of a material if its generation is at most `generation`: its bytes go to the trash.
+    /// Aborts a clone if its generation is at most `generation`, and moves its data to the trash.
     pub(crate) async fn end(node: &Arc<Node>, id: &MaterialId, generation: Generation) -> io::Result<()> {
         let _changing = node.clones.changing.lock().await;
         let Some(cloning) = node.clones.get(id).filter(|cloning| cloning.expected().generation <= generation) else {
@@ -182,8 +180,8 @@ impl Clones {
         blocking(move || cloning.incoming.discard()).await
     }
 
-    /// The clone for an order: the one under way, one that takes up the bytes of an older assignment, or a new one.
-    /// `None` where the order is out of date.
+    /// Returns the clone for an order: the existing one, one that reuses the data of an older assignment, or a new one.
+    /// Returns `None` if the order is stale.
     async fn admit(node: &Arc<Node>, wanted: Expected) -> Result<Option<Arc<Cloning>>, CloneError> {
         let _changing = node.clones.changing.lock().await;
         if let Some(present) = node.clones.get(&wanted.material) {
@@ -209,7 +207,7 @@ impl Clones {
             return Ok(None);
         }
         if Uploads::end(node, &wanted.material, wanted.generation).await? {
-            tracing::info!(material = %wanted.material, "an upload gives way to a clone");
+            tracing::info!(material = %wanted.material, "replacing an upload with a clone");
         }
         let promise = node.space.promise(wanted.size)?;
         let layout = node.layout.clone();
@@ -218,17 +216,16 @@ impl Clones {
         Ok(Some(node.clones.insert(Cloning::new(node, incoming, promise, &none))))
     }
 
-    /// Nothing is admitted or ended while this is held.
+    /// Blocks admitting and aborting clones until the guard is dropped.
     pub(crate) async fn still(&self) -> tokio::sync::MutexGuard<'_, ()> {
         self.changing.lock().await
     }
 
-    /// Whether a clone of a material is under way.
     pub(crate) fn is_under_way(&self, id: &MaterialId) -> bool {
         self.clones.lock().contains_key(id)
     }
 
-    /// What has come of a clone that is under way.
+    /// Returns a readable view of a clone in progress.
     pub(crate) fn readable(&self, id: &MaterialId) -> Option<Arc<Blob>> {
         self.clones.lock().get(id)?.readable.clone()
     }
@@ -256,7 +253,7 @@ impl Clones {
 }
 
 impl Cloning {
-    /// One of which the ranges `durable` are there.
+    /// Creates a clone that already has the ranges in `durable`.
     fn new(node: &Node, incoming: Incoming, promise: Promise, durable: &Ranges) -> Self {
         let arrived = durable.arrived();
         let manifest = incoming.expected().blake3.clone().map(|hash| incoming.manifest(hash));
@@ -288,7 +285,7 @@ impl Cloning {
         pull::pull(node, self).await
     }
 
-    /// Ends it, and waits until it has.
+    /// Cancels the clone and waits for it to stop.
     async fn end(&self) {
         self.over.cancel();
         drop(self.busy.lock().await);
@@ -310,7 +307,7 @@ impl Cloning {
     }
 }
 
-/// The copy was here before, or its report was not heard.
+/// Handles an order for a replica that already exists, from an earlier assignment or because its report was lost.
 async fn already_here(node: &Arc<Node>, blob: &Arc<Blob>, wanted: &Expected) {
     let held = blob.held();
     if held.generation > wanted.generation {
@@ -327,6 +324,6 @@ async fn already_here(node: &Arc<Node>, blob: &Arc<Blob>, wanted: &Expected) {
 }
 
 fn refused(failing: Failing, generation: Generation, error: &CloneError) {
-    tracing::warn!(material = %failing.material(), %error, "a clone cannot be made here");
+    tracing::warn!(material = %failing.material(), %error, "clone failed");
     failing.failed(generation, error.to_string());
 }

@@ -1,4 +1,4 @@
-//! The second step of a clone: its bytes, from all sources at once.
+//! Second step of a clone: fetches the data from all sources in parallel.
 
 use super::{
     CloneError, Cloning, leaves,
@@ -24,18 +24,18 @@ use std::{
 };
 use tokio::task::{JoinHandle, spawn_blocking};
 
-/// Ranges fetched at once. Each has up to two pieces in memory: one that comes and one that is written.
+/// Number of concurrent range requests. Each uses up to two buffers: one being received and one being written.
 const FETCHED_AT_ONCE: usize = 4;
-/// A checkpoint follows so many bytes after the one before, or so much time.
+/// A checkpoint is written after this many bytes or `CHECKPOINT_INTERVAL`, whichever comes first.
 const CHECKPOINT_BYTES: u64 = 256 << 20;
 const CHECKPOINT_EVERY: Duration = Duration::from_secs(5);
-/// A source has to begin its answer within this.
+/// Timeout for the start of a source's response.
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 
-/// And has to bring a range within this: one whose disk is dying would hold up the others, and the clones that wait.
+/// Timeout for a whole range. Keeps a source with a failing disk from stalling this clone and the queued ones.
 const RANGE_WITHIN: Duration = Duration::from_secs(120);
 
-/// What the workers of one clone share.
+/// State shared by the workers of one clone.
 struct Pull {
     node: Arc<Node>,
     cloning: Arc<Cloning>,
@@ -54,18 +54,17 @@ struct Fresh {
     since: Instant,
 }
 
-/// Why a source did not bring a range.
 enum Failure {
     Network(String),
     Lied(u64),
     Disk(io::Error),
 }
 
-/// Pulls what is missing and makes it a copy.
+/// Fetches the missing ranges and publishes the replica.
 pub(super) async fn pull(node: &Arc<Node>, cloning: &Arc<Cloning>) -> Result<Arc<Blob>, CloneError> {
     cloning.sources.begin();
     let hash = cloning.expected().blake3.as_deref().and_then(blobs::parse_hash);
-    let root = hash.ok_or_else(|| io::Error::other("a clone without a hash"))?;
+    let root = hash.ok_or_else(|| io::Error::other("the clone has no expected hash"))?;
     let proof = tokio::select! {
         () = cloning.over.cancelled() => return Err(CloneError::Over),
         () = node.stop.cancelled() => return Err(CloneError::Over),
@@ -92,7 +91,7 @@ pub(super) async fn pull(node: &Arc<Node>, cloning: &Arc<Cloning>) -> Result<Arc
         ranges: tokio::sync::Mutex::new(ranges),
     };
     let worked = join_all((0..FETCHED_AT_ONCE).map(|_| pull.work())).await;
-    // What has come stays, however it ended.
+    // Keep the received ranges even after an error.
     let kept = pull.checkpoint().await;
     worked.into_iter().collect::<Result<(), _>>()?;
     kept?;
@@ -101,7 +100,7 @@ pub(super) async fn pull(node: &Arc<Node>, cloning: &Arc<Cloning>) -> Result<Arc
 }
 
 impl Pull {
-    /// Fetches range after range until none is left, or one cannot be had.
+    /// Fetches ranges until the queue is empty or one fails.
     async fn work(&self) -> Result<(), CloneError> {
         loop {
             if self.cloning.promise.space().is_full() {
@@ -109,7 +108,7 @@ impl Pull {
                 return Err(CloneError::Disk(io::ErrorKind::StorageFull.into()));
             }
             let Some(index) = self.queue.lock().pop_front() else { return Ok(()) };
-            // A checkpoint is never cut off, only the fetching is.
+            // Cancellation interrupts a fetch, but never a checkpoint.
             tokio::select! {
                 () = self.cloning.over.cancelled() => return Err(CloneError::Over),
                 () = self.node.stop.cancelled() => return Err(CloneError::Over),
@@ -124,15 +123,15 @@ impl Pull {
         }
     }
 
-    /// Fetches one range from whoever can serve it.
+    /// Fetches one range, trying the sources in turn.
     async fn bring(&self, index: u64) -> Result<(), CloneError> {
         let sources = &self.cloning.sources;
-        let mut last = "none is left".to_owned();
+        let mut last = "no usable source is left".to_owned();
         loop {
             let Some(source) = sources.take() else { return Err(CloneError::Sources(last)) };
             let id = &self.cloning.expected().material;
             let fetched = tokio::time::timeout(RANGE_WITHIN, self.fetch(&source, index)).await;
-            let late = || Failure::Network(format!("no range within {} s", RANGE_WITHIN.as_secs()));
+            let late = || Failure::Network(format!("range request timed out after {} s", RANGE_WITHIN.as_secs()));
             match fetched.unwrap_or_else(|_| Err(late())) {
                 Ok(()) => {
                     sources.served(&source);
@@ -146,7 +145,7 @@ impl Pull {
                 Err(Failure::Lied(offset)) => {
                     sources.lied(&source);
                     let others = sources.able();
-                    tracing::warn!(material = %id, %source, offset, others, "a source sent wrong bytes; it is left out");
+                    tracing::warn!(material = %id, %source, offset, others, "excluding a source that sent wrong bytes");
                     last = format!("{source}: wrong bytes at {offset}");
                 }
                 Err(Failure::Disk(error)) => {
@@ -157,7 +156,7 @@ impl Pull {
         }
     }
 
-    /// While a piece is proven and written the next one comes.
+    /// Receives the next buffer while the previous one is verified and written.
     async fn fetch(&self, source: &str, index: u64) -> Result<(), Failure> {
         let network = |error: microtome_client::ClientError| Failure::Network(error.to_string());
         let wanted = ranges::range(self.cloning.expected().size, index);
@@ -165,7 +164,7 @@ impl Pull {
         let stream = cluster.data(source, &self.cloning.expected().material, wanted.clone()).await;
         let mut stream = stream.map_err(network)?;
         if stream.offset() != Some(wanted.start) {
-            return Err(Failure::Network("it answered another range".to_owned()));
+            return Err(Failure::Network("the response has the wrong range".to_owned()));
         }
         let mut at = wanted.start;
         let mut came = Bytes::new();
@@ -178,7 +177,7 @@ impl Pull {
             while filled < len {
                 if came.is_empty() {
                     let next = stream.chunk().await.map_err(network)?;
-                    came = next.ok_or_else(|| Failure::Network("its answer ended early".to_owned()))?;
+                    came = next.ok_or_else(|| Failure::Network("the response ended early".to_owned()))?;
                 }
                 let part = came.split_to(came.len().min(len - filled));
                 piece[filled..filled + part.len()].copy_from_slice(&part);
@@ -190,7 +189,7 @@ impl Pull {
         written(writing).await
     }
 
-    /// Begins to prove the first `len` bytes, which begin with a group, and to write them.
+    /// Spawns a task that verifies and writes the first `len` bytes. `at` must be group-aligned.
     fn write(&self, memory: Memory, len: usize, at: u64) -> JoinHandle<Result<(), Failure>> {
         let (file, proof, size) = (Arc::clone(&self.file), Arc::clone(&self.proof), self.cloning.expected().size);
         spawn_blocking(move || {
@@ -225,7 +224,7 @@ impl Pull {
         self.commit(&mut *self.ranges.lock().await).await
     }
 
-    /// Makes the fresh ranges durable, then writes them down.
+    /// Syncs the written ranges, then records them as durable.
     async fn commit(&self, ranges: &mut Ranges) -> io::Result<()> {
         let indexes = {
             let mut fresh = self.fresh.lock();
@@ -249,7 +248,7 @@ impl Pull {
     }
 }
 
-/// Waits for a piece, if one is being written.
+/// Waits for the pending write, if any.
 async fn written(writing: Option<JoinHandle<Result<(), Failure>>>) -> Result<(), Failure> {
     match writing {
         Some(writing) => writing.await.map_err(|error| Failure::Disk(io::Error::other(error)))?,

@@ -1,10 +1,10 @@
-//! Which ranges of a clone are durable: `ranges.json`, written after the ranges' bytes were synced.
+//! Records a clone's durable ranges in `ranges.json`, which is written after their data is synced.
 
 use crate::{blobs::Arrived, disk, incoming::RANGES};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, io, ops::Range, path::Path, sync::Arc};
 
-/// Bytes of a range: one request. A multiple of the hash tree's groups, and a half of its blocks.
+/// Bytes per range request: a multiple of the group size, and half a block.
 pub(super) const RANGE_LEN: u64 = 8 << 20;
 const VERSION: u32 = 1;
 
@@ -12,7 +12,7 @@ const VERSION: u32 = 1;
 struct Stored {
     version: u32,
     range_len: u64,
-    /// Runs of durable ranges: first, and one past the last.
+    /// Half-open intervals of durable range indexes.
     durable: Vec<(u64, u64)>,
 }
 
@@ -24,12 +24,12 @@ pub(super) struct Ranges {
 }
 
 impl Ranges {
-    /// None, of a file of `size` bytes.
+    /// An empty set for a file of `size` bytes.
     pub(super) fn none(size: u64) -> Self {
         Self { size, durable: BTreeSet::new() }
     }
 
-    /// What is written down in `folder`. What is not there or not understood only costs that ranges are fetched again.
+    /// Loads the ranges from `folder`. A missing or invalid file only causes ranges to be fetched again.
     pub(super) fn read(folder: &Path, size: u64) -> Self {
         let stored = std::fs::read(folder.join(RANGES)).ok();
         let stored = stored.and_then(|bytes| serde_json::from_slice::<Stored>(&bytes).ok());
@@ -40,7 +40,7 @@ impl Ranges {
         Self { size, durable }
     }
 
-    /// Writes them down durably. Blocks.
+    /// Stores the ranges durably. Blocks.
     pub(super) fn write(&self, folder: &Path) -> io::Result<()> {
         let mut durable: Vec<(u64, u64)> = Vec::new();
         for &index in &self.durable {
@@ -57,14 +57,14 @@ impl Ranges {
         self.durable.extend(indexes);
     }
 
-    /// The same as readers want it, who are shown more as it comes.
+    /// Returns the initial set of readable ranges.
     pub(super) fn arrived(&self) -> Arc<Arrived> {
         let arrived = Arrived::new(self.size, RANGE_LEN);
         self.durable.iter().for_each(|&index| arrived.insert(index));
         Arc::new(arrived)
     }
 
-    /// What is still to be fetched.
+    /// Indexes of the ranges that still have to be fetched.
     pub(super) fn missing(&self) -> Vec<u64> {
         (0..range_count(self.size)).filter(|index| !self.durable.contains(index)).collect()
     }
@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_is_not_understood_costs_nothing_but_time() {
+    fn an_invalid_file_means_no_durable_ranges() {
         let dir = tempfile::tempdir().unwrap();
         for text in ["", "[]", r#"{"version":1,"range_len":5,"durable":[[0,9]]}"#] {
             std::fs::write(dir.path().join(RANGES), text).unwrap();

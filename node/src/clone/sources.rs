@@ -1,12 +1,12 @@
-//! The nodes that a clone pulls from: the load is spread over them, and who fails or lies is left out.
+//! Source selection for a clone. Spreads the load and excludes sources that fail or send invalid data.
 
 use parking_lot::Mutex;
 use std::collections::HashMap;
 
-/// A source that failed so often, with no success between, is left out until its next offer after a pause.
+/// Consecutive failures after which a source is excluded until the clone's next attempt.
 const FAILURES_MAX: u32 = 3;
 
-/// What is known of the sources of one clone.
+/// State of a clone's sources, by URL.
 #[derive(Debug, Default)]
 pub(super) struct Sources(Mutex<HashMap<String, Source>>);
 
@@ -19,7 +19,7 @@ struct Source {
 }
 
 impl Sources {
-    /// These, and no others, may be asked from now on.
+    /// Replaces the set of sources that may be used.
     pub(super) fn offer<'a>(&self, urls: impl IntoIterator<Item = &'a String>) {
         let mut sources = self.0.lock();
         sources.values_mut().for_each(|source| source.offered = false);
@@ -29,8 +29,8 @@ impl Sources {
         sources.retain(|_, source| source.offered || source.active > 0 || source.lied);
     }
 
-    /// A new try begins: who only failed is asked again. Who lied is not, unless there is nobody else: it may have mended
-    /// meanwhile what its disk had changed.
+    /// Starts a new attempt and resets the failure counts. Sources that sent invalid data are retried only if no other
+    /// is left, because they may have repaired their replica since.
     pub(super) fn begin(&self) {
         let mut sources = self.0.lock();
         sources.values_mut().for_each(|source| (source.active, source.failures) = (0, 0));
@@ -39,7 +39,7 @@ impl Sources {
         }
     }
 
-    /// The source with the least to do; it has one thing more to do then.
+    /// Returns the least loaded usable source and counts a request against it.
     pub(super) fn take(&self) -> Option<String> {
         let mut sources = self.0.lock();
         let able = sources.iter_mut().filter(|(_, source)| source.is_able());
@@ -48,22 +48,21 @@ impl Sources {
         Some(url.clone())
     }
 
-    /// It has served.
+    /// Records a successful request.
     pub(super) fn served(&self, url: &str) {
         self.change(url, |source| source.failures = 0);
     }
 
-    /// It has failed.
+    /// Records a failed request.
     pub(super) fn failed(&self, url: &str) {
         self.change(url, |source| source.failures += 1);
     }
 
-    /// It has sent bytes that are not the material's.
+    /// Records a response that failed verification.
     pub(super) fn lied(&self, url: &str) {
         self.change(url, |source| source.lied = true);
     }
 
-    /// How many can be asked.
     pub(super) fn able(&self) -> usize {
         self.0.lock().values().filter(|source| source.is_able()).count()
     }
@@ -87,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn work_is_spread_and_liars_are_left_out_while_there_are_others() {
+    fn load_is_spread_and_invalid_sources_are_a_last_resort() {
         let (a, b) = ("http://a".to_owned(), "http://b".to_owned());
         let sources = Sources::default();
         assert_eq!(sources.take(), None);
@@ -105,6 +104,6 @@ mod tests {
         assert_eq!(sources.able(), 1);
         sources.offer([&a]);
         sources.begin();
-        assert_eq!(sources.take(), Some(a), "nobody else has it");
+        assert_eq!(sources.take(), Some(a), "it is the only source");
     }
 }

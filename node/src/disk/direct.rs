@@ -1,5 +1,5 @@
-//! Past the page cache, where the file system can: what goes by once should not push out what is read again and again, and its
-//! bytes are not copied once more.
+//! Direct I/O, where the file system supports it. A 25 GB file that is read or written once would otherwise evict
+//! frequently read tiles from the page cache. It also saves a copy.
 
 use super::memory::PIECE_BYTES;
 use rustix::fs::{OFlags, major, minor};
@@ -9,28 +9,28 @@ use std::{
     path::Path,
 };
 
-/// What direct access wants of memory, places and lengths, on any disk.
+/// Alignment of buffers, offsets and lengths that satisfies direct I/O on any disk.
 pub(crate) const ALIGNMENT: usize = 4096;
 
-/// Opens a file past the page cache; nothing where the file system knows no such thing.
+/// Opens a file with `O_DIRECT`. Returns `None` if the file system does not support it.
 pub(crate) fn open(options: &OpenOptions, path: &Path) -> Option<File> {
     options.clone().custom_flags(OFlags::DIRECT.bits().cast_signed()).open(path).ok()
 }
 
-/// Whether the disk under a file takes written pieces as they come. One that wants longer writes, a RAID with parity say, would
-/// first read what is missing of each stripe: there the page cache gathers them. Of a file system on several disks, or on another
-/// machine, nothing is known.
+/// Whether direct writes of one buffer are efficient on the file's disk. A device that prefers larger writes, such as a
+/// parity RAID, would need a read-modify-write per stripe, so the page cache should merge them. Returns `false` for
+/// multi-device and network file systems, whose preference is unknown.
 pub(crate) fn takes_pieces(file: &File) -> bool {
     let Ok(device) = file.metadata().map(|meta| meta.dev()) else { return false };
     let folder = format!("/sys/dev/block/{}:{}", major(device), minor(device));
-    // A partition's are its disk's (Documentation/ABI/stable/sysfs-block).
+    // A partition uses its disk's queue settings (Documentation/ABI/stable/sysfs-block).
     let told = ["queue", "../queue"]
         .iter()
         .find_map(|queue| std::fs::read_to_string(format!("{folder}/{queue}/optimal_io_size")).ok());
     told.and_then(|bytes| bytes.trim().parse().ok()).is_some_and(is_whole_writes)
 }
 
-/// Whether a piece is a number of whole writes of a disk that prefers `optimal` bytes; 0 where it prefers none.
+/// Whether the buffer size is a multiple of the disk's optimal I/O size. 0 means no preference.
 fn is_whole_writes(optimal: u64) -> bool {
     optimal == 0 || PIECE_BYTES.is_multiple_of(optimal)
 }
@@ -40,8 +40,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_raid_of_long_stripes_gets_no_pieces() {
-        // None told, a solid-state disk, two and six disks with data of 512 KiB each.
+    fn a_raid_with_wide_stripes_gets_no_direct_writes() {
+        // No preference, an SSD, and RAIDs with two and six data disks and 512 KiB chunks.
         let found = [0, 4096, 1 << 20, 3 << 20].map(is_whole_writes);
         assert_eq!(found, [true, true, true, false]);
     }

@@ -1,20 +1,20 @@
-//! Failures of the disk: what they say of its bytes, and how they travel.
+//! Classifies disk errors and converts them to API errors.
 
 use microtome_proto::{Code, Problem};
 use rustix::io::Errno;
 use std::io;
 
-/// What whoever asked is told of `error`.
+/// Converts an I/O error to an API error.
 pub(crate) fn problem(error: &io::Error) -> Problem {
     match error.kind() {
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
             Problem::new(Code::NoSpace, format!("the node's disk is full: {error}"))
         }
         io::ErrorKind::ResourceBusy => Problem::new(Code::TooManyRequests, error.to_string()),
-        // Not yet, or not any more.
+        // The data has not arrived yet or was deleted.
         io::ErrorKind::NotFound => Problem::new(Code::Unavailable, error.to_string()),
-        // Told where it was found. It is mended as soon as another copy can be reached.
-        io::ErrorKind::InvalidData => Problem::new(Code::Unavailable, format!("the node's copy is damaged: {error}")),
+        // Already logged by the read. It is repaired as soon as another replica is reachable.
+        io::ErrorKind::InvalidData => Problem::new(Code::Unavailable, format!("the node's replica is damaged: {error}")),
         _ => {
             tracing::error!(%error, "the disk failed");
             Problem::new(Code::Internal, format!("the node's disk failed: {error}"))
@@ -22,7 +22,7 @@ pub(crate) fn problem(error: &io::Error) -> Problem {
     }
 }
 
-/// Whether it says that something is not there, or that the disk cannot read it.
+/// Whether the file is missing or the disk cannot read it.
 pub(crate) fn is_lost(error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::NotFound || error.raw_os_error() == Some(Errno::IO.raw_os_error())
 }

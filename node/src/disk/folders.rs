@@ -1,4 +1,4 @@
-//! The folders of materials: which there are, and where to put what is not wanted.
+//! Lists, quarantines and deletes material folders.
 
 use super::{Layout, rename};
 use microtome_proto::{MaterialId, Timestamp};
@@ -8,7 +8,7 @@ use std::{
     sync::atomic::{AtomicU64, Ordering},
 };
 
-/// The folders in `parent` that are named like a material. Anything else there is set aside.
+/// Lists the folders in `parent` whose name is a material id. Quarantines all other entries.
 pub(crate) fn entries(layout: &Layout, parent: &Path) -> io::Result<Vec<(MaterialId, PathBuf)>> {
     let mut found = Vec::new();
     for entry in fs::read_dir(parent)? {
@@ -16,25 +16,25 @@ pub(crate) fn entries(layout: &Layout, parent: &Path) -> io::Result<Vec<(Materia
         let id = entry.file_name().to_str().and_then(|name| name.parse::<MaterialId>().ok());
         match id {
             Some(id) if entry.file_type()?.is_dir() => found.push((id, entry.path())),
-            _ => set_aside(layout, &entry.path(), "it is no material's folder")?,
+            _ => set_aside(layout, &entry.path(), "it is not a material folder")?,
         }
     }
     Ok(found)
 }
 
-/// Moves what is not understood where an operator can look at it. The cluster makes a new copy meanwhile.
+/// Moves an entry to `set-aside/` for an operator to inspect. The cluster creates a new replica meanwhile.
 pub(crate) fn set_aside(layout: &Layout, path: &Path, reason: &str) -> io::Result<()> {
     let to = layout.set_aside().join(unique_name(path));
-    tracing::warn!(path = %path.display(), to = %to.display(), reason, "set aside; look at it, then delete it");
+    tracing::warn!(path = %path.display(), to = %to.display(), reason, "moved to quarantine; inspect it, then delete it");
     rename(path, &to)
 }
 
-/// Moves a folder to the trash: when this returns it stays gone.
+/// Durably moves a folder to the trash.
 pub(crate) fn to_trash(layout: &Layout, path: &Path) -> io::Result<()> {
     rename(path, &layout.trash().join(unique_name(path)))
 }
 
-/// Deletes what is in the trash. Blocks; big files take the file system a while.
+/// Empties the trash. Blocks, for a long time if the files are large.
 pub(crate) fn empty_trash(layout: &Layout) {
     let emptied = fs::read_dir(layout.trash()).and_then(|entries| {
         for entry in entries {
@@ -45,7 +45,7 @@ pub(crate) fn empty_trash(layout: &Layout) {
                 fs::remove_file(entry.path())
             };
             match removed {
-                // Two may empty it at once.
+                // Another task may be emptying it too.
                 Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
                 _ => {}
             }
@@ -53,11 +53,11 @@ pub(crate) fn empty_trash(layout: &Layout) {
         Ok(())
     });
     if let Err(error) = emptied {
-        tracing::warn!(folder = %layout.trash().display(), %error, "the trash cannot be emptied");
+        tracing::warn!(folder = %layout.trash().display(), %error, "cannot empty the trash");
     }
 }
 
-/// A name that nothing else in the trash has, which still tells what it was.
+/// Appends a unique suffix to the entry's name.
 fn unique_name(path: &Path) -> String {
     static COUNTER: AtomicU64 = AtomicU64::new(0);
     let name = path.file_name().unwrap_or_default().to_string_lossy();

@@ -1,4 +1,4 @@
-//! What lies where in a node's data folder.
+//! Paths in a node's data folder.
 
 use microtome_proto::MaterialId;
 use microtome_server::{
@@ -10,22 +10,22 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The paths below a data folder:
+/// The layout of a data folder:
 ///
-/// ```text
-/// LOCK                 held by the running node
-/// node.json            who the node is
-/// materials/<id>/      whole copies: file, leaves, spine (of more than 16 MiB), manifest.json, damaged.json (while it is)
-/// incoming/<id>/       uploads and clones under way: file, leaves, incoming.json; of uploads tail.json, of clones
-///                      leaves.gathered and ranges.json; of files that are taken by link, linked
-/// runs/                where runs work
-/// packages/            pipelines that are unpacked here, and images of containers
-/// logs/                what runs' programs have written
-/// trash/               what is being deleted
-/// scrub.json           how far the scrub is
-/// readers.json         who had read what when the node was stopped; not while it runs
-/// set-aside/           what could not be understood or mended; never deleted by the node
-/// ```
+/// | Path | Contents |
+/// |---|---|
+/// | `LOCK` | locked by the running node |
+/// | `node.json` | node identity |
+/// | `materials/<id>/` | a replica: `file`, `leaves`, `manifest.json`, and possibly `spine` and `damaged.json` |
+/// | `incoming/<id>/` | an upload or clone in progress: `file`, `leaves`, `incoming.json` |
+/// | | uploads add `tail.json`, imports add `linked`, clones add `leaves.gathered` and `ranges.json` |
+/// | `runs/` | working folders of runs |
+/// | `packages/` | unpacked pipelines and container images |
+/// | `logs/` | output of run programs |
+/// | `trash/` | data being deleted |
+/// | `scrub.json` | scrub progress |
+/// | `readers.json` | read activity; exists only while the node is stopped |
+/// | `set-aside/` | quarantine for invalid or unrepairable data; the node never deletes it |
 #[derive(Debug, Clone)]
 pub(crate) struct Layout {
     root: PathBuf,
@@ -40,14 +40,12 @@ impl Layout {
         root.join(IDENTITY).exists()
     }
 
-    /// Makes the folders where they are missing. Only the owner of the data folder can enter it.
-    ///
-    /// # Errors
-    /// Where one cannot be made.
+    /// Creates any missing folders. Only the owner can access the data folder.
     pub(crate) fn create(root: &Path) -> io::Result<Self> {
         private_folder(root).map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", root.display())))?;
         let layout = Self { root: root.canonicalize()? };
-        // It may be new, and its parents too. Where one may not be opened, the older ones are none of ours.
+        // The folder and its ancestors may be new. An ancestor that cannot be opened was not created here, and neither
+        // were those above it.
         for parent in layout.root.ancestors().skip(1) {
             if sync_folder(parent).is_err() {
                 break;
@@ -59,10 +57,7 @@ impl Layout {
         Ok(layout)
     }
 
-    /// Of a data folder that is there already.
-    ///
-    /// # Errors
-    /// Where it cannot be entered.
+    /// Opens an existing data folder.
     pub(crate) fn existing(root: &Path) -> io::Result<Self> {
         Ok(Self { root: root.canonicalize()? })
     }
@@ -82,57 +77,56 @@ impl Layout {
         self.root.join("LOCK")
     }
 
-    /// Whole copies.
+    /// Folder of all complete replicas.
     pub(crate) fn materials(&self) -> PathBuf {
         self.root.join("materials")
     }
 
-    /// One whole copy.
+    /// Folder of one complete replica.
     pub(crate) fn material(&self, id: &MaterialId) -> PathBuf {
         self.materials().join(id.as_str())
     }
 
-    /// Uploads and clones under way.
+    /// Folder of all uploads and clones in progress.
     pub(crate) fn incoming(&self) -> PathBuf {
         self.root.join("incoming")
     }
 
-    /// One upload or clone under way.
+    /// Folder of one upload or clone in progress.
     pub(crate) fn incoming_of(&self, id: &MaterialId) -> PathBuf {
         self.incoming().join(id.as_str())
     }
 
-    /// Where runs work; emptied at a start.
+    /// Working folders of runs. Emptied at startup.
     pub(crate) fn runs(&self) -> PathBuf {
         self.root.join("runs")
     }
 
-    /// Pipelines that are unpacked here. All of it follows from their packages.
+    /// Unpacked pipelines. They can be rebuilt from their packages.
     pub(crate) fn packages(&self) -> PathBuf {
         self.root.join("packages")
     }
 
-    /// What runs' programs have written.
+    /// Output of run programs.
     pub(crate) fn logs(&self) -> PathBuf {
         self.root.join("logs")
     }
 
-    /// What is being deleted.
     pub(crate) fn trash(&self) -> PathBuf {
         self.root.join("trash")
     }
 
-    /// How far the scrub is.
+    /// The scrub's progress file.
     pub(crate) fn scrub(&self) -> PathBuf {
         self.root.join("scrub.json")
     }
 
-    /// Who had read what when the node was stopped.
+    /// Read activity saved at shutdown.
     pub(crate) fn readers(&self) -> PathBuf {
         self.root.join("readers.json")
     }
 
-    /// What could not be understood or mended.
+    /// Folder for invalid or unrepairable data.
     pub(crate) fn set_aside(&self) -> PathBuf {
         self.root.join("set-aside")
     }

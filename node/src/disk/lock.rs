@@ -7,17 +7,14 @@ use std::{
     path::Path,
 };
 
-/// Held while the node runs; the system gives it up when the process ends, however it ends.
+/// An exclusive lock on the data folder. The kernel releases it when the process exits, even after a crash.
 #[derive(Debug)]
 pub(crate) struct FolderLock {
     _file: File,
 }
 
 impl FolderLock {
-    /// Takes the lock at `path`, or answers `None` where another process holds it.
-    ///
-    /// # Errors
-    /// Where the file cannot be made.
+    /// Locks `path`. Returns `None` if another process holds the lock.
     pub(crate) fn take(path: &Path) -> io::Result<Option<Self>> {
         let mut file = File::options().create(true).truncate(false).write(true).open(path)?;
         match flock(&file, FlockOperation::NonBlockingLockExclusive) {
@@ -25,7 +22,7 @@ impl FolderLock {
             Err(rustix::io::Errno::WOULDBLOCK) => return Ok(None),
             Err(error) => return Err(error.into()),
         }
-        // For people who look into the folder; nothing reads it.
+        // The process id is only for operators. No code reads it.
         let _ = file.set_len(0).and_then(|()| writeln!(file, "{}", std::process::id()));
         Ok(Some(Self { _file: file }))
     }
@@ -36,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_folder_is_used_by_one_at_a_time() {
+    fn the_lock_is_exclusive() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("LOCK");
         let first = FolderLock::take(&path).unwrap();

@@ -1,25 +1,25 @@
-//! Memory for bytes on their way between the disk and the network, used again: fresh memory costs the kernel a fault for each
-//! page of it.
+//! A pool of aligned buffers for transfers between disk and network. Reusing them avoids a page fault for every page of
+//! new memory.
 
 use super::direct::ALIGNMENT;
 use memmap2::{Advice, MmapMut};
 use parking_lot::Mutex;
 use std::ops::{Deref, DerefMut};
 
-/// Bytes that are read, proven, written or sent at once: a huge page of most systems.
+/// Unit of reading, verifying, writing and sending: one huge page on most systems.
 ///
-/// Past the page cache the disk gets the very pages of the memory, and a request has no more than so many that lie apart
-/// (`max_segments` in sysfs). Writes from huge pages were measured half as fast again.
+/// Direct I/O passes the buffer's physical pages to the disk, and a request can have only a limited number of
+/// non-contiguous segments (`max_segments` in sysfs). Writes from huge pages measured 50% faster.
 pub(crate) const PIECE_BYTES: u64 = 2 << 20;
 const PIECE_LEN: usize = PIECE_BYTES as usize;
-/// Shorter memory than this is not kept.
+/// Smaller buffers are not pooled.
 const KEPT_LEN_MIN: usize = 256 << 10;
-/// Pieces of memory that are kept for whoever comes next.
+/// Maximum number of idle buffers in the pool.
 const SPARE_MAX: usize = 24;
 
 static SPARE: Mutex<Vec<MmapMut>> = Mutex::new(Vec::new());
 
-/// Memory that begins at a multiple of the alignment that direct access wants.
+/// A buffer that is aligned for direct I/O.
 #[derive(Debug, Default)]
 pub(crate) struct Memory {
     taken: Taken,
@@ -29,15 +29,15 @@ pub(crate) struct Memory {
 #[derive(Debug)]
 enum Taken {
     Short(Vec<u8>),
-    /// Twice as long as a piece, so that a huge page lies within. What is not touched takes no memory.
+    /// Twice the buffer size, so that it contains an aligned huge page. Untouched pages use no memory.
     Piece(MmapMut),
 }
 
 impl Memory {
-    /// The first `len` bytes, whatever they are; more memory is taken where there is less.
+    /// Returns the first `len` bytes, reallocating if necessary. Their contents are unspecified.
     pub(crate) fn first(&mut self, len: usize) -> &mut [u8] {
         if self.taken.len() < self.start + len {
-            // Taken anew: memory that grows may move, and its beginning with it.
+            // Growing could move the allocation and break its alignment, so allocate a new one.
             let taken = Taken::of(len);
             let alignment = if matches!(taken, Taken::Piece(_)) { PIECE_LEN } else { ALIGNMENT };
             let start = taken.as_ptr().align_offset(alignment).min(alignment);
@@ -46,7 +46,7 @@ impl Memory {
         &mut self.taken[self.start..self.start + len]
     }
 
-    /// The first `len` bytes as they were filled; fewer where there are fewer.
+    /// Returns the first `len` bytes, or fewer if the buffer is smaller.
     pub(crate) fn filled(&self, len: usize) -> &[u8] {
         let end = self.taken.len().min(self.start + len);
         self.taken.get(self.start..end).unwrap_or_default()
@@ -54,7 +54,7 @@ impl Memory {
 }
 
 impl Taken {
-    /// Memory with room for `len` bytes from its first multiple of the alignment on.
+    /// Allocates enough for `len` bytes after alignment.
     fn of(len: usize) -> Self {
         if !(KEPT_LEN_MIN..=PIECE_LEN).contains(&len) {
             return Self::Short(vec![0; len + ALIGNMENT]);
@@ -111,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn memory_begins_where_direct_access_wants_it() {
+    fn buffers_are_aligned_for_direct_io() {
         let mut memory = Memory::default();
         for len in [1, 5000, 10, 1 << 20, 3 << 20] {
             let bytes = memory.first(len);
@@ -123,14 +123,14 @@ mod tests {
     }
 
     #[test]
-    fn a_piece_begins_with_a_huge_page() {
+    fn a_full_size_buffer_starts_at_a_huge_page() {
         let mut memory = Memory::default();
         assert_eq!(memory.first(PIECE_LEN).as_ptr().align_offset(PIECE_LEN), 0);
         assert!(matches!(memory.taken, Taken::Piece(_)));
     }
 
     #[test]
-    fn no_more_is_kept_than_was_allowed() {
+    fn the_pool_size_is_limited() {
         let mut many: Vec<_> = (0..2 * SPARE_MAX).map(|_| Memory::default()).collect();
         for memory in &mut many {
             memory.first(PIECE_BYTES as usize);

@@ -1,7 +1,7 @@
-//! The folder on disk: crash-safe changes, the room that is left, who may use it.
+//! The data folder: layout, lock, crash-safe changes and space reservations.
 //!
-//! It owns the layout, the lock and the reservations. Everything here blocks: asynchronous callers use the blocking
-//! pool. Of materials it knows their ids, which name folders, and nothing else.
+//! All functions block, so async callers must use the blocking pool. This module knows nothing about materials except
+//! their ids, which name folders.
 
 pub(crate) mod direct;
 mod failure;

@@ -1,10 +1,14 @@
-//! Room: what the file system has free, what is promised to uploads and clones under way, what is kept back.
+//! Free space accounting for uploads and clones.
 //!
-//! A promise is made before the first byte and shrinks as bytes are written, so that racing uploads cannot overfill the
-//! disk: at any moment promises ≤ free − reserve, as long as nobody else writes to the file system. A long file gets all of
-//! its room from the file system before its first byte: its promise is kept then. File systems that write to a new place each
-//! time (btrfs, ZFS, bcachefs) grant such room without having it: there the promise alone counts. Where somebody else writes, and half the
-//! reserve is gone, the disk is *full*: what is written then is deletes and repairs alone, until the reserve is there again.
+//! A transfer gets a *reservation* before its first byte, which shrinks as data is written, so that concurrent uploads
+//! cannot overfill the disk. The *reserve* is kept free for deletions and repairs. As long as no other process writes
+//! to the file system, reservations ≤ free − reserve.
+//!
+//! Large files are preallocated, which replaces their reservation. Copy-on-write file systems (btrfs, ZFS, bcachefs) do
+//! not guarantee preallocated space, so they rely on the reservation alone.
+//!
+//! The disk is *full* when other processes have used half the reserve, or a write fails for lack of space. Only
+//! deletions and repairs continue until the whole reserve is free again. Data that was already received is kept.
 
 use parking_lot::Mutex;
 use rustix::fs::{FallocateFlags, fallocate, statfs, statvfs};
@@ -19,70 +23,67 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// Without another setting the reserve is this part of the file system, within the bounds below.
+/// The default reserve is the file system's size divided by this, clamped to the limits below.
 const RESERVE_PART: u64 = 50;
 const RESERVE_MIN: u64 = 64 << 20;
 const RESERVE_MAX: u64 = 10 << 30;
-/// Least that must be free where a disk was full, whatever is kept back.
+/// Minimum free space for leaving the full state, even with a smaller reserve.
 const ROOM_AGAIN: u64 = 1 << 20;
 
-/// How long a disk is taken for full after a write failed, whatever it says.
+/// How long the disk counts as full after a failed write, regardless of the reported free space.
 const MET_FULL_FOR: Duration = Duration::from_secs(10);
 
-/// The types, as `statfs` tells them, of file systems whose `fallocate` does not keep room: btrfs, ZFS, bcachefs.
+/// `statfs` types of the file systems whose `fallocate` does not guarantee space: btrfs, ZFS, bcachefs.
 const COPY_ON_WRITE: [u64; 3] = [0x9123_683e, 0x2fc1_2fc1, 0xca45_1a4e];
 
-/// What a file system has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Usage {
-    /// Its size in bytes.
+    /// Size of the file system in bytes.
     pub(crate) total: u64,
-    /// What an ordinary user can still write, in bytes.
+    /// Bytes available to unprivileged users.
     pub(crate) free: u64,
 }
 
-/// There is no room; nothing was promised.
+/// A reservation failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum NoSpace {
-    /// More than can be promised.
+    /// Not enough free space.
     #[error(
-        "{wanted} bytes are wanted, and {room} can be promised here ({free} free, {promised} promised, {reserve} kept back)"
+        "{wanted} bytes are needed, but only {room} are available on this node ({free} free, {promised} reserved for \
+         transfers, {reserve} kept free)"
     )]
     Full {
-        /// Bytes wanted.
+        /// Bytes requested.
         wanted: u64,
-        /// Bytes that could have been promised.
+        /// Bytes available for new reservations.
         room: u64,
         /// Bytes free.
         free: u64,
-        /// Bytes promised to others.
+        /// Bytes in other reservations.
         promised: u64,
-        /// Bytes kept back.
+        /// Bytes kept free for deletions and repairs.
         reserve: u64,
     },
-    /// The file system does not tell.
-    #[error("the free space of {0} cannot be told: {1}")]
+    /// `statvfs` failed.
+    #[error("cannot determine the free space of {0}: {1}")]
     Unknown(PathBuf, io::Error),
 }
 
-/// The room of one data folder.
+/// Free space and reservations of one data folder.
 #[derive(Debug)]
 pub(crate) struct Space {
     folder: PathBuf,
     reserve: u64,
-    /// Whether `fallocate` keeps the room that it grants.
+    /// Whether `fallocate` guarantees the space.
     is_room_kept: bool,
     promised: Mutex<u64>,
     full: AtomicBool,
-    /// When a write failed for want of room.
+    /// When a write last failed for lack of space.
     met: Mutex<Option<Instant>>,
 }
 
 impl Space {
-    /// The room at `folder`, of which `reserve` bytes are kept back: 2 % of the file system where that is left out.
-    ///
-    /// # Errors
-    /// Where the file system does not tell its size.
+    /// Tracks the space at `folder` and keeps `reserve` bytes free, by default 2% of the file system.
     pub(crate) fn new(folder: PathBuf, reserve: Option<u64>) -> io::Result<Arc<Self>> {
         let is_room_kept = keeps_room(statfs(&folder)?.f_type as u64);
         let mut space = Self {
@@ -98,10 +99,7 @@ impl Space {
         Ok(Arc::new(space))
     }
 
-    /// Looks whether the disk is full, or is no more.
-    ///
-    /// # Errors
-    /// Where the file system does not tell.
+    /// Reads the disk usage and updates the full state.
     pub(crate) fn look(&self) -> io::Result<Usage> {
         let usage = self.usage()?;
         let was_met = || self.met.lock().is_some_and(|met| met.elapsed() < MET_FULL_FOR);
@@ -113,13 +111,13 @@ impl Space {
         Ok(usage)
     }
 
-    /// A write failed for want of room, whatever the file system says is free: its inodes may be used up, or a quota.
+    /// Marks the disk as full after a failed write. It may still report free space if inodes or a quota are exhausted.
     pub(crate) fn met_full(&self) {
         *self.met.lock() = Some(Instant::now());
         self.set_full(true, self.usage().map_or(0, |usage| usage.free));
     }
 
-    /// Whether somebody else has filled the disk: nothing new is written.
+    /// Whether another process has filled the disk. No new data is accepted then.
     pub(crate) fn is_full(&self) -> bool {
         self.full.load(Ordering::Relaxed)
     }
@@ -132,16 +130,13 @@ impl Space {
         match full {
             true => tracing::error!(
                 %folder, free, reserve,
-                "the disk is full, and not by this node alone: it takes no uploads and clones until there is room again"
+                "the disk is full because of data from other processes; rejecting uploads and clones until space is \
+                 freed"
             ),
-            false => tracing::info!(%folder, free, reserve, "the disk has room again"),
+            false => tracing::info!(%folder, free, reserve, "the disk has free space again"),
         }
     }
 
-    /// What the file system has.
-    ///
-    /// # Errors
-    /// Where it does not tell.
     pub(crate) fn usage(&self) -> io::Result<Usage> {
         let stat = statvfs(&self.folder)?;
         Ok(Usage {
@@ -150,26 +145,23 @@ impl Space {
         })
     }
 
-    /// Bytes kept back.
+    /// Bytes kept free for deletions and repairs.
     pub(crate) fn reserve(&self) -> u64 {
         self.reserve
     }
 
-    /// Bytes promised and not yet written.
+    /// Bytes reserved for transfers and not yet written.
     pub(crate) fn promised(&self) -> u64 {
         *self.promised.lock()
     }
 
-    /// Promises `bytes`, if there is room for them.
-    ///
-    /// # Errors
-    /// [`NoSpace`]; nothing is promised then.
+    /// Reserves `bytes` if they are available.
     pub(crate) fn promise(self: &Arc<Self>, bytes: u64) -> Result<Promise, NoSpace> {
         self.take(bytes)?;
         Ok(Promise::new(self, bytes))
     }
 
-    /// Counts `bytes` as promised, if there is room for them.
+    /// Adds `bytes` to the reserved total if they are available.
     fn take(&self, bytes: u64) -> Result<(), NoSpace> {
         let mut promised = self.promised.lock();
         let free = self.look().map_err(|error| NoSpace::Unknown(self.folder.clone(), error))?.free;
@@ -182,7 +174,7 @@ impl Space {
         Ok(())
     }
 
-    /// Promises `bytes` again that had been promised before the node was started anew.
+    /// Restores a reservation from before a restart, without checking the free space.
     pub(crate) fn promise_again(self: &Arc<Self>, bytes: u64) -> Promise {
         let mut promised = self.promised.lock();
         *promised = promised.saturating_add(bytes);
@@ -190,29 +182,29 @@ impl Space {
     }
 }
 
-/// Whether `fallocate` keeps room on a file system of this type.
+/// Whether `fallocate` guarantees space on this file system type.
 fn keeps_room(kind: u64) -> bool {
-    // Some systems extend the sign of 32 bits.
+    // Some systems sign-extend the 32-bit value.
     !COPY_ON_WRITE.contains(&(kind & 0xffff_ffff))
 }
 
-/// Promised bytes; what has not been written is given back when it is dropped.
+/// Disk space reserved for a transfer. Dropping it releases the unwritten rest.
 #[derive(Debug)]
 pub(crate) struct Promise {
     space: Arc<Space>,
     left: Mutex<u64>,
-    /// The file has its room: nothing is left to be promised.
+    /// The file is preallocated and needs no reservation.
     kept: AtomicBool,
 }
 
 impl Promise {
-    /// Of `bytes` that are counted as promised already.
+    /// `bytes` must already be included in the reserved total.
     fn new(space: &Arc<Space>, bytes: u64) -> Self {
         Self { space: Arc::clone(space), left: Mutex::new(bytes), kept: AtomicBool::new(false) }
     }
 
-    /// Has the file system give `file` room for all its `size` bytes now: nobody else can take it any more, it lies together,
-    /// and to write there costs less than to find a place for each piece. Where that cannot be done the promise stands. Blocks.
+    /// Preallocates `size` bytes for `file`. Other processes then cannot take the space, the file is contiguous, and
+    /// writes are cheaper. If that is not possible, the reservation stays in effect. Blocks.
     pub(crate) fn keep(&self, file: &File, size: u64) {
         if self.space.is_room_kept && fallocate(file, FallocateFlags::empty(), 0, size).is_ok() {
             self.kept.store(true, Ordering::Relaxed);
@@ -220,15 +212,11 @@ impl Promise {
         }
     }
 
-    /// Where the bytes are promised.
     pub(crate) fn space(&self) -> &Space {
         &self.space
     }
 
-    /// Promises more, until `left` bytes can still be written.
-    ///
-    /// # Errors
-    /// [`NoSpace`]; nothing more is promised then.
+    /// Grows the reservation to `left` unwritten bytes. Leaves it unchanged on failure.
     pub(crate) fn raise_to(&self, left: u64) -> Result<(), NoSpace> {
         let mut own = self.left.lock();
         if left > *own {
@@ -238,18 +226,18 @@ impl Promise {
         Ok(())
     }
 
-    /// Promised bytes that have not been written.
+    /// Reserved bytes that have not been written.
     pub(crate) fn left(&self) -> u64 {
         *self.left.lock()
     }
 
-    /// `bytes` of the promised ones have been written.
+    /// Shrinks the reservation after `bytes` were written.
     pub(crate) fn spend(&self, bytes: u64) {
         let left = self.left().saturating_sub(bytes);
         self.set_left(left);
     }
 
-    /// Of the promised bytes only `left` are still to be written; none that count, once the promise is [kept](Self::keep).
+    /// Sets the number of unwritten bytes. It is always 0 after [`preallocate`](Self::preallocate).
     pub(crate) fn set_left(&self, left: u64) {
         let left = if self.kept.load(Ordering::Relaxed) { 0 } else { left };
         let mut own = self.left.lock();
@@ -271,7 +259,7 @@ mod tests {
     use std::{os::unix::fs::MetadataExt as _, process::Command};
 
     #[test]
-    fn promises_add_up_and_are_given_back() {
+    fn reservations_add_up_and_are_released() {
         let dir = tempfile::tempdir().unwrap();
         let space = Space::new(dir.path().to_owned(), Some(0)).unwrap();
         let free = space.usage().unwrap().free;
@@ -290,9 +278,9 @@ mod tests {
         assert_eq!(space.promised(), 0);
     }
 
-    /// Its room is not free any more: counted as promised besides, it would be missing twice.
+    /// Preallocated space is no longer free, so a reservation would count it twice.
     #[test]
-    fn a_file_that_has_its_room_needs_no_promise() {
+    fn a_preallocated_file_needs_no_reservation() {
         let dir = tempfile::tempdir().unwrap();
         let space = Space::new(dir.path().to_owned(), Some(0)).unwrap();
         let (path, size) = (dir.path().join("file"), 1 << 20);
@@ -301,14 +289,14 @@ mod tests {
         promise.set_left(size / 2);
         let meta = path.metadata().unwrap();
         match meta.blocks() * 512 {
-            // A file system that gives no room beforehand.
+            // This file system does not preallocate.
             0 => assert_eq!(space.promised(), size / 2),
             taken => assert_eq!((taken >= size, meta.len(), space.promised()), (true, size, 0)),
         }
     }
 
     #[test]
-    fn room_is_relied_on_only_where_the_file_system_keeps_it() {
+    fn preallocation_is_not_trusted_on_copy_on_write_file_systems() {
         for (name, kind, expected) in [
             ("ext4", 0xef53, true),
             ("xfs", 0x5846_5342, true),
@@ -320,9 +308,9 @@ mod tests {
         }
     }
 
-    /// Left out where this user may not mount a file or there is no mkfs.btrfs.
+    /// Skipped without mkfs.btrfs or the permission to mount an image.
     #[test]
-    fn on_btrfs_a_promise_stands_until_its_bytes_are_written() {
+    fn on_btrfs_a_reservation_lasts_until_the_data_is_written() {
         let dir = tempfile::tempdir().unwrap();
         let (image, folder) = (dir.path().join("image"), dir.path().join("mounted"));
         File::create(&image).unwrap().set_len(256 << 20).unwrap();
@@ -344,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_is_full_when_half_the_reserve_is_gone_and_until_all_of_it_is_there_again() {
+    fn a_disk_is_full_from_half_the_reserve_until_all_of_it_is_free_again() {
         let dir = tempfile::tempdir().unwrap();
         let mut space = Space::new(dir.path().to_owned(), Some(0)).unwrap();
         let free = space.usage().unwrap().free;
@@ -353,46 +341,46 @@ mod tests {
             space.look().unwrap();
             space.is_full()
         };
-        // Others write to the disk meanwhile, but not as much as that.
+        // The margins allow for concurrent writes by other processes.
         assert!(!full_with(&mut space, free / 2));
-        assert!(!full_with(&mut space, free / 2 * 3), "the reserve is begun");
-        assert!(full_with(&mut space, free * 3), "and half gone");
-        assert!(full_with(&mut space, free / 2 * 3), "it is not all there again");
+        assert!(!full_with(&mut space, free / 2 * 3), "less than half the reserve is used");
+        assert!(full_with(&mut space, free * 3), "more than half the reserve is used");
+        assert!(full_with(&mut space, free / 2 * 3), "the reserve is not entirely free yet");
         assert!(!full_with(&mut space, free / 2));
         space.met_full();
         space.look().unwrap();
-        assert!(space.is_full(), "whatever it says of its free bytes");
+        assert!(space.is_full(), "a failed write overrides the reported free space");
     }
 
-    /// Its inodes are used up, say, which its free bytes do not tell.
+    /// For example, the inodes are exhausted, which the free space does not show.
     #[test]
-    fn a_disk_that_took_no_write_takes_nothing_new_for_a_while() {
+    fn a_failed_write_blocks_new_reservations_for_a_while() {
         let dir = tempfile::tempdir().unwrap();
         let space = Space::new(dir.path().to_owned(), Some(0)).unwrap();
         let before = space.promise(100).unwrap();
         space.met_full();
         let met = space.met.lock().unwrap();
-        // Looked at by each heartbeat and for each promise.
+        // Every heartbeat and every reservation does this.
         space.look().unwrap();
         assert!(space.is_full());
         assert!(matches!(space.promise(1), Err(NoSpace::Full { wanted: 1, room: 0, .. })));
         assert!(before.raise_to(101).is_err());
-        assert_eq!(space.promised(), 100, "what was promised stays so");
+        assert_eq!(space.promised(), 100, "existing reservations are kept");
 
         *space.met.lock() = met.checked_sub(MET_FULL_FOR);
-        assert!(space.is_full(), "it has to be looked at");
+        assert!(space.is_full(), "the state only changes on a refresh");
         drop(space.promise(1).unwrap());
         assert!(!space.is_full());
         space.met_full();
         space.look().unwrap();
-        assert!(space.is_full(), "it is for as long again");
+        assert!(space.is_full(), "another failure restarts the period");
     }
 
     #[test]
-    fn the_reserve_is_promised_to_nobody() {
+    fn transfers_cannot_use_the_reserve() {
         let dir = tempfile::tempdir().unwrap();
         let space = Space::new(dir.path().to_owned(), Some(u64::MAX)).unwrap();
         assert!(space.promise(1).is_err());
-        assert!(space.promise(0).is_ok(), "an empty file always has room");
+        assert!(space.promise(0).is_ok(), "an empty file always fits");
     }
 }

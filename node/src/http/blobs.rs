@@ -1,4 +1,4 @@
-//! What nodes and coordinators ask of a node: `/internal/v1`.
+//! Internal routes for reserving uploads and reading replicas.
 
 use super::{file, stream::Reader, uploads::expires};
 use crate::{
@@ -19,10 +19,10 @@ use microtome_proto::{Code, MaterialId, Problem, internal::Reserve};
 use microtome_server::extract::{Json, Path};
 use std::sync::Arc;
 
-/// Leaves sent at once: 1 MiB.
+/// Leaves per body chunk (1 MiB).
 const LEAVES_AT_ONCE: u64 = (1 << 20) / tree::LEAF_LEN;
 
-/// Room for an upload is promised.
+/// Reserves disk space for an upload.
 pub(super) async fn reserve(State(node): State<Arc<Node>>, Json(reserve): Json<Reserve>) -> Result<Response, Problem> {
     if node.stop.is_cancelled() {
         return Err(Problem::new(Code::NotReady, "the node is stopping"));
@@ -54,7 +54,7 @@ pub(super) async fn leaves(State(node): State<Arc<Node>>, Path(id): Path<Materia
     Ok(response)
 }
 
-/// A range of the file. Never sends the asker on: it asks this very node.
+/// Serves a range of the file. Never redirects, because the caller wants this node's replica.
 pub(super) async fn data(
     State(node): State<Arc<Node>>,
     Path(id): Path<MaterialId>,
@@ -66,5 +66,5 @@ pub(super) async fn data(
 }
 
 fn held(node: &Node, id: &MaterialId) -> Result<Arc<Blob>, Problem> {
-    node.blobs.get(id).ok_or_else(|| Problem::new(Code::NotFound, format!("this node has no copy of {id}")))
+    node.blobs.get(id).ok_or_else(|| Problem::new(Code::NotFound, format!("this node has no replica of {id}")))
 }

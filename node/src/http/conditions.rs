@@ -1,8 +1,8 @@
-//! The conditions of GET and HEAD, in the order of RFC 9110, section 13.2.2: `If-Match`, then `If-None-Match`; `If-Range`
-//! belongs to the range (`range`).
+//! Preconditions of GET and HEAD, in the order of RFC 9110, section 13.2.2: `If-Match`, then `If-None-Match`. The
+//! `range` module handles `If-Range`.
 //!
-//! What is served never changes under its address. Conditions that name a date are ignored, as the sections 13.1.3 and 13.1.4
-//! allow: a file's date is that of its creation, and it may have taken its place under a key long after that.
+//! The content at a URL never changes. Date conditions are ignored, as sections 13.1.3 and 13.1.4 allow: a file's date
+//! is its creation time, but it may have been assigned to a key much later.
 
 use axum::{
     http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header},
@@ -11,18 +11,17 @@ use axum::{
 use bytes::Bytes;
 use microtome_proto::{Code, Problem};
 
-/// What the conditions leave to do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Outcome {
-    /// Answer as if there were none.
+    /// Respond normally.
     Proceed,
-    /// 304: the caller has it already.
+    /// Respond with 304.
     NotModified,
-    /// 412: it is not what the caller expects.
+    /// Respond with 412.
     Failed,
 }
 
-/// Evaluates a request's conditions for what has this entity tag and exists.
+/// Evaluates the preconditions for an existing resource with this entity tag.
 pub(super) fn evaluate(headers: &HeaderMap, etag: &[u8]) -> Outcome {
     if headers.contains_key(header::IF_MATCH) && !any(headers, header::IF_MATCH, |tag| tag == b"*" || tag == etag) {
         return Outcome::Failed;
@@ -33,15 +32,16 @@ pub(super) fn evaluate(headers: &HeaderMap, etag: &[u8]) -> Outcome {
     }
 }
 
-/// Whether the answer is 304 for a caller that names this very tag: true also before it is known that anything has it.
+/// Whether the response is 304 because the caller sent this exact tag. Can be used before checking that the resource
+/// exists.
 pub(super) fn is_known(headers: &HeaderMap, etag: &[u8]) -> bool {
     evaluate(headers, etag) == Outcome::NotModified
         && any(headers, header::IF_NONE_MATCH, |tag| without_weakness(tag) == etag)
 }
 
-/// The answer where a condition failed.
+/// Builds the 412 response.
 pub(super) fn failed<B: From<Bytes>>(etag: &HeaderValue) -> Response<B> {
-    let detail = format!("its ETag is {}, which 'If-Match' does not name", etag.to_str().unwrap_or_default());
+    let detail = format!("'If-Match' does not match the ETag {}", etag.to_str().unwrap_or_default());
     let problem = Problem::new(Code::PreconditionFailed, detail);
     let mut response = Response::new(B::from(serde_json::to_vec(&problem).unwrap_or_default().into()));
     *response.status_mut() = StatusCode::PRECONDITION_FAILED;
@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_caller_has_is_compared_weakly_and_one_of_several_tags_is_enough() {
+    fn if_none_match_compares_weakly_and_accepts_a_list() {
         for (text, is_known) in [
             ("\"a\"", true),
             ("W/\"a\"", true),
@@ -93,11 +93,11 @@ mod tests {
         assert_eq!(outcome(&twice), Outcome::NotModified, "the header may come more than once");
         assert_eq!(outcome(&[]), Outcome::Proceed);
         let any = HeaderMap::from_iter([(header::IF_NONE_MATCH, HeaderValue::from_static("*"))]);
-        assert!(!is_known(&any, b"\"a\""), "known only where there is something");
+        assert!(!is_known(&any, b"\"a\""), "'*' only matches a resource that is known to exist");
     }
 
     #[test]
-    fn what_a_caller_expects_is_compared_strongly_and_first() {
+    fn if_match_compares_strongly_and_takes_precedence() {
         for (text, expected) in [
             ("\"a\"", Outcome::Proceed),
             ("\"b\", \"a\"", Outcome::Proceed),

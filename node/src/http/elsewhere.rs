@@ -1,4 +1,8 @@
-//! Where to go for what is not here: to a node that holds the material, to a coordinator for all else.
+//! Redirects requests that this node cannot serve, either to a node with a replica or to a coordinator.
+//!
+//! Nodes have no cluster state, so they query a coordinator for locations and read permissions, and cache the responses
+//! briefly. A redirect carries a token for the material, because clients drop their own credentials when they follow
+//! it.
 
 use crate::Node;
 use axum::{
@@ -19,24 +23,23 @@ use moka::future::Cache;
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-/// How long an answer of the coordinators is believed, on places and on readers: a viewer's burst of tiles asks once.
+/// How long locations and permissions are cached, so that a viewer's burst of tile requests causes one query.
 const BELIEVED_FOR: Duration = Duration::from_secs(1);
-/// Materials whose places are remembered for that long.
+/// Maximum number of entries per cache.
 const REMEMBERED_MAX: u64 = 10_000;
-/// How long the coordinators get to answer.
+/// Timeout of a request to the coordinators.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 
-/// Asks the coordinators where materials are, and who may read them.
+/// Queries the coordinators for the locations and read permissions of materials.
 pub(crate) struct Locator {
     cluster: Cluster,
     known: Cache<MaterialId, Arc<Result<Located, Problem>>>,
     readers: Cache<(MaterialId, Reader), ()>,
-    /// The base URLs that clients get, by those that servers use.
+    /// Maps internal base URLs to public ones.
     public: Mutex<Arc<BTreeMap<String, String>>>,
 }
 
 impl Locator {
-    /// Asks `cluster`.
     pub(crate) fn new(cluster: &Cluster, proxy: &proxy::Settings) -> Self {
         let known = Cache::builder().max_capacity(REMEMBERED_MAX).time_to_live(BELIEVED_FOR).build();
         let readers = Cache::builder().max_capacity(REMEMBERED_MAX).time_to_live(BELIEVED_FOR).build();
@@ -44,14 +47,14 @@ impl Locator {
         Self { cluster: cluster.with_deadline(ANSWER_WITHIN), known, readers, public }
     }
 
-    /// Whether somebody may read a material, as the coordinators say or said a moment ago.
+    /// Checks that `bearer` may read the material. Successes are cached.
     pub(super) async fn admit(&self, id: &MaterialId, bearer: &Bearer) -> Result<(), Problem> {
         let key = (id.clone(), Reader::from(bearer));
         let ask = async { self.cluster.may_read(id, &key.1).await.map_err(Problem::from) };
         self.readers.try_get_with_by_ref(&key, ask).await.map_err(|problem| (*problem).clone())
     }
 
-    /// Where a material is, as the coordinators say or said a moment ago.
+    /// Returns the material's locations, possibly from the cache.
     pub(crate) async fn locate(&self, id: &MaterialId) -> Arc<Result<Located, Problem>> {
         let ask = async {
             let located = self.cluster.locate(id).await.map_err(Problem::from);
@@ -63,12 +66,12 @@ impl Locator {
         self.known.get_with_by_ref(id, ask).await
     }
 
-    /// The base URLs that clients get, by those that servers use.
+    /// Returns the map from internal base URLs to public ones.
     pub(super) fn public_urls(&self) -> Arc<BTreeMap<String, String>> {
         Arc::clone(&self.public.lock())
     }
 
-    /// Keeps what a coordinator says of these servers' public base URLs.
+    /// Updates the public base URLs of `servers` from a coordinator's response.
     pub(crate) fn keep_public<'a>(
         &self,
         servers: impl IntoIterator<Item = &'a String>,
@@ -86,7 +89,7 @@ impl Locator {
     }
 }
 
-/// The answer to a request for a material that is not here: 307 to another holder.
+/// Redirects with 307 to another node that has the material.
 pub(crate) async fn elsewhere(node: &Node, id: &MaterialId, uri: &Uri) -> Response {
     if node.hides(id) {
         return Problem::new(Code::NotFound, format!("there is no material {id}")).into_response();
@@ -97,23 +100,23 @@ pub(crate) async fn elsewhere(node: &Node, id: &MaterialId, uri: &Uri) -> Respon
             None if located.receiving.is_some() => {
                 Problem::new(Code::Unavailable, format!("the bytes of {id} are still arriving")).into_response()
             }
-            None => Problem::new(Code::Unavailable, format!("no node that holds {id} answers")).into_response(),
+            None => Problem::new(Code::Unavailable, format!("no node with a replica of {id} is reachable")).into_response(),
         },
         Err(problem) => problem.clone().into_response(),
     }
 }
 
-/// The answer to a request for an upload that is not here: 307 to the node that receives it.
+/// Redirects with 307 to the node that receives the upload.
 pub(super) async fn upload_elsewhere(node: &Node, id: &MaterialId, uri: &Uri) -> Response {
     let gone = || Problem::new(Code::NotFound, format!("there is no upload of {id}")).into_response();
     match &*node.locator.locate(id).await {
         Ok(located) => {
-            // A whole one is told as whole by its holders.
+            // Any node with a replica can report the upload as complete.
             let place = located.receiving.iter().chain(&located.holders).find(|url| **url != node.url);
             match place {
                 Some(url) => redirect(url, uri),
                 None if located.joining => {
-                    let detail = format!("the parts of {id} are not all at the node that puts them together yet");
+                    let detail = format!("some parts of {id} have not reached the node that concatenates them yet");
                     Problem::new(Code::Unavailable, detail).into_response()
                 }
                 None => gone(),
@@ -124,16 +127,16 @@ pub(super) async fn upload_elsewhere(node: &Node, id: &MaterialId, uri: &Uri) ->
     }
 }
 
-/// What is the coordinators' to answer.
+/// Redirects to a coordinator.
 pub(super) async fn to_coordinator(State(node): State<Arc<Node>>, uri: Uri) -> Response {
     match node.cluster.servers().first() {
         Some(coordinator) => redirect(coordinator, &uri),
-        None => Problem::new(Code::NoLeader, "this node knows no coordinator").into_response(),
+        None => Problem::new(Code::NoLeader, "this node has no coordinator address").into_response(),
     }
 }
 
-/// Middleware: what only the books can allow the coordinators are asked about where somebody reads a material, and answer
-/// themselves otherwise.
+/// Middleware for requests whose authorisation needs the cluster state. Material reads are authorised by querying a
+/// coordinator. Other requests are redirected to one.
 pub(super) async fn ask_the_books(State(node): State<Arc<Node>>, mut request: Request, next: Next) -> Response {
     let asker = match Asker::of(request.extensions()) {
         Ok(asker) if asker.is_by_books() => asker.clone(),
@@ -177,6 +180,6 @@ fn redirect(base: &str, uri: &Uri) -> Response {
             let headers = [(header::LOCATION, location), (header::CACHE_CONTROL, HeaderValue::from_static("no-store"))];
             (StatusCode::TEMPORARY_REDIRECT, headers).into_response()
         }
-        Err(_) => Problem::new(Code::BadRequest, "the path cannot be sent on").into_response(),
+        Err(_) => Problem::new(Code::BadRequest, "the path is not valid in a redirect").into_response(),
     }
 }

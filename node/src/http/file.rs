@@ -1,4 +1,4 @@
-//! `/v1/materials/{id}/file`: the original, whole or in part.
+//! `/v1/materials/{id}/file`: downloads the original file or a range of it.
 
 use super::{
     conditions::{self, Outcome},
@@ -23,7 +23,7 @@ use std::{io, sync::Arc};
 use tokio::io::AsyncReadExt as _;
 use tokio_util::io::ReaderStream;
 
-/// Bytes that a check is sent at once.
+/// Chunk size of downloads by a check service.
 const CHECK_PIECE_LEN: usize = 256 << 10;
 
 const NOSNIFF: (HeaderName, HeaderValue) = (header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
@@ -42,12 +42,12 @@ pub(super) async fn answer(
     give(&node, &id, &blob, &method, &uri, &headers).await
 }
 
-/// The secret of a check's address.
+/// Extracts the secret from a check service's download URL.
 fn check_in(query: Option<&str>) -> Option<&str> {
     query?.split('&').find_map(|pair| pair.strip_prefix("check="))
 }
 
-/// An upload that is being checked, for its check alone: nothing of it counts yet.
+/// Serves an upload that has not been accepted yet to its check service.
 async fn to_check(node: &Node, id: &MaterialId, secret: &str) -> Response {
     let gone = || Problem::new(Code::NotFound, format!("{id} is not being checked")).into_response();
     let Some(upload) = node.uploads.get(id).filter(|upload| upload.is_checked_by(secret)) else { return gone() };
@@ -65,7 +65,7 @@ async fn to_check(node: &Node, id: &MaterialId, secret: &str) -> Response {
     (headers, body).into_response()
 }
 
-/// The file that is here, or what the headers ask for of it.
+/// Serves the local replica to a user.
 pub(super) async fn give(
     node: &Node,
     id: &MaterialId,
@@ -81,7 +81,7 @@ pub(super) async fn give(
             }
             response
         }
-        // Not here yet, dropped a moment ago, or damaged here: another node has it.
+        // The local data is incomplete, damaged or was just deleted. Try another node.
         Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::InvalidData) => {
             let response = elsewhere(node, id, uri).await;
             if response.status().is_redirection() { response } else { disk::problem(&error).into_response() }
@@ -90,7 +90,7 @@ pub(super) async fn give(
     }
 }
 
-/// What the headers ask for, with what describes the bytes.
+/// Builds the response for the request's preconditions and range.
 pub(super) async fn part(
     blob: &Arc<Blob>,
     method: &Method,
@@ -133,8 +133,8 @@ pub(super) async fn part(
     Ok(response)
 }
 
-/// What a browser shows in place, each with the policy under which it does: the file came from anybody, and must not act with the
-/// rights of this address. Safari's viewer of PDF files is a script of its own, which a sandbox must allow.
+/// Returns the Content-Security-Policy for media types that browsers may show inline. Files are untrusted and must not
+/// run with the privileges of this origin. Safari's PDF viewer needs `allow-scripts`.
 fn policy_of(media_type: &str) -> Option<&'static str> {
     // Browsers take the last one of several types.
     if media_type.contains(',') {
@@ -150,7 +150,7 @@ fn policy_of(media_type: &str) -> Option<&'static str> {
     }
 }
 
-/// What a browser needs to know to keep it or to show it.
+/// Adds the headers that a browser needs to save or display the file.
 fn describe(response: &mut Response, blob: &Blob, query: &str) {
     let manifest = blob.manifest();
     let headers = response.headers_mut();
@@ -174,7 +174,7 @@ fn describe(response: &mut Response, blob: &Blob, query: &str) {
     }
 }
 
-/// RFC 6266: an ASCII name for the old, RFC 5987's form for all others.
+/// Formats the header per RFC 6266, with an ASCII fallback name and the RFC 5987 form.
 fn disposition(kind: &str, name: &str) -> String {
     let plain: String = name
         .chars()
@@ -197,7 +197,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_cannot_act_is_shown_in_place() {
+    fn only_safe_media_types_are_shown_inline() {
         for media_type in ["application/pdf", "Image/PNG", "text/plain; charset=utf-8"] {
             assert!(policy_of(media_type).unwrap().starts_with("sandbox"), "{media_type}");
         }

@@ -1,4 +1,4 @@
-//! What a run's program has written, as coordinators ask for it in somebody's name.
+//! Serves run logs to coordinators, which request them on behalf of users.
 
 use crate::Node;
 use axum::{body::Body, extract::State};
@@ -21,6 +21,6 @@ pub(super) async fn read(
     Query(Wanted { offset, follow }): Query<Wanted>,
 ) -> Result<Body, Problem> {
     let log = node.runs.log(&run, attempt, which, offset, follow).await;
-    let log = log.ok_or_else(|| Problem::new(Code::NotFound, format!("attempt {attempt} of {run} has no log here")))?;
+    let log = log.ok_or_else(|| Problem::new(Code::NotFound, format!("this node has no log for attempt {attempt} of {run}")))?;
     Ok(Body::from_stream(log))
 }

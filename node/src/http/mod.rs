@@ -1,4 +1,4 @@
-//! What a node answers. Each file speaks for one family of addresses; none of them decides anything.
+//! The node's HTTP API. Each submodule handles one group of routes and leaves decisions to other modules.
 
 mod blobs;
 mod conditions;
@@ -37,7 +37,7 @@ use std::{
     task::{Context, Poll},
 };
 
-/// The whole node.
+/// Builds the router with all routes of the node.
 pub(crate) fn router(node: &Arc<Node>) -> Router {
     let users = Router::new()
         .route("/v1/uploads/{id}", any(uploads::answer))
@@ -78,18 +78,18 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
     assemble((&node.auth, &node.tls), &node.metrics, ready, users, servers, open, nothing_here)
 }
 
-/// A coordinator checks whether this node answers at the address that it gave.
+/// Lets a coordinator verify that the registered address reaches this process.
 async fn identity(State(node): State<Arc<Node>>) -> axum::Json<NodeIdentity> {
     axum::Json(node.identity.answer())
 }
 
-/// There is something to do: the next heartbeat, which brings it, need not wait for its time.
+/// Triggers an immediate heartbeat to fetch new orders.
 async fn orders_due(State(node): State<Arc<Node>>) -> StatusCode {
     node.orders_due.notify_one();
     StatusCode::NO_CONTENT
 }
 
-/// Redirects lead to addresses that the client can use; servers go on using their own.
+/// Rewrites redirects to addresses that the client can reach. Requests from servers keep the internal addresses.
 async fn lead_on(State(node): State<Arc<Node>>, scheme: Scheme, request: Request, next: Next) -> Response {
     if request.headers().get(proxy::ADDRESSES).is_some_and(|wanted| wanted == proxy::INTERNAL) {
         return next.run(request).await;
@@ -101,7 +101,7 @@ async fn lead_on(State(node): State<Arc<Node>>, scheme: Scheme, request: Request
     ClientAddresses { scheme, public: node.locator.public_urls(), asked: None }.lead_on(response)
 }
 
-/// Counts the requests being answered: the coordinators send readers to the nodes that have less to do.
+/// Counts requests in progress. The coordinators send readers to less busy nodes.
 async fn count_active(State(node): State<Arc<Node>>, request: Request, next: Next) -> Response {
     let active = Active::new(node);
     next.run(request).await.map(|body| Body::new(Counted { body, _active: active }))
@@ -122,7 +122,7 @@ impl Drop for Active {
     }
 }
 
-/// A body whose request counts until it is sent.
+/// A body that keeps its request counted until it has been sent.
 struct Counted {
     body: Body,
     _active: Active,

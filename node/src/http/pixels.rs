@@ -1,4 +1,4 @@
-//! Tiles, Deep Zoom, IIIF pictures, regions, associated images and the slide's description, as viewers ask for them.
+//! Viewer routes: tiles, Deep Zoom, IIIF, regions, associated images and slide metadata.
 
 mod address;
 mod at_hand;
@@ -25,7 +25,6 @@ use microtome_slide::icc::ToSrgb;
 use serde::Deserialize;
 use std::sync::Arc;
 
-/// The routes, for the users' side of the server.
 pub(crate) fn routes() -> Router<Arc<Node>> {
     Router::new()
         .route("/tiles/{id}/tiles.json", get(info::slide))
@@ -41,21 +40,21 @@ pub(crate) fn routes() -> Router<Arc<Node>> {
         .route("/v1/materials/{id}/associated/{name}", get(info::associated))
 }
 
-/// Which colours are wanted, where not those that the file has: `icc=srgb`.
+/// The requested colour conversion: `icc=srgb`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum Icc {
     Srgb,
 }
 
-/// What stands in the query of a picture's address.
+/// Query parameters of an image request.
 #[derive(Debug, Clone, Copy, Deserialize)]
 struct Colours {
     icc: Option<Icc>,
 }
 
 impl Icc {
-    /// What tells the wanted colours apart in the names of pictures.
+    /// ETag suffix for the colour conversion.
     const fn tag(wanted: Option<Self>) -> &'static str {
         match wanted {
             Some(Self::Srgb) => "-srgb",
@@ -64,7 +63,7 @@ impl Icc {
     }
 }
 
-/// The way to the wanted colours; nothing where the slide's pixels are to be sent as they are, also for want of a profile.
+/// Returns the requested colour transform, or `None` if none was requested or the slide has no profile.
 async fn srgb(node: &Node, blob: &Blob, opened: &Arc<Opened>, wanted: Option<Icc>) -> Result<Option<ToSrgb>, Refusal> {
     match wanted {
         Some(Icc::Srgb) => read(blob, node.pixels.to_srgb(opened).await),
@@ -72,13 +71,13 @@ async fn srgb(node: &Node, blob: &Blob, opened: &Arc<Opened>, wanted: Option<Icc
     }
 }
 
-/// Why there is no picture in the answer.
+/// The reason why an image cannot be served.
 enum Refusal {
-    /// Something is wrong with what is asked, or with the slide.
+    /// The request or the slide is invalid.
     Problem(Problem),
-    /// There is no copy here.
+    /// This node has no replica.
     Absent(MaterialId),
-    /// The copy that is here cannot be trusted; another one may be whole.
+    /// The local replica is damaged. Another one may be intact.
     Damaged(MaterialId, Box<Problem>),
 }
 
@@ -88,7 +87,7 @@ impl From<Problem> for Refusal {
     }
 }
 
-/// The answer, or the way to another copy, or what is wrong.
+/// Converts a handler's result to a response, redirecting to another replica where that can help.
 async fn reply(node: &Node, uri: &Uri, answer: Result<Response, Refusal>) -> Response {
     match answer {
         Ok(response) => response,
@@ -101,13 +100,12 @@ async fn reply(node: &Node, uri: &Uri, answer: Result<Response, Refusal>) -> Res
     }
 }
 
-/// The copy that is asked for.
 fn held(node: &Node, id: &str) -> Result<Arc<Blob>, Refusal> {
-    let id: MaterialId = id.parse().map_err(|_| bad_request(format!("'{id}' is no material's id")))?;
+    let id: MaterialId = id.parse().map_err(|_| bad_request(format!("'{id}' is not a valid material id")))?;
     node.readable(&id).ok_or(Refusal::Absent(id))
 }
 
-/// What reading the copy gave.
+/// Classifies the error of a replica read.
 fn read<T>(blob: &Blob, result: Result<T, Problem>) -> Result<T, Refusal> {
     result.map_err(|problem| match problem.code {
         Code::Unavailable => Refusal::Damaged(blob.manifest().material.clone(), Box::new(problem)),
@@ -115,7 +113,6 @@ fn read<T>(blob: &Blob, result: Result<T, Problem>) -> Result<T, Refusal> {
     })
 }
 
-/// The slide in the copy.
 async fn opened(node: &Node, blob: &Arc<Blob>) -> Result<Arc<Opened>, Refusal> {
     read(blob, node.pixels.slide(blob).await)
 }
@@ -124,7 +121,7 @@ fn bad_request(detail: impl Into<String>) -> Problem {
     Problem::new(Code::BadRequest, detail)
 }
 
-/// A number in a path. Digits beyond any slide are a place outside of it, not nonsense.
+/// Parses a path number. Overflow saturates, so that it is reported as outside the slide instead of malformed.
 fn number(text: &str) -> Option<u32> {
     let digits = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     digits.then(|| text.parse().unwrap_or(u32::MAX))
@@ -142,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tile_names_are_taken_apart() {
+    fn tile_names_are_parsed() {
         assert_eq!(tile_name("12_3.jpg"), Some((12, 3, "jpg")));
         assert_eq!(tile_name("99999999999_0.png"), Some((u32::MAX, 0, "png")));
         for text in ["", "1_2", "_2.jpg", "1_.jpg", "-1_2.jpg", "+1_2.jpg", "1_2_3.jpg", "1.jpg", "a_b.jpg"] {

@@ -1,30 +1,29 @@
-//! The `Range` header of RFC 9110, section 14: one range; several are answered with the whole.
+//! The `Range` header (RFC 9110, section 14). A request for several ranges gets the whole file.
 
 use axum::http::{HeaderMap, header};
 use std::ops::Range;
 
-/// What part of a file is asked for.
+/// The requested part of a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Wanted {
-    /// All of it.
     Whole,
-    /// These bytes: not empty, within the file.
+    /// A non-empty range within the file.
     Part(Range<u64>),
-    /// Bytes that it does not have.
+    /// A range outside the file.
     Outside,
 }
 
-/// What the headers ask of a file of `len` bytes whose entity tag is `etag`.
+/// Evaluates `Range` and `If-Range` for a file of `len` bytes with the entity tag `etag`.
 pub(super) fn wanted(headers: &HeaderMap, len: u64, etag: &str) -> Wanted {
     let Some(range) = headers.get(header::RANGE).and_then(|value| value.to_str().ok()) else {
         return Wanted::Whole;
     };
-    // If-Range compares strongly; a date, which is none of ours, never matches.
+    // `If-Range` uses strong comparison. A date never matches.
     let unchanged = headers.get(header::IF_RANGE).is_none_or(|value| value.as_bytes() == etag.as_bytes());
     if unchanged { parse(range, len) } else { Wanted::Whole }
 }
 
-/// A header that is not understood is ignored, as the RFC wants it.
+/// Ignores an invalid header, as the RFC specifies.
 fn parse(range: &str, len: u64) -> Wanted {
     let bytes = range.split_once('=').filter(|(unit, _)| unit.trim().eq_ignore_ascii_case("bytes"));
     let Some((first, last)) = bytes.and_then(|(_, set)| set.trim().split_once('-')) else {
@@ -39,7 +38,7 @@ fn parse(range: &str, len: u64) -> Wanted {
     if part.is_empty() { Wanted::Outside } else { Wanted::Part(part) }
 }
 
-/// More digits than a number has are a number beyond every file.
+/// Overflow saturates to a position beyond any file.
 fn number(text: &str) -> Option<u64> {
     let digits = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     digits.then(|| text.parse().unwrap_or(u64::MAX))
@@ -50,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ranges_are_understood_as_the_rfc_has_them() {
+    fn ranges_are_parsed_according_to_the_rfc() {
         let cases = [
             ("bytes=0-0", Wanted::Part(0..1)),
             ("bytes=0-99", Wanted::Part(0..100)),

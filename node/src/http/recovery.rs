@@ -1,4 +1,4 @@
-//! Copies here that the cluster state does not know, for the coordinators.
+//! Lets coordinators list the local replicas that the cluster state does not know.
 
 use crate::{Node, recovery::Recovery};
 use axum::extract::State;

@@ -1,4 +1,4 @@
-//! A copy's bytes as a body: read in pieces on the blocking pool, two of them ahead of the network.
+//! Streams a replica as a response body. Pieces are read on the blocking pool, two ahead of the network.
 
 use crate::{
     blobs::{Blob, Passing, Reading},
@@ -19,28 +19,28 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 /// Pieces read ahead.
 const AHEAD: usize = 2;
 
-/// Memory for bodies under way, in pieces of so many bytes: each body takes as much as it reads ahead.
+/// Bytes per permit of the memory budget. Each body holds permits for its readahead.
 const ROOM_UNIT: u64 = 64 << 10;
-/// Of such pieces there are as many for users, and as many for other nodes: half a GiB.
+/// Permits per budget (512 MiB). Users and other nodes have separate budgets.
 const ROOM: usize = (512 << 20) / ROOM_UNIT as usize;
-/// How long a body may wait for room.
+/// How long a body may wait for permits.
 const ROOM_WITHIN: Duration = Duration::from_secs(20);
 
 static ROOM_FOR_USERS: LazyLock<Arc<Semaphore>> = LazyLock::new(|| Arc::new(Semaphore::new(ROOM)));
 static ROOM_FOR_NODES: LazyLock<Arc<Semaphore>> = LazyLock::new(|| Arc::new(Semaphore::new(ROOM)));
 
-/// Who reads a copy.
+/// The kind of client that reads a replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reader {
-    /// Somebody who looks at it, perhaps not alone and not for the last time. Damage is mended first.
+    /// A user. Reads use the page cache, since the data is likely to be read again, and repair damage first.
     User,
-    /// Another node, which makes a copy or mends its own: never waits for a mend, which may wait for that very node.
+    /// Another node that clones or repairs. Never waits for a repair, which could in turn be waiting for that node.
     Node,
 }
 
 struct Source {
     by: By,
-    /// What is sent to somebody does not end meanwhile.
+    /// Prevents the material from expiring during a user's download.
     _reading: Option<Reading>,
     _room: OwnedSemaphorePermit,
 }
@@ -50,8 +50,8 @@ enum By {
     Passing(Passing),
 }
 
-/// The bytes of `range`. The first piece is read before this returns: what fails at once can still be answered
-/// otherwise. What fails later breaks the connection, so that nobody takes a part for the whole.
+/// Streams `range`. The first piece is read before returning, so that an early failure can still become an error or a
+/// redirect. A later failure aborts the connection, so that the client notices the truncation.
 pub(super) async fn body(blob: Arc<Blob>, range: Range<u64>, reader: Reader) -> io::Result<Body> {
     let room = reader.room(range.end - range.start).await?;
     let mut pieces = pieces(range);
@@ -71,7 +71,7 @@ pub(super) async fn body(blob: Arc<Blob>, range: Range<u64>, reader: Reader) -> 
 }
 
 impl Reader {
-    /// Room for what is in memory at once of a body of `len` bytes.
+    /// Acquires the memory budget for streaming `len` bytes.
     async fn room(self, len: u64) -> io::Result<OwnedSemaphorePermit> {
         let room = match self {
             Self::User => &*ROOM_FOR_USERS,
@@ -81,7 +81,7 @@ impl Reader {
         let wait = tokio::time::timeout(ROOM_WITHIN, Arc::clone(room).acquire_many_owned(units));
         match wait.await {
             Ok(room) => room.map_err(io::Error::other),
-            Err(_) => Err(io::Error::new(io::ErrorKind::ResourceBusy, "too many downloads are under way here")),
+            Err(_) => Err(io::Error::new(io::ErrorKind::ResourceBusy, "too many downloads are in progress on this node")),
         }
     }
 }
@@ -109,11 +109,11 @@ impl Source {
     }
 }
 
-/// Bytes whose memory is used again when they are sent.
+/// A buffer that returns to the pool after it has been sent.
 struct Read {
     memory: Memory,
     len: usize,
-    /// Keeps the room until they are sent.
+    /// Holds the memory budget until the bytes are sent.
     _source: Arc<Source>,
 }
 
@@ -123,7 +123,7 @@ impl AsRef<[u8]> for Read {
     }
 }
 
-/// They begin at multiples of a piece's length, so that whole groups are checked where they land.
+/// Splits the range at multiples of the piece size, so that whole groups can be verified in place.
 fn pieces(range: Range<u64>) -> impl Iterator<Item = Range<u64>> + Send {
     let mut start = range.start;
     std::iter::from_fn(move || {
@@ -141,7 +141,7 @@ mod tests {
     use http_body_util::BodyExt as _;
 
     #[test]
-    fn pieces_join_and_begin_at_multiples() {
+    fn pieces_are_contiguous_and_aligned() {
         let found: Vec<_> = pieces(5..(2 * PIECE_BYTES + 7)).collect();
         assert_eq!(found, [5..PIECE_BYTES, PIECE_BYTES..2 * PIECE_BYTES, 2 * PIECE_BYTES..2 * PIECE_BYTES + 7]);
         assert_eq!(pieces(PIECE_BYTES..2 * PIECE_BYTES).count(), 1);
@@ -151,10 +151,9 @@ mod tests {
     const LEN: usize = 4 * PIECE_BYTES as usize + 5;
     const UNITS: usize = (AHEAD + 1) * (PIECE_BYTES / ROOM_UNIT) as usize;
 
-    /// There is room for three, as others hold all else, and twelve want it. Whoever has begun keeps his room until his last byte
-    /// is sent.
+    /// Twelve readers compete for a budget of three. Each keeps its permits until its last byte is sent.
     #[tokio::test]
-    async fn slow_readers_hold_no_more_than_there_is_room_for_and_all_get_their_bytes() {
+    async fn slow_readers_stay_within_the_memory_budget_and_all_finish() {
         let dir = tempfile::tempdir().unwrap();
         let data: Vec<u8> = (0..LEN as u32).map(|i| i.wrapping_mul(0x9e37_79b9).to_be_bytes()[0]).collect();
         let blobs = blobs(dir.path(), 8);
@@ -174,7 +173,7 @@ mod tests {
         for _ in 0..3 {
             slow.push(bodies.recv().await.unwrap());
         }
-        assert!(room.available_permits() < UNITS, "no other has begun");
+        assert!(room.available_permits() < UNITS, "no other body has started");
         for left in (0..12).rev() {
             let mut body = slow.remove(0);
             let (mut all, mut last) = (Vec::new(), Bytes::new());
@@ -193,6 +192,6 @@ mod tests {
                 slow.push(bodies.recv().await.unwrap());
             }
         }
-        assert_eq!(room.available_permits(), 3 * UNITS, "all of it is given back");
+        assert_eq!(room.available_permits(), 3 * UNITS, "all permits are released");
     }
 }

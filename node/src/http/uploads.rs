@@ -1,8 +1,8 @@
-//! `/v1/uploads/{id}`: tus 1.0.0, core, checksum, expiration, termination, and what concatenation adds to them. Creation
-//! is the coordinators'.
+//! `/v1/uploads/{id}`: tus 1.0.0 with the checksum, expiration, termination and concatenation extensions. The
+//! coordinators handle creation. See <https://tus.io/protocols/resumable-upload>.
 //!
-//! Source: <https://tus.io/protocols/resumable-upload>. An upload that became a copy answers HEAD with its whole length
-//! as long as the copy is here: a client that lost the last answer learns that it is done.
+//! HEAD on a completed upload returns the full length as long as the replica exists, so that a client that lost the
+//! last response learns that it is done.
 
 use super::{elsewhere::upload_elsewhere, file};
 use crate::{
@@ -25,7 +25,7 @@ use std::sync::Arc;
 
 const ALLOWED: HeaderValue = HeaderValue::from_static("HEAD, GET, PATCH, DELETE, OPTIONS");
 
-/// All methods: a proxy may have let only POST through.
+/// Handles all methods, because `X-HTTP-Method-Override` lets clients tunnel them through POST.
 pub(super) async fn answer(State(node): State<Arc<Node>>, Path(id): Path<MaterialId>, request: Request) -> Response {
     let method = method(&request);
     let is_head = method == Method::HEAD;
@@ -56,8 +56,8 @@ pub(super) async fn answer(State(node): State<Arc<Node>>, Path(id): Path<Materia
     response
 }
 
-/// Failures that may pass. Where HEAD answers with one of them tus clients begin the upload anew and send the whole file
-/// again; only after 423 do they ask again (tus-js-client, and with it Uppy).
+/// Whether a failure may be transient. HEAD reports these as 423, the only status that tus-js-client and Uppy retry.
+/// After any other error they upload the whole file again.
 fn may_pass(status: StatusCode) -> bool {
     status.is_server_error() || matches!(status, StatusCode::REQUEST_TIMEOUT | StatusCode::TOO_MANY_REQUESTS)
 }
@@ -68,7 +68,7 @@ async fn handle(node: &Arc<Node>, id: &MaterialId, method: &Method, request: Req
         return Err(problem);
     }
     match answer_as(node, id, method, request).await {
-        // It was refused while this waited.
+        // A check may have rejected the upload while this request was waiting.
         Err(problem) if problem.code == Code::Gone => Err(refused().unwrap_or(problem)),
         answered => answered,
     }
@@ -86,7 +86,7 @@ async fn answer_as(node: &Arc<Node>, id: &MaterialId, method: &Method, request: 
             let asker = Asker::of(request.extensions())?;
             delete(node, id, asker, request.uri()).await
         }
-        _ => Err(Problem::new(Code::MethodNotAllowed, format!("{method} is not served for an upload"))),
+        _ => Err(Problem::new(Code::MethodNotAllowed, format!("uploads do not support the method {method}"))),
     }
 }
 
@@ -96,7 +96,7 @@ fn method(request: &Request) -> Method {
     other.unwrap_or_else(|| request.method().clone())
 }
 
-/// An upload that is another's is not there. What has arrived its sender may ask about, and takes back no more.
+/// Hides other users' uploads. The uploader may query a completed upload but not terminate it.
 fn check_owner(node: &Node, id: &MaterialId, method: &Method, request: &Request) -> Result<(), Problem> {
     let asker = Asker::of(request.extensions())?;
     let (owner, arrived) = match (node.uploads.get(id), node.blobs.get(id)) {
@@ -111,17 +111,17 @@ fn check_owner(node: &Node, id: &MaterialId, method: &Method, request: &Request)
         return Err(Problem::new(Code::NotFound, format!("there is no upload of {id}")));
     }
     if arrived && *method == Method::DELETE && asker.owner().is_some() {
-        return Err(Problem::new(Code::Forbidden, format!("{id} has arrived: only an administrator deletes it now")));
+        return Err(Problem::new(Code::Forbidden, format!("the upload of {id} is complete: only an administrator can delete it now")));
     }
     Ok(())
 }
 
-/// A reader that asks with HEAD or GET may leave the version out, as with other servers.
+/// HEAD and GET may omit the version, as with other tus servers.
 fn check_version(method: &Method, headers: &HeaderMap) -> Result<(), Problem> {
     match headers.get(tus::RESUMABLE) {
         Some(version) if version == tus::VERSION => Ok(()),
         None if matches!(*method, Method::HEAD | Method::GET) => Ok(()),
-        _ => Err(Problem::new(Code::TusVersion, format!("'Tus-Resumable' is not {}", tus::VERSION))),
+        _ => Err(Problem::new(Code::TusVersion, format!("'Tus-Resumable' must be {}", tus::VERSION))),
     }
 }
 
@@ -144,12 +144,12 @@ async fn head(node: &Arc<Node>, id: &MaterialId, uri: &Uri) -> Result<Response, 
             let owner = Arc::clone(node);
             let expires_at = upload.expires_at(node);
             if upload.is_final() {
-                // Whether it is joined is told by its copy: until then it has no offset.
+                // A concatenation has no offset until its replica exists.
                 return Ok(told(Told { offset: None, size, metadata, concat: expected.concat.clone(), expires_at }));
             }
             let concat = expected.concat.clone();
             match in_task(&node.tasks, async move { upload.offset(&owner).await }).await {
-                // It became a copy just now.
+                // The upload has just completed.
                 Err(problem) if problem.code == Code::Gone => None,
                 offset => Some(Told { offset: Some(offset?), size, metadata, concat, expires_at }),
             }
@@ -173,9 +173,9 @@ async fn head(node: &Arc<Node>, id: &MaterialId, uri: &Uri) -> Result<Response, 
     }
 }
 
-/// What is told of an upload.
+/// The values returned by HEAD.
 struct Told {
-    /// Bytes that are durable; of what is put together only when it is whole.
+    /// Number of durable bytes. `None` for an unfinished concatenation.
     offset: Option<u64>,
     size: Option<u64>,
     metadata: String,
@@ -183,7 +183,7 @@ struct Told {
     expires_at: Option<Timestamp>,
 }
 
-/// As its sender gave it, where that is known; else what is known.
+/// Returns the original `Upload-Metadata`, or rebuilds it from the name and media type.
 fn metadata(given: Option<&str>, name: &str, media_type: &str) -> String {
     given.map_or_else(|| tus::format_metadata([("filename", name), ("filetype", media_type)]), str::to_owned)
 }
@@ -209,8 +209,8 @@ fn told(upload: Told) -> Response {
     response
 }
 
-/// The whole file, as other servers give it to who has sent it. Whether that one may still read it stands in the books: it
-/// may be a team's by now.
+/// Serves the completed file to the uploader, as other tus servers do. A coordinator checks the permission, because the
+/// file may belong to a team by now.
 async fn get(
     node: &Arc<Node>,
     id: &MaterialId,
@@ -236,12 +236,12 @@ async fn get(
 async fn patch(node: &Arc<Node>, id: &MaterialId, request: Request) -> Result<Response, Problem> {
     let is_joined = || node.blobs.get(id).is_some_and(|blob| blob.manifest().is_final());
     if node.uploads.get(id).map_or_else(is_joined, |upload| upload.is_final()) {
-        return Err(Problem::new(Code::FinalUpload, format!("{id} is put together from parts")));
+        return Err(Problem::new(Code::FinalUpload, format!("{id} is concatenated from parts and cannot be patched")));
     }
     let headers = request.headers();
     let media_type = headers.get(header::CONTENT_TYPE).map(HeaderValue::as_bytes).unwrap_or_default();
     if !media_type.eq_ignore_ascii_case(tus::PATCH_TYPE.as_bytes()) {
-        return Err(Problem::new(Code::UnsupportedMediaType, format!("Content-Type is not '{}'", tus::PATCH_TYPE)));
+        return Err(Problem::new(Code::UnsupportedMediaType, format!("Content-Type must be '{}'", tus::PATCH_TYPE)));
     }
     let offset = number(headers, tus::OFFSET)?
         .ok_or_else(|| Problem::new(Code::BadRequest, "the header 'Upload-Offset' is missing"))?;
@@ -253,7 +253,7 @@ async fn patch(node: &Arc<Node>, id: &MaterialId, request: Request) -> Result<Re
                 Ok(tagged(node, id, appended(offset, None)))
             }
             Some(blob) => {
-                let stands = format!("the upload of {id} is complete, at {}", blob.len());
+                let stands = format!("the upload of {id} is already complete at offset {}", blob.len());
                 Err(Problem::new(Code::OffsetMismatch, stands))
             }
             None => Ok(upload_elsewhere(node, id, request.uri()).await),
@@ -273,7 +273,7 @@ async fn patch(node: &Arc<Node>, id: &MaterialId, request: Request) -> Result<Re
     Ok(tagged(node, id, appended(offset, appended_to.expires_at(node).filter(|_| offset < appended_to.size()))))
 }
 
-/// Of what has become a copy its tag is told.
+/// Adds the ETag if the upload is complete.
 fn tagged(node: &Node, id: &MaterialId, mut response: Response) -> Response {
     let tag = node.blobs.get(id).map(|blob| HeaderValue::try_from(format!("\"{}\"", blob.manifest().blake3)));
     if let Some(Ok(tag)) = tag {
@@ -282,7 +282,7 @@ fn tagged(node: &Node, id: &MaterialId, mut response: Response) -> Response {
     response
 }
 
-/// What the sender says of the request's bytes.
+/// Parses the checksum that the request declares.
 fn announced(headers: &HeaderMap) -> Result<Announced, Problem> {
     let bad = |error: InvalidChecksum| Problem::new(Code::BadRequest, error.to_string());
     if let Some(checksum) = headers.get(tus::CHECKSUM) {
@@ -298,20 +298,22 @@ fn appended(offset: u64, expires_at: Option<Timestamp>) -> Response {
     response
 }
 
-/// Says when an upload ends that gets no more bytes.
+/// Sets the `Upload-Expires` header.
 pub(super) fn expires(response: &mut Response, at: Option<Timestamp>) {
     if let Some(date) = at.and_then(|at| HeaderValue::try_from(at.to_http_date()).ok()) {
         set(response, tus::EXPIRES, date);
     }
 }
 
-/// Ends the upload and deletes its material: the coordinators first, since the bytes follow from that in any case. What is
-/// here goes at once: whoever was told so asks in vain. A whole copy stays where the coordinators do not know its material: their
-/// state may have been restored from an older one.
+/// Terminates the upload and deletes its material.
+///
+/// The deletion is committed first, because that alone guarantees that the data is eventually removed. Local data is
+/// then deleted immediately, so that later requests fail. A complete replica is kept if the coordinators do not know
+/// the material, because their state may have been restored from an older backup.
 async fn delete(node: &Arc<Node>, id: &MaterialId, asker: &Asker, uri: &Uri) -> Result<Response, Problem> {
     let is_here = node.uploads.get(id).is_some() || node.blobs.get(id).is_some();
-    // What has nowhere anything yet is put together here, or waits for a place: it can be ended all the same, but by nobody
-    // of whom only the books could say that it is his.
+    // A concatenation that has not started on any node can be terminated here too, unless the caller's ownership would
+    // have to be checked against the cluster state.
     if !is_here && (asker.owner().is_some() || !is_joining_nowhere(node, id).await) {
         return Ok(upload_elsewhere(node, id, uri).await);
     }
@@ -342,12 +344,12 @@ async fn is_joining_nowhere(node: &Node, id: &MaterialId) -> bool {
     }
 }
 
-/// More digits than a number has are a number beyond every file.
+/// Parses a byte count. Overflow saturates to a value beyond any file.
 fn number(headers: &HeaderMap, name: &str) -> Result<Option<u64>, Problem> {
     let Some(value) = headers.get(name) else { return Ok(None) };
     let text = value.to_str().ok().filter(|text| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit()));
     text.map(|text| Some(text.parse().unwrap_or(u64::MAX)))
-        .ok_or_else(|| Problem::new(Code::BadRequest, format!("the header '{name}' is no number of bytes")))
+        .ok_or_else(|| Problem::new(Code::BadRequest, format!("the header '{name}' is not a valid number of bytes")))
 }
 
 fn set(response: &mut Response, name: &'static str, value: HeaderValue) {

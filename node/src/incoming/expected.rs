@@ -1,4 +1,4 @@
-//! The note in an incoming folder.
+//! The specification of an upload or clone, stored as `incoming.json`.
 
 use crate::blobs::parse_hash;
 use microtome_proto::{
@@ -13,12 +13,11 @@ use serde::{Deserialize, Serialize};
 use std::ops::Not;
 
 const VERSION: u32 = 1;
-/// Of a note without a size: a program that does not know of such uploads must not take it for another.
+/// Version for deferred-length uploads. Older releases reject it instead of misreading the file.
 const VERSION_WITHOUT_SIZE: u32 = 2;
-/// Of a note of a part, of what is put together, or of an upload that not everybody may go on with: likewise.
+/// Version for parts, concatenations and uploads with an owner, for the same reason.
 const VERSION_OF_PARTS: u32 = 3;
 
-/// How a copy's bytes arrive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Way {
@@ -28,26 +27,23 @@ pub(crate) enum Way {
     Clone,
 }
 
-/// What is expected: `incoming.json`.
+/// Contents of `incoming.json`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Expected {
     version: u32,
-    /// How its bytes arrive.
     pub(crate) way: Way,
-    /// The material.
     pub(crate) material: MaterialId,
     /// The assignment's generation.
     pub(crate) generation: Generation,
-    /// Length in bytes; the largest that there is, where it is not known yet.
+    /// Size in bytes, or the maximum material size if it is deferred.
     pub(crate) size: u64,
-    /// Whether the sender tells the length later.
+    /// Whether the client declares the size later.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub(crate) size_deferred: bool,
     /// The material's name.
     pub(crate) name: String,
-    /// Its media type.
     pub(crate) media_type: String,
-    /// The hash that the bytes must have: always known of a clone.
+    /// Expected hash. Always set for a clone.
     #[serde(default)]
     pub(crate) blake3: Option<String>,
     /// See [`Reserve::concat`].
@@ -65,12 +61,11 @@ pub(crate) struct Expected {
     /// See [`Reserve::description`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) description: Option<MaterialDescription>,
-    /// When it was announced.
     pub(crate) created_at: Timestamp,
 }
 
 impl Expected {
-    /// An upload, as the coordinator reserves it.
+    /// Creates the specification of an upload from the coordinator's reservation.
     pub(crate) fn upload(reserve: Reserve) -> Self {
         let size_deferred = reserve.size == SIZE_DEFERRED;
         let special = reserve.concat.is_some() || reserve.owner.is_some();
@@ -93,18 +88,18 @@ impl Expected {
         }
     }
 
-    /// A clone, as the coordinator orders it: the same particulars, and the hash is known.
+    /// Creates the specification of a clone. `reserve` must include the hash.
     pub(crate) fn clone_of(reserve: Reserve) -> Self {
         Self { way: Way::Clone, ..Self::upload(reserve) }
     }
 
-    /// The same, once its sender has told the length.
+    /// Returns a copy with the deferred size set.
     pub(super) fn of_size(&self, size: u64) -> Self {
         let special = self.concat.is_some() || self.owner.is_some();
         Self { version: version(false, special), size, size_deferred: false, ..self.clone() }
     }
 
-    /// Whether its bytes come from parts.
+    /// Whether this is a concatenation of parts.
     pub(crate) fn is_final(&self) -> bool {
         self.concat.as_deref().is_some_and(tus::is_final)
     }
@@ -112,11 +107,11 @@ impl Expected {
     pub(super) fn read(bytes: &[u8]) -> Result<Self, String> {
         let expected: Self = serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
         if ![VERSION, VERSION_WITHOUT_SIZE, VERSION_OF_PARTS].contains(&expected.version) {
-            return Err(format!("its version is {}: this program does not know it", expected.version));
+            return Err(format!("unsupported version {}", expected.version));
         }
         match &expected.blake3 {
-            Some(hash) if parse_hash(hash).is_none() => Err(format!("'{hash}' is no BLAKE3 hash")),
-            None if expected.way == Way::Clone => Err("a clone without a hash".to_owned()),
+            Some(hash) if parse_hash(hash).is_none() => Err(format!("'{hash}' is not a BLAKE3 hash")),
+            None if expected.way == Way::Clone => Err("the clone has no expected hash".to_owned()),
             _ => Ok(expected),
         }
     }
@@ -134,18 +129,18 @@ fn version(size_deferred: bool, special: bool) -> u32 {
 mod tests {
     use super::*;
 
-    /// Written by version 0.1.0: stays readable for ever.
+    /// Written by version 0.1.0. Must stay readable.
     const WRITTEN_BY_0_1: &str = r#"{"version":1,"way":"upload","material":"m-0123456789","generation":7,"size":3,
         "name":"a.svs","media_type":"image/tiff","blake3":null,"created_at":"2026-11-22T10:00:00.000Z"}"#;
 
     #[test]
-    fn yesterdays_note_is_read() {
+    fn a_spec_from_version_0_1_is_readable() {
         let expected = Expected::read(WRITTEN_BY_0_1.as_bytes()).unwrap();
         assert_eq!((expected.way, expected.generation, expected.size), (Way::Upload, Generation(7), 3));
     }
 
     #[test]
-    fn what_has_to_do_with_parts_is_not_taken_for_an_upload_by_an_older_program() {
+    fn parts_and_concatenations_use_a_newer_format_version() {
         let plain = Expected::read(WRITTEN_BY_0_1.as_bytes()).unwrap();
         assert!(!plain.is_final());
         for (concat, is_final) in [("partial", false), ("final;/v1/uploads/m-a", true)] {
@@ -156,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_understood_is_refused() {
+    fn invalid_specs_are_rejected() {
         let newer = WRITTEN_BY_0_1.replace("\"version\":1", "\"version\":4");
         let hash = WRITTEN_BY_0_1.replace("null", "\"zz\"");
         let clone = WRITTEN_BY_0_1.replace("\"upload\"", "\"clone\"");

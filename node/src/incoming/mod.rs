@@ -1,7 +1,7 @@
-//! A copy that is not whole yet: one folder in `incoming/`, of an upload or of a clone.
+//! An incomplete replica: the folder of an upload or clone in `incoming/`.
 //!
-//! It owns the folder's names, the note of what is expected, and the step by which a finished folder becomes a copy. How
-//! bytes arrive, and what their notes say, is the upload's or the clone's.
+//! This module defines the file names, stores the transfer's specification and publishes the finished folder as a
+//! replica. The `upload` and `clone` modules transfer the data and record their progress.
 
 mod expected;
 
@@ -23,20 +23,20 @@ use std::{
     time::Duration,
 };
 
-/// What `st_blocks` counts in, whatever the file system's blocks are (stat(2)).
+/// Unit of `st_blocks`, regardless of the file system's block size (stat(2)).
 const BLOCK_BYTES: u64 = 512;
 
-/// The name of the note in the folder.
+/// File that stores the [`TransferSpec`].
 const NOTE: &str = "incoming.json";
-/// An upload's note of its last, begun group.
+/// File that describes an upload's last, incomplete group.
 pub(crate) const TAIL: &str = "tail.json";
-/// A file that lies here by a link from elsewhere: it is not to be changed.
+/// Hard link to an imported file. It must not be modified.
 pub(crate) const LINKED: &str = "linked";
-/// The same while it is being hashed.
+/// Name of the link while the file is being hashed.
 pub(crate) const LINK_BEGUN: &str = "linked.new";
-/// A clone's note of the ranges that are durable.
+/// File that lists a clone's durable ranges.
 pub(crate) const RANGES: &str = "ranges.json";
-/// Where a clone's leaves are gathered until they are proven.
+/// Temporary file for a clone's leaves until they are verified.
 pub(crate) const GATHERED: &str = "leaves.gathered";
 
 /// One folder in `incoming/`.
@@ -45,12 +45,12 @@ pub(crate) struct Incoming {
     layout: Layout,
     folder: PathBuf,
     expected: Expected,
-    /// The length that its sender told later.
+    /// The size of a deferred-length upload, once the client has declared it.
     told: OnceLock<u64>,
 }
 
 impl Incoming {
-    /// Makes the folder, durably. Blocks.
+    /// Creates the folder durably. Blocks.
     pub(crate) fn create(layout: &Layout, expected: Expected) -> io::Result<Self> {
         let folder = layout.incoming_of(&expected.material);
         disk::create_folder(&folder)?;
@@ -59,17 +59,17 @@ impl Incoming {
         Ok(incoming)
     }
 
-    /// Reads the note of a folder that a former start left behind.
+    /// Loads a folder from before a restart.
     fn load(layout: &Layout, id: &MaterialId, folder: PathBuf, note: &[u8]) -> Result<Self, String> {
-        let expected = Expected::read(note).map_err(|reason| format!("its note cannot be read: {reason}"))?;
+        let expected = Expected::read(note).map_err(|reason| format!("cannot read incoming.json: {reason}"))?;
         if expected.material != *id {
-            return Err(format!("its note speaks of {}", expected.material));
+            return Err(format!("incoming.json belongs to {}", expected.material));
         }
         Ok(Self { layout: layout.clone(), folder, expected, told: OnceLock::new() })
     }
 
-    /// What a former start left behind: folders that can be gone on with. A folder that was being made when the node
-    /// stopped, and one whose copy is whole already, go to the trash; what is not understood is set aside. Blocks.
+    /// Returns the resumable transfers from before a restart. Moves partly created folders and those of complete
+    /// replicas to the trash, and quarantines invalid ones. Blocks.
     pub(crate) fn left_behind(layout: &Layout, blobs: &Blobs) -> io::Result<Vec<Self>> {
         let mut found = Vec::new();
         for (id, folder) in disk::entries(layout, &layout.incoming())? {
@@ -80,7 +80,7 @@ impl Incoming {
             }
             let loaded = match std::fs::read(folder.join(NOTE)) {
                 Ok(note) => Self::load(layout, &id, folder.clone(), &note),
-                Err(error) if disk::is_lost(&error) => Err(format!("its note cannot be read: {error}")),
+                Err(error) if disk::is_lost(&error) => Err(format!("cannot read incoming.json: {error}")),
                 Err(error) => return Err(error),
             };
             match loaded {
@@ -91,7 +91,6 @@ impl Incoming {
         Ok(found)
     }
 
-    /// Whether it is a clone, and no upload.
     pub(crate) fn is_clone(&self) -> bool {
         self.expected.way == Way::Clone
     }
@@ -100,17 +99,17 @@ impl Incoming {
         &self.expected
     }
 
-    /// Bytes that it will have, or at most may have while it [lacks its size](Self::lacks_size).
+    /// The final size, or the maximum size while it is [deferred](Self::is_size_deferred).
     pub(crate) fn size(&self) -> u64 {
         self.told.get().copied().unwrap_or(self.expected.size)
     }
 
-    /// Whether its sender has not told yet how many bytes it has.
+    /// Whether the client has yet to declare the size.
     pub(crate) fn lacks_size(&self) -> bool {
         self.expected.size_deferred && self.told.get().is_none()
     }
 
-    /// Its sender tells how many bytes it has, once and for all; durable when this returns. Blocks.
+    /// Durably sets the size of a deferred-length upload. Blocks.
     pub(crate) fn tell_size(&self, size: u64) -> io::Result<()> {
         self.write_note(&self.expected.of_size(size))?;
         let _ = self.told.set(size);
@@ -121,7 +120,7 @@ impl Incoming {
         &self.folder
     }
 
-    /// The same folder under another assignment, durably. Blocks.
+    /// Durably moves the transfer to a new assignment. Blocks.
     pub(crate) fn reassigned(&self, expected: Expected) -> io::Result<Self> {
         let (layout, folder) = (self.layout.clone(), self.folder.clone());
         let incoming = Self { layout, folder, expected, told: OnceLock::new() };
@@ -129,20 +128,20 @@ impl Incoming {
         Ok(incoming)
     }
 
-    /// Makes the folder a copy: its file and leaves are whole and durable, `spine` proves them. Blocks.
+    /// Publishes the folder as a replica. The file and leaves must be complete and durable, and match `spine`. Blocks.
     pub(crate) fn publish(&self, blobs: &Blobs, spine: &[tree::Leaf]) -> io::Result<Arc<Blob>> {
         if spine.len() > 1 {
             disk::write(&self.folder.join(SPINE), &tree::to_bytes(spine))?;
         }
         let blob = blobs.publish(&self.folder, &self.manifest(blobs::format_hash(&tree::root(spine))))?;
         for name in [NOTE, TAIL, RANGES, LINKED, LINK_BEGUN] {
-            // Of no use any more, and in nobody's way where it stays.
+            // Best effort: leftovers are harmless.
             let _ = std::fs::remove_file(self.layout.material(&self.expected.material).join(name));
         }
         Ok(blob)
     }
 
-    /// What describes the copy that it becomes, with the hash `blake3`.
+    /// Builds the manifest of the finished replica.
     pub(crate) fn manifest(&self, blake3: String) -> Manifest {
         let expected = &self.expected;
         Manifest {
@@ -169,29 +168,29 @@ impl Incoming {
         }
     }
 
-    /// Opens a file in the folder to read and write it, and makes it where it is missing.
+    /// Opens or creates a file in the folder for reading and writing.
     pub(crate) fn open_file(&self, name: &str) -> io::Result<File> {
         File::options().create(true).truncate(false).read(true).write(true).open(self.folder.join(name))
     }
 
-    /// Opens its file to be filled. Blocks.
+    /// Opens the data file for writing. Blocks.
     pub(crate) fn open_writing(&self) -> io::Result<Writing> {
         let len = if self.lacks_size() { 0 } else { self.size() };
         Ok(Writing::new(self.open_file(FILE)?, &self.folder.join(FILE), len))
     }
 
-    /// Whether its file gets all its room before the first byte, and keeps it. A short one is given room as it is written.
+    /// Whether the file is preallocated. Small files grow as they are written.
     pub(crate) fn has_room_first(&self) -> bool {
         !self.lacks_size() && self.size() >= PASSING_FROM
     }
 
-    /// Bytes that its file still wants of the disk. What it has been given counts as taken, be it written or not.
+    /// Disk space that the file still needs. Allocated blocks count as used even if they are unwritten.
     pub(crate) fn room_wanted(&self) -> u64 {
         let taken = std::fs::metadata(self.folder.join(FILE)).map_or(0, |meta| meta.blocks() * BLOCK_BYTES);
         if self.lacks_size() { 0 } else { self.size().saturating_sub(taken) }
     }
 
-    /// For how long nothing has been written here, by the files' times.
+    /// Time since the last write, according to the files' modification times.
     pub(crate) fn untouched_for(&self) -> Duration {
         let written = [NOTE, LEAVES, TAIL].iter().filter_map(|name| {
             let meta = std::fs::metadata(self.folder.join(name)).ok()?;

@@ -1,4 +1,4 @@
-//! Ways from slides' colours to sRGB, made when they are first asked for and kept while there is room.
+//! Cache of the slides' colour transforms to sRGB.
 
 use super::{Opened, pool::Pool};
 use microtome_proto::Problem;
@@ -6,10 +6,10 @@ use microtome_slide::icc::ToSrgb;
 use moka::future::Cache;
 use std::sync::Arc;
 
-/// Slides whose ways are kept; each takes up to some megabytes.
+/// Number of cached transforms. Each takes up to a few megabytes.
 const WAYS_MAX: u64 = 64;
 
-/// The ways that are ready, by the files' hashes.
+/// Transforms by file hash.
 pub(crate) struct Colours(Cache<Arc<str>, Option<ToSrgb>>);
 
 impl Default for Colours {
@@ -19,7 +19,7 @@ impl Default for Colours {
 }
 
 impl Colours {
-    /// The slide's way; nothing where it has no profile. Who asks for one that is being made waits for it.
+    /// Returns the slide's transform, or `None` if it has no profile. Concurrent requests are coalesced.
     pub(crate) async fn get(&self, opened: &Arc<Opened>, disk: &Pool) -> Result<Option<ToSrgb>, Problem> {
         let make = async {
             let opened = Arc::clone(opened);
@@ -35,7 +35,7 @@ impl Colours {
     }
 }
 
-/// The slide's profile as the file has it.
+/// Returns the slide's embedded ICC profile.
 pub(crate) async fn profile(opened: &Arc<Opened>, disk: &Pool) -> Result<Option<Vec<u8>>, Problem> {
     let opened = Arc::clone(opened);
     disk.run(move || opened.slide.icc_profile().map_err(|error| opened.problem(&error))).await?

@@ -1,10 +1,9 @@
-//! What goes wrong with a slide, as its asker is told.
+//! Converts slide errors to API errors.
 
 use microtome_proto::{Code, MaterialId, Problem};
 use microtome_slide::SlideError;
 use std::io;
 
-/// The problem that `error` is to whoever asked for something of `material`.
 pub(crate) fn problem(material: &MaterialId, error: &SlideError) -> Problem {
     let code = match error {
         SlideError::NotASlide(_) => Code::NotASlide,
@@ -16,7 +15,7 @@ pub(crate) fn problem(material: &MaterialId, error: &SlideError) -> Problem {
         SlideError::Io(error) => match error.kind() {
             // The file's own tags point beyond its end.
             io::ErrorKind::UnexpectedEof => Code::DamagedSlide,
-            // This copy does not have the material's hash, or was dropped a moment ago: another one may be whole.
+            // This replica is damaged or was just deleted. Another one may be intact.
             io::ErrorKind::InvalidData | io::ErrorKind::NotFound => Code::Unavailable,
             _ => Code::Internal,
         },
@@ -32,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_way_of_failing_has_its_code() {
+    fn every_slide_error_maps_to_a_code() {
         let material: MaterialId = "m-1".parse().unwrap();
         let io = |kind: io::ErrorKind| SlideError::Io(kind.into());
         for (error, code) in [

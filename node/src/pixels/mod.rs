@@ -1,9 +1,14 @@
-//! Pixels of the slides on this node.
+//! The pixel engine: produces tiles and other images from the slides on this node.
 //!
-//! Three roads, cheapest first: a *native* tile is the file's own bytes behind a prefix, read straight from the page
-//! cache on the asking thread, or from what that thread keeps of those that it is asked for again and again; a *rendered*
-//! picture is decoded, resampled and encoded on a bounded pool and kept in a bounded cache; what is large, or raw, is cut for
-//! its asker alone. It owns the opened slides and those bounds. It must never know where a copy came from, nor speak HTTP.
+//! There are three paths, cheapest first:
+//! - A *native* tile is the file's JPEG data with its tables prepended, and is never decoded. It is read on the calling
+//!   thread from the tile cache or the page cache, or on the blocking pool after a miss. Deep Zoom and IIIF requests
+//!   that match one stored tile also take this path.
+//! - A *rendered* image is decoded, resampled and encoded on a limited pool, and then cached. This covers other
+//!   compressions, scales between levels and conversion to sRGB.
+//! - A large or raw image is rendered per request, within a memory budget.
+//!
+//! This module owns the slide cache and these limits. It must not depend on HTTP or on how replicas are transferred.
 
 mod colours;
 mod failure;
@@ -42,27 +47,27 @@ use std::{
 };
 use tokio::sync::Semaphore;
 
-/// Quality of the JPEGs made here, on libjpeg's scale.
+/// Quality of rendered JPEGs, on libjpeg's scale.
 pub(crate) const JPEG_QUALITY: u8 = 85;
-/// Requests that may wait for each processor.
+/// Render queue length per processor.
 const WAITING_PER_PROCESSOR_MAX: usize = 256;
-/// Reads that may wait for the disk at once: it sorts them better than one after the other.
+/// Maximum number of concurrent disk reads. Concurrency lets the disk reorder them.
 const DISK_READS_MAX: usize = 64;
-/// Reads that may wait for such a place.
+/// Queue length for disk reads.
 const DISK_READS_WAITING_MAX: usize = 4096;
 
 static NUMBERS: AtomicU64 = AtomicU64::new(0);
 
-/// What the pixels may use.
+/// Resource limits of the pixel engine.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct PixelLimits {
-    /// Pictures that are drawn at once.
+    /// Number of images rendered concurrently.
     pub(crate) workers: usize,
-    /// Slides that stay open.
+    /// Capacity of the slide cache.
     pub(crate) slides_max: u64,
-    /// Ready pictures kept in memory, in bytes.
+    /// Capacity of the image cache.
     pub(crate) ready_bytes_max: u64,
-    /// Regions being drawn and sent, in bytes.
+    /// Memory budget for uncached images that are being rendered or sent.
     pub(crate) region_bytes_max: u64,
 }
 
@@ -79,7 +84,7 @@ impl Default for PixelLimits {
 
 /// The pixel engine.
 pub(crate) struct Pixels {
-    /// No other one in the process has it.
+    /// Unique within the process.
     number: u64,
     slides: Slides,
     ready: ReadyCache,
@@ -90,21 +95,20 @@ pub(crate) struct Pixels {
     counts: Counts,
 }
 
-/// What was done since start.
+/// Counters since startup.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Counts {
-    /// Tiles answered with the file's own bytes.
+    /// Native tiles served.
     native: Counter,
-    /// Those among them for which nothing was waited for.
+    /// Native tiles served by the fast path.
     at_hand: Counter,
-    /// Pictures that were drawn to be kept; those answered from memory are not among them.
+    /// Images rendered for the cache. Excludes cache hits.
     drawn: Counter,
-    /// Regions and other pictures that were cut for one asker.
+    /// Uncached images rendered.
     regions: Counter,
 }
 
 impl Pixels {
-    /// With nothing opened yet.
     pub(crate) fn new(limits: &PixelLimits) -> Self {
         let workers = limits.workers.max(1);
         let counts = Counts::default();
@@ -120,30 +124,29 @@ impl Pixels {
         }
     }
 
-    /// Shows what was done among the node's metrics.
     pub(crate) fn show_in(&self, metrics: &Metrics) {
         let Counts { native, at_hand, drawn, regions } = self.counts.clone();
         metrics.register(|registry| {
-            registry.register("tiles_native", "Tiles answered with the file's own bytes", native);
-            registry.register("tiles_at_hand", "Those for which nothing was waited for", at_hand);
-            registry.register("pictures_drawn", "Tiles and other small pictures decoded and encoded", drawn);
-            registry.register("regions_cut", "Large or raw pictures cut for one asker", regions);
+            registry.register("tiles_native", "Tiles served from the file without re-encoding", native);
+            registry.register("tiles_at_hand", "Native tiles served by the fast path", at_hand);
+            registry.register("pictures_drawn", "Tiles and other small images decoded and encoded", drawn);
+            registry.register("regions_cut", "Large or raw images rendered without caching", regions);
             registry.register_collector(Box::new(self.slides.count()));
         });
     }
 
-    /// The slide in `blob`, opened where it is not yet.
+    /// Returns the slide in `blob`, opening it if necessary.
     ///
     /// # Errors
-    /// `not_a_slide`, `unsupported_slide`, `damaged_slide`, or that there is too much to do.
+    /// `not_a_slide`, `unsupported_slide`, `damaged_slide`, `too_many_requests`.
     pub(crate) async fn slide(&self, blob: &Arc<Blob>) -> Result<Arc<Opened>, Problem> {
         self.slides.get(blob, &self.disk).await
     }
 
-    /// The tile of the file's own grid as the file has it. `None` where it has to be drawn.
+    /// Returns a native tile, or `None` if the tile has to be rendered.
     ///
     /// # Errors
-    /// `outside_slide`, `damaged_slide`, or that there is too much to do.
+    /// `outside_slide`, `damaged_slide`, `too_many_requests`.
     pub(crate) async fn native(
         &self,
         opened: &Arc<Opened>,
@@ -175,9 +178,8 @@ impl Pixels {
         }))
     }
 
-    /// The same of the tile that `place` names in the slide of the material `id`, whose copy `blob` finds, where the slide
-    /// is open and nothing has to be waited for; with it the file's hash. `None` where it is not so, or where something is
-    /// wrong.
+    /// Returns a native tile and the file's hash without blocking. `blob` looks up the replica of material `id`, and
+    /// `position` selects the tile. Returns `None` if the slide is not open, the read would block or any error occurs.
     pub(crate) fn native_at_hand(
         &self,
         id: &str,
@@ -205,12 +207,11 @@ impl Pixels {
         Some(found)
     }
 
-    /// A picture that costs work, its colours converted where `to_srgb` says how: from memory where it is ready, else
-    /// drawn, once for all who ask for it now. What is large, or raw, is cut for its asker, and its bytes count against the
-    /// bound on these until they are dropped.
+    /// Returns a rendered image, optionally converted to sRGB. Small images are cached, and concurrent requests for one
+    /// are coalesced. Large or raw images count against the memory budget until their bytes are dropped.
     ///
     /// # Errors
-    /// `outside_slide`, `damaged_slide`, `too_large`, `bad_icc_profile`, or that there is too much to do.
+    /// `outside_slide`, `damaged_slide`, `too_large`, `bad_icc_profile`, `too_many_requests`.
     pub(crate) async fn picture(
         &self,
         opened: &Arc<Opened>,
@@ -225,18 +226,18 @@ impl Pixels {
         Ok(cut)
     }
 
-    /// The slide's ICC profile as the file has it.
+    /// Returns the slide's embedded ICC profile.
     ///
     /// # Errors
-    /// `damaged_slide`, or that there is too much to do.
+    /// `damaged_slide`, `too_many_requests`.
     pub(crate) async fn icc_profile(&self, opened: &Arc<Opened>) -> Result<Option<Vec<u8>>, Problem> {
         colours::profile(opened, &self.disk).await
     }
 
-    /// The way from the slide's colours to sRGB; nothing where it has no profile.
+    /// Returns the slide's transform to sRGB, or `None` if it has no profile.
     ///
     /// # Errors
-    /// `bad_icc_profile`, `damaged_slide`, or that there is too much to do.
+    /// `bad_icc_profile`, `damaged_slide`, `too_many_requests`.
     pub(crate) async fn to_srgb(&self, opened: &Arc<Opened>) -> Result<Option<ToSrgb>, Problem> {
         self.colours.get(opened, &self.disk).await
     }

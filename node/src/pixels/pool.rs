@@ -1,7 +1,7 @@
-//! A bounded pool for work that blocks: so many at once, so many waiting, and whoever comes then is told to come back.
+//! A pool for blocking work with limits on concurrency and queue length. Excess requests get `too_many_requests`.
 //!
-//! A place is waited for inside the request's own future: a viewer that has gone away drops it, and its work is never
-//! started.
+//! Queueing happens in the request's future. If the viewer disconnects, the future is dropped and the work never
+//! starts.
 
 use microtome_proto::{Code, Problem};
 use std::{
@@ -13,10 +13,10 @@ use std::{
 };
 use tokio::sync::Semaphore;
 
-/// How long work may wait for its place before its asker is told to come back.
+/// Maximum time in the queue.
 const WAIT_MAX: Duration = Duration::from_secs(20);
 
-/// A pool. The threads are tokio's blocking ones; the bound is the pool's own.
+/// Limits the use of tokio's blocking threads.
 pub(crate) struct Pool {
     name: &'static str,
     places: Arc<Semaphore>,
@@ -29,10 +29,10 @@ impl Pool {
         Self { name, places: Arc::new(Semaphore::new(places)), waiting: AtomicUsize::new(0), waiting_max }
     }
 
-    /// Runs `work` on a blocking thread as soon as there is a place.
+    /// Runs `work` on a blocking thread once a permit is available.
     ///
     /// # Errors
-    /// `too_many_requests` where too many wait already or the wait took too long; `internal` where `work` panicked.
+    /// `too_many_requests` if the queue is full or the wait times out, `internal` if `work` panics.
     pub(crate) async fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, Problem> {
         let place = match Arc::clone(&self.places).try_acquire_owned() {
             Ok(place) => place,
@@ -44,8 +44,8 @@ impl Pool {
             done
         });
         done.await.map_err(|error| {
-            tracing::error!(pool = self.name, %error, "pixel work broke off");
-            Problem::new(Code::Internal, "the work broke off")
+            tracing::error!(pool = self.name, %error, "image task panicked or was cancelled");
+            Problem::new(Code::Internal, "image processing failed unexpectedly")
         })
     }
 
@@ -62,11 +62,11 @@ impl Pool {
     }
 
     fn busy(&self) -> Problem {
-        Problem::new(Code::TooManyRequests, format!("{} requests wait for {} already", self.waiting_max, self.name))
+        Problem::new(Code::TooManyRequests, format!("{} requests are already waiting for {}", self.waiting_max, self.name))
     }
 }
 
-/// Counts one who waits, for as long as it waits.
+/// Counts a queued request until dropped.
 struct Waiting<'a> {
     counter: &'a AtomicUsize,
     before: usize,
@@ -90,7 +90,7 @@ mod tests {
     use super::*;
     use std::sync::{atomic::AtomicBool, mpsc};
 
-    /// Work that has started, and goes on until it is let go.
+    /// A running task that blocks until it is released.
     struct Blocked {
         go: mpsc::Sender<()>,
         work: tokio::task::JoinHandle<Result<(), Problem>>,
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn refuses_when_too_many_wait() {
+    async fn rejects_work_when_the_queue_is_full() {
         let pool = Arc::new(Pool::new("pixels", 1, 0));
         let blocked = blocked(&pool).await;
         let problem = pool.run(|| ()).await.unwrap_err();
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn work_whose_asker_has_gone_never_starts() {
+    async fn cancelled_work_never_starts() {
         let pool = Arc::new(Pool::new("pixels", 1, 1));
         let blocked = blocked(&pool).await;
         let ran = Arc::new(AtomicBool::new(false));

@@ -1,6 +1,6 @@
-//! Pictures that cost work, kept while there is room for them.
+//! Rendering and caching of small images.
 //!
-//! A picture is found by the hash of its file, so that nothing has to be forgotten when a copy goes or comes.
+//! The key contains the file's hash, so adding or deleting a replica needs no invalidation.
 
 use super::{JPEG_QUALITY, Opened, pool::Pool, region::Region};
 use bytes::Bytes;
@@ -10,10 +10,9 @@ use moka::future::Cache;
 use prometheus_client::metrics::counter::Counter;
 use std::sync::Arc;
 
-/// What an entry weighs beside its bytes: key, list and hash table.
+/// Memory per entry in addition to the image: key, list node and hash table.
 const ENTRY_OVERHEAD: u32 = 256;
 
-/// How a picture is sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Format {
     Jpeg,
@@ -21,7 +20,7 @@ pub(crate) enum Format {
 }
 
 impl Format {
-    /// By a file name's ending.
+    /// Parses a file extension.
     pub(crate) fn of_suffix(suffix: &str) -> Option<Self> {
         match suffix {
             "jpg" | "jpeg" => Some(Self::Jpeg),
@@ -54,14 +53,14 @@ impl Format {
     }
 }
 
-/// A picture of a slide.
+/// Specifies an image of a slide.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Picture {
     /// A tile of the file's own grid, as JPEG.
     Tile { level: usize, column: u32, row: u32 },
     /// A tile of a Deep Zoom pyramid.
     DeepZoom { tile_size: Option<u32>, overlap: u32, level: usize, column: u32, row: u32, format: Format },
-    /// A picture of the IIIF Image API.
+    /// An IIIF image.
     Iiif(Plan),
     /// A region.
     Region(Region),
@@ -95,16 +94,15 @@ impl Picture {
     }
 }
 
-/// The bytes in no more memory than they take: a picture may have that of a larger one before it.
+/// Releases excess capacity. The buffer may have been reused from a larger image.
 fn exact(mut bytes: Vec<u8>) -> Vec<u8> {
     bytes.shrink_to_fit();
     bytes
 }
 
-/// The file, what is drawn of it, and whether its colours are brought to sRGB.
+/// File hash, image, and whether it is converted to sRGB.
 type Key = (Arc<str>, Picture, bool);
 
-/// The pictures that are ready.
 pub(crate) struct ReadyCache {
     ready: Cache<Key, Bytes>,
     drawn: Counter,
@@ -117,8 +115,7 @@ impl ReadyCache {
         Self { ready: Cache::builder().max_capacity(bytes_max).weigher(weigh).build(), drawn }
     }
 
-    /// The picture, in the colours that the file has or by `to_srgb`, drawn on the pool where it is not ready. Who asks for
-    /// one that is being drawn waits for it.
+    /// Returns the cached image, or renders it on `pool`. Concurrent requests are coalesced.
     pub(crate) async fn get(
         &self,
         opened: &Arc<Opened>,
@@ -130,7 +127,7 @@ impl ReadyCache {
         let draw = async {
             let (opened, picture, drawn) = (Arc::clone(opened), key.1.clone(), self.drawn.clone());
             let draw = move || match picture.draw(&opened, to_srgb.as_ref()) {
-                // A box has no spare room, which the cache would not count.
+                // Boxing drops spare capacity, which the cache would not account for.
                 Ok(bytes) => {
                     drawn.inc();
                     Ok(Bytes::from(bytes.into_boxed_slice()))

@@ -1,16 +1,16 @@
-//! The slides that a thread was asked for last. A viewer asks for one tile of a slide after the other: the search in what
-//! all threads share, and the count of who uses it, would cost more than to look the tile up.
+//! Per-thread cache of recently used slides. A viewer requests many tiles of one slide in a row, and the shared cache's
+//! lookup and reference counting would cost more than locating the tile.
 
 use super::Opened;
 use std::{cell::RefCell, sync::Arc};
 
-/// Slides that a thread remembers.
+/// Slides per thread.
 const KEPT_MAX: usize = 8;
-/// Tiles after which a slide is looked for among the open ones again, so that these know which of them are in use.
+/// After this many tiles, the slide is looked up in the shared cache again, which marks it as recently used there.
 const TILES_MAX: u32 = 256;
 
 struct Recent {
-    /// Whose slides it is among.
+    /// Number of the pixel engine that opened the slide.
     owner: u64,
     opened: Arc<Opened>,
     tiles: u32,
@@ -20,8 +20,8 @@ thread_local! {
     static RECENT: RefCell<Vec<Recent>> = const { RefCell::new(Vec::new()) };
 }
 
-/// What `take` makes of the slide of this material, if it is remembered. Its copy may be gone: then its files are closed,
-/// and nothing of it is at hand.
+/// Calls `take` with the material's slide if it is cached. If the replica has been deleted, its files are closed and
+/// non-blocking reads fail.
 pub(super) fn with<T>(owner: u64, id: &str, take: impl FnOnce(&Opened) -> Option<T>) -> Option<T> {
     RECENT.with_borrow_mut(|slides| {
         let is_it = |recent: &Recent| recent.owner == owner && recent.opened.material().as_str() == id;
@@ -31,7 +31,7 @@ pub(super) fn with<T>(owner: u64, id: &str, take: impl FnOnce(&Opened) -> Option
     })
 }
 
-/// Remembers a slide in place of the one that was remembered first, or of what was known of the same material.
+/// Caches a slide, replacing an entry for the same material or else the oldest one.
 pub(super) fn remember(owner: u64, opened: Arc<Opened>) {
     RECENT.with_borrow_mut(|slides| {
         slides.retain(|recent| recent.owner != owner || recent.opened.material() != opened.material());

@@ -1,5 +1,5 @@
-//! Large regions, and other pictures as large: cut for one asker, too different from each other to be kept, and bounded in
-//! memory until they are sent.
+//! Renders large and raw images. They are rarely requested twice, so they are not cached. A memory budget covers them
+//! until they are sent.
 
 use super::{Format, Opened, Picture, pool::Pool};
 use bytes::Bytes;
@@ -8,15 +8,15 @@ use microtome_slide::icc::ToSrgb;
 use std::{sync::Arc, time::Duration};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// Most pixels of a picture that is kept; what is larger is seldom asked for twice.
+/// Maximum number of pixels in a cached image.
 const KEPT_PIXELS_MAX: u64 = 1 << 20;
-/// The bound is counted in pieces of so many bytes.
+/// Granularity of the memory budget.
 const PIECE_LEN: u64 = 4 << 10;
-/// The pixels, and as much again for their encoded form.
+/// RGB pixels, plus the same amount for the encoded image.
 const BYTES_PER_PIXEL: u64 = 6;
-/// What a turned picture takes beside these: itself, before it was turned.
+/// Additional memory for a rotation, which also holds the unrotated image.
 const TURNED_BYTES_PER_PIXEL: u64 = 3;
-/// How long a region may wait for room.
+/// How long a request may wait for the memory budget.
 const ROOM_WITHIN: Duration = Duration::from_secs(20);
 
 /// A region of a slide: `x` and `y` in level-0 pixels, `width` and `height` in pixels of `level`.
@@ -27,7 +27,7 @@ pub(crate) struct Region {
     pub(crate) level: usize,
     pub(crate) width: u32,
     pub(crate) height: u32,
-    /// `None`: the pixels themselves, 8-bit RGB.
+    /// `None` means raw 8-bit RGB.
     pub(crate) format: Option<Format>,
 }
 
@@ -37,8 +37,7 @@ impl Region {
     }
 }
 
-/// Bytes that a picture takes while it is made, where it is too large to be kept, or nobody would ask for it twice, as for
-/// the pixels themselves; nothing where it is kept.
+/// Returns the memory needed to render a large or raw image, or `None` if the image should be cached.
 pub(super) fn alone(picture: &Picture) -> Option<u64> {
     let (pixels, pixel_bytes, kept) = match picture {
         Picture::Region(region) => (region.pixels(), BYTES_PER_PIXEL, region.format.is_some()),
@@ -51,13 +50,13 @@ pub(super) fn alone(picture: &Picture) -> Option<u64> {
     (!kept || pixels > KEPT_PIXELS_MAX).then_some(pixels * pixel_bytes)
 }
 
-/// Room for regions of `bytes_max` bytes, and at least for the largest one.
+/// Creates a budget of `bytes_max` bytes, raised if necessary to fit the largest region.
 pub(super) fn room(bytes_max: u64) -> Arc<Semaphore> {
     let pieces = bytes_max.max(REGION_PIXELS_MAX * BYTES_PER_PIXEL).div_ceil(PIECE_LEN);
     Arc::new(Semaphore::new(usize::try_from(pieces).unwrap_or(usize::MAX).min(Semaphore::MAX_PERMITS)))
 }
 
-/// Cuts a picture that takes so many `bytes` while it is made.
+/// Renders an image that needs `bytes` of the budget.
 pub(super) async fn cut(
     opened: &Arc<Opened>,
     picture: Picture,
@@ -69,12 +68,12 @@ pub(super) async fn cut(
     let pieces = pieces(bytes);
     let wait = tokio::time::timeout(ROOM_WITHIN, Arc::clone(room).acquire_many_owned(pieces));
     let Ok(Ok(mut kept)) = wait.await else {
-        return Err(Problem::new(Code::TooManyRequests, "other regions take up the memory that there is for them"));
+        return Err(Problem::new(Code::TooManyRequests, "the memory for rendering regions is in use by other requests"));
     };
     let opened = Arc::clone(opened);
     let work = move || {
         let bytes = picture.draw(&opened, to_srgb.as_ref()).map_err(|error| opened.problem(&error))?;
-        // From here on only what is still to be sent takes room.
+        // Keep only the budget for the encoded bytes.
         let surplus = kept.num_permits().saturating_sub(self::pieces(bytes.len() as u64) as usize);
         drop(kept.split(surplus));
         Ok(Bytes::from_owner(Kept { bytes, _room: kept }))
@@ -86,7 +85,7 @@ fn pieces(bytes: u64) -> u32 {
     u32::try_from(bytes.div_ceil(PIECE_LEN)).unwrap_or(u32::MAX)
 }
 
-/// A region's bytes, which keep their room until they are dropped.
+/// Image bytes that hold their memory budget until dropped.
 struct Kept {
     bytes: Vec<u8>,
     _room: OwnedSemaphorePermit,

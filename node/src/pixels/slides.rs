@@ -1,4 +1,4 @@
-//! The slides that are open: each opened once, when it is first asked for, by one of those who ask.
+//! Cache of open slides. A slide is opened on first use, and concurrent requests are coalesced.
 
 use super::{failure, pool::Pool, source::Waiting};
 use crate::blobs::Blob;
@@ -21,17 +21,17 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// How long a file that is no slide is not looked at again.
+/// How long a failure to parse a file is cached.
 const FAILURE_KEPT: Duration = Duration::from_secs(60);
 
 static NUMBERS: AtomicU64 = AtomicU64::new(1);
 
 /// An opened slide.
 pub(crate) struct Opened {
-    /// No other one in the process has it; not 0.
+    /// Unique within the process, and never 0.
     pub(super) number: u64,
     pub(crate) slide: Slide,
-    /// Its Deep Zoom form in the file's own tiles.
+    /// Deep Zoom pyramid with the file's tile size.
     pub(crate) zoom: DeepZoom,
     source: Arc<Waiting>,
     content: Arc<str>,
@@ -50,7 +50,7 @@ impl Opened {
         &self.source.0
     }
 
-    /// The file, for reads that may wait.
+    /// A blocking reader for the file.
     pub(crate) fn source(&self) -> &dyn ReadAt {
         &*self.source
     }
@@ -59,12 +59,12 @@ impl Opened {
         &self.blob().manifest().material
     }
 
-    /// The file's hash, by which its pictures are known.
+    /// The file's hash, used in cache keys.
     pub(crate) fn content(&self) -> Arc<str> {
         Arc::clone(&self.content)
     }
 
-    /// Its Deep Zoom form in a grid: tiles of the file's own size where none is told.
+    /// Returns the Deep Zoom pyramid for a grid. `tile_size` defaults to the file's.
     pub(crate) fn zoom_in(&self, tile_size: Option<u32>, overlap: u32) -> Cow<'_, DeepZoom> {
         match (tile_size, overlap) {
             (None, 0) => Cow::Borrowed(&self.zoom),
@@ -72,13 +72,13 @@ impl Opened {
         }
     }
 
-    /// What its asker is told of `error`.
+    /// Converts `error` to an API error.
     pub(crate) fn problem(&self, error: &SlideError) -> Problem {
         failure::problem(self.material(), error)
     }
 }
 
-/// What is known of a copy.
+/// The cached result of opening a replica as a slide.
 #[derive(Clone)]
 enum Known {
     Slide(Arc<Opened>),
@@ -86,7 +86,7 @@ enum Known {
 }
 
 impl Known {
-    /// Failures of the disk are not knowledge: they are an error here.
+    /// Disk errors are returned as `Err`, so that they are not cached.
     fn look(blob: Arc<Blob>) -> Result<Self, Problem> {
         match Opened::open(&blob) {
             Ok(opened) => Ok(Self::Slide(Arc::new(opened))),
@@ -115,7 +115,7 @@ impl Known {
     }
 }
 
-/// Failures are forgotten after a while, slides only for want of room.
+/// Expires cached failures. Slides are only evicted when the cache is full.
 struct ForgetFailures;
 
 impl Expiry<MaterialId, Known> for ForgetFailures {
@@ -124,7 +124,6 @@ impl Expiry<MaterialId, Known> for ForgetFailures {
     }
 }
 
-/// The open slides.
 pub(crate) struct Slides(Cache<MaterialId, Known>);
 
 impl Slides {
@@ -132,25 +131,25 @@ impl Slides {
         Self(Cache::builder().max_capacity(slides_max).expire_after(ForgetFailures).build())
     }
 
-    /// How many are open, for the metrics.
+    /// Returns the metrics collector for the number of open slides.
     pub(crate) fn count(&self) -> OpenCount {
         OpenCount(self.0.clone())
     }
 
-    /// The slide in `blob` where it is open already.
+    /// Returns the slide in `blob` if it is already open.
     pub(crate) fn at_hand(&self, blob: &Arc<Blob>) -> Option<Arc<Opened>> {
         let known = self.0.get(&blob.manifest().material).now_or_never()??;
         Arc::ptr_eq(known.blob(), blob).then(|| known.opened().ok()).flatten()
     }
 
-    /// The slide in `blob`.
+    /// Returns the slide in `blob`, opening it if necessary.
     pub(crate) async fn get(&self, blob: &Arc<Blob>, disk: &Pool) -> Result<Arc<Opened>, Problem> {
         let material = &blob.manifest().material;
         if let Some(known) = self.0.get(material).await {
             if Arc::ptr_eq(known.blob(), blob) {
                 return known.opened();
             }
-            // The copy was dropped and made anew since.
+            // The replica has been deleted and recreated since.
             self.0.invalidate(material).await;
         }
         let open = async {
@@ -162,7 +161,7 @@ impl Slides {
     }
 }
 
-/// Counts the open slides whenever the metrics are asked for.
+/// Counts the open slides on each metrics scrape.
 pub(crate) struct OpenCount(Cache<MaterialId, Known>);
 
 impl fmt::Debug for OpenCount {

@@ -1,10 +1,10 @@
-//! A copy on disk as the slide reader wants it.
+//! Adapts replicas to the slide reader's [`ReadAt`] trait.
 
 use crate::blobs::{AtHand, Blob};
 use microtome_slide::ReadAt;
 use std::{io, sync::Arc};
 
-/// Reads that may wait for the disk.
+/// A reader that may block on the disk.
 pub(crate) struct Waiting(pub(crate) Arc<Blob>);
 
 impl ReadAt for Waiting {
@@ -17,7 +17,7 @@ impl ReadAt for Waiting {
     }
 }
 
-/// Reads that fail with `WouldBlock` where they had to wait.
+/// Fails with `WouldBlock` instead of blocking.
 impl ReadAt for AtHand<'_> {
     fn len(&self) -> u64 {
         self.len()

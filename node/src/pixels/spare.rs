@@ -1,22 +1,22 @@
-//! Memory for native tiles that is used again: an answer's bytes are kept by the thread that has sent them, for its next
-//! tile. Fresh memory for each would cost more than to read a tile into it.
+//! Per-thread reuse of native tile buffers. The thread that sends a response keeps its buffer for the next tile,
+//! because allocating would cost more than reading the tile.
 
 use bytes::Bytes;
 use std::{cell::Cell, mem};
 
-/// Most memory that a thread keeps, in bytes: tiles are seldom larger.
+/// Maximum capacity of a reused buffer. Tiles are rarely larger.
 const KEPT_LEN_MAX: usize = 128 << 10;
 
 thread_local! {
     static SPARE: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
 }
 
-/// An empty buffer, with room where there is some to spare.
+/// Returns an empty buffer, reusing the thread's spare one if available.
 pub(super) fn take() -> Vec<u8> {
     SPARE.take()
 }
 
-/// Bytes whose memory is kept when nobody needs them any more.
+/// Wraps a buffer so that it is recycled when the bytes are dropped.
 pub(super) fn lend(buffer: Vec<u8>) -> Bytes {
     Bytes::from_owner(Lent(buffer))
 }
@@ -33,7 +33,7 @@ impl Drop for Lent {
     fn drop(&mut self) {
         if self.0.capacity() <= KEPT_LEN_MAX {
             self.0.clear();
-            // A thread that ends has no use for it.
+            // Fails harmlessly if the thread is exiting.
             let _ = SPARE.try_with(|spare| spare.set(mem::take(&mut self.0)));
         }
     }
@@ -44,12 +44,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn memory_comes_back_when_its_bytes_are_sent_unless_it_is_much() {
+    fn buffers_are_reused_unless_they_are_large() {
         let sent = |len: usize| {
             let mut buffer = take();
             buffer.resize(len, 7);
             let bytes = lend(buffer);
-            assert_eq!(take().capacity(), 0, "it is lent");
+            assert_eq!(take().capacity(), 0, "the buffer is still in use");
             assert!(bytes.len() == len && bytes.iter().all(|&byte| byte == 7));
             drop(bytes);
             let kept = take();

@@ -1,4 +1,4 @@
-//! Analyses of the program over a slide: in one piece, over a share of it, or joining what shares have found.
+//! Runs a built-in analysis on a whole slide or on one shard, or merges the results of shards.
 
 use super::{
     Job,
@@ -12,9 +12,9 @@ use microtome_analysis::{Analysis, AnalysisError, Part, Share};
 use microtome_proto::run::Tails;
 use std::path::Path;
 
-/// What a share has found is published under this name, for the run that joins them.
+/// Name of a shard's output, which the merge reads.
 const PART: &str = "part";
-/// Analyses give way to viewers: lower priority for their threads, as `nice` has it.
+/// Nice value of analysis threads, so that viewers take priority.
 const NICENESS: i32 = 10;
 
 pub(super) async fn carry_out(
@@ -58,18 +58,18 @@ pub(super) async fn carry_out(
     on_a_thread(job, work).await
 }
 
-/// Works on a thread of its own, which ends when the attempt is stopped: its folder is free afterwards.
+/// Runs `work` on a dedicated thread and waits for it, so that the working folder is unused afterwards. The work ends
+/// early if the attempt is stopped.
 async fn on_a_thread(job: &Job, work: impl FnOnce() -> Result<Made, Broken> + Send + 'static) -> Result<Made, Broken> {
     let (answer, computed) = tokio::sync::oneshot::channel();
     let work = move || {
-        // On Linux the priority is the thread's own, and that of those it starts. Where it cannot be lowered the run goes
-        // on as it is.
+        // On Linux the priority is per thread and is inherited by spawned threads. Failing to lower it is not an error.
         let _ = rustix::process::setpriority_process(Some(rustix::thread::gettid()), NICENESS);
         let _ = answer.send(work());
     };
     let thread = std::thread::Builder::new().name(format!("run {}", job.run)).spawn(work);
-    thread.map_err(|error| Broken::Refused(format!("no thread can be started: {error}")))?;
-    computed.await.unwrap_or_else(|_| Err(Broken::failed("the pipeline broke off; the node's log tells more")))
+    thread.map_err(|error| Broken::Refused(format!("cannot start a thread: {error}")))?;
+    computed.await.unwrap_or_else(|_| Err(Broken::failed("the pipeline crashed; see the node's log for details")))
 }
 
 fn part_of(part: &Part, slide: &Input, folder: &Path) -> Result<Made, Broken> {
@@ -100,5 +100,5 @@ fn broken(slide: &Input, error: AnalysisError) -> Broken {
 }
 
 fn unwritten(error: &std::io::Error) -> Broken {
-    Broken::Refused(format!("the outputs cannot be written: {error}"))
+    Broken::Refused(format!("cannot write the outputs: {error}"))
 }

@@ -1,4 +1,5 @@
-//! What a package's program may ask its node, by a socket of its own: pixels of the run's inputs, and to tell how far it is.
+//! The API that a package program uses to read pixels of its inputs and to report progress. Each attempt has its own
+//! Unix socket.
 
 use super::{attempt::COMPUTING_SHARE, input::Input, notice::Notice as Told, progress::Handle};
 use crate::{
@@ -35,17 +36,17 @@ use tokio::{
 };
 use tokio_util::io::InspectReader;
 
-/// Pictures that are cut for one run, or on their way to it, at once: viewers come first.
+/// Maximum number of images being rendered or sent per run. Kept low so that viewers take priority.
 const PICTURES_AT_ONCE: usize = 2;
-/// Connections of one run at once.
+/// Maximum number of concurrent connections per run.
 const CONNECTIONS_MAX: usize = 64;
-/// Longest words of a program about itself, in bytes.
+/// Maximum length of a progress label in bytes.
 const LABEL_LEN_MAX: usize = 200;
 
 /// The socket's name in a run's folder.
 const API: &str = "api.sock";
 
-/// The socket, served for as long as this lives.
+/// Serves the socket until dropped.
 pub(super) struct Api {
     socket: PathBuf,
     shared: Arc<Shared>,
@@ -63,7 +64,7 @@ struct Shared {
 type Asked = State<Arc<Shared>>;
 
 impl Api {
-    /// Serves a socket in `folder`. Its token is the run's own, and opens nothing else.
+    /// Serves a socket in `folder`. The generated token is valid for this socket only.
     pub(super) fn serve(inputs: Arc<Vec<Input>>, folder: &FsPath, handle: &Handle) -> io::Result<Self> {
         let listener = bind(folder, API)?;
         let listener = Bounded { listener, room: Arc::new(Semaphore::new(CONNECTIONS_MAX)) };
@@ -79,12 +80,12 @@ impl Api {
             .route("/v1/materials/{id}/slide", get(slide))
             .route("/regions/{id}", get(region))
             .route_layer(middleware::from_fn_with_state(Arc::clone(&shared), guard))
-            // Its address has the token in it.
+            // This route has the token in its path.
             .route("/notify/{token}", any(notify_by_address))
             .with_state(Arc::clone(&shared));
         let serving = tokio::spawn(async move {
             if let Err(error) = axum::serve(listener, router).await {
-                tracing::warn!(%error, "a run's own socket is not served any more");
+                tracing::warn!(%error, "the API socket of a run stopped serving");
             }
         });
         Ok(Self { socket: folder.join(API), shared, serving })
@@ -98,13 +99,13 @@ impl Api {
         &self.shared.token
     }
 
-    /// The same for programs that need no socket.
+    /// In-process access to the same API, for WebAssembly modules.
     pub(super) fn pixels(&self) -> Arc<dyn Pixels> {
         Arc::clone(&self.shared) as Arc<dyn Pixels>
     }
 }
 
-/// Listens on a socket in a folder. Its address has at most 108 bytes, and the folder's path may have more.
+/// Binds a socket in `folder`. Goes through `/proc/self/fd`, because socket paths are limited to 108 bytes.
 pub(super) fn bind(folder: &FsPath, name: &str) -> io::Result<UnixListener> {
     let opened = std::fs::File::open(folder)?;
     UnixListener::bind(format!("/proc/self/fd/{}/{name}", opened.as_raw_fd()))
@@ -116,16 +117,16 @@ impl Drop for Api {
     }
 }
 
-/// Where a node gives programs no file system of their own, others may reach the socket.
+/// Requires the run's token. Without file system isolation, other processes could reach the socket.
 async fn guard(State(shared): Asked, request: Request, next: Next) -> Response {
     let given = request.headers().get(header::AUTHORIZATION).and_then(|given| given.to_str().ok());
     match given.and_then(|given| given.strip_prefix("Bearer ")) {
         Some(token) if token == shared.token => next.run(request).await,
-        _ => Problem::new(Code::Unauthorized, "the run's own token is missing: MICROTOME_TOKEN").into_response(),
+        _ => Problem::new(Code::Unauthorized, "missing or wrong token: send the value of MICROTOME_TOKEN").into_response(),
     }
 }
 
-/// What a program tells of itself.
+/// Body of `POST /notify`.
 #[derive(Debug, Deserialize)]
 struct Notice {
     #[serde(default)]
@@ -142,7 +143,7 @@ async fn notify(State(shared): Asked, Json(notice): Json<Notice>) -> StatusCode 
     StatusCode::NO_CONTENT
 }
 
-/// The same for whatever can call an address: any method, any form of body.
+/// Accepts progress with any method and body format, for programs that can only call a URL.
 async fn notify_by_address(
     State(shared): Asked,
     Path(token): Path<String>,
@@ -150,14 +151,14 @@ async fn notify_by_address(
     body: Bytes,
 ) -> Result<StatusCode, Problem> {
     if token != shared.token {
-        return Err(Problem::new(Code::Unauthorized, "this is not the run's own address: NOTIFY_URL"));
+        return Err(Problem::new(Code::Unauthorized, "wrong notification URL: use the value of NOTIFY_URL"));
     }
     let Told { progress, words } = Told::of(&query.unwrap_or_default(), &body);
     shared.told(progress, &words);
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// A picture, and the turn that it takes until it is sent.
+/// An image that holds its permit until it has been sent.
 struct Sent {
     bytes: Vec<u8>,
     _turn: OwnedSemaphorePermit,
@@ -169,7 +170,7 @@ impl AsRef<[u8]> for Sent {
     }
 }
 
-/// Takes so many connections and no more: each costs the node a file.
+/// Limits the number of connections, because each uses one of the node's file descriptors.
 struct Bounded {
     listener: UnixListener,
     room: Arc<Semaphore>,
@@ -182,7 +183,7 @@ impl Listener for Bounded {
     async fn accept(&mut self) -> (Self::Io, Self::Addr) {
         let place = Arc::clone(&self.room).acquire_owned().await;
         let (stream, address) = Listener::accept(&mut self.listener).await;
-        // The connection keeps its place for as long as it lives.
+        // The closure holds the permit until the connection is dropped.
         (InspectReader::new(stream, Box::new(move |_| _ = &place)), address)
     }
 
@@ -192,7 +193,6 @@ impl Listener for Bounded {
 }
 
 impl Shared {
-    /// What a program says of itself.
     fn told(&self, progress: Option<f64>, words: &str) {
         if let Some(value) = progress.filter(|value| value.is_finite()) {
             self.handle.is_at(value.clamp(0.0, 1.0) * COMPUTING_SHARE);
@@ -206,15 +206,15 @@ impl Shared {
 
     async fn turn(&self) -> Result<OwnedSemaphorePermit, Problem> {
         let turn = Arc::clone(&self.turns).acquire_owned().await;
-        turn.map_err(|_| Problem::new(Code::NotReady, "the run is over"))
+        turn.map_err(|_| Problem::new(Code::NotReady, "the run has ended"))
     }
 
     fn input(&self, id: &str) -> Result<usize, Problem> {
         let found = self.inputs.iter().position(|input| input.id.as_str() == id);
-        found.ok_or_else(|| Problem::new(Code::NotFound, format!("'{id}' is no input of this run")))
+        found.ok_or_else(|| Problem::new(Code::NotFound, format!("'{id}' is not an input of this run")))
     }
 
-    /// The slide in an input, opened once. Blocks.
+    /// Returns the input's slide, opening it on first use. Blocks.
     fn slide(&self, input: &Input) -> Result<Arc<Slide>, Problem> {
         if let Some(known) = self.slides.lock().get(input.id.as_str()) {
             return Ok(Arc::clone(known));
@@ -241,7 +241,7 @@ impl Pixels for Shared {
             Ok(pixels) => Ok(pixels.data),
             Err(SlideError::Outside(_) | SlideError::TooLarge(_)) => Err(Refused::NoRegion),
             Err(error) => {
-                // Said where it is a fault of this node.
+                // Called only to log errors caused by this node.
                 input.problem(&error);
                 Err(Refused::NoSlide)
             }
@@ -284,7 +284,7 @@ async fn region(State(shared): Asked, Path(id): Path<String>, Query(cut): Query<
         cut.map_err(|error| input.problem(&error))
     });
     let media_type = region.format.map_or("application/octet-stream", Format::media_type);
-    // Only when it is sent the next one is cut.
+    // Hold the permit until the image has been sent.
     let sent = Sent { bytes: bytes.await?, _turn: turn };
     Ok(([(header::CONTENT_TYPE, media_type)], Bytes::from_owner(sent)).into_response())
 }
@@ -293,5 +293,5 @@ async fn on_a_thread<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Problem> + Send + 'static,
 ) -> Result<T, Problem> {
     let worked = tokio::task::spawn_blocking(work).await;
-    worked.unwrap_or_else(|_| Err(Problem::new(Code::Internal, "the picture could not be made")))
+    worked.unwrap_or_else(|_| Err(Problem::new(Code::Internal, "cannot render the image")))
 }

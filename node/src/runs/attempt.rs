@@ -11,62 +11,62 @@ use microtome_proto::{
 };
 use std::{path::Path, sync::atomic::Ordering, time::Duration};
 
-/// Pause between two tries where the coordinators do not answer; the client's own tries come before it.
+/// Delay between attempts to report, on top of the client's own retries.
 const PAUSE: Duration = Duration::from_secs(2);
-/// How long a stopping node waits for its farewell to be heard.
+/// How long a stopping node tries to deliver the final report.
 const FAREWELL_WITHIN: Duration = Duration::from_secs(2);
-/// The share of the progress that is computing; the rest is publishing.
+/// Fraction of the progress that covers computing. The rest covers publishing.
 pub(super) const COMPUTING_SHARE: f64 = 0.9;
 
-/// Why an attempt ended without being done.
+/// The reason why an attempt did not succeed.
 pub(super) enum Broken {
-    /// It was told to stop, or the node stops.
+    /// The attempt was ordered to stop, or the node is stopping.
     Stopped,
-    /// A newer attempt exists: nobody wants to hear of this one.
+    /// A newer attempt exists, so this one is not reported.
     Stale,
-    /// An output's material has gone, as it does with an attempt that is over. Where this one is ordered still it is not,
-    /// and is carried out anew.
+    /// An output material was deleted, which normally means that the attempt was withdrawn. If the order is repeated,
+    /// the attempt runs again.
     Gone,
-    /// It cannot succeed anywhere. For the user, with the last lines that its program wrote.
+    /// The run would fail on any node. Contains the reason for the user and the end of the program's logs.
     Failed(String, Tails),
-    /// It cannot be carried out here. For the operator.
+    /// This node cannot execute the run. Contains the reason for the operator.
     Refused(String),
 }
 
 impl Broken {
-    /// It cannot succeed anywhere, and no program has said more.
+    /// A permanent failure without logs.
     pub(super) fn failed(reason: impl Into<String>) -> Self {
         Self::Failed(reason.into(), Tails::default())
     }
 }
 
-/// Carries out `job` and reports what became of it; whether the coordinators know now that it has ended.
+/// Executes `job` and reports the result. Returns whether the coordinators know that the attempt has ended.
 pub(super) async fn carry_out(node: &Node, job: &Job, handle: &Handle) -> bool {
     let Some(me) = node.id() else { return false };
     let folder = node.runs.folder_of(job);
     let broken = attempt(node, &me, job, handle, &folder).await.err();
     let left = folder.clone();
     if let Err(error) = crate::tasks::blocking(move || microtome_pipeline::clear(&left)).await {
-        tracing::warn!(folder = %folder.display(), %error, "a run's folder could not be removed");
+        tracing::warn!(folder = %folder.display(), %error, "cannot remove the working folder of a run");
     }
     let attempt = job.attempt;
     let is_stale = matches!(broken, Some(Broken::Stale));
     let last = match broken {
         None => {
-            tracing::info!(run = %job.run, %attempt, "a run is done");
+            tracing::info!(run = %job.run, %attempt, "run completed");
             return true;
         }
         Some(Broken::Failed(reason, logs)) => Some(RunReport::Failed { attempt, reason, logs }),
         Some(Broken::Refused(reason)) => Some(RunReport::Refused { attempt, reason }),
         Some(Broken::Stopped) if node.stop.is_cancelled() => {
-            Some(RunReport::Refused { attempt, reason: "the node stops".to_owned() })
+            Some(RunReport::Refused { attempt, reason: "the node is stopping".to_owned() })
         }
         Some(Broken::Stopped | Broken::Stale | Broken::Gone) => None,
     };
     tracing::info!(run = %job.run, %attempt, report = ?last, "attempt ended");
-    // What was stopped or is over nobody wants to hear of.
+    // Stopped and withdrawn attempts are not reported.
     let Some(last) = last else { return is_stale };
-    // When the node stops there is little time, and silence means the same a little later.
+    // A stopping node tries only briefly. Its missing heartbeats have the same effect a little later.
     match tokio::time::timeout(FAREWELL_WITHIN, report(node, &me, job, &last)).await {
         Ok(reported) => reported.is_ok(),
         Err(_) => handle.unless_stopped(report(node, &me, job, &last)).await.is_some_and(|reported| reported.is_ok()),
@@ -76,10 +76,10 @@ pub(super) async fn carry_out(node: &Node, job: &Job, handle: &Handle) -> bool {
 async fn attempt(node: &Node, me: &NodeId, job: &Job, handle: &Handle, folder: &Path) -> Result<(), Broken> {
     handle.take_slot().await.ok_or(Broken::Stopped)?;
     handle.begin("starting");
-    // What was left of it when the node was killed.
+    // Remove leftovers from a crash of the node.
     let left = folder.to_owned();
     let cleared = crate::tasks::blocking(move || microtome_pipeline::clear(&left)).await;
-    cleared.map_err(|error| Broken::Refused(format!("its folder cannot be emptied: {error}")))?;
+    cleared.map_err(|error| Broken::Refused(format!("cannot empty the working folder: {error}")))?;
     let program = Program::of(node, job, folder, handle).await?;
     let inputs = Input::all(node, job, folder, handle).await?;
     tell(node, me, job, handle, &RunReport::Started { attempt: job.attempt }).await?;
@@ -112,7 +112,7 @@ async fn tell(node: &Node, me: &NodeId, job: &Job, handle: &Handle, told: &RunRe
     handle.unless_stopped(report(node, me, job, told)).await.ok_or(Broken::Stopped)?
 }
 
-/// Says that nothing is left to be halted. Whether that is heard matters to nobody who waits for the outputs.
+/// Reports that the attempt can no longer be paused. Best effort, because the outputs do not depend on it.
 async fn finalizing(node: &Node, me: &NodeId, job: &Job, handle: &Handle) -> Result<(), Broken> {
     let report = RunReport::Finalizing { attempt: job.attempt };
     let told = handle.unless_stopped(node.cluster.run_report(me, &job.run, &report)).await.ok_or(Broken::Stopped)?;
@@ -122,7 +122,7 @@ async fn finalizing(node: &Node, me: &NodeId, job: &Job, handle: &Handle) -> Res
     }
 }
 
-/// Tells the coordinators, for as long as it takes.
+/// Sends a report, retrying transient errors indefinitely.
 async fn report(node: &Node, me: &NodeId, job: &Job, report: &RunReport) -> Result<(), Broken> {
     loop {
         let error = match node.cluster.run_report(me, &job.run, report).await {
@@ -130,19 +130,19 @@ async fn report(node: &Node, me: &NodeId, job: &Job, report: &RunReport) -> Resu
             Err(error) => error,
         };
         if !is_transient(&error) {
-            tracing::info!(run = %job.run, attempt = %job.attempt, %error, "the report is not wanted");
+            tracing::info!(run = %job.run, attempt = %job.attempt, %error, "run report was rejected");
             return Err(match error.code() {
                 Some(Code::StaleGeneration | Code::NotFound | Code::Gone) => Broken::Stale,
-                // The attempt is what they want to hear of, and not this.
-                _ => Broken::failed(format!("what it made is not taken: {error}")),
+                // The attempt is still current, but this report is invalid.
+                _ => Broken::failed(format!("the coordinator rejected the run's results: {error}")),
             });
         }
-        tracing::debug!(run = %job.run, %error, "the report did not get through");
+        tracing::debug!(run = %job.run, %error, "cannot deliver run report; will retry");
         tokio::time::sleep(PAUSE).await;
     }
 }
 
-/// Whether the same call may well succeed later.
+/// Whether a retry may succeed.
 pub(super) fn is_transient(error: &ClientError) -> bool {
     match error {
         ClientError::Problem(problem) => !is_final(problem.code),

@@ -1,4 +1,4 @@
-//! Icons and documents of packages, as coordinators ask for them.
+//! Serves the icons and documents of packages to coordinators.
 
 use super::{attempt::Broken, progress::Handle};
 use crate::{Node, tasks::blocking};
@@ -15,8 +15,8 @@ pub(crate) struct Wanted {
     path: String,
 }
 
-/// `GET /internal/v1/packages/{pipeline}/{material}?path=…`: a file that the package's manifest names. The package is unpacked here
-/// where it is not yet.
+/// `GET /internal/v1/packages/{pipeline}/{material}?path=…`: returns a file listed in the package's manifest. Unpacks
+/// the package if necessary.
 pub(crate) async fn read(
     State(node): State<Arc<Node>>,
     Path((pipeline, material)): Path<(PipelineId, MaterialId)>,
@@ -26,19 +26,19 @@ pub(crate) async fn read(
     let handle = Handle::new(&node.stop, &node.runs.slots, false);
     let package = internal::Package { pipeline, material };
     let package = Box::pin(node.runs.packages.get(&node, &package, &work, &handle)).await;
-    // The package's own file may have been held or fetched there.
+    // The archive may have been linked or downloaded into this folder.
     if let Err(error) = blocking(move || clear(&work)).await {
-        tracing::warn!(%error, "what a package was unpacked from cannot be removed");
+        tracing::warn!(%error, "cannot remove the temporary folder of a package");
     }
     let package = package.map_err(|broken| {
         let (code, why) = match broken {
             Broken::Failed(why, _) => (Code::NotFound, why),
             Broken::Refused(why) => (Code::Unavailable, why),
-            Broken::Stopped | Broken::Stale | Broken::Gone => (Code::Unavailable, "the node stops".to_owned()),
+            Broken::Stopped | Broken::Stale | Broken::Gone => (Code::Unavailable, "the node is stopping".to_owned()),
         };
         Problem::new(code, why)
     })?;
-    let none = || Problem::new(Code::NotFound, format!("the package shows no file '{}'", path.escape_debug()));
+    let none = || Problem::new(Code::NotFound, format!("the package has no icon or document '{}'", path.escape_debug()));
     if !package.manifest.icon.iter().chain(&package.manifest.documents).any(|shown| *shown == path) {
         return Err(none());
     }

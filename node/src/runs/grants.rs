@@ -1,6 +1,7 @@
-//! What operators grant to programs of packages: hosts and secrets, pipeline by pipeline.
+//! Hosts and secrets that the operator grants to package programs, per pipeline.
 //!
-//! A package asks for them in its manifest. It gets what both sides name, and a run that lacks something fails before it begins.
+//! A package requests them in its manifest and gets only those that are both requested and granted. If a grant is
+//! missing, the run fails before it starts.
 
 use microtome_pipeline::Allowed;
 use microtome_proto::pipeline::{Endpoint, Manifest};
@@ -12,22 +13,22 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Largest secret, in bytes: variables of a program have no more room together.
+/// Maximum size of a secret in bytes. The total size of a program's environment is limited.
 const SECRET_LEN_MAX: usize = 32 << 10;
 
-/// What the programs of one pipeline may have, whatever its version.
+/// The grants of one pipeline. They apply to all its versions.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Grant {
-    /// Hosts that they may connect to.
+    /// Hosts that its programs may connect to.
     pub network: Vec<Endpoint>,
-    /// Files with secrets, by the variables in which programs find them. Only the node's user may read them.
+    /// Secret files by environment variable name. They must be readable only by the node's user.
     pub secrets: BTreeMap<String, PathBuf>,
 }
 
-/// Refuses a pipeline that asks for more than it was granted.
+/// Rejects a pipeline that requests more than it was granted.
 ///
 /// # Errors
-/// A sentence that says what the operator has to add, and where.
+/// Returns a message with the configuration that the operator has to add.
 pub(super) fn check(manifest: &Manifest, grants: &BTreeMap<String, Grant>) -> Result<(), String> {
     let grant = grants.get(&manifest.name);
     let hosts = manifest.network.iter().filter(|host| !grant.is_some_and(|grant| grant.network.contains(host)));
@@ -46,27 +47,27 @@ pub(super) fn check(manifest: &Manifest, grants: &BTreeMap<String, Grant>) -> Re
     }
     let (name, missing) = (&manifest.name, missing.join(" and "));
     Err(format!(
-        "the pipeline '{name}' needs what this node does not grant it: the operator has to add {missing} under \
+        "the pipeline '{name}' needs access that this node does not grant: the operator has to add {missing} under \
          [programs.grants.{name}] in the node's configuration"
     ))
 }
 
-/// Where its programs may connect to.
+/// Returns the hosts that the pipeline's programs may connect to.
 pub(super) fn allowed(manifest: &Manifest, grants: &BTreeMap<String, Grant>) -> Allowed {
     let named = grants.get(&manifest.name).map(|grant| grant.network.clone()).unwrap_or_default();
     Allowed { hosts: manifest.network.iter().filter(|host| named.contains(host)).cloned().collect(), named }
 }
 
-/// The variables that have its secrets, read anew for each run. Blocks.
+/// Reads the pipeline's secrets as environment variables. Called for each run. Blocks.
 ///
 /// # Errors
-/// A sentence that names the secret, and neither its file nor anything in it.
+/// The message names the secret, but never its path or value.
 pub(super) fn secrets(manifest: &Manifest, grants: &BTreeMap<String, Grant>) -> Result<Vec<(String, String)>, String> {
     let Some(grant) = grants.get(&manifest.name) else { return Ok(Vec::new()) };
     let granted = manifest.secrets.iter().filter_map(|name| Some((name, grant.secrets.get(name)?)));
     let read = granted.map(|(name, path)| {
         let value = read(path).map_err(|why| {
-            tracing::warn!(secret = name, path = %path.display(), "a secret cannot be given to a program: {why}");
+            tracing::warn!(secret = name, path = %path.display(), "cannot read a secret for a program: {why}");
             format!("the secret {name} cannot be read on this node: {why}")
         })?;
         Ok((name.clone(), value))
@@ -78,7 +79,7 @@ fn read(path: &Path) -> Result<String, String> {
     let file = File::open(path).map_err(|error| error.kind().to_string())?;
     let about = file.metadata().map_err(|error| error.kind().to_string())?;
     if about.permissions().mode() & 0o077 != 0 {
-        return Err("others than the node's user may read its file: 'chmod 600' it".to_owned());
+        return Err("its file is accessible to other users: run 'chmod 600' on it".to_owned());
     }
     let mut text = String::new();
     let most = SECRET_LEN_MAX as u64 + 1;
@@ -87,7 +88,7 @@ fn read(path: &Path) -> Result<String, String> {
     match value.len() {
         0 => Err("its file is empty".to_owned()),
         1..=SECRET_LEN_MAX if !value.contains('\0') => Ok(value.to_owned()),
-        _ => Err(format!("its file has more than {} KiB, or is no text", SECRET_LEN_MAX >> 10)),
+        _ => Err(format!("its file is larger than {} KiB or is not text", SECRET_LEN_MAX >> 10)),
     }
 }
 
@@ -98,7 +99,7 @@ mod tests {
     use std::fs::{self, Permissions};
 
     #[test]
-    fn what_is_not_granted_is_named_with_the_place_where_it_belongs() {
+    fn the_error_lists_missing_grants_and_where_to_add_them() {
         let manifest: Manifest = serde_json::from_value(json!({
             "name": "fetch", "version": "1.0.0", "description": "x", "kind": "process", "command": ["x"],
             "network": ["api.example.org:443", "localhost:80"], "secrets": ["API_KEY"],

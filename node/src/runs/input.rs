@@ -1,4 +1,4 @@
-//! What a run works on: a copy of this node's, read where it lies, or one that has to come here first.
+//! Inputs of a run. A local replica is read in place, and any other material is downloaded first.
 
 use super::{
     Job,
@@ -17,10 +17,10 @@ use std::{
     },
 };
 
-/// Bytes that are proven at once.
+/// Buffer size for verification.
 const PIECE_LEN: usize = 1 << 20;
 
-/// A material that is here for as long as this lives.
+/// A material that stays available locally until this is dropped.
 pub(super) struct Input {
     pub(super) id: MaterialId,
     pub(super) name: String,
@@ -31,18 +31,18 @@ pub(super) struct Input {
 }
 
 enum Place {
-    /// Its bytes are proven as they are read, but by programs that read the file themselves.
+    /// A local replica. Reads are verified, except by programs that open the file directly.
     Held { blob: Arc<Blob>, path: PathBuf },
-    /// Proven when it came.
+    /// A temporary file that was verified during the download.
     Fetched { path: PathBuf, _room: Promise },
 }
 
 impl Input {
-    /// A material as it lies here, or fetched into `folder`.
+    /// Uses the local replica, or downloads the material into `folder`.
     pub(super) async fn get(node: &Node, id: &MaterialId, folder: &Path, handle: &Handle) -> Result<Self, Broken> {
         if let Some(blob) = node.blobs.get(id) {
             let path = hold(node.layout.material(id).join(crate::blobs::FILE), folder, id).await;
-            let path = path.map_err(|error| Broken::Refused(format!("{id} cannot be held: {error}")))?;
+            let path = path.map_err(|error| Broken::Refused(format!("cannot link the input {id}: {error}")))?;
             let manifest = blob.manifest();
             return Ok(Self {
                 id: id.clone(),
@@ -53,7 +53,7 @@ impl Input {
                 place: Place::Held { path, blob },
             });
         }
-        handle.begin("copying what it works on");
+        handle.begin("copying inputs");
         let fetching = Box::pin(Self::fetch(node, id, folder, handle));
         handle.unless_stopped(fetching).await.ok_or(Broken::Stopped)?
     }
@@ -79,7 +79,7 @@ impl Input {
         };
         node.cluster.download(&material, &path, &progress).await.map_err(lacks)?;
         progress(material.size);
-        tracing::info!(material = %id, size = material.size, "an input was copied here for a run");
+        tracing::info!(material = %id, size = material.size, "downloaded an input for a run");
         Ok(Self {
             id: id.clone(),
             name: material.name,
@@ -99,14 +99,13 @@ impl Input {
         Ok(inputs)
     }
 
-    /// The plain file.
     pub(super) fn path(&self) -> &Path {
         match &self.place {
             Place::Held { path, .. } | Place::Fetched { path, .. } => path,
         }
     }
 
-    /// All of its bytes. Blocks.
+    /// Reads the whole file. Blocks.
     pub(super) fn read(&self) -> std::io::Result<Vec<u8>> {
         match &self.place {
             Place::Held { blob, .. } => {
@@ -118,7 +117,7 @@ impl Input {
         }
     }
 
-    /// Reads all of it once, so that what is damaged here is noticed, and mended where others have it. Blocks.
+    /// Reads the whole replica to detect damage and repair it if possible. Blocks.
     pub(super) fn prove(&self) -> std::io::Result<()> {
         let Place::Held { blob, .. } = &self.place else { return Ok(()) };
         let mut piece = vec![0; PIECE_LEN];
@@ -129,7 +128,7 @@ impl Input {
         Ok(())
     }
 
-    /// The slide in it. Blocks.
+    /// Opens the input as a slide. Blocks.
     pub(super) fn slide(&self) -> Result<Slide, SlideError> {
         let source: Arc<dyn ReadAt> = match &self.place {
             Place::Held { blob, .. } => Arc::new(pixels::Waiting(Arc::clone(blob))),
@@ -138,7 +137,8 @@ impl Input {
         Slide::open(source)
     }
 
-    /// What a slide's error is to its run: the file's own fault is final, one of this node or its copy is not.
+    /// Classifies a slide error. A defect of the file fails the run. After a fault of this node or replica, another
+    /// node can retry.
     pub(super) fn broken(&self, error: &SlideError) -> Broken {
         let problem = self.problem(error);
         let of_the_file =
@@ -152,7 +152,8 @@ impl Input {
     }
 }
 
-/// A name of the run's own for a copy's file: programs find it there also when the copy has moved to another node meanwhile.
+/// Hard-links the replica's file into the working folder, so that it stays available if the replica moves to another
+/// node.
 async fn hold(file: PathBuf, folder: &Path, id: &MaterialId) -> std::io::Result<PathBuf> {
     let folder = folder.join("held");
     let held = folder.join(id.as_str());
@@ -161,7 +162,7 @@ async fn hold(file: PathBuf, folder: &Path, id: &MaterialId) -> std::io::Result<
         match std::fs::hard_link(&file, &held) {
             Ok(()) => Ok(held),
             Err(error) if error.kind() == std::io::ErrorKind::AlreadyExists => Ok(held),
-            // Some file systems have no such names: then it is read where it lies.
+            // Some file systems have no hard links. Use the original path then.
             Err(_) if file.exists() => Ok(file),
             Err(error) => Err(error),
         }

@@ -1,4 +1,5 @@
-//! What programs of runs have written: kept on the node for a while, and read while it grows.
+//! Output of run programs. Logs stay on the node for a limited time and can be followed while they grow. The cluster
+//! state has only their last lines.
 
 use crate::tasks::blocking;
 use bytes::Bytes;
@@ -16,12 +17,12 @@ use std::{
 
 /// How long logs are kept after their runs have ended.
 const KEPT_FOR: Duration = Duration::from_secs(14 * 86_400);
-/// Of how many attempts at the most, so that they take gigabytes at the most.
+/// Maximum number of attempts with logs, which limits them to a few gigabytes.
 const KEPT_MAX: usize = 1_000;
-/// Bytes read of a file at once.
+/// Read buffer size.
 const PIECE_LEN: usize = 64 << 10;
 
-/// The folder of logs, and those that still grow.
+/// The log folder, and the logs that are still being written.
 pub(super) struct Logs {
     folder: PathBuf,
     growing: Mutex<HashMap<(RunId, Generation), (Log, Log)>>,
@@ -33,23 +34,22 @@ impl Logs {
         Ok(Self { folder, growing: Mutex::default() })
     }
 
-    /// Where the logs of an attempt lie.
     pub(super) fn folder_of(&self, run: &RunId, attempt: Generation) -> PathBuf {
         self.folder.join(format!("{run}-{attempt}"))
     }
 
-    /// An attempt's program begins to write.
+    /// Registers the logs of a starting program.
     pub(super) fn begin(&self, run: &RunId, attempt: Generation, logs: (Log, Log)) {
         self.growing.lock().insert((run.clone(), attempt), logs);
     }
 
-    /// The attempt has ended: what is in the files is all.
+    /// Marks an attempt's logs as complete.
     pub(super) fn end(&self, run: &RunId, attempt: Generation) {
         self.growing.lock().remove(&(run.clone(), attempt));
     }
 
-    /// What is there from `offset` on; where it still grows and somebody follows, all that comes as well. None where nothing
-    /// is known of the attempt.
+    /// Streams a log from `offset`. With `follow`, continues until the program ends. Returns `None` if the attempt has
+    /// no log.
     pub(super) async fn read(
         &self,
         run: &RunId,
@@ -77,7 +77,7 @@ impl Logs {
         Some(stream::try_unfold((source, offset), |(source, place)| source.next(place)))
     }
 
-    /// Removes what is old, and what is too much. Blocks.
+    /// Removes logs that exceed the age or count limit. Blocks.
     pub(super) fn tidy(&self) -> io::Result<()> {
         let mut all = Vec::new();
         for entry in fs::read_dir(&self.folder)? {

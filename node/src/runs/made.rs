@@ -1,23 +1,22 @@
-//! What a run has made, before it is published.
+//! The outputs of a run before they are published.
 
 use microtome_proto::{limits::NAME_LEN_MAX, run::Tails};
 use std::path::PathBuf;
 
-/// Files and a result.
 #[derive(Debug)]
 pub(super) struct Made {
     pub(super) result: serde_json::Value,
     pub(super) files: Vec<MadeFile>,
-    /// The last lines that its program wrote.
+    /// The last lines of the program's logs.
     pub(super) logs: Tails,
 }
 
 /// A file that becomes a material.
 #[derive(Debug)]
 pub(super) struct MadeFile {
-    /// What it is to the pipeline.
+    /// The output's name in the pipeline.
     pub(super) output: String,
-    /// The path under which the program left it: a part of its key, where the run's results go under keys.
+    /// Path below the output folder. It becomes part of the key if outputs are stored under keys.
     pub(super) left_as: String,
     /// The material's name.
     pub(super) name: String,
@@ -25,7 +24,7 @@ pub(super) struct MadeFile {
     pub(super) path: PathBuf,
 }
 
-/// A name that tells whose output it is: `CMU-1.svs` gives `CMU-1 tissue mask.png`. No longer than a name may be.
+/// Names an output after its input: `CMU-1.svs` gives `CMU-1 tissue mask.png`. Truncates to the maximum name length.
 pub(super) fn beside(name: &str, what: &str) -> String {
     let stem = match name.rsplit_once('.') {
         Some((stem, _)) if !stem.is_empty() => stem,

@@ -1,8 +1,12 @@
-//! Runs: pipelines carried out beside their inputs.
+//! Executes pipeline runs next to their input data.
 //!
-//! It owns the attempts under way on this node and the folder that they work in. Where a run goes, how often it is
-//! tried and whether its result counts is decided elsewhere: an order says what should run, and repeats until it is
-//! met, so each may come late, twice, or after the attempt has ended. It must never change an input.
+//! This module owns the node's active attempts and their working folders. The coordinators decide placement, retries
+//! and which result counts. Orders repeat until they are fulfilled, so one may arrive late, twice or after the attempt
+//! has ended. A run must never modify an input.
+//!
+//! A built-in *analysis* runs on low-priority threads inside the node. A package's *program* runs in a sandbox.
+//! Progress is reported in heartbeats, and outputs are published as new materials. A paused attempt keeps its state but
+//! releases its slot.
 
 mod analysis;
 mod api;
@@ -44,18 +48,18 @@ use std::{
 };
 use tokio::sync::Semaphore;
 
-/// Attempts that may wait for a slot; an order over the number is taken when it comes again.
+/// Maximum number of running and queued attempts. Further orders are ignored until they are repeated.
 const WAITING_MAX: usize = 256;
-/// Ended attempts that are remembered: an order that was sent before the report arrived is not carried out again. One whose
-/// end nobody has heard of is not remembered: where it is ordered still, it is wanted still.
+/// Number of finished attempts to remember, so that an order sent before the report arrived does not run them again.
+/// Attempts whose report was not delivered are not remembered, because a repeated order must then be executed.
 const ENDED_MAX: usize = 1024;
 
-/// How often is looked for packages and logs that nobody needs.
+/// Interval between cleanups of unused packages and old logs.
 const TIDY_EVERY: Duration = Duration::from_secs(600);
-/// How long a machine that lacks what a program needs is taken to lack it still.
+/// Time after which a missing sandbox feature is probed again.
 const EXAMINED_AGAIN_AFTER: Duration = Duration::from_secs(60);
 
-/// What is to be carried out.
+/// An attempt to execute.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Job {
     pub(crate) run: RunId,
@@ -66,16 +70,16 @@ pub(crate) struct Job {
     pub(crate) particulars: Particulars,
 }
 
-/// How programs of packages are carried out.
+/// Settings for running package programs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Programs {
-    /// The program that has the hidden command `confine`: this one. Without it there are no sandboxes.
+    /// The executable with the hidden `confine` command, normally the current one. Sandboxes require it.
     pub launcher: Option<PathBuf>,
-    /// Folders of the machine that programs may read beside `/usr`.
+    /// Host folders that programs may read in addition to `/usr`.
     pub read: Vec<PathBuf>,
-    /// Whether programs are carried out, too, where the machine cannot bound what they see.
+    /// Whether to run programs even if the machine cannot isolate them.
     pub unconfined: bool,
-    /// Hosts and secrets for programs, by the names of their pipelines.
+    /// Hosts and secrets granted to programs, by pipeline name.
     pub grants: BTreeMap<String, Grant>,
 }
 
@@ -89,7 +93,7 @@ pub(crate) struct Runs {
     logs: Logs,
     settings: Settings,
     grants: BTreeMap<String, Grant>,
-    /// What this machine offers to programs, since one was to be carried out first.
+    /// The machine's sandbox features and the time when they were probed.
     sandbox: tokio::sync::Mutex<Option<(Instant, Arc<Sandbox>)>>,
 }
 
@@ -100,16 +104,13 @@ struct Attempts {
 }
 
 impl Runs {
-    /// Works below `layout`, whose folder for it is emptied, with at most `most` runs at once. With 0 none is to come; what
-    /// was handed out before, or by coordinators of 0.1.0, is carried out one at a time all the same. Blocks.
-    ///
-    /// # Errors
-    /// Where the folders cannot be emptied or made.
+    /// Empties the working folder and allows `limit` concurrent runs. With 0 the node gets no new runs, but still
+    /// executes, one at a time, those assigned earlier or by 0.1.0 coordinators. Blocks.
     pub(crate) fn new(layout: &Layout, most: usize, programs: &Programs) -> io::Result<Self> {
         let folder = layout.runs();
-        // What cannot be removed now, since something of it still runs, say, is no reason to serve nothing.
+        // A leftover process may prevent the removal. That must not keep the node from starting.
         if let Err(error) = clear(&folder) {
-            tracing::warn!(folder = %folder.display(), %error, "what runs have left cannot be removed");
+            tracing::warn!(folder = %folder.display(), %error, "cannot remove the working folders of earlier runs");
         }
         fs::create_dir_all(&folder)?;
         let most = most.min(WAITING_MAX);
@@ -133,8 +134,7 @@ impl Runs {
         })
     }
 
-    /// Carries out an order to run, unless it is under way already or has ended. An older attempt of the same run
-    /// ends.
+    /// Starts an attempt unless it is active or has finished. Stops any older attempt of the same run.
     pub(crate) fn start(node: &Arc<Node>, job: Job) {
         let handle = Handle::new(&node.stop, &node.runs.slots, job.particulars.held);
         if !node.runs.admit(&job, &handle) {
@@ -148,7 +148,7 @@ impl Runs {
         });
     }
 
-    /// Ends an attempt without a report.
+    /// Stops an attempt without reporting a result.
     pub(crate) fn stop(&self, run: &RunId, attempt: Generation) {
         if let Some((active, handle)) = self.attempts.lock().active.get(run)
             && *active <= attempt
@@ -157,7 +157,7 @@ impl Runs {
         }
     }
 
-    /// Halts an attempt where it stands, or lets it go on.
+    /// Pauses or resumes an attempt.
     pub(crate) fn hold(&self, run: &RunId, attempt: Generation, hold: bool) {
         let handle = self.attempts.lock().active.get(run).filter(|(active, _)| *active == attempt).cloned();
         if let Some((_, handle)) = handle {
@@ -165,7 +165,7 @@ impl Runs {
         }
     }
 
-    /// What a run's program has written, see [`Logs::read`].
+    /// Streams an attempt's log. See [`RunLogs::read`].
     pub(crate) async fn log(
         &self,
         run: &RunId,
@@ -177,12 +177,12 @@ impl Runs {
         self.logs.read(run, attempt, which, offset, follow).await
     }
 
-    /// Removes packages and logs that nobody needs, from time to time.
+    /// Periodically removes unused packages and old logs.
     pub(crate) async fn tidy(node: Arc<Node>) {
         loop {
             let tidied = Arc::clone(&node);
             if let Err(error) = blocking(move || tidied.runs.logs.tidy()).await {
-                tracing::warn!(%error, "old logs of runs cannot be removed");
+                tracing::warn!(%error, "cannot remove old run logs");
             }
             tokio::select! {
                 () = node.stop.cancelled() => return,
@@ -200,8 +200,8 @@ impl Runs {
         &self.logs
     }
 
-    /// What this machine offers to programs. It is found out when the first one is to be carried out; and again after a
-    /// while, where it has not offered what is wanted: somebody may have installed it.
+    /// Returns the machine's sandbox, probing it on first use. If `kind` is unsupported, probes again after a while, in
+    /// case the missing software has been installed.
     async fn sandbox(&self, kind: Kind) -> Arc<Sandbox> {
         let mut known = self.sandbox.lock().await;
         if let Some((at, sandbox)) = &*known
@@ -211,18 +211,18 @@ impl Runs {
         }
         let sandbox = Arc::new(Box::pin(Sandbox::examine(&self.settings)).await);
         for note in sandbox.notes() {
-            tracing::warn!("programs of packages: {note}");
+            tracing::warn!("sandbox for package programs: {note}");
         }
         *known = Some((Instant::now(), Arc::clone(&sandbox)));
         sandbox
     }
 
-    /// How many may be handed out to this node at once.
+    /// Maximum number of concurrent runs that may be assigned to this node.
     pub(crate) fn most(&self) -> usize {
         self.most
     }
 
-    /// How far each attempt is.
+    /// Progress of each attempt, for the heartbeat.
     pub(crate) fn beats(&self) -> Vec<RunBeat> {
         let beat = |(run, (attempt, handle)): (&RunId, &(Generation, Handle))| RunBeat {
             run: run.clone(),
@@ -262,7 +262,7 @@ impl Runs {
         }
     }
 
-    /// Where an attempt works.
+    /// The attempt's working folder.
     fn folder_of(&self, job: &Job) -> PathBuf {
         self.folder.join(format!("{}-{}", job.run, job.attempt))
     }

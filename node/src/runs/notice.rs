@@ -1,10 +1,11 @@
-//! Progress as programs tell it by an address alone: `curl "$NOTIFY_URL?progress=0.5&label=reading"`, or a POST of the same as JSON
-//! or as a form. Programs written for Pirus tell theirs as `{"progress": {"min": 0, "max": 20, "value": 5, "label": "…"}}`.
+//! Parses progress sent to the notification URL, as in `curl "$NOTIFY_URL?progress=0.5&label=reading"`. The same fields
+//! can be posted as JSON or as a form. Programs written for Pirus send `{"progress": {"min": 0, "max": 20, "value": 5,
+//! "label": "…"}}`.
 
 use percent_encoding::percent_decode_str;
 use serde_json::{Map, Value};
 
-/// How far a program is, and what it does.
+/// A program's progress and current activity.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Notice {
     /// 0 to 1.
@@ -13,7 +14,7 @@ pub(super) struct Notice {
 }
 
 impl Notice {
-    /// Reads a request's query and body. What cannot be understood is left out: a program does not end for its progress.
+    /// Parses a request's query and body. Ignores invalid fields, so that a bad progress report cannot fail a program.
     pub(super) fn of(query: &str, body: &[u8]) -> Self {
         let mut told = pairs(query);
         match serde_json::from_slice(body) {
@@ -61,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn progress_is_understood_in_all_the_ways_in_which_it_is_told() {
+    fn all_progress_formats_are_parsed() {
         let of_pirus = r#"{"progress" : {"min":"0", "max":"20", "value":"5", "label" : "5 / 20"}}"#;
         for (query, body, progress, words) in [
             ("progress=0.5&label=reading+the%20slide", "", Some(0.5), "reading the slide"),

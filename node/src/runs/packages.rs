@@ -1,7 +1,6 @@
-//! Packages that are unpacked on this node, so that runs begin at once.
+//! Cache of unpacked packages, so that runs start immediately.
 //!
-//! It owns their folder. What is there follows from the packages, which are materials: it may go at any time but while a
-//! run uses it.
+//! Packages are materials and are unpacked on first use. An entry can therefore be deleted whenever no run is using it.
 
 use super::{Runs, attempt::Broken, input::Input, made::Made, progress::Handle};
 use crate::{Node, tasks::blocking};
@@ -17,16 +16,16 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-/// A package that no run has used for so long is removed here.
+/// A package that has not been used for this long is removed from the cache.
 const UNUSED_FOR: Duration = Duration::from_secs(7 * 86_400);
 
-/// The folder, and what of it is in use.
+/// The cache folder, and the packages in use.
 pub(super) struct Packages {
     folder: PathBuf,
     open: Mutex<HashMap<PipelineId, Slot>>,
 }
 
-/// One is fetched and unpacked at a time, and none waits for another.
+/// A lock per package, so that each is unpacked once and different packages do not block each other.
 type Slot = Arc<tokio::sync::Mutex<Weak<microtome_pipeline::Package>>>;
 
 impl Packages {
@@ -34,7 +33,7 @@ impl Packages {
         fs::create_dir_all(&folder)?;
         for entry in fs::read_dir(&folder)? {
             let entry = entry?.path();
-            // What was being unpacked when the node was killed has another name.
+            // A folder with any other name is left over from an interrupted unpacking.
             if id_of(&entry).is_none() {
                 clear(&entry)?;
             }
@@ -42,7 +41,7 @@ impl Packages {
         Ok(Self { folder, open: Mutex::default() })
     }
 
-    /// An unpacked package. It stays as long as it is held.
+    /// Returns the unpacked package. It is not removed while the `Arc` exists.
     pub(super) async fn get(
         &self,
         node: &Node,
@@ -61,7 +60,7 @@ impl Packages {
             if !there.is_dir() {
                 return Ok(None);
             }
-            // When it was used last.
+            // The modification time records the last use.
             fs::File::open(&there)?.set_modified(SystemTime::now())?;
             Ok(microtome_pipeline::Package::open(&there).ok())
         });
@@ -82,7 +81,7 @@ impl Packages {
         Ok(found)
     }
 
-    /// Removes those that nobody has used for long, and those whose pipelines are no more.
+    /// Removes packages that have been unused for too long or whose pipeline was deleted.
     pub(super) async fn tidy(&self, cluster: &Cluster, runs: &Runs) {
         let folder = self.folder.clone();
         let all = blocking(move || {
@@ -104,13 +103,13 @@ impl Packages {
                 && package.manifest.image.is_some()
                 && let Err(error) = runs.sandbox(package.manifest.kind).await.forget(&package).await
             {
-                // The package names it: both stay until it can be removed.
-                tracing::warn!(%error, folder = %folder.display(), "an unused image cannot be removed");
+                // Only the package refers to the image, so keep both until the image can be removed.
+                tracing::warn!(%error, folder = %folder.display(), "cannot remove an unused container image");
                 continue;
             }
             let removed = folder.clone();
             if let Err(error) = blocking(move || clear(&removed)).await {
-                tracing::warn!(%error, folder = %folder.display(), "an unused package cannot be removed");
+                tracing::warn!(%error, folder = %folder.display(), "cannot remove an unused package");
             }
         }
     }
@@ -125,7 +124,7 @@ fn is_old(entry: &fs::DirEntry) -> bool {
     used_at.and_then(|at| at.elapsed().ok()).is_some_and(|unused| unused >= UNUSED_FOR)
 }
 
-/// Finds out what a package is: unpacks it, and keeps nothing.
+/// Executes an `install` run: unpacks the package temporarily and returns its manifest and parameter schema.
 pub(super) async fn examine(inputs: Vec<Input>, folder: &Path) -> Result<Made, Broken> {
     let package = inputs.into_iter().next().ok_or_else(|| Broken::failed("the run has no input"))?;
     let folder = folder.join("package");
@@ -143,12 +142,12 @@ pub(super) async fn examine(inputs: Vec<Input>, folder: &Path) -> Result<Made, B
 }
 
 fn refused(error: &io::Error) -> Broken {
-    Broken::Refused(format!("a package cannot be unpacked here: {error}"))
+    Broken::Refused(format!("cannot unpack the package on this node: {error}"))
 }
 
 fn broken(error: PackageError) -> Broken {
     match error {
         PackageError::Refused(reason) => Broken::failed(reason),
-        error @ PackageError::Machine { .. } => Broken::Refused(format!("a package cannot be unpacked here: {error}")),
+        error @ PackageError::Machine { .. } => Broken::Refused(format!("cannot unpack the package on this node: {error}")),
     }
 }

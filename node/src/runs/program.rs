@@ -1,4 +1,4 @@
-//! What a run carries out: an analysis of the program, a package's program, or the examination of a package.
+//! The kinds of work a run can execute: a built-in analysis, a package program, or the inspection of a package.
 
 use super::{Job, analysis, attempt::Broken, grants, input::Input, made::Made, packages, progress::Handle, sandboxed};
 use crate::Node;
@@ -8,22 +8,22 @@ use microtome_proto::pipeline::INSTALL;
 use std::{path::Path, sync::Arc};
 
 pub(super) enum Program {
-    /// Part of the program.
+    /// Built into the node.
     Analysis(Analysis),
     /// From a package.
     Package(Arc<Package>),
-    /// Finds out what a package is.
+    /// Inspects a package that is being installed.
     Install,
 }
 
 impl Program {
-    /// The one that a job names, if its inputs and parameters fit. A package is fetched and unpacked for it.
+    /// Resolves a job's program and validates its inputs and parameters. Fetches and unpacks the package if necessary.
     pub(super) async fn of(node: &Node, job: &Job, folder: &Path, handle: &Handle) -> Result<Self, Broken> {
         if let Some(package) = &job.particulars.package {
             let getting = Box::pin(node.runs.packages().get(node, package, folder, handle));
             let package = handle.unless_stopped(getting).await.ok_or(Broken::Stopped)??;
             grants::check(&package.manifest, &node.runs.grants).map_err(Broken::failed)?;
-            // Before gigabytes are fetched for it.
+            // Check this before downloading gigabytes of inputs.
             let sandbox =
                 handle.unless_stopped(node.runs.sandbox(package.manifest.kind)).await.ok_or(Broken::Stopped)?;
             sandbox.offers(package.manifest.kind).map_err(Broken::Refused)?;
@@ -35,7 +35,7 @@ impl Program {
         fitting(&job.pipeline, job.inputs.len(), &job.parameters).map(Self::Analysis).map_err(Broken::failed)
     }
 
-    /// What it does, for the progress.
+    /// The progress label.
     pub(super) fn label(&self) -> &'static str {
         match self {
             Self::Analysis(analysis) => analysis.label(),
@@ -60,9 +60,9 @@ impl Program {
     }
 }
 
-/// The coordinators have checked it; an older one, or another version, may see it otherwise.
+/// Validates a built-in analysis again, because the coordinator may run a different version.
 fn fitting(name: &str, inputs: usize, parameters: &serde_json::Value) -> Result<Analysis, String> {
-    let analysis = Analysis::named(name).ok_or_else(|| format!("there is no pipeline '{name}' in this program"))?;
+    let analysis = Analysis::named(name).ok_or_else(|| format!("there is no built-in pipeline '{name}'"))?;
     if inputs != 1 {
         return Err(format!("'{name}' takes one slide, not {inputs}"));
     }
@@ -83,7 +83,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_job_that_does_not_fit_is_told_why() {
+    fn an_invalid_job_is_rejected_with_the_reason() {
         assert_eq!(fitting("tissue", 1, &json!({})), Ok(Analysis::Tissue));
         let refused = |name, inputs, parameters| fitting(name, inputs, &parameters).unwrap_err();
         assert!(refused("other", 1, json!({})).contains("'other'"));
@@ -92,9 +92,9 @@ mod tests {
         assert!(refused("tissue", 1, json!([1])).contains("object"));
     }
 
-    /// Coordinators tell users what there is, and know no analysis.
+    /// Coordinators list the built-in pipelines without depending on the analysis crate.
     #[test]
-    fn what_is_told_of_is_there() {
+    fn the_advertised_pipelines_match_the_analyses() {
         let told: Vec<_> = BUILT_IN.iter().map(|(name, _)| *name).collect();
         assert_eq!(told, Analysis::ALL.iter().map(|analysis| analysis.name()).collect::<Vec<_>>());
     }

@@ -1,4 +1,4 @@
-//! How far an attempt is, and whether it should go on: shared by who works and who asks.
+//! Shared state of an attempt: progress, pausing and cancellation.
 
 use microtome_pipeline::Control;
 use microtome_proto::run::Progress;
@@ -16,10 +16,10 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-/// Longest words about what is done now, in bytes.
+/// Maximum length of a progress label in bytes.
 const LABEL_LEN_MAX: usize = 200;
 
-/// A handle on an attempt. Clones are the same handle.
+/// A cloneable handle to an attempt.
 #[derive(Debug, Clone)]
 pub(super) struct Handle(Arc<Attempt>);
 
@@ -27,20 +27,21 @@ pub(super) struct Handle(Arc<Attempt>);
 struct Attempt {
     progress: Mutex<Progress>,
     bytes_moved: AtomicU64,
-    /// Whether it is to stand still.
+    /// Whether the attempt is ordered to pause.
     is_held: AtomicBool,
-    /// Whether it does: not before it has a slot again it goes on.
+    /// Whether work is suspended. After a resume this stays true until the attempt has a slot again.
     stands: watch::Sender<bool>,
     slot: Mutex<Option<OwnedSemaphorePermit>>,
     slots: Arc<Semaphore>,
-    /// The program of a package, where one is carried out.
+    /// Controls the package program, if there is one.
     program: Control,
     runtime: runtime::Handle,
     stop: CancellationToken,
 }
 
 impl Handle {
-    /// Of an attempt that takes one of `slots`, and also ends when the node stops. To be made on the runtime.
+    /// Creates a handle for an attempt that uses one of `slots` and stops with the node. Must be called inside the
+    /// runtime.
     pub(super) fn new(node: &CancellationToken, slots: &Arc<Semaphore>, held: bool) -> Self {
         let progress = Progress { value: 0.0, label: "waiting for a free slot".to_owned() };
         Self(Arc::new(Attempt {
@@ -56,16 +57,15 @@ impl Handle {
         }))
     }
 
-    /// Ends it, with the program that it carries out.
+    /// Stops the attempt and its program.
     pub(super) fn stop(&self) {
         self.0.stop.cancel();
         self.0.program.stop();
     }
 
-    /// Halts it where it stands, or lets it go on. What stands still gives its slot to others, and goes on when it has one
-    /// again.
+    /// Pauses or resumes the attempt. A paused attempt releases its slot and must acquire one again to resume.
     pub(super) fn hold(&self, hold: bool) {
-        // Whoever lets it go on holds the slot's lock, too: one of both comes first.
+        // The slot's lock serialises this with `resume`.
         let mut slot = self.0.slot.lock();
         if self.0.is_held.swap(hold, Ordering::AcqRel) == hold {
             return;
@@ -83,7 +83,7 @@ impl Handle {
     async fn go_on(&self) {
         let Some(Ok(slot)) = self.unless_stopped(Arc::clone(&self.0.slots).acquire_owned()).await else { return };
         let mut own = self.0.slot.lock();
-        // It may have been halted again meanwhile.
+        // It may have been paused again in the meantime.
         if !self.0.is_held.load(Ordering::Acquire) {
             *own = Some(slot);
             self.0.stands.send_replace(false);
@@ -91,7 +91,7 @@ impl Handle {
         }
     }
 
-    /// Waits for its first slot, and until it is not held. None, where it is stopped first.
+    /// Waits until the attempt has a slot and is not paused. Returns `None` if it is stopped first.
     pub(super) async fn take_slot(&self) -> Option<()> {
         let mut stands = self.0.stands.subscribe();
         self.unless_stopped(stands.wait_for(|stands| !stands)).await?.ok()?;
@@ -103,12 +103,12 @@ impl Handle {
         Some(())
     }
 
-    /// Whether it stands still, or is to.
+    /// Whether the attempt is ordered to pause.
     pub(super) fn is_held(&self) -> bool {
         self.0.is_held.load(Ordering::Acquire)
     }
 
-    /// The switch of the program that it carries out.
+    /// The control handle of the package program.
     pub(super) fn program(&self) -> &Control {
         &self.0.program
     }
@@ -117,12 +117,12 @@ impl Handle {
         self.0.progress.lock().clone()
     }
 
-    /// Names what is done now.
+    /// Sets the progress label.
     pub(super) fn begin(&self, label: &str) {
         label[..label.floor_char_boundary(LABEL_LEN_MAX)].clone_into(&mut self.0.progress.lock().label);
     }
 
-    /// Bytes have come from other nodes.
+    /// Counts bytes downloaded from other nodes.
     pub(super) fn moved(&self, bytes: u64) {
         self.0.bytes_moved.fetch_add(bytes, Ordering::Relaxed);
     }
@@ -131,12 +131,12 @@ impl Handle {
         self.0.bytes_moved.load(Ordering::Relaxed)
     }
 
-    /// Tells the value, 0 to 1.
+    /// Sets the progress, from 0 to 1.
     pub(super) fn is_at(&self, value: f64) {
         self.0.progress.lock().value = value.clamp(0.0, 1.0);
     }
 
-    /// The same from a thread that computes, which stands still here while it is to, and hears then whether to go on.
+    /// Sets the progress from a worker thread. Blocks while the attempt is suspended, and returns whether to continue.
     pub(super) fn step(&self, value: f64) -> ControlFlow<()> {
         self.is_at(value);
         if *self.0.stands.borrow() {
@@ -146,12 +146,12 @@ impl Handle {
         if self.0.stop.is_cancelled() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     }
 
-    /// Returns when the attempt is to end.
+    /// Waits until the attempt is stopped.
     pub(super) async fn stopped(&self) {
         self.0.stop.cancelled().await;
     }
 
-    /// `work`'s output, or None where the attempt is stopped first.
+    /// Returns the output of `work`, or `None` if the attempt is stopped first.
     pub(super) async fn unless_stopped<T>(&self, work: impl Future<Output = T>) -> Option<T> {
         self.0.stop.run_until_cancelled(work).await
     }
@@ -162,7 +162,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn what_stands_still_gives_its_slot_away_and_waits_for_one_again() {
+    async fn a_paused_attempt_releases_its_slot_and_needs_one_to_resume() {
         let (slots, stop) = (Arc::new(Semaphore::new(1)), CancellationToken::new());
         let (first, second) = (Handle::new(&stop, &slots, false), Handle::new(&stop, &slots, false));
         first.take_slot().await.unwrap();
@@ -172,7 +172,7 @@ mod tests {
         });
         first.hold(true);
         waiting.await.unwrap().unwrap();
-        // Somebody computes for the first one, and stands still.
+        // The first attempt's worker blocks.
         let working = tokio::task::spawn_blocking({
             let first = first.clone();
             move || first.step(0.5)
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn what_is_stopped_does_not_stand_still_for_ever() {
+    async fn stopping_unblocks_a_paused_attempt() {
         let (slots, stop) = (Arc::new(Semaphore::new(1)), CancellationToken::new());
         let handle = Handle::new(&stop, &slots, true);
         let working = tokio::task::spawn_blocking({

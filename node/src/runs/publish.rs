@@ -1,4 +1,4 @@
-//! An output becomes a material: once, however often it is tried.
+//! Publishes a run's output as a material. Retries do not create duplicates.
 
 use super::{
     Job,
@@ -14,20 +14,19 @@ use microtome_proto::{
 };
 use std::{io, sync::Arc, time::Duration};
 
-/// Pause between two tries.
 const PAUSE: Duration = Duration::from_secs(2);
-/// Tries after which an upload that is lost or stands still again and again is left to another node: the one that it
-/// goes to may be dead for good.
+/// Number of lost or stalled uploads after which the run is left to another node. The upload's target may be
+/// permanently down.
 const LOST_MAX: u32 = 5;
 
-/// Creates the material and sends its bytes. The key makes a second try, also after a restart of the node, find the
-/// material of the first.
+/// Creates the material and uploads the file. The idempotency key lets a retry find the same material, even after a
+/// restart of the node.
 pub(super) async fn publish(node: &Node, job: &Job, file: &MadeFile, handle: &Handle) -> Result<MaterialId, Broken> {
     let (size, blake3) = measure(file).await.map_err(|error| match error.kind() {
-        io::ErrorKind::PermissionDenied => Broken::failed(format!("its output '{}' may not be read", file.output)),
+        io::ErrorKind::PermissionDenied => Broken::failed(format!("the output '{}' is not readable", file.output)),
         _ => Broken::Refused(format!("{}: {error}", file.output)),
     })?;
-    // An attempt that is carried out again may make something else, such as a picture with the time in it.
+    // Include the content hash, because a rerun may produce different bytes, such as an image with a timestamp.
     let what = blake3::hash(format!("{} {blake3}", file.output).as_bytes()).to_hex();
     let key = format!("{}-{}-{what}", job.run, job.attempt);
     let wanted = CreateMaterial {
@@ -48,20 +47,18 @@ pub(super) async fn publish(node: &Node, job: &Job, file: &MadeFile, handle: &Ha
         if !tries.go_on_after(&error) {
             return Err(given_up(&error, &file.output));
         }
-        tracing::debug!(run = %job.run, output = %file.output, %error, "an output could not be published yet");
+        tracing::debug!(run = %job.run, output = %file.output, %error, "cannot publish output; will retry");
         handle.begin(&format!("publishing: {error}"));
         tokio::time::sleep(PAUSE).await;
     }
 }
 
-/// Decides how often it is tried.
 #[derive(Default)]
 struct Tries {
     lost: u32,
 }
 
 impl Tries {
-    /// Whether it is tried once more after `error`.
     fn go_on_after(&mut self, error: &ClientError) -> bool {
         if matches!(error, ClientError::UploadGone { .. } | ClientError::UploadStopped { .. }) {
             self.lost += 1;
@@ -114,15 +111,15 @@ mod tests {
     }
 
     #[test]
-    fn an_upload_that_is_lost_again_and_again_is_left_to_another_node() {
+    fn a_repeatedly_lost_upload_is_left_to_another_node() {
         let mut tries = Tries::default();
         for number in 1..=LOST_MAX {
             let error = if number % 2 == 0 { stopped() } else { lost() };
             assert!(tries.go_on_after(&error), "{number}");
-            assert!(tries.go_on_after(&refused(Code::NoLeader)), "what passes does not count");
+            assert!(tries.go_on_after(&refused(Code::NoLeader)), "transient errors do not count");
         }
         assert!(!tries.go_on_after(&lost()));
-        let Broken::Refused(reason) = given_up(&lost(), "mask") else { panic!("another node may have more luck") };
+        let Broken::Refused(reason) = given_up(&lost(), "mask") else { panic!("expected a rejection, so that another node retries") };
         assert!(
             reason.starts_with("the output 'mask' could not be stored: the upload at http://node:7500"),
             "{reason}"
@@ -130,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn what_passes_is_outlasted_and_a_refusal_is_told_at_once() {
+    fn transient_errors_are_retried_and_rejections_are_final() {
         let mut tries = Tries::default();
         let unreachable = ClientError::Unreachable { servers: "a".to_owned(), cause: "b".to_owned() };
         for _ in 0..10 * LOST_MAX {
@@ -139,7 +136,7 @@ mod tests {
         }
         for code in [Code::TooLarge, Code::BadRequest] {
             assert!(!tries.go_on_after(&refused(code)));
-            let Broken::Failed(reason, _) = given_up(&refused(code), "mask") else { panic!("it is so everywhere") };
+            let Broken::Failed(reason, _) = given_up(&refused(code), "mask") else { panic!("expected a permanent failure") };
             assert!(reason.contains("'mask'") && reason.contains("the test wants it"), "{reason}");
         }
         for code in [Code::StaleGeneration, Code::Gone, Code::NotFound] {

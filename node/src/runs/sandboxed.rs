@@ -1,4 +1,7 @@
-//! A package's program, carried out in its sandbox: what it is given, and what of what it leaves is the run's.
+//! Runs a package program in its sandbox: prepares its inputs and environment, and collects its outputs.
+//!
+//! The sandbox has only a loopback network. The program reaches the node through the run's API socket, and granted
+//! hosts through an HTTP proxy.
 
 use super::{
     Job,
@@ -23,16 +26,16 @@ use microtome_proto::{
 use serde_json::{Value, json};
 use std::{fs, io, path::Path, sync::Arc, time::Duration};
 
-/// What a program found, where it leaves it below its outputs.
+/// Optional file in the output folder that contains the run's result.
 const RESULT: &str = "result.json";
 /// The name of the proxy's socket in a run's folder.
 const PROXY: &str = "proxy.sock";
-/// Why programs that need the network are not carried out here.
-const NO_NETWORK: &str = "this node can give programs no network that leads to granted hosts only: it needs bubblewrap and user \
-    namespaces for programs, podman for containers";
-/// Time for a program to be ended.
+/// Error for programs that need the network on a node that cannot restrict it.
+const NO_NETWORK: &str = "this node cannot restrict a program's network to granted hosts: that needs bubblewrap and user namespaces for \
+     programs, or podman for containers";
+/// How long to wait for a stopped program to exit.
 const STOPPED_WITHIN: Duration = Duration::from_secs(10);
-/// How often is looked whether the disk is full: then programs end before uploads do.
+/// Interval of the free space check, so that programs are stopped before uploads fail.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 pub(super) async fn carry_out(
@@ -121,7 +124,7 @@ pub(super) async fn carry_out(
     let ended = match cut_short {
         Ok(ended) => ended,
         Err(why) => {
-            // Its folder can be removed when nothing of it runs any more.
+            // The folder can be removed only after all processes have exited.
             handle.program().stop();
             let _ = tokio::time::timeout(STOPPED_WITHIN, carried_out).await;
             return Err(why);
@@ -164,13 +167,13 @@ fn mount(name: &str, file: &Input) -> Mount {
     Mount { from: file.path().to_owned(), name: name.to_owned() }
 }
 
-/// The inputs, and behind them what the parts have made.
+/// The inputs, followed by the outputs of the shards.
 fn mounts(inputs: &[Input], parts: &Parts) -> Vec<Mount> {
     let of_parts = parts.iter().flatten().map(|(name, made)| mount(name, made));
     inputs.iter().map(|input| mount(&input.name, input)).chain(of_parts).collect()
 }
 
-/// A program's variables beside the usual ones and its secrets.
+/// The program's environment, excluding the standard variables and secrets.
 fn environment(job: &Job, manifest: &Manifest, token: &str, notify_url: Option<&str>) -> Vec<(String, String)> {
     let Paths { inputs, outputs, logs, databases } = &manifest.paths;
     let run = job.run.to_string();
@@ -192,13 +195,13 @@ fn environment(job: &Job, manifest: &Manifest, token: &str, notify_url: Option<&
     }
     let proxy = format!("http://127.0.0.1:{PROXY_PORT}");
     if !manifest.network.is_empty() {
-        // Programs differ in the letters that they look for.
+        // Some programs read the lower-case names and others the upper-case ones.
         all.extend(["http_proxy", "https_proxy", "HTTP_PROXY", "HTTPS_PROXY"].map(|name| (name, &*proxy)));
     }
     all.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
-/// `config.json`, as programs written for Pirus read it: parameters, in which an input is the name of its file.
+/// Builds `config.json` for programs written for Pirus. Input ids in the parameters are replaced by file names.
 fn config_of_pirus(job: &Job, parameters: &Value, inputs: &[Input], notify_url: Option<&str>) -> Vec<u8> {
     let names = names_inside(inputs.iter().map(|input| &*input.name));
     let mut parameters = parameters.clone();
@@ -212,7 +215,7 @@ fn config_of_pirus(job: &Job, parameters: &Value, inputs: &[Input], notify_url: 
     serde_json::to_vec_pretty(&config).unwrap_or_default()
 }
 
-/// Parameters, and the defaults that the form has for those that were not given.
+/// Fills in missing parameters with the defaults from the parameter schema.
 fn with_defaults(parameters: &Value, form: &Value) -> Value {
     let mut all = parameters.as_object().cloned().unwrap_or_default();
     for (name, property) in form["properties"].as_object().into_iter().flatten() {
@@ -223,7 +226,7 @@ fn with_defaults(parameters: &Value, form: &Value) -> Value {
     Value::Object(all)
 }
 
-/// `run.json`: all that a program is told.
+/// Builds `run.json`, which describes the run to the program.
 fn told(job: &Job, parameters: &Value, at: &Paths, inputs: &[Input], parts: &Parts) -> Vec<u8> {
     let mounts = mounts(inputs, parts);
     let names = names_inside(mounts.iter().map(|mount| mount.name.as_str()));
@@ -266,29 +269,29 @@ fn told(job: &Job, parameters: &Value, at: &Paths, inputs: &[Input], parts: &Par
     serde_json::to_vec_pretty(&told).unwrap_or_default()
 }
 
-/// What the program says that it found: a small object, where it says anything.
+/// Reads the program's optional result, which must be a small JSON object.
 fn result(outputs: &Path, left: &[Left]) -> Result<Value, String> {
     let Some(found) = left.iter().find(|file| file.path == Path::new(RESULT)) else { return Ok(json!({})) };
     if found.size > RUN_PARAMETERS_LEN_MAX as u64 {
-        return Err(format!("{RESULT} has {} bytes: at most {RUN_PARAMETERS_LEN_MAX}", found.size));
+        return Err(format!("{RESULT} has {} bytes, but at most {RUN_PARAMETERS_LEN_MAX} are allowed", found.size));
     }
     let text = fs::read(outputs.join(RESULT)).map_err(|error| format!("{RESULT}: {error}"))?;
     match serde_json::from_slice(&text) {
         Ok(result @ Value::Object(_)) => Ok(result),
-        Ok(_) => Err(format!("{RESULT} is no JSON object")),
-        Err(error) => Err(format!("{RESULT} is no JSON: {error}")),
+        Ok(_) => Err(format!("{RESULT} is not a JSON object")),
+        Err(error) => Err(format!("{RESULT} is not valid JSON: {error}")),
     }
 }
 
-/// The files that the pipeline says it makes; all that are there, where it says nothing.
+/// Returns the outputs declared in the manifest, or all files if it declares none.
 fn files(outputs: &Path, left: &[Left], manifest: &Manifest, of: &str) -> Result<Vec<MadeFile>, String> {
-    // As files they may have more bytes than on the disk, with holes in them, or two names for one.
+    // Sparse files and hard links can make the total size exceed the disk usage.
     let (bytes, most) = (left.iter().map(|file| file.size).sum::<u64>(), manifest.resources.disk_mb << 20);
     if bytes > most {
-        return Err(format!("it left {} MiB of outputs: its pipeline allows {}", bytes >> 20, most >> 20));
+        return Err(format!("the program wrote {} MiB of outputs, but its pipeline allows {} MiB", bytes >> 20, most >> 20));
     }
     if let Some(odd) = left.iter().map(|file| file.path.to_string_lossy()).find(|name| !is_name(name)) {
-        return Err(format!("it left a file whose name nobody can use: {}", odd.escape_debug()));
+        return Err(format!("the program wrote a file with an invalid name: {}", odd.escape_debug()));
     }
     let made = |output: &str, path: &Path, media_type: &str| MadeFile {
         output: output.to_owned(),
@@ -305,7 +308,7 @@ fn files(outputs: &Path, left: &[Left], manifest: &Manifest, of: &str) -> Result
         };
         let files: Vec<_> = files.map(|file| named(&file.path)).collect();
         return match files.len() > RUN_OUTPUTS_MAX {
-            true => Err(format!("it left {} files: a run makes at most {RUN_OUTPUTS_MAX}", files.len())),
+            true => Err(format!("the program wrote {} files, but a run can have at most {RUN_OUTPUTS_MAX} outputs", files.len())),
             false => Ok(files),
         };
     }
@@ -314,13 +317,12 @@ fn files(outputs: &Path, left: &[Left], manifest: &Manifest, of: &str) -> Result
         match left.iter().find(|file| file.path == Path::new(&wanted.file)) {
             Some(file) => files.push(made(&wanted.name, &file.path, &wanted.media_type)),
             None if wanted.optional => {}
-            None => return Err(format!("it ended well, but has not written {}", wanted.file)),
+            None => return Err(format!("the program succeeded but has not written {}", wanted.file)),
         }
     }
     Ok(files)
 }
 
-/// Whether an output can be called so.
 fn is_name(name: &str) -> bool {
     name.len() <= NAME_LEN_MAX && !name.chars().any(|char| char.is_control() || char == char::REPLACEMENT_CHARACTER)
 }
@@ -348,7 +350,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_promised_must_be_there_and_else_all_that_is_left_counts() {
+    fn declared_outputs_are_required_and_the_default_is_all_files() {
         let (folder, all) = left(&["a/table.csv", "mask.png", "result.json"]);
         let made = files(folder.path(), &all, &manifest(&json!([])), "CMU-1.svs").unwrap();
         let told: Vec<_> = made.iter().map(|file| (&*file.output, &*file.name, &*file.media_type)).collect();
@@ -372,7 +374,7 @@ mod tests {
     fn a_result_is_a_small_object() {
         let (folder, all) = left(&["result.json"]);
         assert_eq!(result(folder.path(), &all), Ok(json!({})));
-        for (text, word) in [("[1]", "no JSON object"), ("{", "no JSON"), (&*" ".repeat(70_000), "at most")] {
+        for (text, word) in [("[1]", "not a JSON object"), ("{", "not valid JSON"), (&*" ".repeat(70_000), "at most")] {
             fs::write(folder.path().join(RESULT), text).unwrap();
             let left = left_in(folder.path()).unwrap();
             assert!(result(folder.path(), &left).unwrap_err().contains(word), "{word}");

@@ -1,7 +1,7 @@
-//! The scrub: a slow walk over every byte that lies here, to find and mend what the disk changed before anybody asks for it.
+//! The scrub: a rate-limited pass over all stored data that finds and repairs damage before a reader meets it.
 //!
-//! It owns the rhythm and the progress. What is damaged is mended as a read would; what cannot be mended stays noted, and is
-//! tried again by [`mending`](crate::mending).
+//! It bypasses the page cache and resumes where it stopped after a restart. Damage that cannot be repaired immediately
+//! is recorded and retried by [`repair`](crate::repair).
 
 mod progress;
 
@@ -22,20 +22,19 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// Groups read at once: 1 MiB.
+/// Groups per read (1 MiB).
 const GROUPS_AT_ONCE: u64 = 64;
-/// How often progress is written down.
+/// How often progress is saved.
 const SAVED_EVERY: Duration = Duration::from_secs(30);
-/// How long the checksums of what was found right are kept while a copy stays open.
+/// How long a replica stays open with its page checksums before its data must be verified again.
 const RIGHT_FOR: Duration = Duration::from_secs(15 * 60);
 const FORGET_EVERY: Duration = Duration::from_secs(60);
 
-/// How fast and how often.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Knobs {
-    /// Bytes read a second; 0 for no scrub at all.
+    /// Read rate. 0 disables the scrub.
     pub(crate) bytes_per_s: u64,
-    /// From the start of one round to the next.
+    /// Time between the starts of two rounds.
     pub(crate) every: Duration,
 }
 
@@ -47,12 +46,12 @@ pub(crate) struct Scrub {
 }
 
 impl Scrub {
-    /// Goes on from what is written down at `path`. Blocks.
+    /// Loads the saved progress from `path`. Blocks.
     pub(crate) fn open(path: PathBuf) -> Self {
         Self { progress: Mutex::new(Progress::load(&path)), path }
     }
 
-    /// How far it is, where the node has `total` bytes.
+    /// Returns the progress, given that the node stores `total` bytes.
     pub(crate) fn report(&self, total: u64) -> Option<ScrubReport> {
         self.progress.lock().report(total)
     }
@@ -60,12 +59,12 @@ impl Scrub {
     async fn save(&self) {
         let (path, progress) = (self.path.clone(), self.progress.lock().clone());
         if let Err(error) = blocking(move || progress.save(&path)).await {
-            tracing::warn!(%error, "the scrub's progress cannot be written down; after a restart it begins again");
+            tracing::warn!(%error, "cannot save scrub progress; the scrub will repeat work after a restart");
         }
     }
 }
 
-/// Has groups that were found right long ago checked again when they are read next.
+/// Periodically closes replicas that have been open for long, so that reads verify them again.
 pub(crate) async fn forget(node: Arc<Node>) {
     let mut ticks = tokio::time::interval(FORGET_EVERY);
     loop {
@@ -79,15 +78,15 @@ pub(crate) async fn forget(node: Arc<Node>) {
             Ok(())
         });
         if let Err(error) = closed.await {
-            tracing::error!(%error, "open copies cannot be closed");
+            tracing::error!(%error, "cannot close open replicas");
         }
     }
 }
 
-/// Walks round after round until the node stops.
+/// Runs scrub rounds until the node stops.
 pub(crate) async fn run(node: Arc<Node>, knobs: Knobs) {
     if knobs.bytes_per_s == 0 {
-        tracing::warn!("scrubbing is off: what the disk changes is noticed only when it is read");
+        tracing::warn!("scrubbing is off: damaged data is detected only when it is read");
         return;
     }
     let mut pace = Pace { bytes_per_s: knobs.bytes_per_s, saved: Instant::now() };
@@ -118,9 +117,9 @@ async fn round(node: &Arc<Node>, pace: &mut Pace) {
         is_new
     };
     if is_new {
-        tracing::info!("a scrub of all copies begins");
+        tracing::info!("scrub started");
     }
-    // Copies that come meanwhile are for the next round.
+    // Replicas added from now on wait for the next round.
     let rest = node.scrub.progress.lock().rest(node.blobs.ids());
     for (id, from) in rest {
         let Some(blob) = node.blobs.get(&id) else { continue };
@@ -132,13 +131,13 @@ async fn round(node: &Arc<Node>, pace: &mut Pace) {
     }
     let mut progress = node.scrub.progress.lock();
     progress.finish(Timestamp::now());
-    tracing::info!(bytes = progress.read, damaged_groups = progress.damaged, "the scrub of all copies is done");
+    tracing::info!(bytes = progress.read, damaged_groups = progress.damaged, "scrub finished");
 }
 
 async fn walk(node: &Arc<Node>, blob: &Arc<Blob>, from: u64, pace: &mut Pace) -> io::Result<()> {
     let opened = Arc::clone(blob);
     let mut walk = blocking(move || {
-        // What proves the rest is mended first.
+        // A damaged hash tree must be repaired first.
         Walk::open(Arc::clone(&opened)).or_else(|_| {
             opened.mend(0..1, false)?;
             Walk::open(opened)
@@ -165,14 +164,15 @@ async fn walk(node: &Arc<Node>, blob: &Arc<Blob>, from: u64, pace: &mut Pace) ->
     Ok(())
 }
 
-/// Looks at groups, mends the wrong ones, and says how many they were. What cannot be mended is noted; the walk goes on.
+/// Verifies and repairs `groups`, and returns how many were damaged. Unrepairable groups are recorded and do not stop
+/// the scrub.
 fn look(mut walk: Walk, blob: &Arc<Blob>, groups: Range<u64>) -> io::Result<(Walk, u64)> {
     let (wrong, is_tree_damaged) = match walk.wrong(groups.clone()) {
         Err(error) if error.kind() == io::ErrorKind::InvalidData => (groups.clone().collect(), true),
         wrong => (wrong?, false),
     };
     let damaged = wrong.len() as u64;
-    // A tree is mended once for all of them.
+    // One repair of the tree covers all groups.
     let parts = if is_tree_damaged { vec![groups] } else { wrong.iter().map(|&group| group..group + 1).collect() };
     for part in parts {
         match blob.mend(part, true) {
@@ -186,7 +186,7 @@ fn look(mut walk: Walk, blob: &Arc<Blob>, groups: Range<u64>) -> io::Result<(Wal
     Ok((walk, damaged))
 }
 
-/// Keeps the walk slow, and its progress on disk.
+/// Limits the read rate and saves progress periodically.
 struct Pace {
     bytes_per_s: u64,
     saved: Instant,

@@ -1,60 +1,58 @@
-//! How far the scrub is: kept over restarts, shown to operators.
+//! Scrub progress, which survives restarts and is reported to operators.
 
 use crate::disk;
 use microtome_proto::{MaterialId, Timestamp, node::ScrubReport};
 use serde::{Deserialize, Serialize};
 use std::{cmp::Ordering, fs, io, path::Path, time::Duration};
 
-/// The version written.
+/// File format version.
 const VERSION: u32 = 1;
 
-/// A round over all copies, in ascending order of materials. Bytes that the last seconds before a crash had read are read
-/// again.
+/// Progress of one round over all replicas in order of material id. After a crash, the last few seconds are repeated.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Progress {
     version: u32,
-    /// When the present round, or else the last one, began.
+    /// Start of the current or last round.
     started_at: Option<Timestamp>,
-    /// When it ended; none while it goes on.
+    /// `None` while the round is in progress.
     finished_at: Option<Timestamp>,
-    /// The copy that is walked over, or was the last.
+    /// The current or most recently finished replica.
     pub(super) material: Option<MaterialId>,
-    /// Its first group that was not looked at yet; none where the copy is done.
+    /// The next group to verify, or `None` if that replica is finished.
     pub(super) group: Option<u64>,
     /// Bytes read in the round.
     pub(super) read: u64,
-    /// Groups that it found damaged.
+    /// Damaged groups found in the round.
     pub(super) damaged: u64,
 }
 
 impl Progress {
-    /// What was written down; a new one where that is nothing, or not understood.
+    /// Loads the saved progress. A missing or invalid file gives the default.
     pub(super) fn load(path: &Path) -> Self {
         let read = fs::read(path).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
         read.filter(|progress: &Self| progress.version == VERSION).unwrap_or_default()
     }
 
-    /// Writes it down. Blocks.
+    /// Blocks.
     pub(super) fn save(&self, path: &Path) -> io::Result<()> {
         disk::write(path, &serde_json::to_vec(self).map_err(io::Error::other)?)
     }
 
-    /// Whether a round goes on.
     pub(super) fn is_under_way(&self) -> bool {
         self.started_at.is_some() && self.finished_at.is_none()
     }
 
-    /// How long until the next round is to begin, one every `every`.
+    /// Time until the next round should start.
     pub(super) fn due_in(&self, now: Timestamp, every: Duration) -> Duration {
         let since = |at: Timestamp| {
             let ms = now.as_millis().saturating_sub(at.as_millis());
             Duration::from_millis(u64::try_from(ms).unwrap_or(0))
         };
-        // A clock that was set back does not put it off for long.
+        // A clock that was set back delays the round by at most one interval.
         self.started_at.map_or(Duration::ZERO, |at| every.saturating_sub(since(at)).min(every))
     }
 
-    /// Of all copies those that the round has still to walk over, each with the group to begin with.
+    /// Returns the replicas that remain in this round, each with its first unverified group.
     pub(super) fn rest(&self, all: Vec<MaterialId>) -> Vec<(MaterialId, u64)> {
         let from = |id: &MaterialId| match self.material.as_ref().map(|last| id.cmp(last)) {
             None | Some(Ordering::Greater) => Some(0),
@@ -72,7 +70,7 @@ impl Progress {
         (self.finished_at, self.material, self.group) = (Some(now), None, None);
     }
 
-    /// For people. `total` is what all copies have now.
+    /// Builds the report for operators. `total` is the current size of all replicas.
     pub(super) fn report(&self, total: u64) -> Option<ScrubReport> {
         let started_at = self.started_at?;
         let read = self.read.min(total);
@@ -92,12 +90,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_round_goes_on_after_a_restart_and_the_next_is_due_in_its_time() {
+    fn a_round_resumes_after_a_restart_and_the_next_follows_the_interval() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("scrub.json");
         let mut progress = Progress::load(&path);
         let (start, week) = (Timestamp::from_millis(1_000_000), Duration::from_secs(7 * 86_400));
-        assert_eq!(progress.due_in(start, week), Duration::ZERO, "there was none yet");
+        assert_eq!(progress.due_in(start, week), Duration::ZERO, "the first round starts immediately");
         progress.begin(start);
         (progress.material, progress.group, progress.read) = (Some("m-1".parse().unwrap()), Some(64), 1 << 20);
         progress.save(&path).unwrap();

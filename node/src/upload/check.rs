@@ -1,5 +1,9 @@
-//! Between the last byte and the copy: the operator's check. All of the file is durable then, and nothing of it counts: so a
-//! check that was interrupted, by a restart of the node or because nothing could be told, is made again.
+//! Runs the operator's check between an upload's last byte and its publication.
+//!
+//! The file is durable but not yet a replica, so a check that was interrupted by a restart or was inconclusive can be
+//! repeated. Meanwhile the material stays `receiving`, and heartbeats report why. The upload is locked during the
+//! check. Aborting the upload or stopping the node cancels it. A rejection deletes the data and the material, fenced by
+//! the assignment's generation.
 
 use super::state::{State, Upload};
 use crate::{
@@ -23,24 +27,23 @@ use std::{
 };
 use tokio::sync::watch;
 
-/// How long a request waits for a check under way before it is told to come again.
+/// How long a request waits for a running check.
 const WAIT_MAX: Duration = Duration::from_secs(20);
-/// Pause before a check of which nothing was told is made again: first, and at most.
+/// Initial and maximum delay before retrying an inconclusive check.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(60));
-/// How often is looked for those.
+/// Polling interval for due retries.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// How much longer than a check its address may be used, in seconds.
+/// Seconds by which the download URL's token outlives the check timeout.
 const ADDRESS_SPARE_S: u64 = 60;
 
-/// How the check of an upload stands.
 #[derive(Debug, Default)]
 pub(super) struct Checking {
-    /// The secret of its address while it is made: whoever has it reads what does not count yet.
+    /// The secret of the download URL while a check is running. It grants access to the unpublished file.
     running: watch::Sender<Option<String>>,
     failed: Mutex<Option<Failed>>,
 }
 
-/// Nothing could be told.
+/// The last inconclusive check.
 #[derive(Debug, Clone)]
 struct Failed {
     again_at: Instant,
@@ -53,9 +56,9 @@ impl Checking {
         self.running.borrow().clone()
     }
 
-    /// Waits until a check has begun.
+    /// Waits until a check starts.
     pub(super) async fn begun(&self) {
-        // It ends only with the upload, and then nobody waits.
+        // The channel cannot close while `self` is borrowed.
         let _ = self.running.subscribe().wait_for(Option::is_some).await;
     }
 
@@ -66,7 +69,7 @@ impl Checking {
     }
 }
 
-/// A check is being made as long as this lives.
+/// Marks the check as running until dropped.
 struct Running<'a>(&'a Checking);
 
 impl Drop for Running<'_> {
@@ -75,7 +78,7 @@ impl Drop for Running<'_> {
     }
 }
 
-/// Makes checks again of which nothing was told, until the node stops.
+/// Retries inconclusive checks until the node stops.
 pub(super) async fn again(node: &Arc<Node>) {
     while node.stop.run_until_cancelled(tokio::time::sleep(LOOK_EVERY)).await.is_some() {
         for upload in node.uploads.all() {
@@ -89,7 +92,7 @@ pub(super) async fn again(node: &Arc<Node>) {
 }
 
 impl Upload {
-    /// What it waits for though all bytes have come, for the operator.
+    /// Explains to operators why a fully received upload is not complete yet.
     pub(super) fn check_told(&self) -> Option<String> {
         if self.checking.secret().is_some() {
             return Some("being checked".to_owned());
@@ -101,21 +104,22 @@ impl Upload {
         Some(told)
     }
 
-    /// Whether it is being checked, and this is the secret of its address.
+    /// Whether `secret` belongs to the running check.
     pub(crate) fn is_checked_by(&self, secret: &str) -> bool {
         self.checking.secret().as_deref() == Some(secret)
     }
 
-    /// Waits while it is being checked, for as long as a sender waits. Whether the check has ended.
+    /// Waits up to `WAIT_MAX` for a running check. Returns `false` if it is still running.
     pub(super) async fn wait_for_check(&self) -> bool {
         let mut running = self.checking.running.subscribe();
         tokio::time::timeout(WAIT_MAX, running.wait_for(Option::is_none)).await.is_ok()
     }
 
-    /// Whether the file may become a copy. Parts are checked with what they become, and an empty file has nothing in it.
+    /// Checks whether the file may be published. Run outputs and empty files are exempt, and parts are checked after
+    /// concatenation.
     ///
     /// # Errors
-    /// `not_checked` where nothing can be told, and others where the check was ended: all is as it was.
+    /// `not_checked` if the check is inconclusive, and other codes if it was cancelled. The upload is unchanged.
     pub(super) async fn judge(self: &Arc<Self>, node: &Arc<Node>, blake3: &str) -> Result<Verdict, Problem> {
         let expected = self.expected();
         let is_part = expected.concat.as_deref() == Some(tus::PARTIAL);
@@ -125,14 +129,14 @@ impl Upload {
         if let Some(failed) = failed.filter(|failed| failed.again_at > Instant::now()) {
             return Err(not_checked(self, &failed.reason));
         }
-        // Whoever ends the upload ends this turn, and with it the check.
+        // Aborting the upload revokes this lease, which cancels the check.
         let turn = self.turns.take(Arc::default(), true);
         let secret = format!("{:032x}", rand::random::<u128>());
         let subject = self.subject(node, checks, blake3, &secret);
         self.checking.running.send_replace(Some(secret));
         let running = Running(&self.checking);
         let told = tokio::select! {
-            () = turn.over() => Err(Problem::new(Code::Locked, "the check was ended with its upload")),
+            () = turn.over() => Err(Problem::new(Code::Locked, "the check was cancelled together with its upload")),
             () = node.stop.cancelled() => Err(Problem::new(Code::NotReady, "the node is stopping")),
             told = checks.judge(&subject) => Ok(told),
         };
@@ -146,28 +150,28 @@ impl Upload {
                 Ok(verdict)
             }
             Err(Untold(reason)) => {
-                tracing::warn!(material = %expected.material, reason, "an upload cannot be checked; it is tried again");
+                tracing::warn!(material = %expected.material, reason, "cannot check upload; will retry");
                 self.checking.fail(reason.clone());
                 Err(not_checked(self, &reason))
             }
         }
     }
 
-    /// Tells the coordinators how the file was checked, where they understand that.
+    /// Reports the check result if the coordinators' protocol supports it.
     fn report_check(&self, node: &Arc<Node>, result: CheckResult) {
         let (id, generation) = (self.expected().material.clone(), self.expected().generation);
         if let Some(reason) = &result.not_scanned {
-            tracing::warn!(material = %id, reason, "an upload is accepted without a scan");
+            tracing::warn!(material = %id, reason, "accepted an upload without a scan");
         }
         if node.spoken.load(Ordering::Relaxed) >= RECOVERY {
             drop(node.report(id, ReplicaReport::Checked { generation, result }));
         }
     }
 
-    /// It was refused: frees it, has its material ended, and tells its sender why.
+    /// Deletes a rejected upload, reports it so that its material is deleted, and returns the error for the client.
     pub(super) async fn refuse(self: &Arc<Self>, node: &Arc<Node>, state: &mut State, reason: String) -> Problem {
         let (id, generation) = (self.expected().material.clone(), self.expected().generation);
-        tracing::warn!(material = %id, reason, "an upload is refused by the check");
+        tracing::warn!(material = %id, reason, "the check rejected an upload");
         if let Some(checks) = &node.checks {
             checks.refused().remember(&id, self.expected().owner.clone(), reason.clone());
         }
@@ -202,7 +206,7 @@ impl Upload {
         }
     }
 
-    /// Where its bytes lie.
+    /// Path of the data file.
     pub(crate) fn path(&self) -> std::path::PathBuf {
         self.incoming.folder().join(FILE)
     }
@@ -210,5 +214,5 @@ impl Upload {
 
 fn not_checked(upload: &Upload, reason: &str) -> Problem {
     let id = &upload.expected().material;
-    Problem::new(Code::NotChecked, format!("all of {id} has come, and its check tells nothing yet: {reason}"))
+    Problem::new(Code::NotChecked, format!("{id} was received completely but could not be checked yet: {reason}"))
 }

@@ -1,4 +1,4 @@
-//! The checksum of one request's bytes: what is not as its sender says is not kept.
+//! The tus checksum extension. A request body that does not match its checksum is discarded.
 
 use aws_lc_rs::digest::{Context, SHA1_FOR_LEGACY_USE_ONLY, SHA256};
 use microtome_proto::{
@@ -6,18 +6,17 @@ use microtome_proto::{
     tus::{Algorithm, Checksum},
 };
 
-/// What a sender says of the bytes that it sends.
+/// The checksum that a request declares for its body.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Announced {
-    /// Nothing.
     Nothing,
-    /// Their checksum.
+    /// Sent in a header.
     Sum(Checksum),
-    /// Their checksum comes behind them. By which algorithm is not known before.
+    /// Sent in a trailer, so the algorithm is unknown until the body ends.
     InTrailer,
 }
 
-/// The bytes so far, summed up by each algorithm that may be asked for.
+/// Running digests of the body, for every algorithm that may be needed.
 pub(super) struct Sums {
     sha: Vec<(Algorithm, Context)>,
     blake3: Option<Box<blake3::Hasher>>,
@@ -45,16 +44,16 @@ impl Sums {
         }
     }
 
-    /// Whether the bytes are as announced, or as the trailer says.
+    /// Verifies the body against the header or trailer.
     ///
     /// # Errors
-    /// `checksum_mismatch`, or `bad_request` where a checksum was promised and none came.
+    /// `checksum_mismatch`, or `bad_request` if a declared trailer is missing.
     pub(super) fn check(self, announced: &Announced, trailer: Option<Checksum>) -> Result<(), Problem> {
         let checksum = match announced {
             Announced::Nothing => return Ok(()),
             Announced::Sum(checksum) => checksum.clone(),
             Announced::InTrailer => trailer.ok_or_else(|| {
-                Problem::new(Code::BadRequest, "the trailer 'Upload-Checksum' was announced and did not come")
+                Problem::new(Code::BadRequest, "the trailer 'Upload-Checksum' was declared but not sent")
             })?,
         };
         let algorithm = checksum.algorithm;
@@ -67,7 +66,7 @@ impl Sums {
         let name = algorithm.name();
         Err(Problem::new(
             Code::ChecksumMismatch,
-            format!("the {name} of what came is {found}, and {said} was announced"),
+            format!("the {name} checksum of the body is {found}, but {said} was expected"),
         ))
     }
 
@@ -101,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn each_algorithm_knows_right_bytes_from_wrong_ones_announced_and_in_a_trailer() {
+    fn every_algorithm_detects_a_mismatch_in_header_and_trailer() {
         for checksum in of_abc() {
             let announced = Announced::Sum(checksum.clone());
             assert_eq!(checked(&announced, None, &[b"a", b"", b"bc"]), None);

@@ -1,5 +1,5 @@
-//! Uploads whose senders have gone away end, and give back the room that was promised to them. So do parts that nobody puts
-//! together.
+//! Expires abandoned uploads and unused parts, which releases their disk space. The node does this because only it
+//! knows when data last arrived.
 
 use super::state::{State, Upload};
 use crate::{Node, disk};
@@ -10,30 +10,30 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// How often is looked for them, at most and at least.
+/// Minimum and maximum polling interval.
 const LOOK_EVERY: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(60));
-/// After so long the files of an upload are closed: many may wait for their senders.
+/// Idle time after which an upload's files are closed, because many uploads may be waiting for their clients.
 const CLOSED_AFTER: Duration = Duration::from_secs(60);
 
-/// How long the coordinators get to answer.
+/// Timeout of a request to the coordinators.
 const ASK_WITHIN: Duration = Duration::from_secs(5);
 
-/// The part of the time that every upload gets once more after a start: its sender could not go on before, and the machine's
-/// clock may not have been right yet.
+/// After a start, nothing expires for the expiry time divided by this. Clients could not continue while the node was
+/// down, and the clock may not be correct yet.
 const GRACE: u32 = 24;
 
-/// Since when nobody has sent anything.
+/// Time of the client's last activity.
 #[derive(Debug)]
 pub(super) struct Idle(Mutex<Instant>);
 
 impl Idle {
-    /// Since `before` now.
+    /// Creates a timer that has already been idle for `before`.
     pub(super) fn since(before: Duration) -> Self {
         let now = Instant::now();
         Self(Mutex::new(now.checked_sub(before).unwrap_or(now)))
     }
 
-    /// Somebody sends.
+    /// Resets the timer.
     pub(super) fn touch(&self) {
         *self.0.lock() = Instant::now();
     }
@@ -43,7 +43,7 @@ impl Idle {
     }
 }
 
-/// Closes the files of uploads that are idle, and ends those that have been for too long, until the node stops.
+/// Closes and expires idle uploads until the node stops.
 pub(super) async fn run(node: &Arc<Node>) {
     let after = node.uploads.expire_after;
     let started = Instant::now();
@@ -52,12 +52,12 @@ pub(super) async fn run(node: &Arc<Node>) {
         for upload in node.uploads.all() {
             upload.close_idle();
             let Some(after) = after.filter(|after| started.elapsed() >= *after / GRACE) else { continue };
-            // Its sender was told that it will be there, and has nothing left to send.
+            // A concatenation was already acknowledged, and its client has nothing more to send.
             if upload.is_final() {
                 continue;
             }
             if let Err(problem) = upload.expire(node, after).await {
-                tracing::warn!(material = %upload.expected().material, %problem, "an idle upload cannot be ended");
+                tracing::warn!(material = %upload.expected().material, %problem, "cannot expire an idle upload");
             }
         }
         if let Some(after) = after.filter(|after| started.elapsed() >= *after / GRACE) {
@@ -70,8 +70,7 @@ pub(super) async fn run(node: &Arc<Node>) {
     }
 }
 
-/// Has parts deleted that are whole for so long and that no file has taken up: of those that one has the coordinators
-/// know.
+/// Requests the deletion of parts older than `after`. The coordinators reject it for parts that a concatenation uses.
 async fn expire_parts(node: &Arc<Node>, after: Duration) {
     let after_ms = u64::try_from(after.as_millis()).unwrap_or(u64::MAX);
     for blob in node.blobs.parts() {
@@ -80,11 +79,11 @@ async fn expire_parts(node: &Arc<Node>, after: Duration) {
             continue;
         }
         match node.cluster.with_deadline(ASK_WITHIN).delete_material(&manifest.material).await {
-            Ok(()) => tracing::info!(material = %manifest.material, "a part that no file has taken up has expired"),
+            Ok(()) => tracing::info!(material = %manifest.material, "unused upload part expired"),
             Err(error) if matches!(error.code(), Some(Code::Conflict | Code::NotFound | Code::Gone)) => {}
             Err(error) => {
-                // Nobody answers: they are asked about all of them next time.
-                tracing::debug!(material = %manifest.material, %error, "a part cannot be ended");
+                // The coordinators are unavailable. Retry all parts in the next round.
+                tracing::debug!(material = %manifest.material, %error, "cannot delete an expired upload part");
                 return;
             }
         }
@@ -92,13 +91,13 @@ async fn expire_parts(node: &Arc<Node>, after: Duration) {
 }
 
 impl Upload {
-    /// When it ends if nothing more comes.
+    /// When the upload expires unless more data arrives.
     pub(crate) fn expires_at(&self, node: &Node) -> Option<Timestamp> {
         let left = node.uploads.expire_after.filter(|_| !self.is_final())?.saturating_sub(self.idle.time());
         Some(Timestamp::now().plus_millis(u64::try_from(left.as_millis()).unwrap_or(0)))
     }
 
-    /// Closes its files where nobody has sent anything for a while; what is durable is looked for again when somebody does.
+    /// Closes the files of an idle upload. The next request recovers the offset from disk.
     fn close_idle(&self) {
         if self.idle.time() >= CLOSED_AFTER
             && let Ok(mut state) = self.state.try_lock()
@@ -108,23 +107,23 @@ impl Upload {
         }
     }
 
-    /// Ends it because its node is drained, but only where nothing has arrived: the coordinators give it to another node then.
+    /// Aborts the upload for a drain if it has no data yet, so that the coordinators can assign it to another node.
     ///
     /// # Errors
-    /// `no_space` where it was ended.
+    /// `no_space` if the upload was aborted.
     pub(super) async fn give_back(self: &Arc<Self>, node: &Arc<Node>) -> Result<(), Problem> {
-        // Who holds it is at work.
+        // A locked upload is active.
         let Ok(mut state) = self.state.try_lock() else { return Ok(()) };
         if matches!(*state, State::Ended) || self.open(&mut state).await?.offset() > 0 {
             return Ok(());
         }
         self.clear(node, &mut state).await.map_err(|error| disk::problem(&error))?;
-        Err(Problem::new(Code::NoSpace, "nothing of it has arrived, and this node is drained"))
+        Err(Problem::new(Code::NoSpace, "this node is being drained and has received no data for the upload"))
     }
 
-    /// Ends it where it has been idle for that long and is not whole: whoever has sent all has nothing left to send.
+    /// Aborts the upload if it has been idle for `after`. A fully received upload is completed instead.
     async fn expire(self: &Arc<Self>, node: &Arc<Node>, after: Duration) -> Result<(), Problem> {
-        // Who holds it is at work.
+        // A locked upload is active.
         let Ok(mut state) = self.state.try_lock() else { return Ok(()) };
         if matches!(*state, State::Ended) || self.idle.time() < after {
             return Ok(());
@@ -132,7 +131,7 @@ impl Upload {
         let writer = self.open(&mut state).await?;
         if writer.is_whole() {
             drop(state);
-            // Its check may take long, and other uploads are not to wait for it.
+            // The check can be slow and must not delay other uploads.
             let (upload, owner) = (Arc::clone(self), Arc::clone(node));
             node.tasks.spawn(async move { upload.offset(&owner).await });
             return Ok(());
@@ -142,8 +141,8 @@ impl Upload {
         self.clear(node, &mut state).await.map_err(|error| disk::problem(&error))?;
         let expected = self.expected();
         let of = if self.lacks_size() { String::new() } else { format!("of {} ", self.size()) };
-        let reason = format!("nothing came for {} s, after {offset} {of}bytes", after.as_secs());
-        tracing::info!(material = %expected.material, reason, "an upload has expired");
+        let reason = format!("no data received for {} s, after {offset} {of}bytes", after.as_secs());
+        tracing::info!(material = %expected.material, reason, "upload expired");
         failing.failed(expected.generation, reason);
         Ok(())
     }
@@ -165,13 +164,13 @@ mod tests {
     /// Files that this process has open in a folder.
     fn open_in(folder: &Path) -> usize {
         let open = fs::read_dir("/proc/self/fd").unwrap();
-        // One that is closed meanwhile is none in this folder.
+        // Ignore descriptors that are closed concurrently.
         let paths = open.filter_map(|entry| fs::read_link(entry.ok()?.path()).ok());
         paths.filter(|path| path.starts_with(folder)).count()
     }
 
     #[tokio::test]
-    async fn the_files_of_an_idle_upload_are_closed_and_opened_again_for_its_sender() {
+    async fn an_idle_upload_closes_its_files_and_reopens_them_on_demand() {
         let dir = tempfile::tempdir().unwrap();
         let layout = Layout::create(dir.path()).unwrap();
         let reserve = Reserve {
@@ -199,12 +198,12 @@ mod tests {
             writer.checkpoint(true).commit().unwrap();
         }
         upload.close_idle();
-        assert!(open_in(&folder) > 0, "its sender was here just now");
+        assert!(open_in(&folder) > 0, "the upload is not idle yet");
 
         *upload.idle.0.lock() = Instant::now().checked_sub(CLOSED_AFTER).unwrap();
         let at_work = upload.state.lock().await;
         upload.close_idle();
-        assert!(open_in(&folder) > 0, "somebody works on it");
+        assert!(open_in(&folder) > 0, "the upload is locked");
         drop(at_work);
         upload.close_idle();
         assert_eq!(open_in(&folder), 0);

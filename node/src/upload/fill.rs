@@ -1,5 +1,5 @@
-//! From a request's body into buffers, where the connection is served: the upload, which runs elsewhere, is woken for
-//! each full buffer and not for each packet.
+//! Copies a request body into buffers on the connection thread, so that the upload task wakes once per buffer instead
+//! of once per packet.
 
 use super::turns::Heard;
 use crate::disk::memory::{Memory, PIECE_BYTES};
@@ -19,20 +19,20 @@ use tokio::{
     time::{Instant, Sleep, sleep},
 };
 
-/// A body may be silent for so long.
+/// Maximum time between two frames of a body.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 
-/// The connection's end: fills the buffers that it is lent. They begin at multiples of a piece's length, so that whole groups
-/// are hashed.
+/// The connection's side, which fills the buffers lent to it. Buffers end at multiples of the piece size, so that whole
+/// groups are hashed.
 pub(crate) struct Filling {
     body: Body,
-    /// Bytes of the whole upload.
+    /// Total size of the upload.
     size: u64,
-    /// Up to where bytes have been taken.
+    /// Upload offset of the next byte.
     taken: u64,
-    /// Of which the first is being filled.
+    /// Available buffers. The first is being filled.
     buffers: VecDeque<Memory>,
-    /// Bytes in it.
+    /// Bytes in the first buffer.
     filled: usize,
     lent: UnboundedReceiver<Memory>,
     came: UnboundedSender<Came>,
@@ -41,7 +41,7 @@ pub(crate) struct Filling {
     silence: Pin<Box<Sleep>>,
 }
 
-/// The upload's end: lends buffers and gets them back filled, in order.
+/// The upload task's side, which lends buffers and gets them back filled, in order.
 #[derive(Debug)]
 pub(crate) struct Buffers {
     lend: Option<UnboundedSender<Memory>>,
@@ -49,17 +49,17 @@ pub(crate) struct Buffers {
     heard: Arc<Heard>,
 }
 
-/// What the connection tells.
+/// An event from the connection.
 #[derive(Debug)]
 pub(super) enum Came {
-    /// So many bytes of a buffer.
+    /// A buffer and the number of bytes in it.
     Bytes(Memory, usize),
-    /// The body has ended, perhaps with a checksum behind it; or the sender did something wrong.
+    /// The end of the body with an optional trailer checksum, or a client error.
     End(Result<Option<Checksum>, Problem>),
 }
 
-/// Both ends for a body whose first byte belongs at `offset` of an upload of `size` bytes. Not a byte is read before a
-/// buffer is lent.
+/// Creates both sides for a body that starts at `offset` in an upload of `size` bytes. Nothing is read until a buffer
+/// is lent.
 pub(crate) fn buffers(body: Body, offset: u64, size: u64) -> (Filling, Buffers) {
     let (lend, lent) = unbounded_channel();
     let (tell, came) = unbounded_channel();
@@ -80,19 +80,19 @@ pub(crate) fn buffers(body: Body, offset: u64, size: u64) -> (Filling, Buffers) 
 }
 
 pub(crate) fn too_long(size: u64) -> Problem {
-    Problem::new(Code::TooLarge, format!("the body goes beyond the upload's length of {size} bytes"))
+    Problem::new(Code::TooLarge, format!("the body exceeds the upload's length of {size} bytes"))
 }
 
 impl Filling {
-    /// Fills until the body ends or nothing is lent any more. What it has when it ends, or is dropped because the
-    /// connection broke off, is handed over.
+    /// Fills buffers until the body ends or the upload task closes its side. A partly filled buffer is sent too, even
+    /// if this future is dropped on a disconnect.
     pub(crate) async fn run(mut self) {
         let Some(ended) = self.fill().await else { return };
         self.hand_over();
         let _ = self.came.send(Came::End(ended));
     }
 
-    /// How the body ended; `None` where no more of it is wanted.
+    /// Returns how the body ended, or `None` if the upload task closed its side.
     async fn fill(&mut self) -> Option<Result<Option<Checksum>, Problem>> {
         self.buffers.push_back(self.lent.recv().await?);
         let mut checksum = None;
@@ -106,7 +106,7 @@ impl Filling {
                 }
                 frame = self.body.frame() => frame,
                 () = &mut self.silence => {
-                    let detail = format!("nothing came for {} s", self.silence_max.as_secs());
+                    let detail = format!("no data received for {} s", self.silence_max.as_secs());
                     return Some(Err(Problem::new(Code::UploadIdle, detail)));
                 }
             };
@@ -127,7 +127,7 @@ impl Filling {
         }
     }
 
-    /// Takes a piece of the body; `None` where no more is wanted.
+    /// Copies a chunk of the body. Returns `None` if the upload task closed its side.
     async fn take(&mut self, piece: &Bytes) -> Option<()> {
         self.heard.now();
         let mut piece = &piece[..];
@@ -174,25 +174,24 @@ impl Drop for Filling {
 }
 
 impl Buffers {
-    /// When bytes came last.
     pub(super) fn heard(&self) -> Arc<Heard> {
         Arc::clone(&self.heard)
     }
 
-    /// Lends memory, to be filled.
+    /// Lends a buffer to the connection.
     pub(super) fn lend(&self, memory: Memory) {
         if let Some(lend) = &self.lend {
-            // Where the connection is gone nothing is filled any more.
+            // Fails harmlessly if the connection is closed.
             let _ = lend.send(memory);
         }
     }
 
-    /// No more is wanted: what the connection has is handed over as it is.
+    /// Stops reading the body. The connection then sends its partly filled buffer.
     pub(super) fn end(&mut self) {
         self.lend = None;
     }
 
-    /// What comes next; `None` where the connection has nothing more to tell.
+    /// Returns the next event, or `None` once the connection's side is dropped.
     pub(super) async fn next(&mut self) -> Option<Came> {
         self.came.recv().await
     }
@@ -214,7 +213,7 @@ mod tests {
         Body::from_stream(stream::iter(pieces.into_iter().map(Ok::<_, std::io::Error>)))
     }
 
-    /// All that comes, and how it ended: lent two buffers, and each again.
+    /// Collects the body using two buffers. Returns the buffer lengths, the data and the end event.
     async fn all(buffers: &mut Buffers) -> (Vec<usize>, Vec<u8>, Option<Result<Option<Checksum>, Problem>>) {
         let (mut lens, mut bytes) = (Vec::new(), Vec::new());
         buffers.lend(Memory::default());
@@ -233,7 +232,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn buffers_end_at_multiples_whatever_pieces_come() {
+    async fn buffers_are_aligned_regardless_of_chunk_sizes() {
         let (offset, sent) = (PIECE_BYTES - 5, pieces(15));
         let (filling, mut buffers) = buffers(body(sent.clone()), offset, 10 * PIECE_BYTES);
         let ((), (lens, bytes, ended)) = tokio::join!(filling.run(), all(&mut buffers));
@@ -243,9 +242,9 @@ mod tests {
         assert!(ended.unwrap().is_ok());
     }
 
-    /// Two buffers stay two, also where pieces end just where buffers do.
+    /// Both buffers stay in use even if chunks end exactly at buffer boundaries.
     #[tokio::test]
-    async fn no_buffer_is_forgotten() {
+    async fn no_buffer_is_lost() {
         let whole = PIECE_BYTES as usize;
         let sent = (0..6).map(|number| vec![number; whole].into()).collect();
         let (filling, mut buffers) = buffers(body(sent), 0, 10 * PIECE_BYTES);
@@ -255,7 +254,7 @@ mod tests {
             buffers.lend(Memory::default());
             while let Some(Came::Bytes(mut memory, len)) = buffers.next().await {
                 places.insert(memory.first(len).as_ptr() as usize);
-                // The body is asked for its next piece before this one is back.
+                // Let the filler poll the body before this buffer is returned.
                 tokio::task::yield_now().await;
                 buffers.lend(memory);
                 tokio::task::yield_now().await;
@@ -266,7 +265,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_piece_beyond_the_end_is_not_taken_and_what_came_before_is() {
+    async fn a_chunk_beyond_the_end_is_rejected_and_earlier_data_is_kept() {
         let (filling, mut buffers) = buffers(body(pieces(3)), 0, 2 * PIECE_LEN as u64 + 1);
         let ((), (_, bytes, ended)) = tokio::join!(filling.run(), all(&mut buffers));
         assert_eq!(bytes, pieces(2).concat());
@@ -284,7 +283,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_a_broken_or_unwanted_connection_has_is_handed_over() {
+    async fn a_partial_buffer_is_sent_on_disconnect_or_close() {
         for unwanted in [false, true] {
             let sent = stream::iter([Ok::<_, std::io::Error>(pieces(1).remove(0))]).chain(stream::pending());
             let (filling, mut buffers) = buffers(Body::from_stream(sent), 0, PIECE_BYTES);
@@ -303,14 +302,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_silent_body_is_ended() {
+    async fn an_idle_body_times_out() {
         let body = Body::from_stream(stream::pending::<Result<Bytes, std::io::Error>>());
         let (mut filling, mut buffers) = buffers(body, 0, 10);
         filling.silence_max = Duration::from_millis(5);
         let ((), (_, bytes, ended)) = tokio::join!(filling.run(), all(&mut buffers));
         assert!(bytes.is_empty());
         let problem = ended.unwrap().unwrap_err();
-        // tus clients take a 408 as final.
+        // tus clients do not retry after 408.
         assert_eq!((problem.code, problem.status), (Code::UploadIdle, 503));
     }
 }

@@ -1,7 +1,8 @@
-//! Files that are put together from parts that are copies here: an upload whose bytes come from this disk.
+//! Concatenates local parts into one file.
 //!
-//! So it goes on where it stood after any interruption, and what of it is durable is never hashed again. Parts are proven as
-//! they are read, and mended where another holder can: never is a wrong byte put in.
+//! A concatenation is an upload whose data comes from the local disk. It therefore resumes at the durable offset after
+//! any interruption and never rehashes durable data. Parts are verified as they are read, and repaired from other
+//! replicas if necessary. The parts and the result both need disk space until it finishes.
 
 use super::{
     CHECKPOINT_BYTES, Uploads,
@@ -25,22 +26,21 @@ use std::{
 };
 use tokio::{sync::MutexGuard, task::spawn_blocking};
 
-/// Pause after a join that could not go on: a part is damaged, or the disk full.
+/// Retry delay after a damaged part or a full disk.
 const PAUSE: Duration = Duration::from_secs(2);
 
-/// Why a join does not go on for now.
 enum Halt {
-    /// It is ended, or the node stops.
+    /// The upload was aborted or the node is stopping.
     Over,
     /// A part cannot be read.
     Part(MaterialId, io::Error),
-    /// It cannot be written.
+    /// The result cannot be written.
     Disk(io::Error),
 }
 
 impl Uploads {
-    /// Carries out an order to put a file together: returns when it is here and reported, or cannot go on for now. The
-    /// order comes again.
+    /// Executes a concatenation order. Returns when the file is complete or no progress is possible. The coordinator
+    /// repeats the order.
     pub(crate) async fn join(node: &Arc<Node>, wanted: Reserve, parts: Vec<MaterialId>) {
         let (id, generation) = (wanted.material.clone(), wanted.generation);
         if node.blobs.get(&id).is_some() {
@@ -50,10 +50,10 @@ impl Uploads {
         match Self::reserve(node, wanted).await {
             Ok(()) => {}
             Err(problem) if problem.code == Code::NoSpace => {
-                tracing::warn!(material = %id, %problem, "a file cannot be put together here");
+                tracing::warn!(material = %id, %problem, "cannot concatenate a file on this node");
                 return node.failing(&id).failed(generation, problem.detail);
             }
-            Err(problem) => return tracing::debug!(material = %id, %problem, "a file is not put together yet"),
+            Err(problem) => return tracing::debug!(material = %id, %problem, "cannot start concatenation yet"),
         }
         if let Some(upload) = node.uploads.get(&id).filter(|upload| upload.expected().generation == generation) {
             upload.join(node, parts, turn).await;
@@ -61,7 +61,8 @@ impl Uploads {
     }
 }
 
-/// It is here, and its report was not heard; or it was made under an older assignment, of the same parts.
+/// Handles an order for a file that already exists, because its report was lost or an older assignment concatenated the
+/// same parts.
 async fn joined_before(node: &Arc<Node>, id: MaterialId, generation: Generation) {
     let (owner, adopted) = (Arc::clone(node), id.clone());
     match blocking(move || owner.blobs.adopt(&adopted, generation)).await {
@@ -70,12 +71,12 @@ async fn joined_before(node: &Arc<Node>, id: MaterialId, generation: Generation)
             drop(node.report(id, ReplicaReport::Verified { generation, size: held.size, blake3: held.blake3 }));
         }
         Ok(_) => {}
-        Err(error) => tracing::warn!(material = %id, %error, "a file that was put together cannot be told of"),
+        Err(error) => tracing::warn!(material = %id, %error, "cannot update the generation of a concatenated file"),
     }
 }
 
 impl Upload {
-    /// Whether its bytes come from parts, and none from outside.
+    /// Whether this is a concatenation of parts.
     pub(crate) fn is_final(&self) -> bool {
         self.expected().is_final()
     }
@@ -110,7 +111,7 @@ impl Upload {
         let id = &self.expected().material;
         let joined = match joined {
             Ok(()) => {
-                // Its check may take long.
+                // The check can be slow and must not delay other concatenations.
                 drop(joining);
                 return self.complete_joined(node, &mut state).await;
             }
@@ -119,19 +120,19 @@ impl Upload {
         match joined {
             Halt::Over => {}
             Halt::Part(part, error) => {
-                tracing::warn!(material = %id, %part, %error, "a file that is put together waits for a part");
+                tracing::warn!(material = %id, %part, %error, "concatenation is waiting for a part");
                 *self.rest.lock() = Some(Instant::now());
             }
             Halt::Disk(error) if error.kind() == io::ErrorKind::StorageFull => {
                 node.space.met_full();
-                tracing::warn!(material = %id, "a file that is put together waits for room on the disk");
+                tracing::warn!(material = %id, "concatenation is waiting for free disk space");
                 *self.rest.lock() = Some(Instant::now());
             }
             Halt::Disk(error) => {
-                tracing::warn!(material = %id, %error, "a file cannot be put together here");
+                tracing::warn!(material = %id, %error, "cannot concatenate a file on this node");
                 let failing = node.failing(id);
                 if let Err(error) = self.clear(node, &mut state).await {
-                    tracing::warn!(material = %id, %error, "what there is of it cannot be cleared away");
+                    tracing::warn!(material = %id, %error, "cannot delete the data of a failed concatenation");
                 }
                 failing.failed(self.expected().generation, error.to_string());
             }
@@ -140,14 +141,14 @@ impl Upload {
 
     async fn complete_joined(self: &Arc<Self>, node: &Arc<Node>, state: &mut State) {
         if let Err(problem) = self.complete(node, state).await {
-            tracing::warn!(material = %self.expected().material, %problem, "a file that was put together is not kept");
+            tracing::warn!(material = %self.expected().material, %problem, "cannot publish a concatenated file");
             *self.rest.lock() = Some(Instant::now());
         }
     }
 }
 
-/// Puts together what is missing. All that came is durable then, however it ended; without a writer nothing is known of
-/// the file any more. Blocks.
+/// Appends the remaining data and makes it durable, even after an error. Returns no writer if the file's state is
+/// unknown. Blocks.
 fn join(
     upload: &Upload,
     writer: Box<Writer>,
@@ -167,24 +168,24 @@ fn join(
     }
     let ended = ended.and_then(|()| match writer.is_whole() {
         true => Ok(()),
-        false => Err(Halt::Disk(io::Error::other("the parts have fewer bytes than was announced"))),
+        false => Err(Halt::Disk(io::Error::other("the parts are shorter than the declared size"))),
     });
     (Some(writer), ended)
 }
 
-/// What is put together.
+/// Appends parts to an upload.
 struct Whole<'a> {
     upload: &'a Upload,
     writer: Box<Writer>,
-    /// What is written next.
+    /// Output buffer.
     out: Memory,
     filled: usize,
-    /// Whether what was written is what is there: not after a checkpoint that failed.
+    /// False after a failed checkpoint, when the writer may no longer match the file.
     is_known: bool,
 }
 
 impl Whole<'_> {
-    /// Where the next byte belongs.
+    /// File offset of the next byte.
     fn offset(&self) -> u64 {
         self.writer.offset() + self.filled as u64
     }
@@ -196,7 +197,7 @@ impl Whole<'_> {
     ) -> Result<(), Halt> {
         let mut begin = 0;
         for (id, blob) in parts {
-            let gone = || Halt::Part(id.clone(), io::Error::new(io::ErrorKind::NotFound, "it is not here"));
+            let gone = || Halt::Part(id.clone(), io::Error::new(io::ErrorKind::NotFound, "the part is not on this node"));
             let blob = blob.ok_or_else(gone)?;
             let end = begin + blob.len();
             if self.offset() < end {
@@ -207,7 +208,8 @@ impl Whole<'_> {
         Ok(())
     }
 
-    /// Takes what is missing of a part that begins at `begin`. It is read in whole groups, to be proven.
+    /// Appends the rest of the part that starts at file offset `start`. Reads whole groups, so that they can be
+    /// verified.
     fn take(&mut self, id: &MaterialId, blob: &Arc<Blob>, begin: u64, is_over: impl Fn() -> bool) -> Result<(), Halt> {
         let (passing, mut piece) = (Passing::open(Arc::clone(blob)), Memory::default());
         while self.offset() < begin + blob.len() {
@@ -221,7 +223,7 @@ impl Whole<'_> {
             let from = at / GROUP_LEN * GROUP_LEN;
             let len = PIECE_BYTES.min(blob.len() - from) as usize;
             let read = passing.read(&mut piece, len, from);
-            // There what is damaged is mended first.
+            // This read repairs damage first.
             let read = read.or_else(|_| blob.read_exact_at(piece.first(len), from));
             read.map_err(|error| Halt::Part(id.clone(), error))?;
             self.append(&piece.filled(len)[(at - from) as usize..]).map_err(Halt::Disk)?;
@@ -229,7 +231,7 @@ impl Whole<'_> {
         Ok(())
     }
 
-    /// What is written ends at multiples of a piece, where it can go past the page cache.
+    /// Buffers output up to multiples of the piece size, so that writes are aligned for direct I/O.
     fn append(&mut self, mut bytes: &[u8]) -> io::Result<()> {
         while !bytes.is_empty() {
             let room = (PIECE_BYTES - self.writer.offset() % PIECE_BYTES) as usize;

@@ -1,7 +1,7 @@
-//! Opening the folder of an upload whose file was [linked](crate::link) into it. Blocks.
+//! Opens an upload whose file was imported by a [hard link](crate::link). Blocks.
 //!
-//! The file is somebody else's, too: it becomes a copy as it is, or the link goes and nothing of the file has changed. While
-//! [`LINKED`] is there, [`FILE`] is never written to unless it is another file.
+//! The inode is shared with the user's file. Either it becomes a replica unchanged, or the link is removed. While
+//! [`LINKED`] exists, [`FILE`] is never written unless it is a different inode.
 
 use super::{resume, writer::Writer};
 use crate::{
@@ -18,13 +18,13 @@ use std::{
 };
 
 impl Writer {
-    /// A writer that has nothing left to write; `None` where no file is linked here, or not the announced one.
+    /// Returns a complete writer, or `None` if there is no linked file or it does not match the upload.
     pub(super) fn of_linked(incoming: &Incoming) -> io::Result<Option<Self>> {
         let (link, path) = (incoming.folder().join(LINKED), incoming.folder().join(FILE));
         let Some(linked) = find(&link)? else { return Ok(None) };
         let is_other = find(&path)?.is_some_and(|file| file.ino() != linked.ino());
         if !is_other {
-            // Of an earlier start.
+            // Left over from before a restart.
             remove(&path)?;
             disk::sync_folder(incoming.folder())?;
             if let Some(writer) = open_whole(incoming, &link)? {
@@ -48,7 +48,7 @@ fn find(path: &Path) -> io::Result<Option<Metadata>> {
     }
 }
 
-/// The writer, if the file has the announced length and its leaves are there. The last of them are proven.
+/// Returns a writer if the file has the declared size and all its leaves. Verifies only the last leaves.
 fn open_whole(incoming: &Incoming, link: &Path) -> io::Result<Option<Writer>> {
     let size = incoming.size();
     let file = match File::options().read(true).write(true).open(link) {
@@ -60,7 +60,7 @@ fn open_whole(incoming: &Incoming, link: &Path) -> io::Result<Option<Writer>> {
     let is_whole = file.metadata()?.len() == size
         && leaves.len() as u64 == tree::group_count(size)
         && resume::sound_prefix(&file, size, &leaves)? == leaves.len();
-    // It gets no byte, and so needs no access past the page cache.
+    // Nothing will be written, so direct I/O is not needed.
     let writing = Writing::new(file, link, 0);
     Ok(is_whole.then(|| Writer::after(incoming, writing, leaves_file, &leaves)))
 }
@@ -70,7 +70,7 @@ mod tests {
     use super::*;
     use crate::{link::DataFolder, upload::resume::tests::Bench};
 
-    /// An upload's folder, and a file beside the data folder that is linked into it.
+    /// Creates an upload and links a file containing `data` into it.
     fn linked(data: &[u8]) -> (Bench, std::path::PathBuf) {
         let bench = Bench::new(100_000);
         let source = bench.dir.path().join("source");
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn a_linked_file_is_whole_at_once_and_after_a_restart() {
+    fn a_linked_file_is_complete_immediately_and_after_a_restart() {
         let data = Bench::new(100_000).data;
         let (bench, source) = linked(&data);
         for _ in 0..2 {
@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_is_not_the_announced_one_stays_as_it_is_and_the_upload_begins() {
+    fn a_mismatching_file_is_untouched_and_the_upload_starts_at_zero() {
         let data = Bench::new(100_000).data;
         let (bench, source) = linked(&data[..50_000]);
         bench.completes(0);

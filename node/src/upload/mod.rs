@@ -1,9 +1,14 @@
-//! Uploads: bytes from a client, in order, resumable after any interruption; or from the parts of a file that are copies
-//! here.
+//! Resumable uploads, whose data comes in order from a client or from local parts that are concatenated.
 //!
-//! It owns the uploads under way and the rule that one writes at a time: the newest. An offset is told only for what is
-//! durable. Of HTTP it knows a request's body
-//! alone: requests and answers are `http`'s.
+//! The coordinator reserves space here before it gives the URL to the client. The connection thread fills 2 MiB buffers
+//! while earlier ones are written and hashed. After the last byte the folder becomes a durable replica, the hash is
+//! reported, and only then does the client get its response.
+//!
+//! Invariants:
+//! - Only the newest request may write to an upload.
+//! - An offset is returned only for durable data.
+//!
+//! This module sees only the request body. The `http` module handles the protocol.
 
 mod check;
 mod checksum;
@@ -38,36 +43,34 @@ use parking_lot::RwLock;
 use state::State;
 use std::{collections::HashMap, io, sync::Arc, time::Duration};
 
-/// Bytes between two checkpoints: what a crash can cost, but for bodies that come with a checksum, which are kept whole or not
-/// at all.
+/// Bytes between checkpoints, which limits the loss in a crash. A body with a checksum is kept completely or not at
+/// all.
 const CHECKPOINT_BYTES: u64 = 64 << 20;
-/// Writers are told once more to end after this long.
+/// Interval at which an abort revokes the writer lease again.
 const END_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
-/// The uploads under way on this node.
+/// The uploads in progress on this node.
 #[derive(Debug, Default)]
 pub(crate) struct Uploads {
     uploads: RwLock<HashMap<MaterialId, Arc<Upload>>>,
-    /// One that gets nothing for so long ends; never, where this is missing.
+    /// Idle time after which an upload expires. `None` means never.
     expire_after: Option<Duration>,
-    /// Held while one is admitted: an order that comes twice makes one folder.
+    /// Serialises admission, so that a duplicate order creates only one folder.
     admitting: tokio::sync::Mutex<()>,
-    /// Held while one is put together from parts: the disk does one after the other faster than two at once.
+    /// Serialises concatenations, because a disk finishes them faster one at a time.
     joining: tokio::sync::Mutex<()>,
 }
 
 impl Uploads {
-    /// None yet. One that gets nothing for `expire_after` ends.
     pub(crate) fn new(expire_after: Option<Duration>) -> Self {
         Self { expire_after, ..Self::default() }
     }
 
-    /// The upload of a material, while it is under way.
     pub(crate) fn get(&self, id: &MaterialId) -> Option<Arc<Upload>> {
         self.uploads.read().get(id).cloned()
     }
 
-    /// Whether one of a material is under way under a newer generation than this.
+    /// Whether the material has an upload with a newer generation.
     pub(crate) fn is_newer(&self, id: &MaterialId, generation: Generation) -> bool {
         self.get(id).is_some_and(|upload| upload.expected().generation > generation)
     }
@@ -76,7 +79,7 @@ impl Uploads {
         self.uploads.read().values().cloned().collect()
     }
 
-    /// How far each is, for the heartbeat.
+    /// Progress of each upload, for the heartbeat.
     pub(crate) fn progress(&self) -> Vec<internal::Incoming> {
         let mut checks = 0;
         let progress = |upload: &Arc<Upload>| internal::Incoming {
@@ -91,21 +94,23 @@ impl Uploads {
         self.uploads.read().values().map(progress).collect()
     }
 
-    /// Promises room for an upload and makes its folder, durably. Idempotent. An empty file is complete at once.
+    /// Reserves space for an upload and creates its folder durably. Idempotent. An empty file completes immediately.
     ///
     /// # Errors
-    /// `no_space`, only where nothing of it is here: the coordinators may give the upload to another node then;
-    /// `stale_generation`, `not_ready` while the coordinators are told what is here, or that the disk fails.
+    /// - `no_space` only if this node has none of the data, because the coordinators may then move the upload.
+    /// - `stale_generation` if a newer assignment exists.
+    /// - `not_ready` while the inventory is being reported.
+    /// - Disk errors.
     pub(crate) async fn reserve(node: &Arc<Node>, reserve: Reserve) -> Result<(), Problem> {
         let _admitting = node.uploads.admitting.lock().await;
         let _still = node.clones.still().await;
         if node.clones.is_under_way(&reserve.material) {
-            let detail = format!("{} is being copied here under a newer assignment", reserve.material);
+            let detail = format!("{} is being cloned to this node under a newer assignment", reserve.material);
             return Err(Problem::new(Code::StaleGeneration, detail));
         }
         if let Some(upload) = node.uploads.get(&reserve.material) {
             let expected = upload.expected();
-            // One that had to be told its size may know it by now.
+            // A deferred size may have been declared since.
             let same_size = expected.size == reserve.size || reserve.size == SIZE_DEFERRED;
             if reserve.gives_back && expected.generation == reserve.generation {
                 return upload.give_back(node).await;
@@ -120,13 +125,14 @@ impl Uploads {
                 ));
             }
         }
-        // Behind the uploads: one that becomes a copy just now is among the copies before it leaves them.
+        // Check replicas after uploads: a completing upload is added to the replicas before it is removed from the
+        // uploads.
         if let Some(blob) = node.blobs.get(&reserve.material) {
             return match blob.manifest().generation == reserve.generation {
                 true => Ok(()),
                 false => Err(Problem::new(
                     Code::NotReady,
-                    format!("a copy of {} is here under another assignment", reserve.material),
+                    format!("this node has a replica of {} under another assignment", reserve.material),
                 )),
             };
         }
@@ -134,20 +140,20 @@ impl Uploads {
         let _told = told.ok_or_else(|| {
             Problem::new(
                 Code::NotReady,
-                "this node still tells the coordinators what it holds: ask again, or another one",
+                "this node is still reporting its inventory: retry, or use another node",
             )
         })?;
         if node.is_failing(&reserve.material) {
             let detail =
-                format!("an upload of {} has failed here, which the coordinators have not heard yet", reserve.material);
+                format!("an upload of {} failed on this node and has not been reported to the coordinators yet", reserve.material);
             return Err(Problem::new(Code::NotReady, detail));
         }
         Self::end(node, &reserve.material, reserve.generation).await.map_err(|error| disk::problem(&error))?;
         if node.uploads.uploads.read().len() >= UPLOADS_MAX {
-            let detail = format!("{UPLOADS_MAX} uploads are under way on this node: finish some, or end them");
+            let detail = format!("{UPLOADS_MAX} uploads are in progress on this node: finish or cancel some of them");
             return Err(Problem::new(Code::NoSpace, detail));
         }
-        // Where the size is not known there has to be room for some of it.
+        // Without a size, require enough space for one checkpoint.
         let is_deferred = reserve.size == SIZE_DEFERRED;
         let size = if is_deferred { CHECKPOINT_BYTES } else { reserve.size };
         let promise = node.space.promise(size).map_err(|error| no_space(&error))?;
@@ -166,8 +172,8 @@ impl Uploads {
         Ok(())
     }
 
-    /// Takes up what a former start left behind. In the background their offsets are proven, those that had all their
-    /// bytes become copies, and from then on those end that nobody goes on with.
+    /// Registers the uploads interrupted by a restart. A background task verifies their offsets, completes those that
+    /// have all their data, and then runs the expiry and check retry loops.
     pub(crate) fn take_up(node: &Arc<Node>, left_behind: Vec<Incoming>) {
         for incoming in left_behind {
             let promise = node.space.promise_again(incoming.room_wanted());
@@ -185,10 +191,10 @@ impl Uploads {
                 let (taken, owner) = (Arc::clone(&upload), Arc::clone(&node));
                 let taking = node.tasks.spawn(async move {
                     if let Err(problem) = taken.offset(&owner).await {
-                        tracing::warn!(material = %taken.expected().material, %problem, "an upload cannot be taken up");
+                        tracing::warn!(material = %taken.expected().material, %problem, "cannot restore an interrupted upload");
                     }
                 });
-                // A check may take long: those that have none to wait for do not wait for it.
+                // A check can be slow, so do not let it delay the other uploads.
                 tokio::select! {
                     _ = taking => {}
                     () = upload.checking.begun() => {}
@@ -198,14 +204,14 @@ impl Uploads {
         });
     }
 
-    /// Ends the upload of a material if its generation is at most `generation`: its bytes go to the trash. Answers
-    /// whether there was one.
+    /// Aborts an upload if its generation is at most `generation`, and moves its data to the trash. Returns whether it
+    /// did.
     pub(crate) async fn end(node: &Arc<Node>, id: &MaterialId, generation: Generation) -> io::Result<bool> {
         let Some(upload) = node.uploads.get(id).filter(|upload| upload.expected().generation <= generation) else {
             return Ok(false);
         };
         let mut state = loop {
-            // Whoever takes a turn meanwhile has to end, too.
+            // Repeat, because a new request may acquire the lease in between.
             upload.turns.end_present();
             if let Ok(state) = tokio::time::timeout(END_AGAIN_AFTER, upload.state.lock()).await {
                 break state;

@@ -1,5 +1,5 @@
-//! From buffers to the disk: several are written at once while the next one fills, what is written is hashed in order, and
-//! checkpoints run beside all that. Bytes that came with a checksum are made durable only when it has turned out to be true.
+//! Writes an upload's buffers to disk. Several are written concurrently while the next one fills. Written buffers are
+//! hashed in order, and checkpoints run in parallel. Data with a checksum becomes durable only after it is verified.
 
 use super::{
     CHECKPOINT_BYTES,
@@ -22,17 +22,17 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-/// Buffers of one upload that are written at once past the page cache. Many a disk is slow with one after the other, and while
-/// it makes durable what it has it takes nothing. What goes through the page cache is taken at once.
+/// Concurrent direct writes per upload. Many disks are slow with one request at a time and stall during a sync.
+/// Buffered writes return immediately and need no concurrency.
 const WRITTEN_AT_ONCE: usize = 24;
-/// So many buffers, of all uploads together, may be lent besides the two that each has: 192 MiB.
+/// Extra buffers shared by all uploads (192 MiB), in addition to two per upload.
 static MORE: Semaphore = Semaphore::const_new(96);
 
-/// A buffer that came with `len` bytes.
+/// A buffer containing `len` received bytes.
 struct Filled {
     memory: Memory,
     len: usize,
-    /// Where another one was lent for it already.
+    /// Set if an extra buffer was already lent to replace this one.
     more: Option<SemaphorePermit<'static>>,
 }
 
@@ -42,9 +42,8 @@ impl Filled {
     }
 }
 
-/// Receives a body until it ends, fails or is taken over. What came is durable when this returns, unless the disk
-/// failed, or the body has not the checksum that was announced: then there is no writer any more, and the upload has to
-/// be opened anew.
+/// Receives a body until it ends, fails or is superseded, and makes the data durable. After a disk failure or a
+/// checksum mismatch no writer is returned, and the upload must be reopened.
 pub(super) async fn receive(
     upload: &Arc<Upload>,
     turn: &Turn,
@@ -74,7 +73,7 @@ pub(super) async fn receive(
                     }
                 }
                 Some(Came::End(ended)) => break ended,
-                None => break Err(Problem::new(Code::BadRequest, "the connection ended before the body did")),
+                None => break Err(Problem::new(Code::BadRequest, "the connection closed before the end of the body")),
             },
         }
     };
@@ -94,7 +93,7 @@ fn failed(upload: &Upload, error: &io::Error) -> Problem {
             upload.promise.space().met_full();
             disk_full()
         }
-        // The length was told by another request while this one was on its way.
+        // Another request declared the length while this one was in flight.
         io::ErrorKind::InvalidInput => too_long(upload.size()),
         _ => disk::problem(error),
     }
@@ -102,11 +101,12 @@ fn failed(upload: &Upload, error: &io::Error) -> Problem {
 
 fn disk_full() -> Problem {
     let detail =
-        "the node's disk was filled by somebody else; what has arrived is kept, and goes on when there is room again";
+        "another process has filled the node's disk; the received data is kept, and the upload can resume when space \
+         is free";
     Problem::new(Code::NoSpace, detail)
 }
 
-/// What hashes, and sums up what came with this request.
+/// The upload's writer together with the digests of the current request.
 struct Pen {
     writer: Box<Writer>,
     sums: Sums,
@@ -115,22 +115,22 @@ struct Pen {
 struct Sink {
     upload: Arc<Upload>,
     buffers: Buffers,
-    /// Whether what is written may be made durable before the body has ended.
+    /// Whether checkpoints are allowed before the body ends.
     commits_early: bool,
     ahead: Ahead,
-    /// Buffers under way to the disk, in order.
+    /// Writes in progress, in file order.
     writing: FuturesOrdered<JoinHandle<io::Result<Filled>>>,
-    /// A buffer was not written: what came after it is not wanted either.
+    /// A write failed, so all later buffers are discarded.
     has_failed: bool,
-    /// At rest, or…
+    /// The writer while it is idle.
     pen: Option<Pen>,
-    /// …hashing what was written.
+    /// The task that owns the writer while it hashes.
     hashing: Option<JoinHandle<Pen>>,
     syncing: Option<JoinHandle<io::Result<u64>>>,
 }
 
 impl Sink {
-    /// Two buffers are lent: one is filled while the other is written.
+    /// Lends two buffers, so that one fills while the other is written.
     fn new(upload: &Arc<Upload>, writer: Box<Writer>, announced: &Announced, buffers: Buffers) -> Self {
         buffers.lend(Memory::default());
         buffers.lend(Memory::default());
@@ -147,7 +147,7 @@ impl Sink {
         }
     }
 
-    /// Begins to write the first `len` bytes of a buffer. Whether that can be done is told in its turn.
+    /// Starts writing the first `len` bytes of a buffer. Errors surface in order through `writing`.
     fn write(&mut self, memory: Memory, len: usize) {
         let may_have_more = self.ahead.is_direct() && self.writing.len() < WRITTEN_AT_ONCE;
         let more = if may_have_more { MORE.try_acquire().ok() } else { None };
@@ -162,7 +162,7 @@ impl Sink {
         }));
     }
 
-    /// Makes sure of room for the next bytes of an upload that lacks its size: for many, as long as there is room for many.
+    /// Reserves space for the next bytes of a deferred-length upload, a whole checkpoint at a time if possible.
     fn have_room_for(&self, bytes: u64) -> io::Result<()> {
         let promise = &self.upload.promise;
         if !self.upload.lacks_size() {
@@ -176,8 +176,8 @@ impl Sink {
         Ok(())
     }
 
-    /// Has the next buffer hashed, once it is written and the one before is hashed. Where it could not be written the error
-    /// is told once: what was written before can still be made durable.
+    /// Starts hashing a written buffer after the previous one. Returns a write error only once, and earlier data can
+    /// still be made durable.
     async fn hash(&mut self, written: Result<io::Result<Filled>, JoinError>) -> io::Result<()> {
         if self.has_failed {
             return Ok(());
@@ -190,7 +190,7 @@ impl Sink {
             self.syncing = Some(spawn_blocking(move || checkpoint.commit()));
         }
         if filled.more.is_none() {
-            // Another one, which has no memory yet: those alone should take some that have bytes.
+            // Lend an unallocated buffer, so that only buffers with data use memory.
             self.buffers.lend(Memory::default());
         }
         self.hashing = Some(spawn_blocking(move || {
@@ -201,16 +201,15 @@ impl Sink {
         Ok(())
     }
 
-    /// The pen, once it has hashed.
+    /// Waits for hashing to finish and takes the writer.
     async fn rested(&mut self) -> io::Result<Pen> {
         if let Some(hashing) = self.hashing.take() {
             self.pen = Some(hashing.await?);
         }
-        self.pen.take().ok_or_else(|| io::Error::other("the writer failed before"))
+        self.pen.take().ok_or_else(|| io::Error::other("the writer has already failed"))
     }
 
-    /// The pen, once all is written and hashed; and why something was not written, where that has not been told yet.
-    /// Nothing is being written any more when this returns.
+    /// Waits for all writes and hashing. Returns the writer and any write error that was not returned yet.
     async fn ended(&mut self) -> (io::Result<Pen>, io::Result<()>) {
         let mut ended = Ok(());
         while let Some(written) = self.writing.next().await {
@@ -219,8 +218,7 @@ impl Sink {
         (self.rested().await, ended)
     }
 
-    /// Holds the bytes of a body against its checksum, be it announced or in the trailer that came. A body that did not end
-    /// well has none that could be true.
+    /// Verifies the body against its header or trailer checksum. An incomplete body always fails.
     async fn check(
         &mut self,
         announced: &Announced,
@@ -234,7 +232,7 @@ impl Sink {
         Ok(())
     }
 
-    /// Waits for the checkpoint under way.
+    /// Waits for the checkpoint in progress.
     async fn synced(&mut self) -> io::Result<()> {
         if let Some(syncing) = self.syncing.take() {
             self.upload.set_durable(syncing.await??);
@@ -242,7 +240,7 @@ impl Sink {
         Ok(())
     }
 
-    /// Writes what the connection still has and makes all durable. Without a writer nothing is known of the file any more.
+    /// Writes the remaining buffers and makes everything durable. Returns no writer if the file's state is unknown.
     async fn finish(mut self) -> (Option<Box<Writer>>, io::Result<()>) {
         self.buffers.end();
         while let Some(came) = self.buffers.next().await {

@@ -1,7 +1,7 @@
-//! Opening an upload's folder: where to go on.
+//! Recovers an upload's offset from its folder. Blocks.
 //!
-//! Leaves are written after their data is durable, so they are trusted, but for the last ones, which a crash may have
-//! torn: twice as many as are appended at once are proven again by hashing. Blocks.
+//! Leaves are written only after their data is durable, so their number gives the offset. A crash may have torn the
+//! last append, so the last two batches of leaves are verified by rehashing.
 
 use crate::{
     blobs::{
@@ -18,11 +18,11 @@ use crate::{
 use microtome_proto::limits::MATERIAL_SIZE_MAX;
 use std::{fs::File, io, os::unix::fs::FileExt as _, sync::Arc};
 
-/// Groups that are proven again.
+/// Number of trailing groups to rehash.
 const PROVEN_AGAIN: usize = 2 * LEAVES_AT_ONCE;
 
 impl Writer {
-    /// A writer that goes on at the end of what is durable in the folder.
+    /// Opens a writer at the end of the durable data.
     pub(crate) fn resume(incoming: &Incoming) -> io::Result<Self> {
         if let Some(writer) = Self::of_linked(incoming)? {
             return Ok(writer);
@@ -32,16 +32,16 @@ impl Writer {
         let file = writing.file();
         let leaves_file = incoming.open_file(LEAVES)?;
         disk::sync_folder(incoming.folder())?;
-        // What is only in the page cache survives this process, and not the machine.
+        // Leaves that are only in the page cache would not survive a power failure.
         leaves_file.sync_all()?;
         let mut leaves = stored_leaves(&leaves_file, size)?;
         leaves.truncate(whole_groups(file, size)?);
-        // It stays until the right one is written over it.
+        // A provisional leaf stays on disk until the final one overwrites it.
         let early = is_early(file, size, &leaves)?;
         let sound = if early { 0 } else { sound_prefix(file, size, &leaves)? };
         leaves.truncate(sound);
         if !early {
-            // A finished list has no byte too many.
+            // The finished file must have exactly the right length.
             shorten(&leaves_file, leaves.len() as u64 * LEAF_LEN)?;
         }
 
@@ -51,10 +51,10 @@ impl Writer {
         } else if let Some(tail) = Tail::read(&writer.folder) {
             writer.take_up(tail.offset(), |leaf| tail.leaf() == Some(leaf))?;
         }
-        // What was refused, or came without becoming durable, takes no room but the file's own.
+        // Discard rejected or non-durable data, but keep preallocated space.
         shorten(writer.file.file(), if incoming.has_room_first() { size } else { writer.offset() })?;
         if size == 0 && leaves.is_empty() {
-            // The empty file has one leaf and no byte that could bring it.
+            // An empty file has one leaf, which no write would produce.
             let leaf = tree::leaf(0, 0, &[]);
             writer.spine.push(leaf);
             writer.fresh.push(leaf);
@@ -62,7 +62,7 @@ impl Writer {
         Ok(writer)
     }
 
-    /// A writer that goes on behind the groups whose leaves these are.
+    /// Creates a writer that continues after the groups of `leaves`.
     pub(super) fn after(incoming: &Incoming, file: Writing, leaves_file: File, leaves: &[Leaf]) -> Self {
         let (size, count) = (incoming.size(), leaves.len() as u64);
         let mut spine = SpineBuilder::new(size);
@@ -79,8 +79,8 @@ impl Writer {
         }
     }
 
-    /// Goes on at `offset` within the group that has no leaf yet, or at its end, if its bytes are there and have the leaf
-    /// that `is_right`. The end had not been known to be one where the size was told later.
+    /// Advances to `offset` within the first group without a leaf, if its data exists and passes `is_valid`. `offset`
+    /// can be the end of the group if the size was declared after the tail was written.
     fn take_up(&mut self, offset: u64, is_right: impl Fn(Leaf) -> bool) -> io::Result<()> {
         let index = self.fresh_from;
         let group = tree::group_range(self.size, index);
@@ -101,13 +101,13 @@ impl Writer {
     }
 }
 
-/// Whether the leaf of a file's only group was written while the size was not known: as the first group of several it has
-/// another.
+/// Whether the leaf of a single-group file was written before the size was known. It was then computed as a non-root
+/// value, which differs from the final one.
 fn is_early(file: &File, size: u64, leaves: &[Leaf]) -> io::Result<bool> {
     Ok(tree::group_count(size) == 1 && !leaves.is_empty() && is_sound(file, size, MATERIAL_SIZE_MAX, leaves, 0)?)
 }
 
-/// Cuts off what lies behind `len`, durably. A file that has nothing there is left alone, and its time with it.
+/// Durably truncates the file to `len`. A shorter file is not touched, which preserves its modification time.
 fn shorten(file: &File, len: u64) -> io::Result<()> {
     if file.metadata()?.len() > len {
         file.set_len(len)?;
@@ -130,8 +130,8 @@ fn whole_groups(file: &File, size: u64) -> io::Result<usize> {
     usize::try_from(count).map_err(io::Error::other)
 }
 
-/// How many of the leaves, from the first on, have their groups in the file. Goes back in steps until one begins with a
-/// sound group, then forward to the first that is not.
+/// Returns the number of leading leaves that match the file. Steps back until it finds a valid group, then scans
+/// forward to the first invalid one.
 pub(super) fn sound_prefix(file: &File, size: u64, leaves: &[Leaf]) -> io::Result<usize> {
     let step = PROVEN_AGAIN;
     let mut start = leaves.len().saturating_sub(step);
@@ -146,7 +146,7 @@ pub(super) fn sound_prefix(file: &File, size: u64, leaves: &[Leaf]) -> io::Resul
     Ok(leaves.len())
 }
 
-/// Whether a group has its leaf: the one that it has in a file of `size_of_tree` bytes.
+/// Whether a group matches its leaf, computed for a file of `size_of_tree` bytes.
 fn is_sound(file: &File, size: u64, size_of_tree: u64, leaves: &[Leaf], index: usize) -> io::Result<bool> {
     let range = tree::group_range(size, index as u64);
     let mut bytes = vec![0; (range.end - range.start) as usize];

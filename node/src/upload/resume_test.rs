@@ -43,20 +43,20 @@ impl Bench {
         Writer::resume(&self.incoming).unwrap()
     }
 
-    /// Writes on from where the writer stands up to `to`, and makes it durable.
+    /// Writes up to offset `to` and commits a checkpoint.
     fn write_durably(&self, writer: &mut Writer, to: usize) -> u64 {
         let from = writer.offset() as usize;
         writer.write(&self.data[from..to]).unwrap();
         writer.checkpoint(true).commit().unwrap()
     }
 
-    /// Goes on after a crash: what was told as durable is there, and the rest completes the file.
+    /// Resumes the upload, asserts that the acknowledged data is intact, and completes the file.
     pub(in crate::upload) fn completes(&self, durable: u64) {
         let mut writer = self.resume();
         let offset = writer.offset();
-        assert!(offset >= durable, "{durable} bytes were told as durable, and the upload stands at {offset}");
+        assert!(offset >= durable, "{durable} bytes were acknowledged, but the upload is at {offset}");
         let stored = fs::read(self.incoming.folder().join(FILE)).unwrap();
-        assert_eq!(&stored[..offset as usize], &self.data[..offset as usize], "the offset passes over wrong bytes");
+        assert_eq!(&stored[..offset as usize], &self.data[..offset as usize], "the data before the offset is wrong");
         self.write_durably(&mut writer, self.data.len());
         let root = tree::root(&writer.finish().unwrap());
         assert_eq!(&root, blake3::hash(&self.data).as_bytes());
@@ -64,9 +64,9 @@ impl Bench {
     }
 }
 
-/// A client sends any lengths it likes: what it was told after each stays.
+/// Clients can send chunks of any length.
 #[test]
-fn every_offset_that_was_told_survives_a_restart() {
+fn every_acknowledged_offset_survives_a_restart() {
     let bench = Bench::new(100_000);
     let mut durable = 0;
     for to in [1, 2, 1000, 16_383, 16_384, 16_385, 49_152, 50_000, 70_001, 99_999] {
@@ -78,9 +78,9 @@ fn every_offset_that_was_told_survives_a_restart() {
     bench.completes(durable);
 }
 
-/// The machine stops at any moment: of what came after the last checkpoint any part may be on disk, in any order.
+/// After a power failure, any subset of the writes since the last checkpoint may be on disk.
 #[test]
-fn whatever_a_crash_leaves_of_the_later_writes_the_durable_part_stays() {
+fn durable_data_survives_torn_later_writes() {
     let told = 40_000;
     let leaf_lens = [64, 65, 80, 95, 96, 97, 128];
     let file_lens = [40_000, 40_001, 49_151, 49_152, 60_000, 90_000];
@@ -92,12 +92,12 @@ fn whatever_a_crash_leaves_of_the_later_writes_the_durable_part_stays() {
                 bench.write_durably(&mut writer, told);
                 bench.write_durably(&mut writer, 90_000);
                 let folder = bench.incoming.folder();
-                // The tail's note of the later checkpoint never came.
+                // The later checkpoint's tail was never written.
                 Tail::new(told as u64, &tree::leaf(100_000, 2, &bench.data[32_768..told])).write(folder).unwrap();
                 let mut file = fs::read(folder.join(FILE)).unwrap();
                 let mut leaves = fs::read(folder.join(LEAVES)).unwrap();
                 if torn {
-                    // Sizes came to disk, the contents did not.
+                    // The file sizes reached the disk, but the contents did not.
                     file[told..].fill(0);
                     leaves[64..].fill(0);
                 }
@@ -111,10 +111,9 @@ fn whatever_a_crash_leaves_of_the_later_writes_the_durable_part_stays() {
     }
 }
 
-/// The disk lost data that it had said was durable, back to before the last checkpoint: the upload goes on where the
-/// bytes are right.
+/// The disk lost synced data. The upload resumes after the last valid group.
 #[test]
-fn bytes_that_the_disk_lost_are_asked_for_again() {
+fn data_lost_by_the_disk_is_requested_again() {
     for lost_from in [0, 5_000, 30_000, 70_000] {
         let bench = Bench::new(100_000);
         let mut writer = bench.resume();
@@ -129,13 +128,13 @@ fn bytes_that_the_disk_lost_are_asked_for_again() {
     }
 }
 
-/// What came with a checksum becomes durable at once, however long it is: its leaves are appended in steps, each synced before
-/// the next one, and a crash tears the last of them. What is not proven again at a resume must have been synced.
+/// A body with a checksum is committed in one checkpoint of any size. Its leaves must be synced in batches that are no
+/// larger than the range verified on resume.
 #[test]
-fn the_leaves_of_a_long_body_are_appended_in_steps_that_are_proven_again() {
+fn the_leaves_of_a_long_body_are_appended_in_small_batches() {
     let bench = Bench::new((5 * LEAVES_AT_ONCE + 2) * GROUP_LEN as usize);
     let mut writer = bench.resume();
-    // Not at a step's beginning.
+    // Start in the middle of a batch.
     bench.write_durably(&mut writer, GROUP_LEN as usize);
     writer.write(&bench.data[GROUP_LEN as usize..]).unwrap();
     let checkpoint = writer.checkpoint(true);
@@ -151,9 +150,9 @@ fn the_leaves_of_a_long_body_are_appended_in_steps_that_are_proven_again() {
     assert_eq!(next, (5 * LEAVES_AT_ONCE as u64 + 2) * LEAF_LEN, "nothing is left out");
 }
 
-/// Of a step that was not synced any page may be on disk and any other not.
+/// Any subset of an unsynced batch's pages may be on disk.
 #[test]
-fn a_tear_anywhere_in_the_last_step_is_found() {
+fn a_torn_write_anywhere_in_the_last_batch_is_detected() {
     let groups = 4 * LEAVES_AT_ONCE;
     for torn in groups - LEAVES_AT_ONCE..groups {
         for torn_len in [1, LEAF_LEN as usize, 2 * LEAF_LEN as usize] {
@@ -173,7 +172,7 @@ fn a_tear_anywhere_in_the_last_step_is_found() {
 }
 
 #[test]
-fn an_empty_file_is_whole_at_once() {
+fn an_empty_file_is_complete_immediately() {
     let bench = Bench::new(0);
     let mut writer = bench.resume();
     assert!(writer.is_whole());
@@ -184,7 +183,7 @@ fn an_empty_file_is_whole_at_once() {
 }
 
 #[test]
-fn more_than_was_announced_is_refused_untouched() {
+fn a_write_beyond_the_declared_size_is_rejected_without_effect() {
     let bench = Bench::new(20_000);
     let mut writer = bench.resume();
     assert!(writer.write(&[0; 20_001]).is_err());

@@ -1,4 +1,4 @@
-//! One upload: who may change it, where it stands, and what a request adds to it.
+//! One upload: its lock, its offset, and appending to it.
 
 use super::{
     check::Checking, checksum::Announced, expire::Idle, fill::Buffers, no_space, receive, turns::Turns, writer::Writer,
@@ -21,7 +21,7 @@ use std::{
 };
 use tokio::sync::MutexGuard;
 
-/// Time that an older writer gets to make durable what it has.
+/// Time that a superseded writer gets to make its data durable.
 const TAKE_OVER_WITHIN: Duration = Duration::from_secs(20);
 
 /// One upload.
@@ -34,34 +34,34 @@ pub(crate) struct Upload {
     pub(super) turns: Turns,
     pub(super) checking: Checking,
     pub(super) state: tokio::sync::Mutex<State>,
-    /// When it last could not be put together, where its bytes come from parts.
+    /// When the concatenation last failed, for the retry delay.
     pub(super) rest: Mutex<Option<Instant>>,
 }
 
-/// What a sender says of the bytes that it sends.
+/// Header values of a PATCH request.
 #[derive(Debug)]
 pub(crate) struct Said {
-    /// Where they belong.
+    /// `Upload-Offset`.
     pub(crate) offset: u64,
-    /// How many the upload has in the end, where that is told now.
+    /// `Upload-Length`, if present.
     pub(crate) size: Option<u64>,
-    /// Their checksum.
+    /// `Upload-Checksum`.
     pub(crate) announced: Announced,
 }
 
-/// Held by whoever changes the upload.
+/// The part of an upload that must be locked to modify it.
 #[derive(Debug)]
 pub(super) enum State {
-    /// The folder's contents are not looked at yet, or not to be trusted since something failed.
+    /// The offset must be recovered from disk, initially or after a failure.
     Unopened,
     /// Ready to be written to.
     Open(Box<Writer>),
-    /// It became a copy, or was ended.
+    /// Completed or aborted.
     Ended,
 }
 
 impl Upload {
-    /// One that nobody has touched for `idle`.
+    /// Creates an upload that has already been idle for `idle`.
     pub(super) fn new(incoming: Incoming, promise: Promise, idle: Duration) -> Self {
         Self {
             incoming,
@@ -75,17 +75,16 @@ impl Upload {
         }
     }
 
-    /// What it was announced as.
     pub(crate) fn expected(&self) -> &Expected {
         self.incoming.expected()
     }
 
-    /// Bytes that it will have, or at most may have while it [lacks its size](Self::lacks_size).
+    /// The final size, or the maximum size while it is [deferred](Self::is_size_deferred).
     pub(crate) fn size(&self) -> u64 {
         self.incoming.size()
     }
 
-    /// Whether its sender tells later how many bytes it has.
+    /// Whether the client has yet to declare the size.
     pub(crate) fn lacks_size(&self) -> bool {
         self.incoming.lacks_size()
     }
@@ -102,13 +101,14 @@ impl Upload {
         }
     }
 
-    /// Where the sender goes on: the durable bytes. A writer that still receives is left alone, and so is one whose bytes
-    /// become durable only with its last; one that has fallen silent is ended, so that what is told stays true. Completes the
-    /// upload if all bytes are there; while its check is undecided they stay, and the offset is its size: tus clients take any
-    /// error for the end of the upload, and send the whole file again.
+    /// Returns the durable offset, and completes the upload if it has all its data.
+    ///
+    /// A stalled writer is stopped first, so that the offset stays valid. A writer that is still receiving, or whose
+    /// body has a checksum, is not interrupted. While the check is pending this returns the full size, because after
+    /// any error tus clients upload the whole file again.
     ///
     /// # Errors
-    /// Where the disk fails, or the whole file does not have the announced hash.
+    /// Fails on a disk error or if the file does not have the expected hash.
     pub(crate) async fn offset(self: &Arc<Self>, node: &Arc<Node>) -> Result<u64, Problem> {
         if !self.wait_for_check().await {
             return Ok(self.size());
@@ -132,13 +132,14 @@ impl Upload {
         Ok(offset)
     }
 
-    /// Appends a request's body, as it comes in `buffers`, at its place. Answers the new offset, of which all is durable; a
-    /// body that ends early leaves durable what came of it, unless a checksum was announced. With the last byte the upload
-    /// becomes a copy.
+    /// Appends a request body and returns the new durable offset. The data of an interrupted body is kept unless it has
+    /// a checksum. The last byte completes the upload.
     ///
     /// # Errors
-    /// `offset_mismatch` with nothing changed; `checksum_mismatch` likewise; `locked` where a newer request took over;
-    /// `too_large`; `hash_mismatch` and `refused_by_check` with the upload ended; `not_checked`; `no_space` and others where the disk fails.
+    /// - `offset_mismatch` and `checksum_mismatch` leave the upload unchanged.
+    /// - `hash_mismatch` and `refused_by_check` abort it.
+    /// - `locked` if a newer request took over.
+    /// - `too_large`, `not_checked`, `no_space` and other disk errors.
     pub(crate) async fn append(
         self: &Arc<Self>,
         node: &Arc<Node>,
@@ -150,7 +151,7 @@ impl Upload {
             return Err(self.mismatch(offset, self.durable()));
         }
         if !self.wait_for_check().await {
-            let detail = format!("all of {} has come and is being checked", self.expected().material);
+            let detail = format!("{} was received completely and is being checked", self.expected().material);
             return Err(Problem::new(Code::Locked, detail));
         }
         self.idle.touch();
@@ -187,25 +188,25 @@ impl Upload {
         Ok(offset)
     }
 
-    /// Its sender tells how many bytes it has. All that has arrived is durable, and is looked at anew: what hashes it may
-    /// hang on the size.
+    /// Sets the size of a deferred-length upload. The writer must be reopened, because hashing depends on the size. All
+    /// received data is durable at this point.
     async fn tell_size(self: &Arc<Self>, state: &mut State, size: u64) -> Result<(), Problem> {
         let offset = self.open(state).await?.offset();
         if !self.lacks_size() {
             if size == self.size() {
                 return Ok(());
             }
-            let stands = format!("the upload's length is {} bytes: it cannot become {size}", self.size());
+            let stands = format!("the upload's length is {} bytes and cannot be changed to {size}", self.size());
             return Err(Problem::new(Code::BadRequest, stands));
         }
         if size > MATERIAL_SIZE_MAX {
             return Err(Problem::new(
                 Code::TooLarge,
-                format!("{size} bytes: a material has at most {MATERIAL_SIZE_MAX}"),
+                format!("{size} bytes is too large: a material has at most {MATERIAL_SIZE_MAX}"),
             ));
         }
         if size < offset {
-            let detail = format!("Upload-Length is {size}, and {offset} bytes have arrived already");
+            let detail = format!("Upload-Length is {size}, but {offset} bytes have already been received");
             return Err(Problem::new(Code::BadRequest, detail));
         }
         self.promise.raise_to(size - offset).map_err(|error| no_space(&error))?;
@@ -221,17 +222,17 @@ impl Upload {
     async fn lock(&self) -> Result<MutexGuard<'_, State>, Problem> {
         tokio::time::timeout(TAKE_OVER_WITHIN, self.state.lock())
             .await
-            .map_err(|_| Problem::new(Code::Locked, "an older request still makes its bytes durable"))
+            .map_err(|_| Problem::new(Code::Locked, "an earlier request is still writing its data to disk"))
     }
 
-    /// The writer, opened where it is not: the end of what is durable is looked for on disk then.
+    /// Returns the writer, recovering the durable offset from disk if it is not open.
     pub(super) async fn open<'a>(self: &Arc<Self>, state: &'a mut State) -> Result<&'a mut Writer, Problem> {
         if matches!(state, State::Unopened) {
             let upload = Arc::clone(self);
             let resumed = move || {
                 let writer = Writer::resume(&upload.incoming)?;
                 if upload.incoming.has_room_first() && !writer.is_whole() {
-                    // Also where it gets no room ahead: several write at once only where a file does not grow by it.
+                    // Needed even without preallocation: writes run concurrently only if they do not extend the file.
                     writer.file.file().set_len(upload.size())?;
                     upload.promise.keep(writer.file.file(), upload.size());
                 }
@@ -248,7 +249,7 @@ impl Upload {
         }
     }
 
-    /// Takes the upload out of the books and off the disk.
+    /// Deletes the upload's data and unregisters it.
     pub(super) async fn clear(self: &Arc<Self>, node: &Arc<Node>, state: &mut State) -> io::Result<()> {
         *state = State::Unopened;
         let upload = Arc::clone(self);
@@ -259,7 +260,7 @@ impl Upload {
         Ok(())
     }
 
-    /// Takes the upload out of the books.
+    /// Releases the reservation and removes the upload from the node's map.
     pub(super) fn leave(self: &Arc<Self>, node: &Node) {
         self.promise.set_left(0);
         let mut uploads = node.uploads.uploads.write();
@@ -270,10 +271,10 @@ impl Upload {
 
     fn mismatch(&self, told: u64, present: u64) -> Problem {
         let id = &self.expected().material;
-        Problem::new(Code::OffsetMismatch, format!("the upload of {id} stands at {present}, not at {told}"))
+        Problem::new(Code::OffsetMismatch, format!("the upload of {id} is at offset {present}, not {told}"))
     }
 }
 
 pub(super) fn taken_over() -> Problem {
-    Problem::new(Code::Locked, "a newer request took the upload over")
+    Problem::new(Code::Locked, "a newer request took over the upload")
 }

@@ -1,4 +1,4 @@
-//! The note of an upload's last, begun group.
+//! Records an upload's last, incomplete group in `tail.json`.
 
 use crate::{
     blobs::{self, tree::Leaf},
@@ -10,7 +10,7 @@ use std::{io, path::Path};
 
 const VERSION: u32 = 1;
 
-/// Up to where bytes are durable within a group that has no leaf yet. Overtaken by the group's leaf.
+/// The durable offset within a group that has no leaf yet. Obsolete once the leaf is written.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Tail {
     version: u32,
@@ -36,7 +36,7 @@ impl Tail {
         disk::write(&folder.join(TAIL), &serde_json::to_vec(self).map_err(io::Error::other)?)
     }
 
-    /// The note in `folder`. One that is missing or not understood only costs the sender the begun group.
+    /// Reads the tail from `folder`. If it is missing or invalid, the client only has to resend that group.
     pub(super) fn read(folder: &Path) -> Option<Self> {
         let bytes = std::fs::read(folder.join(TAIL)).ok()?;
         let tail: Self = serde_json::from_slice(&bytes).ok()?;

@@ -1,4 +1,5 @@
-//! One writer at a time, and the newest is the one: a client that comes back does not wait for its dead connection.
+//! Writer leases. An upload has one writer, and the newest request wins, so that a reconnecting client does not wait
+//! for its dead connection to time out.
 
 use parking_lot::Mutex;
 use std::{
@@ -10,14 +11,14 @@ use std::{
 };
 use tokio_util::sync::CancellationToken;
 
-/// A writer that has received nothing for so long counts as silent.
+/// A writer that has received nothing for this long is stalled.
 const SILENT_AFTER: Duration = Duration::from_secs(1);
 
-/// Who may write.
+/// Holds an upload's current lease.
 #[derive(Debug, Default)]
 pub(super) struct Turns(Mutex<Option<Turn>>);
 
-/// One writer's turn. It ends when the next one is taken.
+/// The right to write to an upload. It is revoked when the next lease is acquired.
 #[derive(Debug, Clone)]
 pub(super) struct Turn {
     over: CancellationToken,
@@ -26,7 +27,7 @@ pub(super) struct Turn {
     ending: Arc<AtomicBool>,
 }
 
-/// When a sender's bytes came last.
+/// When data last arrived from the client.
 #[derive(Debug)]
 pub(super) struct Heard {
     begun: Instant,
@@ -40,7 +41,7 @@ impl Default for Heard {
 }
 
 impl Heard {
-    /// Bytes have arrived.
+    /// Records that data has arrived.
     pub(super) fn now(&self) {
         let elapsed = u64::try_from(self.begun.elapsed().as_millis()).unwrap_or(u64::MAX);
         self.ms.store(elapsed, Ordering::Relaxed);
@@ -52,8 +53,8 @@ impl Heard {
 }
 
 impl Turns {
-    /// Ends the turn before and begins a new one, of the sender that is heard so. Where `commits_early` what comes becomes
-    /// durable as it comes, otherwise all at once in the end.
+    /// Revokes the current lease and returns a new one. With `commits_early`, data becomes durable as it arrives
+    /// instead of at the end of the body.
     pub(super) fn take(&self, heard: Arc<Heard>, commits_early: bool) -> Turn {
         let turn = Turn { over: CancellationToken::new(), heard, commits_early, ending: Arc::default() };
         if let Some(before) = self.0.lock().replace(turn.clone()) {
@@ -62,14 +63,14 @@ impl Turns {
         turn
     }
 
-    /// Ends the present turn, and nobody takes the next.
+    /// Revokes the current lease without replacing it.
     pub(super) fn end_present(&self) {
         if let Some(turn) = self.0.lock().as_ref() {
             turn.over.cancel();
         }
     }
 
-    /// Whether bytes arrive just now, or would be lost if they were not waited for.
+    /// Whether a writer is receiving data, or would lose data if it were interrupted.
     pub(super) fn may_go_on(&self) -> bool {
         self.0.lock().as_ref().is_some_and(|turn| {
             let is_silent = turn.commits_early && turn.heard.silence() >= SILENT_AFTER;
@@ -89,7 +90,7 @@ impl Turn {
         self.over.cancelled().await;
     }
 
-    /// Nothing more is received; what came is being made durable.
+    /// Signals that the writer has stopped receiving and is syncing its data.
     pub(super) fn end(&self) {
         self.ending.store(true, Ordering::Release);
     }
@@ -100,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_newest_writes() {
+    fn the_newest_lease_wins() {
         let turns = Turns::default();
         assert!(!turns.may_go_on());
         let first = turns.take(Arc::default(), true);

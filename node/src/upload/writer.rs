@@ -1,8 +1,8 @@
-//! The writing end of an upload: bytes to the file, leaves of the hash tree along with them. Blocks.
+//! Writes an upload's data and the leaves of its hash tree. Blocks.
 //!
-//! What is durable grows by [`Checkpoint`]s: the data is synced, then its leaves are appended and synced, then, where
-//! bytes end within a group, a note of that tail is written. So whatever a crash leaves behind, the leaves and the tail
-//! tell what is there, and only the last of them need to be proven again.
+//! Data becomes durable in [`Checkpoint`]s: sync the data, append and sync its leaves, then record the incomplete last
+//! group, if any. After a crash the leaves and the tail therefore describe the durable data, and only the last leaves
+//! need to be verified.
 
 use crate::{
     blobs::tree::{self, GROUP_LEN, LEAF_LEN, Leaf, LeafHasher, SpineBuilder},
@@ -11,7 +11,7 @@ use crate::{
 };
 use std::{fs::File, io, os::unix::fs::FileExt as _, path::PathBuf, sync::Arc};
 
-/// Leaves that are appended at once. (In unit tests so few that small files have many of them.)
+/// Leaves per synced append. Unit tests use a small value, so that small files need many appends.
 pub(super) const LEAVES_AT_ONCE: usize = if cfg!(test) { 4 } else { (CHECKPOINT_BYTES / GROUP_LEN) as usize };
 
 /// Writes one upload, in order.
@@ -23,13 +23,13 @@ pub(crate) struct Writer {
     pub(super) size: u64,
     pub(super) hasher: LeafHasher,
     pub(super) spine: SpineBuilder,
-    /// Leaves that no checkpoint has taken yet, and the group of the first of them.
+    /// Leaves since the last checkpoint, starting at group `pending_from`.
     pub(super) fresh: Vec<Leaf>,
     pub(super) fresh_from: u64,
 }
 
 impl Writer {
-    /// Where the next byte belongs: all before it is written, though not durable yet.
+    /// Offset of the next byte. Earlier data is written but not necessarily durable.
     pub(crate) fn offset(&self) -> u64 {
         self.hasher.offset()
     }
@@ -39,17 +39,17 @@ impl Writer {
         self.offset() == self.size
     }
 
-    /// Bytes of whole groups that no checkpoint has taken yet.
+    /// Bytes in complete groups since the last checkpoint.
     pub(crate) fn fresh_bytes(&self) -> u64 {
         self.fresh.len() as u64 * GROUP_LEN
     }
 
-    /// What writes bytes ahead of their hashing.
+    /// Returns a cursor for writing data before it is hashed.
     pub(super) fn ahead(&self) -> Ahead {
         Ahead { file: Arc::clone(&self.file), offset: self.offset(), size: self.size }
     }
 
-    /// Writes and hashes the next bytes; they must not go beyond the size. Where it fails nothing has changed.
+    /// Writes and hashes the next bytes, which must not exceed the size. The writer is unchanged on failure.
     pub(crate) fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.ahead().next(bytes.len())?.write(bytes)?;
         self.hash(bytes);
@@ -65,8 +65,8 @@ impl Writer {
         });
     }
 
-    /// Takes what has been written since the last checkpoint, to be made durable: whole groups only, or the begun one
-    /// too. Checkpoints have to be committed in order.
+    /// Creates a checkpoint for the complete groups since the last one. With `with_tail`, includes the incomplete
+    /// group. Checkpoints must be committed in order.
     pub(crate) fn checkpoint(&mut self, with_tail: bool) -> Checkpoint {
         let first = self.fresh_from;
         let leaves = std::mem::take(&mut self.fresh);
@@ -86,13 +86,13 @@ impl Writer {
         }
     }
 
-    /// The spine of the whole file; `None` where it is not whole.
+    /// Returns the file's spine, or `None` if the file is incomplete.
     pub(crate) fn finish(self) -> Option<Vec<Leaf>> {
         self.spine.finish()
     }
 }
 
-/// Gives out places in the file, one behind the other, so that several can be written at once.
+/// Allocates consecutive file ranges, so that they can be written concurrently.
 #[derive(Debug)]
 pub(super) struct Ahead {
     file: Arc<Writing>,
@@ -100,7 +100,7 @@ pub(super) struct Ahead {
     size: u64,
 }
 
-/// A place in the file.
+/// The start of an allocated range.
 #[derive(Debug)]
 pub(super) struct Place {
     file: Arc<Writing>,
@@ -108,15 +108,15 @@ pub(super) struct Place {
 }
 
 impl Ahead {
-    /// Whether bytes go past the page cache.
+    /// Whether writes use direct I/O.
     pub(super) fn is_direct(&self) -> bool {
         self.file.is_direct()
     }
 
-    /// The place of the next `len` bytes, which must not go beyond the size.
+    /// Allocates the next `len` bytes. Fails if they exceed the size.
     pub(super) fn next(&mut self, len: usize) -> io::Result<Place> {
         if len as u64 > self.size - self.offset {
-            return Err(io::Error::new(io::ErrorKind::InvalidInput, "more bytes than were announced"));
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, "the data exceeds the declared size"));
         }
         let place = Place { file: Arc::clone(&self.file), offset: self.offset };
         self.offset += len as u64;
@@ -125,13 +125,12 @@ impl Ahead {
 }
 
 impl Place {
-    /// Writes the bytes for which it was given out.
     pub(super) fn write(&self, bytes: &[u8]) -> io::Result<()> {
         self.file.write_at(bytes, self.offset)
     }
 }
 
-/// A step that makes written bytes durable, apart from the writer, which may go on meanwhile.
+/// Makes written data durable. The writer can continue while it is committed.
 #[derive(Debug)]
 pub(crate) struct Checkpoint {
     folder: PathBuf,
@@ -144,8 +143,8 @@ pub(crate) struct Checkpoint {
 }
 
 impl Checkpoint {
-    /// Makes it durable; answers how many bytes from the start are durable then. After an error the writer is of no
-    /// use any more: the upload has to be opened anew.
+    /// Makes the data durable and returns the durable offset. After an error the writer is invalid, and the upload must
+    /// be reopened.
     pub(crate) fn commit(self) -> io::Result<u64> {
         if self.leaves.is_empty() && self.tail.is_none() {
             return Ok(self.offset);
@@ -155,7 +154,7 @@ impl Checkpoint {
             let place = self.first * LEAF_LEN;
             let before = self.leaves_file.metadata()?.len();
             if let Err(error) = self.append_leaves() {
-                // What is in memory only must not be taken for durable when the upload is opened again.
+                // Unsynced leaves must not be mistaken for durable ones when the upload is reopened.
                 let _ = self.leaves_file.set_len(before.max(place));
                 return Err(error);
             }
@@ -166,7 +165,6 @@ impl Checkpoint {
         Ok(self.offset)
     }
 
-    /// Appends the leaves.
     fn append_leaves(&self) -> io::Result<()> {
         for (place, leaves) in self.steps() {
             self.leaves_file.write_all_at(leaves, place)?;
@@ -175,8 +173,8 @@ impl Checkpoint {
         Ok(())
     }
 
-    /// What is appended at once, and where: never more than is proven again after a crash, which may tear what is not synced
-    /// yet.
+    /// Returns the batches of leaves with their file offsets. A crash can tear an unsynced batch, so a batch must not
+    /// exceed the number of leaves that are verified on resume.
     pub(super) fn steps(&self) -> impl Iterator<Item = (u64, &[u8])> {
         let places = (self.first * LEAF_LEN..).step_by(LEAVES_AT_ONCE * LEAF_LEN as usize);
         places.zip(self.leaves.chunks(LEAVES_AT_ONCE).map(<[Leaf]>::as_flattened))

@@ -1,4 +1,4 @@
-//! Uploads that the operator's check accepts, refuses, or says nothing of.
+//! Upload checks that accept, reject or are inconclusive.
 
 use crate::support::{FakeCoordinator, TestNode, bytes, code, config, hash, material, number, reserve};
 use axum::{Json, Router, extract::State, http::StatusCode as Status, response::IntoResponse as _, routing::post};
@@ -43,7 +43,7 @@ async fn start(folder: Arc<tempfile::TempDir>, coordinator: Arc<FakeCoordinator>
     node
 }
 
-/// Sends all of a file in one request: the answer, when there is one.
+/// Uploads a file in one request.
 async fn send(node: &TestNode, id: &MaterialId, data: &[u8]) -> Response {
     assert_eq!(node.reserve(&reserve(id, data.len() as u64)).await.status(), StatusCode::NO_CONTENT);
     node.patch(id, 0, data.to_vec()).send().await.unwrap()
@@ -62,7 +62,7 @@ fn lies_in_incoming(node: &TestNode, id: &MaterialId) -> bool {
 }
 
 #[tokio::test]
-async fn a_file_that_is_accepted_is_published_after_its_check_which_sees_all_of_it() {
+async fn the_check_sees_the_whole_file_and_an_accepted_file_is_published() {
     let data = bytes(SIZE as usize, 1);
     let folder = tempfile::tempdir().unwrap();
     let copy = folder.path().join("copy");
@@ -80,7 +80,7 @@ async fn a_file_that_is_accepted_is_published_after_its_check_which_sees_all_of_
 }
 
 #[tokio::test]
-async fn a_file_that_is_refused_is_never_there_and_its_sender_hears_why() {
+async fn a_rejected_file_is_deleted_and_the_client_gets_the_reason() {
     let node = node("echo 'Eicar FOUND'; exit 1").await;
     let (id, empty) = (material(1), material(2));
     let answer = send(&node, &id, &bytes(SIZE as usize, 1)).await;
@@ -88,16 +88,16 @@ async fn a_file_that_is_refused_is_never_there_and_its_sender_hears_why() {
     let problem: Problem = answer.json().await.unwrap();
     assert_eq!((problem.code.as_str(), problem.detail.as_str()), ("refused_by_check", "Eicar FOUND"));
     node.coordinator.wait_for_report(&id, is_refused).await;
-    assert!(!lies_in_incoming(&node, &id) && !node.path(&id, "file").exists(), "its bytes are freed");
+    assert!(!lies_in_incoming(&node, &id) && !node.path(&id, "file").exists(), "the data is deleted");
     assert!(!node.coordinator.seen().reports.iter().any(|(_, report)| is_verified(report)));
-    // Who lost the answer asks again; its room is free.
+    // A client that lost the response gets the same error again, and the space is released.
     assert_eq!(node.head(&id).await.status(), StatusCode::UNPROCESSABLE_ENTITY);
     let again = node.patch(&id, SIZE, "").send().await.unwrap();
     assert_eq!(code(again).await, "refused_by_check");
     assert_eq!(node.file(&id).await.status(), StatusCode::NOT_FOUND);
     let is_free = |seen: &crate::support::Seen| seen.last_beat.as_ref().is_some_and(|it| it.report.disk_promised == 0);
-    node.coordinator.wait("its room", is_free).await;
-    // What has no bytes has nothing to be checked, and what a run makes is the cluster's own.
+    node.coordinator.wait("the space to be released", is_free).await;
+    // Empty files and run outputs are not checked.
     assert_eq!(node.reserve(&reserve(&empty, 0)).await.status(), StatusCode::NO_CONTENT);
     node.coordinator.wait_for_report(&empty, is_verified).await;
     let belonging = Belonging { is_output: true, ..Belonging::default() };
@@ -106,9 +106,9 @@ async fn a_file_that_is_refused_is_never_there_and_its_sender_hears_why() {
     assert_eq!(node.patch(&material(3), 0, "bytes").send().await.unwrap().status(), StatusCode::NO_CONTENT);
 }
 
-/// The check says nothing until a file appears: nobody is told that the upload is done, and nothing is sent again.
+/// The check is inconclusive until a flag file appears. The upload is neither acknowledged nor restarted meanwhile.
 #[tokio::test]
-async fn a_check_that_tells_nothing_is_made_again_until_it_tells() {
+async fn an_inconclusive_check_is_retried() {
     let flag = tempfile::tempdir().unwrap();
     let flag = flag.path().join("scanner-runs");
     let node = node(&format!("[ -e {} ] || {{ echo no scanner; exit 127; }}", flag.display())).await;
@@ -122,8 +122,8 @@ async fn a_check_that_tells_nothing_is_made_again_until_it_tells() {
         let incoming = seen.last_beat.iter().flat_map(|beat| &beat.incoming);
         incoming.filter_map(|it| it.check.as_deref()).any(|check| check.starts_with("cannot be checked: "))
     };
-    node.coordinator.wait("what it waits for", told).await;
-    // Any error would have tus clients send the whole file again.
+    node.coordinator.wait("the check status", told).await;
+    // After any error, tus clients would upload the whole file again.
     assert_eq!(node.offset(&id).await, SIZE);
     assert_eq!(node.file(&id).await.status(), StatusCode::NOT_FOUND);
     fs::create_dir_all(flag.parent().unwrap()).unwrap();
@@ -133,7 +133,7 @@ async fn a_check_that_tells_nothing_is_made_again_until_it_tells() {
     assert_eq!(node.file(&id).await.bytes().await.unwrap(), data);
 }
 
-/// Waits for a check that has begun: it writes its process id into a file.
+/// Waits until the check has written its process id to `mark`, and returns the id.
 async fn begun(mark: &Path) -> String {
     let waiting = async {
         loop {
@@ -160,7 +160,7 @@ async fn ended(process: &str) {
 }
 
 #[tokio::test]
-async fn who_ends_an_upload_ends_its_check_and_a_node_that_stops_makes_it_again() {
+async fn deleting_an_upload_cancels_its_check_and_a_restart_repeats_it() {
     let marks = tempfile::tempdir().unwrap();
     let (mark, script) = {
         let mark = marks.path().join("begun");
@@ -193,7 +193,7 @@ async fn who_ends_an_upload_ends_its_check_and_a_node_that_stops_makes_it_again(
 }
 
 #[tokio::test]
-async fn a_check_that_hangs_is_killed_and_no_other_upload_waits_for_it() {
+async fn a_hanging_check_is_killed_and_does_not_block_other_uploads() {
     let marks = tempfile::tempdir().unwrap();
     let mark = marks.path().join("begun");
     let script = format!("[ $MICROTOME_SIZE = 5 ] && exit 0; echo $$ > {}; exec sleep 1000", mark.display());
@@ -211,7 +211,7 @@ async fn a_check_that_hangs_is_killed_and_no_other_upload_waits_for_it() {
     ended(&process).await;
 }
 
-/// What a service is asked, and what it fetches.
+/// A mock check service that records requests and downloaded files.
 #[derive(Default)]
 struct Scanner {
     answers: Mutex<Vec<(Status, String)>>,
@@ -228,7 +228,7 @@ async fn scan(State(scanner): State<Arc<Scanner>>, Json(subject): Json<Value>) -
 }
 
 #[tokio::test]
-async fn a_service_is_asked_and_fetches_the_file_by_an_address_of_its_own() {
+async fn a_check_service_downloads_the_file_from_a_temporary_url() {
     let scanner = Arc::<Scanner>::default();
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/scan", listener.local_addr().unwrap());
@@ -245,7 +245,7 @@ async fn a_service_is_asked_and_fetches_the_file_by_an_address_of_its_own() {
     let problem: Problem = answer.json().await.unwrap();
     assert_eq!((problem.code.as_str(), problem.detail.as_str()), ("refused_by_check", "Eicar"));
     let (subject, file) = scanner.asked.lock().unwrap().pop().unwrap();
-    assert!(file == data, "it saw other bytes");
+    assert!(file == data, "the service downloaded different data");
     assert_eq!(subject["id"], refused.as_str());
     assert_eq!((&subject["size"], &subject["blake3"]), (&SIZE.into(), &hash(&data).into()));
     assert_eq!(node.http.get(subject["file"].as_str().unwrap()).send().await.unwrap().status(), StatusCode::NOT_FOUND);
@@ -258,7 +258,7 @@ async fn a_service_is_asked_and_fetches_the_file_by_an_address_of_its_own() {
 }
 
 #[tokio::test]
-async fn what_is_put_together_is_checked_whole_and_its_parts_are_not() {
+async fn a_concatenated_file_is_checked_but_its_parts_are_not() {
     let node = node("echo whole; exit 1").await;
     let (parts, whole) = ([material(1), material(2)], material(3));
     for part in &parts {

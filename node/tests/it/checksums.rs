@@ -1,4 +1,4 @@
-//! The tus extension `checksum`, and `checksum-trailer` with it: wrong bytes are not kept.
+//! The tus extensions `checksum` and `checksum-trailer`.
 
 use crate::support::{TestNode, bytes, code, material, reserve};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
@@ -22,7 +22,7 @@ const OF_HELLO: [&str; 2] =
     ["sha1 Kq5sNclPz7QV2+lfQIuc6R7oRu0=", "sha256 uU0nuZNNPgilLlLX2n2r+sSE7+N6U4DukIj3rOLvzek="];
 
 #[tokio::test]
-async fn bytes_with_the_right_checksum_are_kept_and_others_leave_everything_as_it_was() {
+async fn a_matching_body_is_stored_and_a_mismatch_changes_nothing() {
     let node = TestNode::start().await;
     let id = material(1);
     node.reserve(&reserve(&id, 3 * HELLO.len() as u64)).await;
@@ -41,7 +41,7 @@ async fn bytes_with_the_right_checksum_are_kept_and_others_leave_everything_as_i
 }
 
 #[tokio::test]
-async fn an_algorithm_that_is_not_known_and_a_digest_that_is_none_are_refused() {
+async fn unknown_algorithms_and_malformed_digests_are_rejected() {
     let node = TestNode::start().await;
     let id = material(2);
     node.reserve(&reserve(&id, 11)).await;
@@ -54,8 +54,8 @@ async fn an_algorithm_that_is_not_known_and_a_digest_that_is_none_are_refused() 
     assert_eq!(told.headers()["tus-checksum-algorithm"], "sha1,sha256,blake3");
 }
 
-/// More than is written between two checkpoints: none of it may have become durable, also where the power fails, or the
-/// connection breaks off.
+/// The body is larger than the checkpoint interval. None of it may become durable after a mismatch, a power failure or
+/// a disconnect.
 #[tokio::test]
 async fn a_large_body_is_kept_whole_or_not_at_all() {
     let node = TestNode::start().await;
@@ -71,7 +71,7 @@ async fn a_large_body_is_kept_whole_or_not_at_all() {
     assert_eq!(refused.status().as_u16(), MISMATCH);
     assert_eq!(node.offset(&id).await, first as u64);
     let file = node.folder.path().join("incoming").join(id.as_str()).join("file");
-    assert_eq!(file.metadata().unwrap().len(), first as u64, "what was refused takes no room");
+    assert_eq!(file.metadata().unwrap().len(), first as u64, "rejected data uses no disk space");
 
     let mut connection = TcpStream::connect(node.url.trim_start_matches("http://")).await.unwrap();
     let head = head(&id, first, &format!("Content-Length: {}\r\nUpload-Checksum: {checksum}", data.len() - first));
@@ -86,7 +86,7 @@ async fn a_large_body_is_kept_whole_or_not_at_all() {
     assert!(node.file(&id).await.bytes().await.unwrap() == data);
 }
 
-/// Who asks how far it is does not end it: nothing of it would be left.
+/// HEAD must not interrupt the request, because all its data would be lost.
 #[tokio::test]
 async fn a_body_with_a_checksum_may_pause() {
     let node = TestNode::start().await;
@@ -96,7 +96,7 @@ async fn a_body_with_a_checksum_may_pause() {
     let head = head(&id, 0, &format!("Content-Length: {}\r\nUpload-Checksum: {}", HELLO.len(), OF_HELLO[0]));
     connection.write_all(head.as_bytes()).await.unwrap();
     connection.write_all(&HELLO[..5]).await.unwrap();
-    // Longer than a sender may be silent whose bytes are kept as they come.
+    // Longer than the stall timeout of requests without a checksum.
     tokio::time::sleep(Duration::from_millis(1200)).await;
     assert_eq!(node.offset(&id).await, 0);
     connection.write_all(&HELLO[5..]).await.unwrap();
@@ -113,7 +113,7 @@ fn head(id: &MaterialId, offset: usize, more: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_checksum_may_come_behind_the_bytes() {
+async fn the_checksum_can_be_sent_in_a_trailer() {
     let node = TestNode::start().await;
     let id = material(4);
     node.reserve(&reserve(&id, 2 * HELLO.len() as u64)).await;
@@ -128,7 +128,7 @@ async fn a_checksum_may_come_behind_the_bytes() {
     };
     let right = format!("Upload-Checksum: {}\r\n", OF_HELLO[0]);
     assert_eq!(trailed(0, "hello w0rld", &right).await, MISMATCH);
-    assert_eq!(trailed(0, "hello world", "").await, 400, "it was announced");
+    assert_eq!(trailed(0, "hello world", "").await, 400, "the declared trailer is missing");
     assert_eq!(trailed(0, "hello world", "Upload-Checksum: md5 XrY7\r\n").await, 400);
     assert_eq!(node.offset(&id).await, 0);
     assert_eq!(trailed(0, "hello world", &right).await, 204);

@@ -1,4 +1,4 @@
-//! Copies pulled from other nodes: proven, resumable, from all holders at once.
+//! Cloning and deleting replicas.
 
 use crate::support::{Seen, TestNode, bytes, flip, hash, material, reserve};
 use axum::{
@@ -40,13 +40,13 @@ fn is_verified(generation: u64) -> impl Fn(&ReplicaReport) -> bool {
     move |report| matches!(report, ReplicaReport::Verified { generation: found, .. } if found.0 == generation)
 }
 
-/// A holder in front of a real one: counts the bytes that it hands out, and may lie or fail.
+/// A proxy in front of a real node. It counts the bytes it serves, and can corrupt them or fail.
 struct Holder {
     url: String,
     real: String,
     sent: AtomicU64,
     lies: AtomicBool,
-    /// Ranges answered before it falls silent.
+    /// Number of range requests to serve before failing.
     ranges_left: AtomicU64,
 }
 
@@ -107,8 +107,7 @@ async fn source(id: &MaterialId, data: &[u8]) -> TestNode {
     node
 }
 
-/// A clone whose holder serves four ranges and then no more: it waits with what it has. The node that has all, the one in
-/// front of it, and the one that waits.
+/// Starts a clone that stalls after four ranges. Returns the source node, its proxy and the cloning node.
 async fn four_ranges_have_come(id: &MaterialId, data: &[u8]) -> (TestNode, Arc<Holder>, TestNode) {
     let real = source(id, data).await;
     let holder = Holder::start(&real, 4).await;
@@ -124,7 +123,7 @@ async fn four_ranges_have_come(id: &MaterialId, data: &[u8]) -> (TestNode, Arc<H
 }
 
 #[tokio::test]
-async fn a_clone_pulls_from_all_holders_and_survives_a_liar() {
+async fn a_clone_uses_all_sources_and_tolerates_a_corrupt_one() {
     let (id, data) = (material(1), bytes(5 * RANGE + 12_345, 1));
     let real = source(&id, &data).await;
     let (honest, liar) = (Holder::start(&real, u64::MAX).await, Holder::start(&real, u64::MAX).await);
@@ -133,9 +132,9 @@ async fn a_clone_pulls_from_all_holders_and_survives_a_liar() {
     node.coordinator.order(copy(&id, 7, &data, &[&liar.url, &honest.url, "http://127.0.0.1:1"]));
     node.coordinator.wait_for_report(&id, is_verified(7)).await;
     assert_eq!(node.file(&id).await.bytes().await.unwrap(), data);
-    assert!(liar.sent() > 0, "it was asked");
-    assert_eq!(honest.sent(), data.len() as u64, "every byte comes from who tells the truth, once");
-    // What was cloned can be cloned.
+    assert!(liar.sent() > 0, "the corrupt source was tried");
+    assert_eq!(honest.sent(), data.len() as u64, "the intact source sent every byte exactly once");
+    // The new replica can be a source itself.
     let third = TestNode::start().await;
     third.coordinator.order(copy(&id, 8, &data, &[&node.url]));
     third.coordinator.wait_for_report(&id, is_verified(8)).await;
@@ -143,17 +142,17 @@ async fn a_clone_pulls_from_all_holders_and_survives_a_liar() {
 }
 
 #[tokio::test]
-async fn an_interrupted_clone_goes_on_and_fetches_nothing_twice() {
+async fn an_interrupted_clone_resumes_and_fetches_nothing_twice() {
     let (id, data) = (material(2), bytes(6 * RANGE, 2));
     let (_real, holder, node) = four_ranges_have_come(&id, &data).await;
     let (folder, coordinator) = node.stop().await;
     coordinator.seen().orders.clear();
     let node = TestNode::start_on(folder, coordinator).await;
     let inventory = node.coordinator.seen().inventories.last().unwrap().clone();
-    assert_eq!(inventory.incoming, [(id.clone(), Generation(1))], "it is told as under way");
+    assert_eq!(inventory.incoming, [(id.clone(), Generation(1))], "the clone is reported as in progress");
     let first = holder.sent();
     holder.ranges_left.store(u64::MAX, Ordering::SeqCst);
-    // A new assignment takes up the bytes of the old one.
+    // A new assignment reuses the data of the old one.
     node.coordinator.order(copy(&id, 2, &data, &[&holder.url]));
     node.coordinator.wait_for_report(&id, is_verified(2)).await;
     assert_eq!(first, 4 * RANGE as u64);
@@ -163,9 +162,9 @@ async fn an_interrupted_clone_goes_on_and_fetches_nothing_twice() {
     assert_eq!(left.len(), 4, "file, leaves, spine and manifest: {left:?}");
 }
 
-/// Four of six ranges have come, and no more do: these four are read here, the others elsewhere.
+/// The four received ranges are served locally, and the other two are redirected.
 #[tokio::test]
-async fn what_has_come_of_a_clone_can_be_read() {
+async fn the_received_ranges_of_a_clone_are_readable() {
     let (id, data) = (material(1), bytes(6 * RANGE, 4));
     let (real, _holder, node) = four_ranges_have_come(&id, &data).await;
     let mut come = Vec::new();
@@ -182,9 +181,9 @@ async fn what_has_come_of_a_clone_can_be_read() {
     }
     let nobody_has_it = node.part(&id, missing * RANGE, 10).await;
     assert_eq!(nobody_has_it.status(), StatusCode::SERVICE_UNAVAILABLE);
-    assert_eq!(node.file(&id).await.status(), StatusCode::SERVICE_UNAVAILABLE, "a part is not taken for the whole");
+    assert_eq!(node.file(&id).await.status(), StatusCode::SERVICE_UNAVAILABLE, "an incomplete file is not served as complete");
 
-    // After a restart it is the same, before any order came, and what the disk has changed is mended like all else.
+    // The same holds after a restart without a new order, and damage is repaired as usual.
     let (folder, coordinator) = node.stop().await;
     coordinator.seen().orders.clear();
     coordinator.locate(&id, &[&real.url]);
@@ -204,7 +203,7 @@ async fn what_has_come_of_a_clone_can_be_read() {
 }
 
 #[tokio::test]
-async fn an_order_for_a_copy_that_is_here_only_brings_its_generation_up_to_date() {
+async fn a_clone_order_for_an_existing_replica_only_updates_its_generation() {
     let (id, data) = (material(3), bytes(100_000, 3));
     let node = source(&id, &data).await;
     node.coordinator.order(copy(&id, 5, &data, &[]));
@@ -218,7 +217,7 @@ async fn an_order_for_a_copy_that_is_here_only_brings_its_generation_up_to_date(
 }
 
 #[tokio::test]
-async fn a_clone_without_room_is_reported_and_leaves_nothing() {
+async fn a_clone_without_disk_space_is_reported_and_leaves_no_files() {
     let node = TestNode::start().await;
     let id = material(4);
     node.coordinator.order(Order::Copy {
@@ -238,7 +237,7 @@ async fn a_clone_without_room_is_reported_and_leaves_nothing() {
 }
 
 #[tokio::test]
-async fn an_order_to_drop_frees_whole_and_half_copies_but_none_that_is_newer() {
+async fn a_drop_order_deletes_complete_and_incomplete_replicas_but_not_newer_ones() {
     let (whole, half, upload, newer) = (material(5), material(6), material(7), material(8));
     let data = bytes(2 * RANGE, 5);
     let node = source(&whole, &data).await;
@@ -249,7 +248,7 @@ async fn an_order_to_drop_frees_whole_and_half_copies_but_none_that_is_newer() {
     node.reserve(&reserve(&upload, 100)).await;
     node.coordinator.order(copy(&half, 1, &data, &[&holder.url]));
     node.coordinator
-        .wait("both under way", |seen| seen.last_beat.as_ref().is_some_and(|beat| beat.incoming.len() == 2))
+        .wait("two transfers in progress", |seen| seen.last_beat.as_ref().is_some_and(|beat| beat.incoming.len() == 2))
         .await;
     node.coordinator.seen().orders.clear();
     for id in [&whole, &half, &upload, &newer] {
@@ -267,9 +266,9 @@ async fn an_order_to_drop_frees_whole_and_half_copies_but_none_that_is_newer() {
     for id in [&whole, &half, &upload] {
         assert_eq!(node.file(id).await.status(), StatusCode::NOT_FOUND, "{id}");
     }
-    assert_eq!(node.file(&newer).await.status(), StatusCode::OK, "a copy of a newer assignment stays");
+    assert_eq!(node.file(&newer).await.status(), StatusCode::OK, "a replica with a newer generation is kept");
     assert_eq!(std::fs::read_dir(node.folder.path().join("incoming")).unwrap().count(), 0);
-    // One may have been on its way already.
+    // One heartbeat may already have been in flight.
     node.coordinator.wait_for_beats(2).await;
     let beat = node.coordinator.seen().last_beat.clone().unwrap();
     assert_eq!((beat.report.disk_promised, beat.report.materials), (0, 1));
@@ -277,9 +276,9 @@ async fn an_order_to_drop_frees_whole_and_half_copies_but_none_that_is_newer() {
     assert_eq!(std::fs::read_dir(folder.path().join("trash")).unwrap().count(), 0, "it is deleted, not only moved");
 }
 
-/// The books gave up a copy under way that became whole before the order came: it may be the last.
+/// The coordinator abandoned a transfer that completed before the order arrived. It may be the last replica.
 #[tokio::test]
-async fn an_order_to_drop_what_is_half_leaves_what_is_whole() {
+async fn an_order_to_drop_an_incomplete_replica_keeps_a_complete_one() {
     let (whole, half) = (material(5), material(6));
     let data = bytes(2 * RANGE, 5);
     let node = source(&whole, &data).await;
@@ -287,7 +286,7 @@ async fn an_order_to_drop_what_is_half_leaves_what_is_whole() {
     node.coordinator.order(copy(&half, 1, &data, &[&holder.url]));
     let are_under_way =
         |count| move |seen: &Seen| seen.last_beat.as_ref().is_some_and(|beat| beat.incoming.len() == count);
-    node.coordinator.wait("one under way", are_under_way(1)).await;
+    node.coordinator.wait("one transfer in progress", are_under_way(1)).await;
     node.coordinator.seen().orders.clear();
     for id in [&whole, &half] {
         node.coordinator.order(Order::Drop {
@@ -298,15 +297,16 @@ async fn an_order_to_drop_what_is_half_leaves_what_is_whole() {
             keeps_upload: false,
         });
     }
-    node.coordinator.wait("none under way", are_under_way(0)).await;
+    node.coordinator.wait("no transfer in progress", are_under_way(0)).await;
     node.coordinator.wait_for_beats(2).await;
     assert_eq!(node.file(&half).await.status(), StatusCode::NOT_FOUND);
     assert_eq!(node.file(&whole).await.status(), StatusCode::OK);
 }
 
-/// Its report was not heard, or the books are wrong: the order would come for ever.
+/// The first report may have been lost, or the cluster state may be wrong. Without a report the order would repeat
+/// forever.
 #[tokio::test]
-async fn an_order_to_drop_what_is_not_here_is_told_as_met() {
+async fn dropping_a_missing_replica_is_reported_as_done() {
     let node = TestNode::start().await;
     node.coordinator.order(Order::Drop {
         material: material(10),
@@ -320,7 +320,7 @@ async fn an_order_to_drop_what_is_not_here_is_told_as_met() {
 }
 
 #[tokio::test]
-async fn what_the_inventory_is_told_to_drop_is_dropped() {
+async fn replicas_listed_in_the_inventory_response_are_deleted() {
     let (id, data) = (material(9), bytes(1000, 9));
     let node = source(&id, &data).await;
     let (folder, coordinator) = node.stop().await;
@@ -332,9 +332,9 @@ async fn what_the_inventory_is_told_to_drop_is_dropped() {
     assert_eq!(node.file(&id).await.status(), StatusCode::NOT_FOUND);
 }
 
-/// Its assignment ended while it was made: no order will ever name it.
+/// The assignment was withdrawn during the clone, so no order will ever mention the replica.
 #[tokio::test]
-async fn a_copy_that_the_books_do_not_know_is_told_with_all_others_and_dropped() {
+async fn a_rejected_report_triggers_an_inventory_that_deletes_the_replica() {
     let (id, data) = (material(1), bytes(100_000, 9));
     let real = source(&id, &data).await;
     let node = TestNode::start().await;
@@ -347,7 +347,7 @@ async fn a_copy_that_the_books_do_not_know_is_told_with_all_others_and_dropped()
     node.coordinator.wait_for_report(&id, is_verified(7)).await;
     node.coordinator.seen().orders.clear();
     let is_told = |held: &[microtome_proto::internal::Held]| held.iter().any(|held| held.material == id);
-    node.coordinator.wait("all that is here", |seen| seen.inventories.iter().any(|page| is_told(&page.held))).await;
+    node.coordinator.wait("an inventory with the replica", |seen| seen.inventories.iter().any(|page| is_told(&page.held))).await;
     let folder = node.folder.path().join("materials").join(id.as_str());
     tokio::time::timeout(crate::support::HANGS_AFTER, async {
         while folder.exists() {
@@ -358,10 +358,10 @@ async fn a_copy_that_the_books_do_not_know_is_told_with_all_others_and_dropped()
     .expect("it is dropped");
 }
 
-/// A clone fails while no coordinator hears of it, and is ordered again: it is made once that is heard, since the report would
-/// end what is made before.
+/// A clone fails while there is no leader, and is ordered again. The retry must wait until the failure report is
+/// delivered, which would otherwise cancel it.
 #[tokio::test]
-async fn a_late_report_of_failure_ends_no_newer_copy() {
+async fn a_delayed_failure_report_does_not_cancel_a_newer_clone() {
     let (id, data) = (material(2), bytes(100_000, 2));
     let real = source(&id, &data).await;
     let node = TestNode::start().await;
@@ -396,9 +396,9 @@ async fn a_late_report_of_failure_ends_no_newer_copy() {
     assert_eq!(node.file(&id).await.bytes().await.unwrap(), data);
 }
 
-/// It was on its way for long: the material has arrived elsewhere meanwhile, and is being copied here.
+/// While the reservation was delayed, the upload completed elsewhere and a clone to this node started.
 #[tokio::test]
-async fn a_late_reservation_does_not_work_in_the_folder_of_a_clone() {
+async fn a_delayed_reservation_does_not_disturb_a_clone() {
     let (id, data) = (material(3), bytes(6 * RANGE, 3));
     let (real, _holder, node) = four_ranges_have_come(&id, &data).await;
     let late = node.reserve(&reserve(&id, data.len() as u64)).await;
@@ -409,9 +409,9 @@ async fn a_late_reservation_does_not_work_in_the_folder_of_a_clone() {
     assert!(node.file(&id).await.bytes().await.unwrap() == data);
 }
 
-/// The only holder's hash tree was changed by its disk after it had been proven. It is made anew, and the clone goes on.
+/// The source's hash tree is damaged after it was verified. The source rebuilds it, and the clone continues.
 #[tokio::test]
-async fn a_clone_waits_for_its_only_source_to_mend_its_tree() {
+async fn a_clone_waits_for_its_only_source_to_repair_its_hash_tree() {
     let (id, data) = (material(4), bytes(3 * RANGE, 4));
     let real = source(&id, &data).await;
     assert!(real.file(&id).await.bytes().await.unwrap() == data);

@@ -1,4 +1,4 @@
-//! Slides with an ICC profile: it is given as it is, and colours are brought to sRGB for who wants that.
+//! Serving ICC profiles, and converting colours to sRGB on request.
 
 use crate::pixels::{decoded, get, holding, plain_slide, read, refused, synthetic_slide};
 use crate::support::number;
@@ -8,7 +8,7 @@ use reqwest::{StatusCode, header};
 
 const ICC_PROFILE: u16 = 34675;
 
-/// sRGB with red and green in each other's place: what was red is green on a screen, and the other way round.
+/// An sRGB profile with the red and green primaries swapped.
 fn swapping_profile() -> Vec<u8> {
     let fixed = |value: f64| ((value * 65536.0).round() as i32).to_be_bytes();
     let colour = |[x, y, z]: [f64; 3]| [b"XYZ \0\0\0\0".to_vec(), [x, y, z].map(fixed).concat()].concat();
@@ -42,7 +42,7 @@ fn swapping_profile() -> Vec<u8> {
     profile.extend([2020_u16, 1, 1, 0, 0, 0].map(u16::to_be_bytes).concat());
     profile.extend(b"acsp");
     profile.resize(64, 0);
-    // Relative colorimetric, and the white of the space between.
+    // Relative colorimetric intent, and the white point of the profile connection space.
     profile.extend(1_u32.to_be_bytes());
     profile.extend([0.9642, 1.0, 0.82491].map(fixed).concat());
     profile.resize(128, 0);
@@ -78,7 +78,7 @@ fn plain_with(profile: &[u8]) -> Vec<u8> {
     with_profile(&plain_slide(), profile)
 }
 
-/// Whether one picture is the other with red and green in each other's place.
+/// Whether the images are equal after swapping red and green.
 fn swapped(picture: &Rgb, other: &Rgb) -> bool {
     let pairs = picture.data.chunks_exact(3).zip(other.data.chunks_exact(3));
     let near = |a: &u8, b: &u8| a.abs_diff(*b) <= 2;
@@ -87,7 +87,7 @@ fn swapped(picture: &Rgb, other: &Rgb) -> bool {
 }
 
 #[tokio::test]
-async fn a_profile_is_told_and_given_as_it_is() {
+async fn a_profile_is_described_and_served_unchanged() {
     let profile = swapping_profile();
     let (node, id) = holding(&plain_with(&profile)).await;
     let info: SlideInfo = get(&node, &format!("/v1/materials/{id}/slide")).await.json().await.unwrap();
@@ -104,7 +104,7 @@ async fn a_profile_is_told_and_given_as_it_is() {
 }
 
 #[tokio::test]
-async fn colours_are_converted_for_who_asks_and_only_then() {
+async fn colours_are_converted_only_on_request() {
     let (node, id) = holding(&plain_with(&swapping_profile())).await;
     let slide = read(&plain_slide());
     let png = async |path: &str| {
@@ -129,9 +129,9 @@ async fn colours_are_converted_for_who_asks_and_only_then() {
     assert!(swapped(&own, &Rgb { width: 120, height: 50, data: raw.to_vec() }));
 }
 
-/// A tile of the file's own holds the scanner's colours: converted, it cannot be native.
+/// Native tiles have the scanner's colours, so converted tiles must be rendered.
 #[tokio::test]
-async fn converted_tiles_are_drawn_and_others_pass_through_as_before() {
+async fn converted_tiles_are_rendered_and_others_stay_native() {
     let (node, id) = holding(&with_profile(synthetic_slide(), &swapping_profile())).await;
     let (plain, plain_id) = holding(synthetic_slide()).await;
     let side = read(synthetic_slide()).levels()[0].tile_width;
@@ -140,12 +140,12 @@ async fn converted_tiles_are_drawn_and_others_pass_through_as_before() {
         for (query, made) in [("", "native"), ("?icc=srgb", "rendered")] {
             let path = format!("{}{query}", address.replace("ID", id.as_str()));
             assert_eq!(get(&node, &path).await.headers()["microtome-tile"], made, "{path}");
-            // A slide without a profile has nothing to be converted by.
+            // A slide without a profile is not converted.
             let path = format!("{}{query}", address.replace("ID", plain_id.as_str()));
             assert_eq!(get(&plain, &path).await.headers()["microtome-tile"], "native", "{path}");
         }
     }
-    // The thumbnail was scanned as the slide was; the label's and the macro's camera is another one.
+    // The profile applies to the thumbnail. The label and macro images come from another camera.
     for (name, converted) in [("thumbnail", true), ("label", false), ("macro", false)] {
         let path = format!("/v1/materials/{id}/associated/{name}.png");
         let own = get(&node, &path).await.bytes().await.unwrap();
@@ -159,7 +159,7 @@ async fn converted_tiles_are_drawn_and_others_pass_through_as_before() {
 }
 
 #[tokio::test]
-async fn a_profile_that_is_none_is_given_and_told_but_not_used() {
+async fn an_invalid_profile_is_served_but_not_used_for_conversion() {
     let (node, id) = holding(&plain_with(b"this is no profile at all")).await;
     let info: SlideInfo = get(&node, &format!("/v1/materials/{id}/slide")).await.json().await.unwrap();
     assert_eq!(info.icc.map(|icc| (icc.size, icc.description)), Some((25, None)));
@@ -176,7 +176,7 @@ async fn a_profile_that_is_none_is_given_and_told_but_not_used() {
         assert_eq!(refused(&node, &wanted).await, (422, "bad_icc_profile".to_owned()), "{wanted}");
         assert_eq!(get(&node, &format!("{path}{query}")).await.status(), StatusCode::OK, "{path}");
     }
-    // One that lies beyond the file's end is a hole in the file.
+    // A profile that extends beyond the end of the file counts as slide damage.
     let mut file = plain_with(&swapping_profile());
     let cut = file.len() - 2;
     let at = file.windows(2).rposition(|pair| pair == ICC_PROFILE.to_le_bytes()).unwrap();

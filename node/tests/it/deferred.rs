@@ -1,4 +1,4 @@
-//! Uploads whose length is told later.
+//! Uploads with a deferred length.
 
 use crate::support::{
     FakeCoordinator, TestNode, bytes, code, config, hash, material, number, reserve, small_disk::SmallDisk,
@@ -18,8 +18,8 @@ async fn announced(node: &TestNode, id: &MaterialId) {
     assert_eq!(node.reserve(&reserve(id, SIZE_DEFERRED)).await.status(), StatusCode::NO_CONTENT);
 }
 
-/// The end falls before, on and behind the borders of groups, of blocks, of what one checkpoint holds: what was told as
-/// durable before stays, also over a crash, and the hash is the file's.
+/// Covers lengths around group, block and checkpoint boundaries. Acknowledged data must survive a crash, and the hash
+/// must be correct.
 #[tokio::test]
 async fn the_length_may_come_with_the_last_bytes_or_after_them() {
     let node = TestNode::start().await;
@@ -38,7 +38,7 @@ async fn the_length_may_come_with_the_last_bytes_or_after_them() {
             first
         } else {
             node.patch(&id, first as u64, data[first..].to_vec()).send().await.unwrap();
-            assert_eq!(number(&node.head(&id).await, "upload-defer-length"), 1, "nobody knows that this was all");
+            assert_eq!(number(&node.head(&id).await, "upload-defer-length"), 1, "the length is still unknown");
             len
         };
         let crashed = if len < 1 << 20 { Some(node.crashed().await) } else { None };
@@ -53,13 +53,13 @@ async fn the_length_may_come_with_the_last_bytes_or_after_them() {
     }
     let promised = node
         .coordinator
-        .wait("all room back", |seen| seen.last_beat.as_ref().is_some_and(|beat| beat.report.disk_promised == 0));
+        .wait("all reservations to be released", |seen| seen.last_beat.as_ref().is_some_and(|beat| beat.report.disk_promised == 0));
     promised.await;
 }
 
-/// Room is promised for what comes, not for what may come, and given back with what is not kept.
+/// Space is reserved as data arrives, and released when data is discarded.
 #[tokio::test]
-async fn as_much_room_is_taken_as_there_are_bytes() {
+async fn space_is_reserved_only_for_received_data() {
     let folder = Arc::new(tempfile::tempdir().unwrap());
     let Some(_disk) = SmallDisk::mount(folder.path(), 100 << 20) else { return };
     let coordinator = FakeCoordinator::start().await;
@@ -80,7 +80,7 @@ async fn as_much_room_is_taken_as_there_are_bytes() {
         node.head(&id).await;
         let beats = coordinator.beats() + 1;
         coordinator
-            .wait("no promise", |seen| {
+            .wait("no reservation", |seen| {
                 seen.beats > beats && seen.last_beat.as_ref().is_some_and(|beat| beat.report.disk_promised == 0)
             })
             .await;
@@ -89,12 +89,12 @@ async fn as_much_room_is_taken_as_there_are_bytes() {
     assert_eq!(last.status(), StatusCode::NO_CONTENT);
     let too_much = node.patch(&idle, 1, vec![0; 40 << 20]).send().await.unwrap();
     assert_eq!(code(too_much).await, "no_space");
-    assert!(node.offset(&idle).await > 10 << 20, "what there was room for is kept");
+    assert!(node.offset(&idle).await > 10 << 20, "the data that fitted is kept");
 }
 
-/// Told once, it stays: over a restart, and whatever a later request says.
+/// The length survives a restart, and later requests cannot change it.
 #[tokio::test]
-async fn a_length_is_told_once() {
+async fn the_length_can_be_set_only_once() {
     let node = TestNode::start().await;
     let (id, data) = (material(1), bytes(100_000, 1));
     announced(&node, &id).await;

@@ -1,12 +1,12 @@
-//! Slides for tests, drawn by a function: uncompressed tiled TIFFs, so that every pixel is known.
+//! Generates test slides from a function. They are uncompressed tiled TIFFs, so every pixel is known exactly.
 
 use microtome_slide::Slide;
 use std::sync::Arc;
 
-/// Side of the tiles.
+/// Tile width and height.
 pub(crate) const TILE: u32 = 64;
 
-/// The bytes of a slide of `levels` (width and height of each), whose pixel at level-0 place x, y is `paint(x, y)`.
+/// Builds a TIFF with the given level sizes. `paint(x, y)` returns the colour at level-0 coordinates.
 pub(crate) fn tiff(levels: &[(u32, u32)], paint: impl Fn(u32, u32) -> [u8; 3]) -> Vec<u8> {
     let mut file = b"II*\0\0\0\0\0".to_vec();
     let mut link = 4;
@@ -28,7 +28,7 @@ pub(crate) fn tiff(levels: &[(u32, u32)], paint: impl Fn(u32, u32) -> [u8; 3]) -
         file.extend(offsets.iter().flat_map(|offset| offset.to_le_bytes()));
         let counts_at = file.len() as u32;
         file.extend(offsets.iter().flat_map(|_| (TILE * TILE * 3).to_le_bytes()));
-        // A single value lies in the entry itself.
+        // A single value is stored inline in the entry.
         let inline = |at: u32| {
             if offsets.len() == 1 { u32::from_le_bytes(file[at as usize..][..4].try_into().unwrap()) } else { at }
         };
@@ -63,7 +63,7 @@ pub(crate) fn tiff(levels: &[(u32, u32)], paint: impl Fn(u32, u32) -> [u8; 3]) -
     file
 }
 
-/// The same, opened.
+/// Builds a TIFF like [`tiff`] and opens it.
 pub(crate) fn slide(levels: &[(u32, u32)], paint: impl Fn(u32, u32) -> [u8; 3]) -> Slide {
     Slide::open(Arc::new(tiff(levels, paint))).unwrap()
 }

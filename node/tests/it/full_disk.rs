@@ -1,4 +1,4 @@
-//! Small disks that fill: by uploads that race, and by somebody else.
+//! Small disks filled by concurrent uploads or by other processes.
 
 use crate::support::{Seen, TestNode, bytes, code, config, flip, material, number, reserve, small_disk::SmallDisk};
 use microtome_proto::{
@@ -30,7 +30,7 @@ async fn racing_uploads_cannot_overfill_a_disk() {
     let asked: Vec<_> = (0..12).map(|nth| reserve(&material(nth), size)).collect();
     let answers = futures_util::future::join_all(asked.iter().map(|wanted| node.reserve(wanted))).await;
     let taken: Vec<_> = (0..12).filter(|&nth| answers[nth].status() == StatusCode::NO_CONTENT).collect();
-    assert_eq!(taken.len() as u64, (DISK - RESERVE) / size, "as many as there is room for");
+    assert_eq!(taken.len() as u64, (DISK - RESERVE) / size, "as many uploads as fit are admitted");
     for answer in answers.into_iter().filter(|answer| answer.status() != StatusCode::NO_CONTENT) {
         assert_eq!(answer.status(), StatusCode::INSUFFICIENT_STORAGE);
         assert_eq!(code(answer).await, "no_space");
@@ -40,12 +40,12 @@ async fn racing_uploads_cannot_overfill_a_disk() {
         node.patch(&id, 0, bytes(size as usize, nth as u64)).send()
     });
     for answer in futures_util::future::join_all(sent).await {
-        assert_eq!(answer.unwrap().status(), StatusCode::NO_CONTENT, "what was promised fits");
+        assert_eq!(answer.unwrap().status(), StatusCode::NO_CONTENT, "reserved data fits");
     }
 }
 
 #[tokio::test]
-async fn a_disk_that_somebody_else_fills_takes_nothing_new_and_comes_back_by_itself() {
+async fn a_disk_filled_by_another_process_rejects_new_data_and_recovers() {
     let folder = Arc::new(tempfile::tempdir().unwrap());
     let Some(_disk) = SmallDisk::mount(folder.path(), DISK) else { return };
     let node = start(&folder).await;
@@ -61,18 +61,18 @@ async fn a_disk_that_somebody_else_fills_takes_nothing_new_and_comes_back_by_its
     node.coordinator
         .wait("a full disk", |seen| seen.last_beat.as_ref().is_some_and(|beat| beat.report.disk_full))
         .await;
-    // Little, so that the answer does not come before all of it is sent.
+    // Keep the body small, so that it is fully sent before the response arrives.
     let refused = node.patch(&id, 10 << 20, data[10 << 20..][..1000].to_vec()).send().await.unwrap();
     assert_eq!(refused.status(), StatusCode::INSUFFICIENT_STORAGE);
     assert_eq!(code(refused).await, "no_space");
     assert_eq!(node.reserve(&reserve(&other, 1000)).await.status(), StatusCode::INSUFFICIENT_STORAGE);
     let offset = node.offset(&id).await;
-    assert!((10 << 20..data.len() as u64).contains(&offset), "what has arrived is kept: {offset}");
-    assert_eq!(node.file(&old).await.status(), StatusCode::OK, "it is read");
+    assert!((10 << 20..data.len() as u64).contains(&offset), "received data is kept: {offset}");
+    assert_eq!(node.file(&old).await.status(), StatusCode::OK, "reads still work");
     let report = node.coordinator.seen().last_beat.clone().unwrap().report;
     assert_eq!(report.room(), 0);
 
-    // Deletes go through on a disk that has no byte left.
+    // Deletion works on a completely full disk.
     let mut filling = fs::File::options().append(true).open(&foreign).unwrap();
     while filling.write_all(&[1; 4096]).is_ok() {}
     drop(filling);
@@ -87,17 +87,17 @@ async fn a_disk_that_somebody_else_fills_takes_nothing_new_and_comes_back_by_its
     node.coordinator.wait_for_report(&old, is_dropped).await;
 
     fs::remove_file(&foreign).unwrap();
-    node.coordinator.wait("room", |seen| seen.last_beat.as_ref().is_some_and(|beat| !beat.report.disk_full)).await;
+    node.coordinator.wait("free space", |seen| seen.last_beat.as_ref().is_some_and(|beat| !beat.report.disk_full)).await;
     let offset = node.offset(&id).await;
     let rest = node.patch(&id, offset, data[offset as usize..].to_vec()).send().await.unwrap();
     assert_eq!((rest.status(), number(&rest, "upload-offset")), (StatusCode::NO_CONTENT, data.len() as u64));
     assert!(node.file(&id).await.bytes().await.unwrap() == data);
 }
 
-/// Where not a byte is left, the damage of a copy cannot be listed. That there is some is known after a restart all the same:
-/// the cluster would count it, and drop others on its word.
+/// A full disk cannot store the list of damaged groups, but the replica must still count as damaged after a restart.
+/// Otherwise intact replicas could be deleted as surplus.
 #[tokio::test]
-async fn damage_that_is_met_on_a_full_disk_is_known_after_a_restart() {
+async fn damage_found_on_a_full_disk_is_remembered_after_a_restart() {
     let folder = Arc::new(tempfile::tempdir().unwrap());
     let Some(_disk) = SmallDisk::mount(folder.path(), DISK) else { return };
     let node = start(&folder).await;
@@ -112,11 +112,11 @@ async fn damage_that_is_met_on_a_full_disk_is_known_after_a_restart() {
     node.coordinator.wait("the damage", is_damaged).await;
     node.stop().await;
     let node = start(&folder).await;
-    node.coordinator.wait("it is known", is_damaged).await;
+    node.coordinator.wait("the damage after the restart", is_damaged).await;
 
-    // Of all the others it is known when all of it has been read, and of this one when it is right.
+    // The replica counts as intact once this group is restored and a full scan has passed.
     fs::remove_file(folder.path().join("foreign")).unwrap();
     flip(&node.path(&id, "file"), 100_000);
-    node.coordinator.wait("it is whole", |seen| !is_damaged(seen)).await;
+    node.coordinator.wait("an intact replica", |seen| !is_damaged(seen)).await;
     assert!(!node.path(&id, "damaged.json").exists());
 }

@@ -1,4 +1,4 @@
-//! The IIIF Image API as viewers speak it.
+//! The IIIF Image API.
 
 use crate::pixels::{counted, decoded, get, holding, plain_slide, read, refused, synthetic_slide};
 use crate::support::{TestNode, material, number};
@@ -13,7 +13,7 @@ fn level(slide: &[u8], level: usize) -> microtome_slide::Level {
 }
 
 #[tokio::test]
-async fn the_description_names_itself_and_its_tiles() {
+async fn info_json_has_the_service_id_and_tile_size() {
     let (node, id) = holding(synthetic_slide()).await;
     let side = level(synthetic_slide(), 0).tile_width;
     for (version, key, accept, content_type) in [
@@ -47,7 +47,7 @@ async fn the_description_names_itself_and_its_tiles() {
 }
 
 #[tokio::test]
-async fn a_service_is_called_as_its_asker_calls_it_and_never_by_what_is_no_host() {
+async fn the_service_id_uses_the_host_header_only_if_it_is_valid() {
     let (node, id) = holding(synthetic_slide()).await;
     let path = format!("/iiif/3/{id}/info.json");
     for (host, expected) in [
@@ -55,12 +55,12 @@ async fn a_service_is_called_as_its_asker_calls_it_and_never_by_what_is_no_host(
         ("evil.example\"}", node.url.as_str()),
         ("user@evil.example", node.url.as_str()),
     ] {
-        // Only a trusted proxy's word on the scheme counts.
+        // `X-Forwarded-Proto` is only accepted from trusted proxies.
         let ask = node.request("GET", &path).header(header::HOST, host).header("x-forwarded-proto", "https");
         let info: Value = ask.send().await.unwrap().json().await.unwrap();
         assert_eq!(info["id"], format!("{expected}/iiif/3/{id}"), "{host}");
     }
-    // Caches keep the descriptions for different hosts apart.
+    // The ETag depends on the host.
     let tag = async |host| {
         let answer = node.request("GET", &path).header(header::HOST, host).send().await.unwrap();
         answer.headers()["etag"].clone()
@@ -69,7 +69,7 @@ async fn a_service_is_called_as_its_asker_calls_it_and_never_by_what_is_no_host(
 }
 
 #[tokio::test]
-async fn the_base_uri_leads_to_the_description() {
+async fn the_base_uri_redirects_to_info_json() {
     let (node, id) = holding(synthetic_slide()).await;
     for version in [2, 3] {
         let base = get(&node, &format!("/iiif/{version}/{id}")).await;
@@ -84,7 +84,7 @@ async fn the_base_uri_leads_to_the_description() {
 }
 
 #[tokio::test]
-async fn whole_tiles_pass_through_and_the_rest_is_drawn() {
+async fn whole_tiles_are_native_and_other_images_are_rendered() {
     let (node, id) = holding(synthetic_slide()).await;
     let slide = read(synthetic_slide());
     let side = slide.levels()[0].tile_width;
@@ -114,7 +114,7 @@ async fn whole_tiles_pass_through_and_the_rest_is_drawn() {
 }
 
 #[tokio::test]
-async fn a_picture_tells_its_canonical_address_and_is_not_sent_twice() {
+async fn an_image_has_a_canonical_link_and_supports_if_none_match() {
     let (node, id) = holding(synthetic_slide()).await;
     for (version, address, canonical) in [
         (3, "0,0,1500,1100/300,/0/color.jpg", "full/300,220/0/default.jpg"),
@@ -133,7 +133,7 @@ async fn a_picture_tells_its_canonical_address_and_is_not_sent_twice() {
         let head = node.request("HEAD", &path).send().await.unwrap();
         assert_eq!((head.status(), number(&head, "content-length")), (StatusCode::OK, len));
         assert_eq!(head.headers()["etag"], etag);
-        // In a list with others, too.
+        // The ETag also matches within a list.
         let known = format!("\"other\", {}", etag.to_str().unwrap());
         let again = node.request("GET", &path).header(header::IF_NONE_MATCH, known).send().await.unwrap();
         assert_eq!((again.status(), &again.headers()["etag"]), (StatusCode::NOT_MODIFIED, &etag));
@@ -141,7 +141,7 @@ async fn a_picture_tells_its_canonical_address_and_is_not_sent_twice() {
 }
 
 #[tokio::test]
-async fn a_crowd_that_asks_in_many_words_has_one_picture_drawn_once() {
+async fn equivalent_concurrent_requests_render_the_image_once() {
     let (node, id) = holding(&plain_slide()).await;
     let words =
         ["full/150,/0/default.jpg", "0,0,300,200/150,100/0/color.jpg", "pct:0,0,100,100/pct:50/360/default.jpg"];
@@ -156,9 +156,9 @@ async fn a_crowd_that_asks_in_many_words_has_one_picture_drawn_once() {
     assert_eq!(counted(&node, "pictures_drawn").await, 1);
 }
 
-/// Large pictures would drive the small ones out of the cache: they are cut for their asker, as regions are.
+/// Large images would evict small ones from the cache, so they are rendered per request.
 #[tokio::test]
-async fn a_large_picture_is_cut_and_not_kept() {
+async fn a_large_image_is_not_cached() {
     let (node, id) = holding(synthetic_slide()).await;
     let path = format!("/iiif/3/{id}/full/max/90/default.png");
     for cut in 1..3 {
@@ -169,7 +169,7 @@ async fn a_large_picture_is_cut_and_not_kept() {
 }
 
 #[tokio::test]
-async fn each_refusal_has_its_status_and_code() {
+async fn each_invalid_request_has_its_status_and_code() {
     let (node, id) = holding(synthetic_slide()).await;
     for (address, status, code) in [
         ("1500,0,10,10/max/0/default.jpg", 400, "bad_request"),
@@ -206,7 +206,7 @@ async fn each_refusal_has_its_status_and_code() {
 }
 
 #[tokio::test]
-async fn what_is_not_here_is_looked_for_elsewhere() {
+async fn requests_for_remote_materials_are_redirected() {
     let node = TestNode::start().await;
     let there = material(8);
     node.coordinator.locate(&there, &["http://127.0.0.1:9"]);
@@ -219,7 +219,7 @@ async fn what_is_not_here_is_looked_for_elsewhere() {
 }
 
 #[tokio::test]
-async fn head_is_answered_as_get_is_and_other_methods_are_told_so() {
+async fn head_matches_get_and_other_methods_are_rejected() {
     let (node, id) = holding(synthetic_slide()).await;
     for path in [
         format!("/tiles/{id}/0/0_0.jpg"),
@@ -248,9 +248,9 @@ async fn head_is_answered_as_get_is_and_other_methods_are_told_so() {
     }
 }
 
-/// JPEG of the default quality, so that two ways of asking give one picture.
+/// Both APIs use the default JPEG quality.
 #[tokio::test]
-async fn a_region_and_the_same_picture_are_the_same_bytes() {
+async fn a_region_and_the_equivalent_iiif_image_are_identical() {
     let (node, id) = holding(&plain_slide()).await;
     let region = get(&node, &format!("/regions/{id}?x=20&y=30&w=100&h=90")).await.bytes().await.unwrap();
     let picture = get(&node, &format!("/iiif/3/{id}/20,30,100,90/max/0/default.jpg")).await.bytes().await.unwrap();

@@ -1,4 +1,4 @@
-//! Files that are put together from parts: what the node tells of both, and what a join survives.
+//! Concatenation of upload parts.
 
 use crate::support::{FakeCoordinator, TestNode, bytes, code, config, flip, hash, material, number, reserve};
 use microtome_proto::{
@@ -14,7 +14,7 @@ use std::{fs, sync::Arc, time::Duration};
 const MIB: usize = 1 << 20;
 const GIVEN: &str = "final;/v1/uploads/m-1 http://node/v1/uploads/m-2";
 
-/// A part that is whole.
+/// Uploads a complete part.
 async fn put_part(node: &TestNode, id: &MaterialId, data: &[u8]) {
     let wanted = Reserve { concat: Some("partial".to_owned()), ..reserve(id, data.len() as u64) };
     assert_eq!(node.reserve(&wanted).await.status(), StatusCode::NO_CONTENT);
@@ -35,7 +35,7 @@ fn verified(data: &[u8]) -> ReplicaReport {
     ReplicaReport::Verified { generation: Generation(1), size: data.len() as u64, blake3: hash(data) }
 }
 
-/// Parts of these lengths on a node, and all their bytes.
+/// Uploads parts of these lengths. Returns their ids and the concatenated data.
 async fn parts(node: &TestNode, lens: &[usize]) -> (Vec<MaterialId>, Vec<u8>) {
     let mut ids = Vec::new();
     let mut all = Vec::new();
@@ -51,7 +51,7 @@ async fn parts(node: &TestNode, lens: &[usize]) -> (Vec<MaterialId>, Vec<u8>) {
 #[tokio::test]
 async fn parts_of_any_length_become_one_file() {
     let node = TestNode::start().await;
-    // Groups and pieces of the whole begin anywhere within the parts.
+    // Part boundaries are not aligned with the groups and buffers of the result.
     let lens = [5 * MIB + 123, 0, 1, 16 << 10, MIB - 124, 2 * MIB, 777];
     let (ids, data) = parts(&node, &lens).await;
     let whole = material(1);
@@ -59,12 +59,12 @@ async fn parts_of_any_length_become_one_file() {
     node.coordinator.wait_for_report(&whole, |report| *report == verified(&data)).await;
     assert!(node.file(&whole).await.bytes().await.unwrap() == data);
     assert!(fs::read(node.path(&whole, "file")).unwrap() == data, "any tool can open it");
-    // Nobody had heard of it, and it was given to this node anew.
+    // The report was lost, and the file is assigned to this node again.
     let again = Reserve { generation: Generation(5), ..wanted(&whole, data.len()) };
     node.coordinator.order(Order::Join { wanted: again, parts: ids.clone() });
     let is_newer = |report: &ReplicaReport| matches!(report, ReplicaReport::Verified { generation: Generation(5), .. });
     node.coordinator.wait_for_report(&whole, is_newer).await;
-    // An empty whole of empty parts.
+    // Empty parts give an empty file.
     node.coordinator.seen().orders.clear();
     let empty = material(2);
     node.coordinator.order(join(&empty, 0, &ids[1..2]));
@@ -72,7 +72,7 @@ async fn parts_of_any_length_become_one_file() {
 }
 
 #[tokio::test]
-async fn heads_tell_what_is_a_part_and_what_is_put_together() {
+async fn head_identifies_parts_and_concatenations() {
     let node = TestNode::start().await;
     let header = |answer: &reqwest::Response, name: &str| {
         answer.headers().get(name).map(|value| value.to_str().unwrap().to_owned())
@@ -84,7 +84,7 @@ async fn heads_tell_what_is_a_part_and_what_is_put_together() {
     let (ids, data) = parts(&node, &[10, 20]).await;
     let head = node.head(&ids[0]).await;
     assert_eq!((header(&head, "upload-concat").as_deref(), number(&head, "upload-offset")), (Some("partial"), 10));
-    // There is nothing of it to be read.
+    // Parts are not readable.
     for path in [format!("/v1/materials/{}/file", ids[0]), format!("/tiles/{}/tiles.json", ids[0])] {
         let answer = node.request("GET", &path).send().await.unwrap();
         assert_eq!((answer.status(), code(answer).await.as_str()), (StatusCode::NOT_FOUND, "not_found"), "{path}");
@@ -95,7 +95,7 @@ async fn heads_tell_what_is_a_part_and_what_is_put_together() {
     let head = node.head(&whole).await;
     assert_eq!(head.status(), StatusCode::OK);
     assert_eq!((header(&head, "upload-concat").as_deref(), number(&head, "upload-length")), (Some(GIVEN), 30));
-    assert_eq!((header(&head, "upload-offset"), header(&head, "upload-expires")), (None, None), "it is not joined yet");
+    assert_eq!((header(&head, "upload-offset"), header(&head, "upload-expires")), (None, None), "not concatenated yet");
     let patched = node.patch(&whole, 0, "bytes").send().await.unwrap();
     assert_eq!((patched.status(), code(patched).await.as_str()), (StatusCode::FORBIDDEN, "final_upload"));
 
@@ -108,10 +108,10 @@ async fn heads_tell_what_is_a_part_and_what_is_put_together() {
     assert_eq!(patched.status(), StatusCode::FORBIDDEN);
 }
 
-/// A part is damaged where no other holder is: what came before it stays, over a start of the node, too, and the join ends
-/// when it is right again.
+/// The only replica of a part is damaged. Progress up to that part survives a restart, and the concatenation finishes
+/// once the part is restored.
 #[tokio::test]
-async fn a_join_goes_on_where_it_stood() {
+async fn a_concatenation_resumes_where_it_stopped() {
     let node = TestNode::start().await;
     let (ids, data) = parts(&node, &[40 * MIB + 5, 40 * MIB + 7, MIB]).await;
     let whole = material(1);
@@ -136,9 +136,9 @@ async fn a_join_goes_on_where_it_stood() {
     assert!(node.file(&whole).await.bytes().await.unwrap() == data);
 }
 
-/// The machine loses its power while parts are put together.
+/// Simulates a power failure during the concatenation.
 #[tokio::test]
-async fn a_join_outlives_a_crash() {
+async fn a_concatenation_survives_a_crash() {
     let node = TestNode::start().await;
     let (ids, data) = parts(&node, &[70 * MIB + 1, 30 * MIB]).await;
     let whole = material(1);
@@ -154,19 +154,19 @@ async fn a_join_outlives_a_crash() {
 }
 
 #[tokio::test]
-async fn other_bytes_than_were_announced_are_told_and_not_kept() {
+async fn a_hash_mismatch_is_reported_and_the_file_is_discarded() {
     let node = TestNode::start().await;
     let (ids, data) = parts(&node, &[1000, 1000]).await;
     let whole = material(1);
     let announced = Reserve { blake3: Some(hash(b"something else")), ..wanted(&whole, data.len()) };
     node.coordinator.order(Order::Join { wanted: announced, parts: ids });
-    // The coordinators refuse that, and end it.
+    // A real coordinator would reject this hash and delete the material.
     node.coordinator.wait_for_report(&whole, |report| *report == verified(&data)).await;
     assert!(!node.path(&whole, "file").exists());
 }
 
 #[tokio::test]
-async fn a_join_without_room_is_told_and_one_that_lacks_a_part_waits() {
+async fn a_concatenation_fails_without_space_and_waits_for_a_missing_part() {
     let node = TestNode::start().await;
     let (mut ids, mut data) = parts(&node, &[1000]).await;
     let (large, waiting) = (material(1), material(2));
@@ -189,7 +189,7 @@ async fn a_join_without_room_is_told_and_one_that_lacks_a_part_waits() {
 }
 
 #[tokio::test]
-async fn what_is_to_be_freed_is_not_put_together() {
+async fn a_drop_order_cancels_a_pending_concatenation() {
     let node = TestNode::start().await;
     let (ids, data) = parts(&node, &[20 * MIB]).await;
     let whole = material(1);
@@ -207,9 +207,9 @@ async fn what_is_to_be_freed_is_not_put_together() {
     assert_eq!(node.offset(&ids[0]).await, data.len() as u64);
 }
 
-/// Whole parts that nobody takes up end after the time that uploads have; the coordinators know which are taken up.
+/// Parts expire after the same time as uploads. The coordinators know which ones are in use.
 #[tokio::test]
-async fn parts_that_nobody_takes_up_expire_and_what_is_put_together_does_not() {
+async fn unused_parts_expire_but_concatenations_do_not() {
     let (folder, coordinator) = (Arc::new(tempfile::tempdir().unwrap()), FakeCoordinator::start().await);
     let mut config = config(folder.path(), coordinator.url());
     config.uploads_expire_after = Some(Duration::from_secs(1));
@@ -219,15 +219,15 @@ async fn parts_that_nobody_takes_up_expire_and_what_is_put_together_does_not() {
     let (whole, other) = (material(1), material(2));
     assert!(!node.reserve(&wanted(&whole, data.len())).await.headers().contains_key("upload-expires"));
     node.put(&other, &data).await;
-    node.coordinator.wait("the part's end", |seen| seen.deleted.contains(&ids[0])).await;
+    node.coordinator.wait("the part's deletion", |seen| seen.deleted.contains(&ids[0])).await;
     assert!(!node.coordinator.seen().deleted.contains(&other));
     node.coordinator.order(join(&whole, data.len(), &ids));
     node.coordinator.wait_for_report(&whole, |report| *report == verified(&data)).await;
 }
 
-/// What its sender has given to a team is the team's: the node, which knows the sender alone, does not hand it out.
+/// The file may have been transferred to a team. The node only knows the uploader, so it must query a coordinator.
 #[tokio::test]
-async fn who_has_sent_a_file_reads_it_where_the_books_say_so() {
+async fn the_uploader_can_download_only_with_the_coordinators_permission() {
     const SECRET: &str = "a secret of some length";
     let (folder, coordinator) = (Arc::new(tempfile::tempdir().unwrap()), FakeCoordinator::start().await);
     let mut config = config(folder.path(), coordinator.url());
@@ -253,7 +253,7 @@ async fn who_has_sent_a_file_reads_it_where_the_books_say_so() {
     assert_eq!(get(&ada).await.status(), StatusCode::FORBIDDEN);
     node.coordinator.seen().readers.push((id.clone(), "bob".to_owned()));
     let bob = token("bob", Role::Member);
-    assert_eq!(get(&bob).await.status(), StatusCode::NOT_FOUND, "it is not what bob has sent");
+    assert_eq!(get(&bob).await.status(), StatusCode::NOT_FOUND, "bob is not the uploader");
     node.coordinator.seen().readers.push((id.clone(), "ada".to_owned()));
     assert_eq!(get(&ada).await.bytes().await.unwrap(), data);
     assert_eq!(get(&token("eve", Role::Member)).await.status(), StatusCode::NOT_FOUND);
@@ -261,14 +261,14 @@ async fn who_has_sent_a_file_reads_it_where_the_books_say_so() {
     assert_eq!(whole.bytes().await.unwrap(), data);
 }
 
-/// Whose a file is that has no place yet is not known here: the node would ask for its end in its own name.
+/// The node does not know the owner of such a file, and would delete it with its own server token.
 #[tokio::test]
-async fn what_has_no_place_yet_is_ended_by_administrators_alone() {
+async fn only_administrators_can_delete_an_unassigned_concatenation() {
     const SECRET: &str = "a secret of some length";
     let (folder, coordinator) = (Arc::new(tempfile::tempdir().unwrap()), FakeCoordinator::start().await);
     let mut config = config(folder.path(), coordinator.url());
     config.auth = Settings::of_secret(SECRET);
-    // The coordinator of these tests speaks no TLS.
+    // The fake coordinator does not support TLS.
     config.tls.between_servers = Some(BetweenServers::Off);
     let node = TestNode::start_with(config, folder, coordinator).await;
     let whole = material(1);

@@ -1,4 +1,4 @@
-//! A node as its users and its coordinator see it: real sockets, a real folder.
+//! Integration tests of a node with real sockets and a real data folder.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr)]
 

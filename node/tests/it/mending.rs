@@ -1,4 +1,4 @@
-//! What the disk does to copies, and how that comes right again without anybody noticing.
+//! Detection and repair of damaged replicas.
 
 use crate::support::{FakeCoordinator, HANGS_AFTER, TestNode, bytes, code, config, flip, material};
 use microtome_proto::{Generation, MaterialId, internal::ReplicaReport};
@@ -8,7 +8,7 @@ use std::{fs, sync::Arc, time::Duration};
 const GROUP: u64 = 16 << 10;
 const LEN: usize = 3 << 20;
 
-/// Two nodes that hold the same material and know of one another.
+/// Starts two nodes that have the same material and can locate each other.
 async fn holders(id: &MaterialId, data: &[u8]) -> (TestNode, TestNode) {
     let (one, other) = (TestNode::start().await, TestNode::start().await);
     for node in [&one, &other] {
@@ -27,28 +27,28 @@ async fn metric(node: &TestNode, name: &str) -> u64 {
 async fn wait_for_damaged(node: &TestNode, damaged: &[(MaterialId, Generation)]) {
     let is_told = |told: &Vec<_>| told == damaged;
     node.coordinator
-        .wait("what is damaged", |seen| seen.last_beat.as_ref().is_some_and(|beat| is_told(&beat.damaged)))
+        .wait("the expected list of damaged replicas", |seen| seen.last_beat.as_ref().is_some_and(|beat| is_told(&beat.damaged)))
         .await;
 }
 
 #[tokio::test]
-async fn a_reader_gets_the_right_bytes_from_a_damaged_copy_and_it_is_mended() {
+async fn reading_a_damaged_replica_returns_correct_data_and_repairs_it() {
     let (id, data) = (material(1), bytes(LEN, 1));
     let (one, _other) = holders(&id, &data).await;
     for offset in [0, 5 * GROUP + 7, LEN as u64 - 1] {
         flip(&one.path(&id, "file"), offset);
     }
     let answer = one.file(&id).await;
-    assert_eq!(answer.status(), StatusCode::OK, "it is not sent on");
+    assert_eq!(answer.status(), StatusCode::OK, "the request is not redirected");
     assert!(answer.bytes().await.unwrap() == data);
-    assert!(fs::read(one.path(&id, "file")).unwrap() == data, "the disk has it right again");
+    assert!(fs::read(one.path(&id, "file")).unwrap() == data, "the file on disk is repaired");
     assert_eq!(metric(&one, "microtome_mended_groups_total").await, 3);
     assert!(metric(&one, "microtome_damaged_reads_total").await > 0);
     wait_for_damaged(&one, &[]).await;
 }
 
 #[tokio::test]
-async fn two_copies_that_are_damaged_in_different_places_mend_one_another() {
+async fn two_replicas_with_different_damage_repair_each_other() {
     let (id, data) = (material(1), bytes(LEN, 2));
     let (one, other) = holders(&id, &data).await;
     flip(&one.path(&id, "file"), 3 * GROUP);
@@ -57,9 +57,9 @@ async fn two_copies_that_are_damaged_in_different_places_mend_one_another() {
     assert!(a.bytes().await.unwrap() == data && b.bytes().await.unwrap() == data);
 }
 
-/// No wrong byte, no endless wait; and the cluster hears of it.
+/// The read must neither return wrong data nor hang.
 #[tokio::test]
-async fn what_is_damaged_everywhere_is_an_error_and_is_told_until_one_is_whole() {
+async fn damage_in_all_replicas_is_an_error_and_is_reported_until_repaired() {
     let (id, data) = (material(1), bytes(LEN, 3));
     let (one, other) = holders(&id, &data).await;
     for node in [&one, &other] {
@@ -74,11 +74,11 @@ async fn what_is_damaged_everywhere_is_an_error_and_is_told_until_one_is_whole()
     wait_for_damaged(&one, &[(id.clone(), Generation(1))]).await;
     wait_for_damaged(&other, &[(id.clone(), Generation(1))]).await;
     let rest = part(&one, &format!("bytes={GROUP}-")).await.unwrap();
-    assert!(rest.bytes().await.unwrap() == data[GROUP as usize..], "all else is served");
+    assert!(rest.bytes().await.unwrap() == data[GROUP as usize..], "other groups are served");
     let report = one.coordinator.seen().last_beat.clone().unwrap().report;
     assert_eq!((report.damaged, report.mended), (1, 0));
 
-    // Somebody put it right.
+    // Restore one replica.
     flip(&other.path(&id, "file"), 5);
     for node in [&one, &other] {
         wait_for_damaged(node, &[]).await;
@@ -87,7 +87,7 @@ async fn what_is_damaged_everywhere_is_an_error_and_is_told_until_one_is_whole()
 }
 
 #[tokio::test]
-async fn a_scrub_finds_and_mends_what_nobody_reads_and_goes_on_after_a_restart() {
+async fn the_scrub_repairs_unread_data_and_keeps_its_schedule_after_a_restart() {
     let (id, data) = (material(1), bytes(LEN, 4));
     let (one, other) = holders(&id, &data).await;
     let lone = material(0);
@@ -102,7 +102,7 @@ async fn a_scrub_finds_and_mends_what_nobody_reads_and_goes_on_after_a_restart()
     let mut wrong = data.clone();
     wrong[LEN / 2] ^= 1;
     fs::write(&file, &wrong).unwrap();
-    // What nobody can mend does not hold up the walk.
+    // Unrepairable damage does not stop the scrub.
     let lonely = folder.path().join("materials").join(lone.as_str()).join("file");
     let mut only = fs::read(&lonely).unwrap();
     only[0] ^= 1;
@@ -122,7 +122,7 @@ async fn a_scrub_finds_and_mends_what_nobody_reads_and_goes_on_after_a_restart()
     wait_for_damaged(&one, &[(lone, Generation(1))]).await;
     assert!(fs::read(&file).unwrap() == data);
 
-    // The next one is due in a day, and the node knows that.
+    // The next round is due in a day, even after a restart.
     let (folder, coordinator) = one.stop().await;
     let config = quick(&coordinator, &folder);
     let _one = TestNode::start_with(config, folder, Arc::clone(&coordinator)).await;
@@ -131,9 +131,9 @@ async fn a_scrub_finds_and_mends_what_nobody_reads_and_goes_on_after_a_restart()
     assert_eq!((again.started_at, again.finished_at), (scrub.started_at, scrub.finished_at));
 }
 
-/// More is damaged than is written down: it is whole only after all of it has been looked at.
+/// More groups are damaged than can be recorded, so a full scan is needed.
 #[tokio::test]
-async fn a_copy_with_much_damage_counts_when_all_of_it_is_right() {
+async fn a_heavily_damaged_replica_is_intact_only_after_a_full_repair() {
     let (id, data) = (material(1), bytes(1200 * GROUP as usize, 7));
     let (one, other) = holders(&id, &data).await;
     let (folder, coordinator) = one.stop().await;
@@ -148,7 +148,7 @@ async fn a_copy_with_much_damage_counts_when_all_of_it_is_right() {
 }
 
 #[tokio::test]
-async fn a_copy_whose_file_is_gone_is_given_up_and_reported() {
+async fn a_replica_with_a_missing_file_is_quarantined_and_reported() {
     let (id, data) = (material(1), bytes(LEN, 5));
     let (one, other) = holders(&id, &data).await;
     fs::remove_file(one.path(&id, "file")).unwrap();
@@ -156,7 +156,7 @@ async fn a_copy_whose_file_is_gone_is_given_up_and_reported() {
     assert_eq!(answer.status(), StatusCode::TEMPORARY_REDIRECT);
     assert!(answer.headers()["location"].to_str().unwrap().starts_with(&other.url));
     let is_failed = |report: &ReplicaReport| matches!(report, ReplicaReport::Failed { generation: Generation(1), .. });
-    // As long as the books count it the other one may be dropped on its word.
+    // It is kept while the cluster state counts it, because the other replica could be deleted as surplus.
     wait_for_damaged(&one, &[(id.clone(), Generation(1))]).await;
     assert!(one.path(&id, "manifest.json").exists());
     one.coordinator.locate(&id, &[&other.url]);
@@ -166,9 +166,9 @@ async fn a_copy_whose_file_is_gone_is_given_up_and_reported() {
     wait_for_damaged(&one, &[]).await;
 }
 
-/// It may be the last one: what is left of it is worth more than nothing.
+/// A damaged replica is better than none.
 #[tokio::test]
-async fn a_copy_that_no_other_node_has_is_never_given_up() {
+async fn the_last_replica_is_never_quarantined() {
     let (id, data) = (material(1), bytes(LEN, 6));
     let node = TestNode::start().await;
     node.put(&id, &data).await;
@@ -185,9 +185,9 @@ async fn a_copy_that_no_other_node_has_is_never_given_up() {
     assert!(node.file(&id).await.bytes().await.unwrap() == data);
 }
 
-/// After a restart the cluster would count the copy, and drop others on its word.
+/// Otherwise the replica would count as intact after a restart, and others could be deleted as surplus.
 #[tokio::test]
-async fn damage_that_the_disk_did_not_take_down_is_written_down_later() {
+async fn a_failed_write_of_the_damage_list_is_retried() {
     let (id, data) = (material(1), bytes(LEN, 8));
     let node = TestNode::start().await;
     node.put(&id, &data).await;
@@ -202,7 +202,7 @@ async fn damage_that_the_disk_did_not_take_down_is_written_down_later() {
             node.coordinator.wait_for_beats(1).await;
         }
     };
-    tokio::time::timeout(HANGS_AFTER, written).await.expect("it is written down");
+    tokio::time::timeout(HANGS_AFTER, written).await.expect("the damage list is written");
     let (folder, coordinator) = node.stop().await;
     coordinator.seen().last_beat = None;
     let node = TestNode::start_on(folder, coordinator).await;

@@ -1,4 +1,4 @@
-//! Slides as viewers see them, from outside.
+//! Tiles, Deep Zoom, regions and slide metadata over HTTP.
 
 use crate::drawn;
 use crate::support::{FakeCoordinator, TestNode, bytes, code, material, number};
@@ -10,7 +10,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-/// An Aperio-style slide whose tiles are JPEG. Its sides are no multiples of the tiles'.
+/// An Aperio-style slide with JPEG tiles. Its dimensions are not multiples of the tile size.
 pub(crate) fn synthetic_slide() -> &'static [u8] {
     static SLIDE: OnceLock<Vec<u8>> = OnceLock::new();
     SLIDE.get_or_init(|| {
@@ -65,14 +65,14 @@ async fn metric(node: &TestNode, name: &str) -> u64 {
 }
 
 #[tokio::test]
-async fn the_metrics_tell_how_many_slides_are_open() {
+async fn the_metrics_count_open_slides() {
     let (node, id) = holding(synthetic_slide()).await;
     assert_eq!(metric(&node, "slides_open").await, 0);
     assert_eq!(get(&node, &format!("/v1/materials/{id}/slide")).await.status(), StatusCode::OK);
     assert_eq!(metric(&node, "slides_open").await, 1);
     let (node, id) = holding(b"no slide, but a text").await;
     assert_ne!(get(&node, &format!("/v1/materials/{id}/slide")).await.status(), StatusCode::OK);
-    assert_eq!(metric(&node, "slides_open").await, 0, "what is no slide is remembered, but not open");
+    assert_eq!(metric(&node, "slides_open").await, 0, "a cached failure does not count as an open slide");
 }
 
 #[tokio::test]
@@ -84,7 +84,7 @@ async fn a_native_tile_is_the_files_own_bytes() {
             let mut expected = Vec::new();
             assert!(slide.native_tile(&synthetic_slide().to_vec(), level, column, row, &mut expected).unwrap());
             let path = format!("/tiles/{id}/{level}/{column}_{row}.jpg");
-            // The second time from the page cache, on another road.
+            // The second request takes the fast path.
             for _ in 0..2 {
                 let tile = get(&node, &path).await;
                 assert_eq!(tile.status(), StatusCode::OK, "{path}");
@@ -103,7 +103,7 @@ async fn a_native_tile_is_the_files_own_bytes() {
 }
 
 #[tokio::test]
-async fn who_has_a_tile_is_not_sent_it_again() {
+async fn tiles_support_if_none_match_and_head() {
     let (node, id) = holding(synthetic_slide()).await;
     let path = format!("/tiles/{id}/0/1_1.jpg");
     let etag = get(&node, &path).await.headers()["etag"].to_str().unwrap().to_owned();
@@ -124,7 +124,7 @@ async fn who_has_a_tile_is_not_sent_it_again() {
 }
 
 #[tokio::test]
-async fn what_the_slide_does_not_have_is_told_apart_from_nonsense() {
+async fn out_of_range_requests_are_distinguished_from_malformed_ones() {
     let (node, id) = holding(synthetic_slide()).await;
     let outside = (404, "outside_slide".to_owned());
     let nonsense = (400, "bad_request".to_owned());
@@ -165,7 +165,7 @@ async fn what_the_slide_does_not_have_is_told_apart_from_nonsense() {
 }
 
 #[tokio::test]
-async fn a_crowd_has_a_tile_drawn_once() {
+async fn concurrent_requests_render_a_tile_once() {
     let (node, id) = holding(&plain_slide()).await;
     let path = format!("/tiles/{id}/0/1_2.jpg");
     let tiles = (0..32).map(|_| get(&node, &path));
@@ -184,7 +184,7 @@ async fn a_crowd_has_a_tile_drawn_once() {
 }
 
 #[tokio::test]
-async fn a_small_region_is_drawn_once_and_a_large_or_raw_one_for_each_who_asks() {
+async fn small_regions_are_cached_but_large_or_raw_ones_are_not() {
     let (node, id) = holding(synthetic_slide()).await;
     let ask = async |query: &str| get(&node, &format!("/regions/{id}?x=3&y=4&{query}")).await.bytes().await.unwrap();
     for query in ["w=100&h=90", "w=100&h=90&format=png"] {
@@ -198,7 +198,7 @@ async fn a_small_region_is_drawn_once_and_a_large_or_raw_one_for_each_who_asks()
 }
 
 #[tokio::test]
-async fn the_description_tells_what_the_slide_has() {
+async fn slide_info_lists_levels_and_associated_images() {
     let (node, id) = holding(synthetic_slide()).await;
     let info: SlideInfo = get(&node, &format!("/v1/materials/{id}/slide")).await.json().await.unwrap();
     let tiles: SlideInfo = get(&node, &format!("/tiles/{id}/tiles.json")).await.json().await.unwrap();
@@ -225,7 +225,7 @@ async fn the_description_tells_what_the_slide_has() {
 }
 
 #[tokio::test]
-async fn deep_zoom_passes_whole_tiles_through_and_draws_the_rest() {
+async fn deep_zoom_passes_whole_tiles_through_and_renders_the_rest() {
     let (node, id) = holding(synthetic_slide()).await;
     let info: SlideInfo = get(&node, &format!("/tiles/{id}/tiles.json")).await.json().await.unwrap();
     let side = info.levels[0].tile_width;
@@ -252,7 +252,7 @@ async fn deep_zoom_passes_whole_tiles_through_and_draws_the_rest() {
     );
     assert!(decoded(&png.bytes().await.unwrap()) == read(synthetic_slide()).tile(0, 1, 2).unwrap());
 
-    // The last column ends with the slide; a level between is drawn; so is another grid.
+    // Edge tiles, intermediate levels and other grids are rendered.
     let last = info.levels[0].columns - 1;
     for (path, width) in [
         (format!("/dzi/{id}_files/11/{last}_0.png"), 1500 - last * side),
@@ -303,9 +303,8 @@ async fn regions_are_the_slides_pixels() {
     }
 }
 
-/// Native tiles for which nothing has to be waited for are answered before the router: nobody may see a difference.
 #[tokio::test]
-async fn a_tile_at_hand_is_answered_as_any_other() {
+async fn the_fast_path_responds_exactly_like_the_router() {
     let (node, id) = holding(synthetic_slide()).await;
     for path in [format!("/tiles/{id}/0/1_1.jpg"), format!("/dzi/{id}_files/11/1_1.jpg")] {
         let first = get(&node, &path).await.bytes().await.unwrap();
@@ -328,7 +327,7 @@ async fn a_tile_at_hand_is_answered_as_any_other() {
 }
 
 #[tokio::test]
-async fn a_file_that_is_no_slide_is_kept_and_says_so() {
+async fn a_file_that_is_not_a_slide_can_be_downloaded_but_not_viewed() {
     let junk = bytes(70_000, 3);
     let (node, id) = holding(&junk).await;
     for path in [
@@ -349,7 +348,7 @@ async fn a_file_that_is_no_slide_is_kept_and_says_so() {
 }
 
 #[tokio::test]
-async fn a_truncated_slide_says_where_it_is_damaged() {
+async fn a_truncated_slide_is_reported_as_invalid() {
     let slide = plain_slide();
     for len in [3, 8, 9, slide.len() / 2, slide.len() - 5] {
         let (node, id) = holding(&slide[..len]).await;
@@ -359,7 +358,7 @@ async fn a_truncated_slide_says_where_it_is_damaged() {
 }
 
 #[tokio::test]
-async fn what_is_not_here_is_looked_for_elsewhere() {
+async fn requests_for_remote_materials_are_redirected() {
     let node = TestNode::start().await;
     let id = material(7);
     assert_eq!(refused(&node, &format!("/tiles/{id}/0/0_0.jpg")).await.0, 404);
@@ -377,12 +376,12 @@ async fn what_is_not_here_is_looked_for_elsewhere() {
 }
 
 #[tokio::test]
-async fn a_tile_whose_bytes_the_disk_has_changed_is_never_served() {
+async fn a_damaged_tile_is_never_served() {
     let (node, id) = holding(&plain_slide()).await;
-    // Among the pixels of the tile at column 3, row 1, far from all that is read to open the slide.
+    // This offset is in the tile at column 3, row 1, far from the data needed to open the slide.
     let file = node.folder.path().join("materials").join(id.as_str()).join("file");
     std::fs::File::options().write(true).open(file).unwrap().write_all_at(b"\x42", 100_000).unwrap();
-    // Opened anew, the copy is checked anew.
+    // Restart, so that the replica is verified again.
     let (folder, _) = node.stop().await;
     let node = TestNode::start_on(folder, FakeCoordinator::start().await).await;
     let path = format!("/tiles/{id}/0/3_1.jpg");
@@ -391,7 +390,7 @@ async fn a_tile_whose_bytes_the_disk_has_changed_is_never_served() {
     assert_eq!(get(&node, &format!("/tiles/{id}/1/0_0.jpg")).await.status(), StatusCode::OK);
 
     node.coordinator.locate(&id, &[node.url.as_str(), "http://127.0.0.1:9"]);
-    // What the coordinator said is believed for a moment.
+    // The previous location stays cached for a moment.
     let located = async {
         loop {
             let answer = get(&node, &path).await;
@@ -406,10 +405,10 @@ async fn a_tile_whose_bytes_the_disk_has_changed_is_never_served() {
 }
 
 #[tokio::test]
-async fn a_dropped_copy_serves_no_tile() {
+async fn a_deleted_replica_serves_no_tiles() {
     let (node, id) = holding(synthetic_slide()).await;
     let path = format!("/tiles/{id}/0/0_0.jpg");
-    // More than once: the threads that serve connections remember the slides that they were asked for.
+    // Repeat, so that the connection threads cache the slide.
     for _ in 0..4 {
         assert_eq!(get(&node, &path).await.status(), StatusCode::OK);
     }

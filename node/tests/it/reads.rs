@@ -1,4 +1,4 @@
-//! Reading copies from outside: ranges, conditions, and that no wrong byte ever leaves.
+//! Downloads: ranges, preconditions and verification.
 
 use crate::support::{Seen, TestNode, bytes, code, flip, hash, material, number};
 use microtome_proto::MaterialId;
@@ -16,7 +16,7 @@ async fn status_and_bytes(response: Response) -> (u16, Vec<u8>) {
 }
 
 #[tokio::test]
-async fn ranges_and_conditions_are_answered_as_the_rfc_wants() {
+async fn ranges_and_preconditions_follow_the_rfc() {
     let node = TestNode::start().await;
     let (id, data) = (material(1), bytes(3 * MIB + 5, 1));
     node.put(&id, &data).await;
@@ -52,7 +52,7 @@ async fn ranges_and_conditions_are_answered_as_the_rfc_wants() {
     assert_eq!(known.send().await.unwrap().status(), StatusCode::NOT_MODIFIED);
     for (expected, status) in [(etag.to_str().unwrap(), 206), ("*", 206), ("\"other\"", 412)] {
         let part = get(&node, &id, "bytes=0-4").header(header::IF_MATCH, expected).send().await.unwrap();
-        assert_eq!(part.status(), status, "a download goes on only with the same file: {expected}");
+        assert_eq!(part.status(), status, "a download resumes only with the same file: {expected}");
     }
     let same = get(&node, &id, "bytes=0-4").header(header::IF_RANGE, &etag).send().await.unwrap();
     assert_eq!(status_and_bytes(same).await, (206, data[..5].to_vec()));
@@ -65,7 +65,7 @@ async fn ranges_and_conditions_are_answered_as_the_rfc_wants() {
 }
 
 #[tokio::test]
-async fn what_is_not_here_is_sent_to_a_holder_and_the_rest_to_a_coordinator() {
+async fn other_materials_redirect_to_a_replica_and_other_routes_to_a_coordinator() {
     let node = TestNode::start().await;
     let (id, unknown, lost) = (material(2), material(3), material(4));
     node.coordinator.locate(&id, &[&node.url, "http://holder:7500"]);
@@ -83,7 +83,7 @@ async fn what_is_not_here_is_sent_to_a_holder_and_the_rest_to_a_coordinator() {
     }
 }
 
-/// A disk flips a bit: whoever reads that place gets an error, never the wrong byte; all other places are served.
+/// Only reads of the damaged group fail.
 #[tokio::test]
 async fn a_flipped_bit_is_an_error_and_never_a_wrong_byte() {
     let node = TestNode::start().await;
@@ -100,7 +100,7 @@ async fn a_flipped_bit_is_an_error_and_never_a_wrong_byte() {
     assert_eq!(status_and_bytes(before).await, (206, data[..2_900_001].to_vec()));
     let after = get(&node, &id, "bytes=3100000-").send().await.unwrap();
     assert_eq!(status_and_bytes(after).await, (206, data[3_100_000..].to_vec()));
-    // The head promises the whole; the connection breaks where the damage begins.
+    // The headers are already sent, so the connection is aborted at the damaged group.
     let whole = node.file(&id).await;
     assert_eq!(whole.status(), StatusCode::OK);
     assert!(whole.bytes().await.is_err());
@@ -108,7 +108,7 @@ async fn a_flipped_bit_is_an_error_and_never_a_wrong_byte() {
     let metrics = node.request("GET", "/metrics").send().await.unwrap().text().await.unwrap();
     assert!(metrics.contains("microtome_damaged_reads_total 3"), "{metrics}");
 
-    // Where another node has it, the reader does not even notice.
+    // If another node has a replica, the client is redirected to it.
     node.coordinator.locate(&id, &[&node.url, "http://holder:7500"]);
     tokio::time::sleep(std::time::Duration::from_millis(1100)).await;
     let sent = get(&node, &id, "bytes=3000000-").send().await.unwrap();
@@ -116,7 +116,7 @@ async fn a_flipped_bit_is_an_error_and_never_a_wrong_byte() {
 }
 
 #[tokio::test]
-async fn a_damaged_hash_tree_serves_nothing_that_it_cannot_prove_and_is_mended_where_the_file_is_whole() {
+async fn a_damaged_hash_tree_blocks_unverifiable_reads_and_is_rebuilt_from_an_intact_file() {
     let node = TestNode::start().await;
     // Two blocks of leaves, so that there is a spine.
     let (id, data) = (material(6), bytes(17 * MIB, 6));
@@ -127,14 +127,14 @@ async fn a_damaged_hash_tree_serves_nothing_that_it_cannot_prove_and_is_mended_w
     flip(&file("file"), 17 * MIB as u64 - 1);
     let node = TestNode::start_on(Arc::clone(&folder), coordinator).await;
     let first = get(&node, &id, "bytes=0-16777215").send().await.unwrap();
-    assert_eq!(status_and_bytes(first).await, (206, data[..16 * MIB].to_vec()), "the first block is whole");
+    assert_eq!(status_and_bytes(first).await, (206, data[..16 * MIB].to_vec()), "the first block is intact");
     assert_eq!(code(get(&node, &id, "bytes=16777216-").send().await.unwrap()).await, "unavailable");
 
-    // The leaves follow from the file, and the spine from the leaves: they are mended, not missed.
+    // The leaves are rebuilt from the file, and the spine from the leaves.
     let is_damaged = |seen: &Seen| seen.last_beat.as_ref().is_some_and(|beat| !beat.damaged.is_empty());
-    node.coordinator.wait("a damaged copy", is_damaged).await;
+    node.coordinator.wait("a damaged replica", is_damaged).await;
     flip(&file("file"), 17 * MIB as u64 - 1);
-    node.coordinator.wait("a whole copy", |seen| !is_damaged(seen)).await;
+    node.coordinator.wait("an intact replica", |seen| !is_damaged(seen)).await;
     assert_eq!(status_and_bytes(node.file(&id).await).await, (200, data.clone()));
     let (_, coordinator) = node.stop().await;
     flip(&file("spine"), 40);
@@ -157,5 +157,5 @@ async fn other_nodes_get_the_hash_tree_and_the_bytes() {
     let part = node.request("GET", &format!("/internal/v1/blobs/{id}/data")).header("range", "bytes=16384-32767");
     assert_eq!(status_and_bytes(part.send().await.unwrap()).await, (206, data[16_384..32_768].to_vec()));
     let absent = node.request("GET", &format!("/internal/v1/blobs/{}/data", material(8))).send().await.unwrap();
-    assert_eq!(code(absent).await, "not_found", "another node is never sent on");
+    assert_eq!(code(absent).await, "not_found", "requests from nodes are never redirected");
 }

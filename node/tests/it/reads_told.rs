@@ -1,4 +1,4 @@
-//! What a node tells of its readers.
+//! Read activity in heartbeats.
 
 use crate::support::{Seen, TestNode, bytes, material};
 use microtome_proto::MaterialId;
@@ -14,31 +14,31 @@ fn is_open(seen: &Seen, id: &MaterialId) -> bool {
 }
 
 #[tokio::test]
-async fn a_read_is_told_until_it_need_not_be_told_again() {
+async fn a_read_is_reported_until_it_is_acknowledged() {
     let node = TestNode::start().await;
     let (id, other) = (material(1), material(2));
     for id in [&id, &other] {
         node.put(id, &bytes(100_000, 1)).await;
     }
     node.coordinator.wait_for_beats(2).await;
-    assert_eq!(reads(&node.coordinator.seen(), &id), None, "nobody has read it");
+    assert_eq!(reads(&node.coordinator.seen(), &id), None, "not read yet");
     node.coordinator.seen().reads_due = vec![id.clone()];
     let etag = node.file(&id).await.headers()["etag"].clone();
     node.file(&other).await;
     node.coordinator.wait("the reads", |seen| reads(seen, &id).is_some() && reads(seen, &other).is_some()).await;
-    // One of them is wanted again, for as long as that is so, and its time goes on.
+    // The coordinator keeps requesting one of them, and its age increases.
     node.coordinator.wait("only one", |seen| reads(seen, &other).is_none()).await;
-    node.coordinator.wait("its time", |seen| reads(seen, &id).is_some_and(|ago_ms| ago_ms >= 100)).await;
+    node.coordinator.wait("the read to age", |seen| reads(seen, &id).is_some_and(|ago_ms| ago_ms >= 100)).await;
     node.coordinator.seen().reads_due.clear();
     node.coordinator.wait("silence", |seen| reads(seen, &id).is_none()).await;
-    // Also one who has it already uses it.
+    // A 304 response also counts as a read.
     let known = node.request("GET", &format!("/v1/materials/{id}/file")).header(IF_NONE_MATCH, etag);
     assert_eq!(known.send().await.unwrap().status(), 304);
     node.coordinator.wait("another read", |seen| reads(seen, &id).is_some()).await;
 }
 
 #[tokio::test]
-async fn a_download_under_way_is_told_until_it_ends() {
+async fn a_download_is_reported_until_it_ends() {
     let node = TestNode::start().await;
     let (id, data) = (material(1), bytes(40_000_000, 1));
     node.put(&id, &data).await;
@@ -46,18 +46,18 @@ async fn a_download_under_way_is_told_until_it_ends() {
     let first = slow.chunk().await.unwrap().unwrap();
     node.coordinator.wait("the download", |seen| is_open(seen, &id)).await;
     node.coordinator.wait_for_beats(5).await;
-    assert!(is_open(&node.coordinator.seen(), &id), "it goes on");
+    assert!(is_open(&node.coordinator.seen(), &id), "the download is still in progress");
     let mut all = first.to_vec();
     while let Some(piece) = slow.chunk().await.unwrap() {
         all.extend_from_slice(&piece);
     }
     assert!(all == data);
-    node.coordinator.wait("its end", |seen| !is_open(seen, &id)).await;
+    node.coordinator.wait("the end of the download", |seen| !is_open(seen, &id)).await;
 }
 
-/// Whoever downloads what is deleted meanwhile gets all of it or an error: never a part that looks like the whole.
+/// The client must get the whole file or an error, never a silently truncated file.
 #[tokio::test]
-async fn a_download_of_what_is_deleted_breaks_off() {
+async fn deleting_a_replica_aborts_its_downloads() {
     let node = TestNode::start().await;
     let (id, data) = (material(1), bytes(40_000_000, 1));
     node.put(&id, &data).await;

@@ -69,7 +69,7 @@ async fn tissue_is_found_and_its_outputs_are_materials() {
         .iter()
         .map(|(key, wanted, _)| (key.clone(), wanted.clone()))
         .collect::<Vec<_>>();
-    // Each is the attempt's own, tells outputs apart, and can stand in a header.
+    // The keys are unique per attempt and output, and fit in a header.
     let keys: std::collections::BTreeSet<_> = created.iter().map(|(key, _)| key.as_str()).collect();
     assert_eq!(keys.len(), 3, "{keys:?}");
     assert!(keys.iter().all(|key| key.starts_with("r-1-5-") && key.len() <= 128), "{keys:?}");
@@ -77,10 +77,10 @@ async fn tissue_is_found_and_its_outputs_are_materials() {
     let origin = created[1].1.origin.clone().unwrap();
     assert_eq!((origin.run, origin.attempt), (RunId::from_counter(1), Generation(5)));
 
-    // The order comes again with each heartbeat: what has ended is not carried out again, and nothing is left behind.
+    // Every heartbeat repeats the order. A finished attempt does not run again and leaves no files.
     node.coordinator.wait_for_beats(2).await;
     let is_idle = |seen: &Seen| seen.last_beat.as_ref().is_some_and(|beat| beat.runs.is_empty());
-    node.coordinator.wait("its folder is gone, and then the run", is_idle).await;
+    node.coordinator.wait("the run to be cleaned up", is_idle).await;
     node.coordinator.wait_for_beats(5).await;
     let reports = node.coordinator.seen().runs.reports.len();
     assert_eq!(reports, 3, "{:?}", node.coordinator.seen().runs.reports);
@@ -89,7 +89,7 @@ async fn tissue_is_found_and_its_outputs_are_materials() {
 }
 
 #[tokio::test]
-async fn an_attempt_that_is_carried_out_again_after_a_restart_publishes_once() {
+async fn an_attempt_repeated_after_a_restart_publishes_once() {
     let (node, id) = holding(&slide().0).await;
     node.coordinator.order(tissue(1, 5, &[&id]));
     let first = node.coordinator.run_report("the end", is_done).await;
@@ -103,7 +103,7 @@ async fn an_attempt_that_is_carried_out_again_after_a_restart_publishes_once() {
 }
 
 #[tokio::test]
-async fn failures_are_told_so_that_users_understand() {
+async fn failures_are_reported_with_a_clear_reason() {
     let (node, id) = holding(&bytes(50_000, 4)).await;
     let missing = material(99);
     let run = |number, pipeline: &str, inputs: &[&MaterialId], parameters| Order::Run {
@@ -120,7 +120,7 @@ async fn failures_are_told_so_that_users_understand() {
     node.coordinator.order(run(3, "dream", &[&id], none.clone()));
     node.coordinator.order(run(4, "tissue", &[&id, &id], none));
     node.coordinator.order(run(5, "tissue", &[&id], serde_json::json!({"speed": 9})));
-    // One whose answer was late is sent again.
+    // A report may be sent twice if its response is slow.
     let is_end = |report: &RunReport| matches!(report, RunReport::Failed { .. } | RunReport::Refused { .. });
     let told = |seen: &Seen, number| {
         seen.runs.reports.iter().any(|(run, report)| *run == RunId::from_counter(number) && is_end(report))
@@ -132,7 +132,7 @@ async fn failures_are_told_so_that_users_understand() {
         &reports.iter().find(of_run).unwrap().1
     };
     for (number, words) in
-        [(1, "cannot be read as a slide"), (3, "no pipeline 'dream'"), (4, "one slide, not 2"), (5, "'speed'")]
+        [(1, "cannot be read as a slide"), (3, "no built-in pipeline 'dream'"), (4, "one slide, not 2"), (5, "'speed'")]
     {
         let RunReport::Failed { reason, .. } = of(number) else { panic!("{:?}", of(number)) };
         assert!(reason.contains(words), "{reason}");
@@ -154,7 +154,7 @@ async fn a_stale_attempt_ends_quietly() {
 }
 
 #[tokio::test]
-async fn a_report_waits_for_a_leader_and_a_stop_ends_the_waiting() {
+async fn a_report_waits_for_a_leader_until_the_attempt_is_stopped() {
     let (node, id) = holding(&slide().0).await;
     node.coordinator.seen().runs.refuses = Some(Code::NoLeader);
     node.coordinator.order(tissue(1, 5, &[&id]));
@@ -168,7 +168,7 @@ async fn a_report_waits_for_a_leader_and_a_stop_ends_the_waiting() {
     node.coordinator.wait_for_beats(3).await;
     assert!(node.coordinator.seen().runs.reports.is_empty());
 
-    // A newer attempt of the same run starts as if nothing had been.
+    // A newer attempt of the same run starts normally.
     node.coordinator.seen().runs.refuses = Some(Code::NoLeader);
     let refused = node.coordinator.seen().runs.refused;
     node.coordinator.seen().orders = vec![tissue(1, 6, &[&id])];
@@ -178,7 +178,7 @@ async fn a_report_waits_for_a_leader_and_a_stop_ends_the_waiting() {
 }
 
 #[tokio::test]
-async fn runs_over_the_slots_wait_and_are_told_of() {
+async fn runs_beyond_the_slot_limit_wait_and_appear_in_heartbeats() {
     let (node, id) = holding(&slide().0).await;
     node.coordinator.seen().runs.refuses = Some(Code::NoLeader);
     for run in 1..=3 {
@@ -205,16 +205,16 @@ async fn a_stopping_node_gives_its_runs_back() {
     node.coordinator.order(tissue(1, 5, &[&id]));
     node.coordinator.wait("a try", |seen| seen.runs.refused >= 1).await;
     node.coordinator.seen().runs.refuses = None;
-    // Whether it was waiting or had begun: it ends with a report either way.
+    // The attempt ends with a report whether or not it had started.
     let (_, coordinator): (_, std::sync::Arc<FakeCoordinator>) = node.stop().await;
     let reports = coordinator.seen().runs.reports.clone();
     let last = &reports.last().unwrap().1;
     assert!(matches!(last, RunReport::Refused { .. } | RunReport::Done { .. }), "{reports:?}");
 }
 
-/// A clock that is wrong, a secret that is not there yet: what may pass ends no attempt, and the books would wait for it.
+/// A wrong clock or a missing secret can be transient. Giving up would leave the coordinator waiting for the attempt.
 #[tokio::test]
-async fn a_refusal_that_hangs_on_the_clock_is_outlasted() {
+async fn a_report_is_retried_after_an_authentication_error() {
     let (node, id) = holding(&slide().0).await;
     node.coordinator.seen().runs.refuses = Some(Code::Unauthorized);
     node.coordinator.order(tissue(1, 5, &[&id]));
@@ -223,9 +223,9 @@ async fn a_refusal_that_hangs_on_the_clock_is_outlasted() {
     node.coordinator.run_report("the end", is_done).await;
 }
 
-/// It was told to stop by one who did not know better: where it is ordered still, it is carried out.
+/// The stop order was stale, and the run order is repeated.
 #[tokio::test]
-async fn an_attempt_that_was_stopped_by_mistake_is_carried_out_all_the_same() {
+async fn a_stopped_attempt_runs_if_it_is_ordered_again() {
     let (node, id) = holding(&slide().0).await;
     node.coordinator.seen().runs.refuses = Some(Code::NoLeader);
     node.coordinator.order(tissue(1, 5, &[&id]));
@@ -240,9 +240,8 @@ async fn an_attempt_that_was_stopped_by_mistake_is_carried_out_all_the_same() {
     node.coordinator.run_report("the end", is_done).await;
 }
 
-/// Its output's material has gone, though the attempt is ordered still: it is carried out anew.
 #[tokio::test]
-async fn an_attempt_whose_output_has_gone_is_carried_out_anew() {
+async fn an_attempt_runs_again_if_its_output_was_deleted() {
     let (node, id) = holding(&slide().0).await;
     node.coordinator.seen().runs.gone = 1;
     node.coordinator.order(tissue(1, 5, &[&id]));
@@ -251,9 +250,9 @@ async fn an_attempt_whose_output_has_gone_is_carried_out_anew() {
     assert_eq!((seen.runs.gone, seen.runs.created.len()), (0, 3));
 }
 
-/// A run that makes more than it may, say: it would be refused on any node, and its user is told why.
+/// An oversized output, for example, would be rejected on any node.
 #[tokio::test]
-async fn an_output_that_the_coordinators_refuse_fails_the_run_with_their_words() {
+async fn a_rejected_output_fails_the_run_with_the_coordinators_message() {
     let (node, id) = holding(&slide().0).await;
     node.coordinator.seen().runs.refuses_materials = Some(Code::TooLarge);
     node.coordinator.order(tissue(1, 5, &[&id]));

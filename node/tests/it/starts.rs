@@ -1,4 +1,4 @@
-//! Starting: what is settled on disk, what is refused, and that no coordinator is needed to serve.
+//! Node startup: recovery of the data folder, startup errors, and serving without a coordinator.
 
 use crate::support::{FakeCoordinator, Seen, TestNode, bytes, code, config, material, reserve};
 use microtome_node::{Config, NodeError, run};
@@ -11,7 +11,7 @@ use std::{fs, sync::Arc};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
-/// The error with which a node ends.
+/// Runs a node and returns the error with which it exits.
 async fn refusal(config: Config) -> NodeError {
     let running = run(config, CancellationToken::new(), oneshot::channel().0);
     tokio::time::timeout(crate::support::HANGS_AFTER, running).await.expect("it ends").unwrap_err()
@@ -39,7 +39,7 @@ async fn without_a_secret_it_stays_on_loopback() {
 }
 
 #[tokio::test]
-async fn a_folder_of_another_cluster_is_refused_with_a_way_out() {
+async fn a_folder_of_another_cluster_is_rejected_with_a_hint() {
     let folder = tempfile::tempdir().unwrap();
     let coordinator = FakeCoordinator::start().await;
     coordinator.seen().refuses = Some(Code::WrongCluster);
@@ -49,7 +49,7 @@ async fn a_folder_of_another_cluster_is_refused_with_a_way_out() {
 }
 
 #[tokio::test]
-async fn a_removed_node_ends_and_says_how_to_join_anew() {
+async fn a_removed_node_exits_and_explains_how_to_rejoin() {
     let folder = tempfile::tempdir().unwrap();
     let coordinator = FakeCoordinator::start().await;
     coordinator.seen().refuses = Some(Code::Gone);
@@ -59,7 +59,7 @@ async fn a_removed_node_ends_and_says_how_to_join_anew() {
 }
 
 #[tokio::test]
-async fn a_node_serves_what_it_holds_without_any_coordinator() {
+async fn a_node_serves_its_replicas_without_a_coordinator() {
     let node = TestNode::start().await;
     let (id, data) = (material(1), bytes(100_000, 1));
     node.put(&id, &data).await;
@@ -73,7 +73,7 @@ async fn a_node_serves_what_it_holds_without_any_coordinator() {
 }
 
 #[tokio::test]
-async fn a_node_keeps_its_id_and_tells_all_that_it_holds() {
+async fn a_node_keeps_its_id_and_reports_its_inventory() {
     let node = TestNode::start().await;
     for number in [3, 1, 2] {
         node.put(&material(number), &bytes(10, 1)).await;
@@ -96,7 +96,7 @@ async fn a_node_keeps_its_id_and_tells_all_that_it_holds() {
 }
 
 #[tokio::test]
-async fn orders_that_are_due_come_before_the_next_heartbeat_would() {
+async fn a_notification_triggers_an_early_heartbeat() {
     let node = TestNode::start().await;
     node.put(&material(1), &bytes(10, 1)).await;
     let (folder, coordinator) = node.stop().await;
@@ -116,9 +116,9 @@ async fn orders_that_are_due_come_before_the_next_heartbeat_would() {
     node.coordinator.wait_for_report(&material(1), is_dropped).await;
 }
 
-/// Somebody was in the folder, or a disk came back with less than it had.
+/// Simulates manual edits and data loss in the data folder.
 #[tokio::test]
-async fn what_is_not_understood_is_set_aside_and_the_rest_is_served() {
+async fn invalid_entries_are_quarantined_and_the_rest_is_served() {
     let node = TestNode::start().await;
     let whole = material(1);
     for number in 1..=5 {
@@ -152,9 +152,9 @@ async fn what_is_not_understood_is_set_aside_and_the_rest_is_served() {
     assert_eq!(fs::read_dir(node.folder.path().join("incoming")).unwrap().count(), 0);
 }
 
-/// It may be the last one.
+/// It may be the last replica.
 #[tokio::test]
-async fn a_copy_that_has_lost_bytes_stays_and_gives_all_others() {
+async fn a_truncated_replica_is_kept_and_serves_its_remaining_data() {
     let node = TestNode::start().await;
     let (short, long, data) = (material(1), material(2), bytes(100_000, 1));
     for id in [&short, &long] {
@@ -167,7 +167,7 @@ async fn a_copy_that_has_lost_bytes_stays_and_gives_all_others() {
     let node = TestNode::start_on(Arc::clone(&folder), coordinator).await;
     let is_told =
         |seen: &Seen| seen.last_beat.as_ref().is_some_and(|beat| beat.damaged == [(short.clone(), Generation(1))]);
-    node.coordinator.wait("a damaged copy", is_told).await;
+    node.coordinator.wait("a damaged replica", is_told).await;
     assert_eq!(node.coordinator.seen().inventories.last().unwrap().held.len(), 2);
     assert!(node.file(&long).await.bytes().await.unwrap() == data);
     let part = node.request("GET", &format!("/internal/v1/blobs/{short}/data")).header("range", "bytes=0-65535");
@@ -176,9 +176,9 @@ async fn a_copy_that_has_lost_bytes_stays_and_gives_all_others() {
     assert_eq!(fs::read_dir(folder.path().join("set-aside")).unwrap().count(), 0);
 }
 
-/// It stopped between the last byte and the folder's move.
+/// The node stopped between receiving the last byte and moving the folder.
 #[tokio::test]
-async fn an_upload_that_had_all_its_bytes_becomes_a_copy_at_the_start() {
+async fn a_fully_received_upload_is_completed_at_startup() {
     let node = TestNode::start().await;
     let (id, data) = (material(1), bytes(40_000, 1));
     node.put(&id, &data).await;
@@ -194,10 +194,9 @@ async fn an_upload_that_had_all_its_bytes_becomes_a_copy_at_the_start() {
     assert_eq!(node.file(&material(2)).await.bytes().await.unwrap(), data);
 }
 
-/// What were admitted between the list of what is here and its answer would be taken for lost, and an upload into it with
-/// it.
+/// An upload admitted after the inventory was taken would be considered lost.
 #[tokio::test]
-async fn nothing_new_is_admitted_while_the_coordinators_are_told_what_is_here() {
+async fn no_upload_is_admitted_while_the_inventory_is_reported() {
     let (old, new) = (material(1), material(2));
     let node = TestNode::start().await;
     assert_eq!(node.reserve(&reserve(&old, 100)).await.status(), StatusCode::NO_CONTENT);
@@ -207,7 +206,7 @@ async fn nothing_new_is_admitted_while_the_coordinators_are_told_what_is_here() 
     let node = TestNode::start_with(config, folder, Arc::clone(&coordinator)).await;
     let refused = node.reserve(&reserve(&new, 100)).await;
     assert_eq!((refused.status(), code(refused).await.as_str()), (StatusCode::SERVICE_UNAVAILABLE, "not_ready"));
-    assert_eq!(node.reserve(&reserve(&old, 100)).await.status(), StatusCode::NO_CONTENT, "it is here already");
+    assert_eq!(node.reserve(&reserve(&old, 100)).await.status(), StatusCode::NO_CONTENT, "this upload already exists");
     drop(silent);
     coordinator.wait_for_beats(1).await;
     assert_eq!(node.reserve(&reserve(&new, 100)).await.status(), StatusCode::NO_CONTENT);

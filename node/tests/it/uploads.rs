@@ -1,4 +1,4 @@
-//! Uploads from outside: tus 1.0.0, and what survives what.
+//! Uploads: the tus 1.0.0 protocol and durability.
 
 use crate::support::{HANGS_AFTER, Seen, TestNode, bytes, code, config, hash, material, number, reserve};
 use futures_util::StreamExt as _;
@@ -9,7 +9,7 @@ use tokio::{io::AsyncWriteExt as _, net::TcpStream, sync::mpsc};
 
 const MIB: usize = 1 << 20;
 
-/// A body that is sent piece by piece as the test wants, and ends when the sender is dropped.
+/// A body fed through a channel. It ends when the sender is dropped.
 fn slow_body() -> (mpsc::Sender<Vec<u8>>, Body) {
     let (sender, receiver) = mpsc::channel::<Vec<u8>>(1);
     let pieces = futures_util::stream::unfold(receiver, |mut receiver| async move {
@@ -25,23 +25,23 @@ async fn eventually(what: &str, mut holds: impl AsyncFnMut() -> bool) {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    tokio::time::timeout(HANGS_AFTER, waiting).await.unwrap_or_else(|_| panic!("waited in vain: {what}"));
+    tokio::time::timeout(HANGS_AFTER, waiting).await.unwrap_or_else(|_| panic!("timed out waiting until {what}"));
 }
 
-/// Waits until the node has written so many bytes. Asking it instead would end a writer that hears nothing for a second,
-/// with what is still on its way.
+/// Waits until the file has the given length. Polling with HEAD could stop a writer that stalls for a second and lose
+/// its in-flight data.
 async fn wait_until_written(node: &TestNode, id: &MaterialId, wanted: u64) {
     let file = node.folder.path().join("incoming").join(id.as_str()).join("file");
     eventually("the bytes are written", async || std::fs::metadata(&file).is_ok_and(|file| file.len() >= wanted)).await;
 }
 
 #[tokio::test]
-async fn a_file_in_pieces_becomes_a_verified_copy() {
+async fn a_chunked_upload_becomes_a_verified_replica() {
     let node = TestNode::start().await;
     let (id, data) = (material(1), bytes(5 * MIB + 12_345, 1));
     let wanted = Reserve { blake3: Some(hash(&data).to_uppercase()), ..reserve(&id, data.len() as u64) };
     assert_eq!(node.reserve(&wanted).await.status(), StatusCode::NO_CONTENT);
-    assert_eq!(node.reserve(&wanted).await.status(), StatusCode::NO_CONTENT, "a repetition changes nothing");
+    assert_eq!(node.reserve(&wanted).await.status(), StatusCode::NO_CONTENT, "reserving is idempotent");
 
     let mut at = 0;
     for len in [1, 1000, 3 * MIB, 16_383, 0, MIB + 5, data.len()] {
@@ -56,7 +56,7 @@ async fn a_file_in_pieces_becomes_a_verified_copy() {
     node.coordinator.wait_for_report(&id, |report| *report == expected).await;
 
     let head = node.head(&id).await;
-    assert_eq!(head.status(), StatusCode::OK, "who lost the last answer learns that it is done");
+    assert_eq!(head.status(), StatusCode::OK, "HEAD still works after completion");
     assert_eq!(number(&head, "upload-offset"), data.len() as u64);
     assert_eq!(node.file(&id).await.bytes().await.unwrap(), data);
     let plain = node.folder.path().join("materials").join(id.as_str()).join("file");
@@ -64,7 +64,7 @@ async fn a_file_in_pieces_becomes_a_verified_copy() {
 }
 
 #[tokio::test]
-async fn an_upload_goes_on_after_a_proper_stop_and_after_a_crash() {
+async fn an_upload_resumes_after_a_shutdown_and_after_a_crash() {
     let node = TestNode::start().await;
     let (id, data) = (material(2), bytes(3 * MIB + 777, 2));
     node.reserve(&reserve(&id, data.len() as u64)).await;
@@ -72,7 +72,7 @@ async fn an_upload_goes_on_after_a_proper_stop_and_after_a_crash() {
 
     let crashed = node.crashed().await;
     let told = (2 * MIB + 100) as u64;
-    assert_eq!(crashed.offset(&id).await, told, "what was told is durable");
+    assert_eq!(crashed.offset(&id).await, told, "acknowledged data is durable");
     let last = crashed.patch(&id, told, data[told as usize..].to_vec()).send().await.unwrap();
     assert_eq!(last.status(), StatusCode::NO_CONTENT);
     assert_eq!(crashed.file(&id).await.bytes().await.unwrap(), data);
@@ -81,14 +81,14 @@ async fn an_upload_goes_on_after_a_proper_stop_and_after_a_crash() {
     let node = TestNode::start_on(folder, coordinator).await;
     assert_eq!(node.offset(&id).await, told);
     let promised = node.coordinator.seen().last_beat.as_ref().unwrap().report.disk_promised;
-    assert!(promised >= data.len() as u64 - told, "room for the rest is promised again, {promised}");
+    assert!(promised >= data.len() as u64 - told, "space for the rest is reserved again: {promised}");
     node.patch(&id, told, data[told as usize..].to_vec()).send().await.unwrap();
     assert_eq!(node.file(&id).await.bytes().await.unwrap(), data);
 }
 
-/// A long file has all its room on the disk before its bytes come: what is promised besides would be missing to others.
+/// A large file is preallocated, so an additional reservation would count its space twice.
 #[tokio::test]
-async fn the_room_of_a_long_upload_counts_once_also_after_a_restart() {
+async fn the_space_of_a_large_upload_counts_once_even_after_a_restart() {
     let node = TestNode::start().await;
     let (id, size, data) = (material(25), 300 * MIB as u64, bytes(2 * MIB, 25));
     node.reserve(&reserve(&id, size)).await;
@@ -98,7 +98,7 @@ async fn the_room_of_a_long_upload_counts_once_also_after_a_restart() {
         let once = size..size + MIB as u64;
         let is_once = |promised: u64| once.contains(&(promised + taken));
         let beat = |seen: &Seen| seen.last_beat.as_ref().is_some_and(|beat| is_once(beat.report.disk_promised));
-        node.coordinator.wait("its room to count once", beat).await;
+        node.coordinator.wait("the space to count once", beat).await;
     };
     for (start, end) in [(0, MIB), (MIB, 2 * MIB)] {
         let sent = node.patch(&id, start as u64, data[start..end].to_vec()).send().await.unwrap();
@@ -112,9 +112,9 @@ async fn the_room_of_a_long_upload_counts_once_also_after_a_restart() {
     assert_eq!(node.offset(&id).await, data.len() as u64);
 }
 
-/// The machine loses its power while bytes stream in: the copy of the folder is torn as a disk would be.
+/// Simulates a power failure by copying the folder while data is being written.
 #[tokio::test]
-async fn a_crash_in_the_middle_of_a_request_loses_nothing_that_was_told() {
+async fn a_crash_during_a_request_loses_no_acknowledged_data() {
     let node = TestNode::start().await;
     let (id, data) = (material(3), bytes(8 * MIB, 3));
     node.reserve(&reserve(&id, data.len() as u64)).await;
@@ -134,9 +134,9 @@ async fn a_crash_in_the_middle_of_a_request_loses_nothing_that_was_told() {
     let _ = sending.await;
 }
 
-/// A client that was killed: what it sent stays, and is told only once it is durable.
+/// Simulates a killed client.
 #[tokio::test]
-async fn a_connection_that_ends_early_keeps_what_came() {
+async fn data_from_an_interrupted_connection_is_kept() {
     let node = TestNode::start().await;
     let (id, data) = (material(4), bytes(4 * MIB, 4));
     node.reserve(&reserve(&id, data.len() as u64)).await;
@@ -149,7 +149,7 @@ async fn a_connection_that_ends_early_keeps_what_came() {
     let mut connection = TcpStream::connect(node.url.trim_start_matches("http://")).await.unwrap();
     connection.write_all(head.as_bytes()).await.unwrap();
     connection.write_all(&data[..sent]).await.unwrap();
-    // As when its process dies: the system delivers what it has taken.
+    // As after a process exit, the kernel still delivers the buffered data.
     drop(connection);
     wait_until_written(&node, &id, sent as u64).await;
     assert_eq!(node.offset(&id).await, sent as u64);
@@ -157,9 +157,9 @@ async fn a_connection_that_ends_early_keeps_what_came() {
     assert_eq!(node.file(&id).await.bytes().await.unwrap(), data);
 }
 
-/// The older request hangs on a dead connection that the server knows nothing of.
+/// The older request hangs on a dead connection that the server has not detected.
 #[tokio::test]
-async fn the_newer_writer_takes_over_and_the_older_is_told() {
+async fn the_newer_writer_takes_over_and_the_older_gets_an_error() {
     let node = TestNode::start().await;
     let (id, data) = (material(5), bytes(4 * MIB, 5));
     node.reserve(&reserve(&id, data.len() as u64)).await;
@@ -168,8 +168,8 @@ async fn the_newer_writer_takes_over_and_the_older_is_told() {
     let older = tokio::spawn(node.patch(&id, 0, body).send());
     sender.send(data[..piece].to_vec()).await.unwrap();
     wait_until_written(&node, &id, piece as u64).await;
-    // HEAD ends a writer that has fallen silent, and tells what is durable then.
-    eventually("the older is ended", async || node.offset(&id).await == piece as u64).await;
+    // HEAD stops a stalled writer and returns the durable offset.
+    eventually("the older writer is stopped", async || node.offset(&id).await == piece as u64).await;
     let older = older.await.unwrap().unwrap();
     assert_eq!(older.status(), StatusCode::LOCKED);
 
@@ -179,11 +179,11 @@ async fn the_newer_writer_takes_over_and_the_older_is_told() {
     let newer = node.patch(&id, piece as u64, data[piece..].to_vec()).send().await.unwrap();
     drop(second);
     let silent = silent.await.unwrap().unwrap();
-    // Which of the two came first is the network's affair: one is fenced, and no byte is mixed.
+    // Either request may arrive first. One is fenced, and their data is never mixed.
     match newer.status() {
         StatusCode::NO_CONTENT => assert!(silent.status().is_client_error()),
         StatusCode::CONFLICT => assert_eq!(silent.status(), StatusCode::LOCKED),
-        // Something of it had come by then, or nothing.
+        // Depends on whether the superseded request had written any data.
         StatusCode::LOCKED => assert!(matches!(silent.status(), StatusCode::CONFLICT | StatusCode::NO_CONTENT)),
         other => panic!("{other}"),
     }
@@ -195,7 +195,7 @@ async fn the_newer_writer_takes_over_and_the_older_is_told() {
 }
 
 #[tokio::test]
-async fn every_mistake_has_its_status_and_changes_nothing() {
+async fn each_invalid_request_has_its_status_and_changes_nothing() {
     let node = TestNode::start().await;
     let (id, data) = (material(6), bytes(100_000, 6));
     node.reserve(&reserve(&id, data.len() as u64)).await;
@@ -235,7 +235,7 @@ async fn every_mistake_has_its_status_and_changes_nothing() {
 }
 
 #[tokio::test]
-async fn a_body_without_a_length_may_not_go_beyond_the_end_either() {
+async fn a_chunked_body_cannot_exceed_the_upload_length() {
     let node = TestNode::start().await;
     let id = material(7);
     node.reserve(&reserve(&id, 100_000)).await;
@@ -247,11 +247,11 @@ async fn a_body_without_a_length_may_not_go_beyond_the_end_either() {
     let response = sending.await.unwrap().unwrap();
     assert_eq!(response.status(), StatusCode::PAYLOAD_TOO_LARGE);
     assert!(node.offset(&id).await <= 100_000);
-    assert!(node.coordinator.seen().reports.is_empty(), "it is not taken for whole");
+    assert!(node.coordinator.seen().reports.is_empty(), "the upload is not complete");
 }
 
 #[tokio::test]
-async fn options_and_the_method_override_are_spoken() {
+async fn options_and_method_override_are_supported() {
     let node = TestNode::start().await;
     let id = material(8);
     node.reserve(&reserve(&id, 10)).await;
@@ -281,7 +281,7 @@ async fn options_and_the_method_override_are_spoken() {
 }
 
 #[tokio::test]
-async fn an_empty_file_is_complete_when_it_is_announced() {
+async fn an_empty_upload_completes_on_reservation() {
     let node = TestNode::start().await;
     let id = material(9);
     assert_eq!(node.reserve(&reserve(&id, 0)).await.status(), StatusCode::NO_CONTENT);
@@ -292,7 +292,7 @@ async fn an_empty_file_is_complete_when_it_is_announced() {
 }
 
 #[tokio::test]
-async fn bytes_with_another_hash_than_announced_are_refused_and_gone() {
+async fn a_file_with_the_wrong_hash_is_rejected_and_deleted() {
     let node = TestNode::start().await;
     let (id, data) = (material(10), bytes(100_000, 10));
     let wanted = Reserve { blake3: Some(hash(b"something else")), ..reserve(&id, data.len() as u64) };
@@ -307,12 +307,12 @@ async fn bytes_with_another_hash_than_announced_are_refused_and_gone() {
 }
 
 #[tokio::test]
-async fn what_does_not_fit_is_refused_before_its_first_byte() {
+async fn an_upload_that_does_not_fit_is_rejected_before_its_first_byte() {
     let node = TestNode::start().await;
     let response = node.reserve(&reserve(&material(11), 1 << 60)).await;
     assert_eq!(response.status().as_u16(), 507);
     assert_eq!(code(response).await, "no_space");
-    // What is promised to one is not promised to another.
+    // Reserved space is not available to other uploads.
     let beat = node.coordinator.seen().last_beat.clone().unwrap();
     let most = beat.report.disk_free / 10 * 9;
     assert_eq!(node.reserve(&reserve(&material(12), most)).await.status(), StatusCode::NO_CONTENT);
@@ -336,9 +336,9 @@ async fn delete_ends_the_upload_and_its_material() {
     assert_eq!(std::fs::read_dir(node.folder.path().join("incoming")).unwrap().count(), 0);
 }
 
-/// After a restore the cluster state does not know what came since, and a client that tidies up deletes its upload.
+/// A restored cluster state does not know newer materials. A client's cleanup must not delete their replicas.
 #[tokio::test]
-async fn delete_leaves_a_whole_copy_that_the_coordinators_do_not_know() {
+async fn delete_keeps_a_complete_replica_that_the_coordinators_do_not_know() {
     let node = TestNode::start().await;
     let (whole, begun, data) = (material(31), material(32), bytes(100, 31));
     node.put(&whole, &data).await;
@@ -356,7 +356,7 @@ async fn delete_leaves_a_whole_copy_that_the_coordinators_do_not_know() {
     assert_eq!(std::fs::read_dir(node.folder.path().join("incoming")).unwrap().count(), 0);
 }
 
-/// The sender hears of success although no coordinator does: the copy is durable, and the report goes on.
+/// The replica is durable, and the report is retried in the background.
 #[tokio::test]
 async fn an_upload_is_acknowledged_without_a_coordinator() {
     let node = TestNode::start().await;
@@ -368,9 +368,9 @@ async fn an_upload_is_acknowledged_without_a_coordinator() {
     assert_eq!(node.file(&id).await.bytes().await.unwrap(), data);
 }
 
-/// Its assignment ended while it was on its way: what nobody counts is not acknowledged.
+/// The assignment was withdrawn during the upload.
 #[tokio::test]
-async fn an_upload_that_the_coordinators_do_not_take_is_not_acknowledged() {
+async fn an_upload_that_the_coordinators_reject_is_not_acknowledged() {
     let node = TestNode::start().await;
     let id = material(12);
     node.reserve(&reserve(&id, 10)).await;
@@ -384,9 +384,9 @@ async fn an_upload_that_the_coordinators_do_not_take_is_not_acknowledged() {
     assert_eq!(code(last).await, "gone");
 }
 
-/// What a coordinator has heard it may tell the sender at once, and the machine may stop at that moment.
+/// The coordinator may give the URL to the client immediately, and the node may crash at that moment.
 #[tokio::test]
-async fn a_reservation_is_durable_when_it_is_answered() {
+async fn a_reservation_is_durable_when_it_is_acknowledged() {
     let node = TestNode::start().await;
     let (id, data) = (material(21), bytes(100_000, 21));
     assert_eq!(node.reserve(&reserve(&id, data.len() as u64)).await.status(), StatusCode::NO_CONTENT);
@@ -398,10 +398,9 @@ async fn a_reservation_is_durable_when_it_is_answered() {
     assert!(crashed.file(&id).await.bytes().await.unwrap() == data);
 }
 
-/// That there is no room lets the coordinators give an upload to another node, and what has arrived here would be lost: it is
-/// said only where nothing has.
+/// After `no_space` the coordinators may move the upload, which would lose any data on this node.
 #[tokio::test]
-async fn that_there_is_no_room_is_said_only_where_nothing_of_it_is_here() {
+async fn no_space_is_returned_only_if_the_node_has_none_of_the_data() {
     let node = TestNode::start().await;
     let (begun, whole, new) = (material(22), material(23), material(24));
     node.reserve(&reserve(&begun, 1000)).await;
@@ -423,7 +422,7 @@ async fn that_there_is_no_room_is_said_only_where_nothing_of_it_is_here() {
     assert_eq!(answer(&whole, 1, 10).await, "here");
     assert_eq!(answer(&whole, 2, 10).await, "not_ready");
     assert_eq!(node.offset(&begun).await, 10);
-    // What came under an older assignment is not wanted any more, and its room may be what lacks.
+    // Data of an older assignment is deleted first, because that may free enough space.
     assert_eq!(answer(&begun, 2, 1000).await, "no_space");
     assert!(!node.folder.path().join("incoming").join(begun.as_str()).exists());
     assert_eq!(node.head(&begun).await.status(), StatusCode::NOT_FOUND);

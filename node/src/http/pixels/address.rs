@@ -1,10 +1,10 @@
-//! The address under which an asker sees this server, for answers that name themselves.
+//! This server's base URL as the client sees it, for responses that link to themselves.
 
 use axum::http::{HeaderMap, header};
 use microtome_server::{Scheme, proxies::is_plain_host};
 
-/// The server's base URL as the asker wrote it, or `own` where the asker says nothing that could stand in an answer. What
-/// is repeated is a plain host with a port or without.
+/// Builds the base URL from the `Host` header. Falls back to `own` unless the header is a plain host with an optional
+/// port.
 pub(super) fn base(headers: &HeaderMap, scheme: Scheme, own: &str) -> String {
     let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).map(str::trim);
     match host.filter(|host| is_plain_host(host)) {
@@ -23,13 +23,13 @@ mod tests {
     }
 
     #[test]
-    fn a_server_is_called_as_its_asker_calls_it() {
+    fn the_base_url_uses_the_host_header() {
         assert_eq!(seen("127.0.0.1:7500"), "http://127.0.0.1:7500");
         assert_eq!(seen("[::1]:80"), "http://[::1]:80");
     }
 
     #[test]
-    fn what_could_break_out_of_an_answer_is_not_repeated() {
+    fn unsafe_host_headers_are_ignored() {
         let long = "a".repeat(300);
         for host in
             ["", "a b", "a/b", "a\"b", "user@host", "a,b", "a?b", "a#b", "<b>", ":80", "a:b:c", "[::1", "h%41", &long]

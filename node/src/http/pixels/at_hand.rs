@@ -1,6 +1,8 @@
-//! Native tiles that are at hand: the slide is open, and the tile's bytes are proven and in the page cache. They are
-//! answered before the router is asked, as its handlers would answer: nothing is waited for, and no layers are gone
-//! through, which would cost more than the tile itself. Whatever is not plain is left to the router.
+//! Fast path for native tiles whose slide is open and whose data is verified and in memory.
+//!
+//! These are served on the connection thread before the router runs, because its middleware would cost more than the
+//! tile itself. The fast path never blocks, and its responses equal those of the regular handlers. All other requests
+//! fall through to the router.
 
 use super::{
     deep_zoom::{self, Grid},
@@ -19,7 +21,7 @@ use std::{
     time::Instant,
 };
 
-/// The answers at hand.
+/// Creates the fast path handler.
 pub(crate) fn at_hand(node: &Arc<Node>) -> AtHand {
     let (tiles, zoom) = (node.metrics.route(tiles::ROUTE), node.metrics.route(deep_zoom::ROUTE));
     let node = Arc::clone(node);
@@ -50,7 +52,7 @@ pub(crate) fn at_hand(node: &Arc<Node>) -> AtHand {
     })
 }
 
-/// Whether nothing but the picture is asked for, as it is.
+/// Whether this is an unconditional GET with no query parameter except a token.
 fn is_plain<B>(request: &Request<B>) -> bool {
     let token_alone = |query: &str| query.starts_with("token=") && !query.contains('&');
     request.method() == Method::GET
@@ -58,7 +60,7 @@ fn is_plain<B>(request: &Request<B>) -> bool {
         && ![header::IF_MATCH, header::IF_NONE_MATCH].iter().any(|name| request.headers().contains_key(name))
 }
 
-/// The tile of the material `id` that `place` names by level, column and row, and its tag.
+/// Returns a tile of material `id` and its ETag. `position` selects the level, column and row.
 fn read<B>(
     node: &Node,
     request: &Request<B>,
@@ -79,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_asks_for_more_than_the_picture_is_left_to_the_router() {
+    fn requests_with_options_fall_through_to_the_router() {
         let request = |method: &str, uri: &str| Request::builder().method(method).uri(uri).body(()).unwrap();
         assert!(is_plain(&request("GET", "/tiles/m-1/0/0_0.jpg")));
         assert!(is_plain(&request("GET", "/tiles/m-1/0/0_0.jpg?token=a.b.c")));

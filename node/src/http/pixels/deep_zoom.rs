@@ -1,6 +1,6 @@
 //! `/dzi/{id}.dzi` and `/dzi/{id}_files/{level}/{column}_{row}.{jpg,jpeg,png}`.
 //!
-//! Viewers copy the descriptor's query to each tile's address: the tiles' size and overlap travel with it.
+//! Viewers append the descriptor's query to each tile URL, which passes on the tile size and overlap.
 
 use super::{
     Icc, Refusal, bad_request, held, number, opened, read, reply, srgb,
@@ -26,19 +26,19 @@ use std::{
     sync::{Arc, atomic::Ordering},
 };
 
-/// The tiles' route in the router's words.
+/// Route pattern of the tiles.
 pub(super) const ROUTE: &str = "/dzi/{name}/{level}/{tile}";
-/// The upper end is the reader's own limit: it would cut what is larger.
+/// The maximum is the slide reader's limit, which would clamp larger sizes.
 const TILE_SIZE_RANGE: RangeInclusive<u32> = 32..=2048;
 const OVERLAP_MAX: u32 = 64;
 
-/// The grid that a viewer wants; the file's own without overlap where it does not say.
+/// The requested tile grid. Defaults to the file's tile size without overlap.
 #[derive(Debug, Clone, Copy, Default, Deserialize)]
 pub(super) struct Grid {
     tile_size: Option<u32>,
     #[serde(default)]
     overlap: u32,
-    /// The colours of the tiles.
+    /// Colour conversion.
     icc: Option<Icc>,
 }
 
@@ -46,11 +46,11 @@ impl Grid {
     fn checked(self) -> Result<Self, Problem> {
         if let Some(size) = self.tile_size.filter(|size| !TILE_SIZE_RANGE.contains(size)) {
             let (min, max) = TILE_SIZE_RANGE.into_inner();
-            return Err(bad_request(format!("tile_size is {min} to {max} pixels, not {size}")));
+            return Err(bad_request(format!("tile_size must be {min} to {max} pixels, not {size}")));
         }
         let overlap_max = self.tile_size.map_or(OVERLAP_MAX, |size| OVERLAP_MAX.min(size / 2));
         if self.overlap > overlap_max {
-            return Err(bad_request(format!("overlap is 0 to {overlap_max} pixels, not {}", self.overlap)));
+            return Err(bad_request(format!("overlap must be 0 to {overlap_max} pixels, not {}", self.overlap)));
         }
         Ok(self)
     }
@@ -67,21 +67,21 @@ pub(super) struct Address<'a> {
 }
 
 impl<'a> Address<'a> {
-    /// From a path in which nothing is percent-encoded.
+    /// Parses a path without percent-decoding it.
     pub(super) fn parse(path: &'a str) -> Option<Self> {
         let (name, rest) = path.strip_prefix("/dzi/")?.split_once('/')?;
         let (level, tile) = rest.split_once('/')?;
         Self::of([name, level, tile])
     }
 
-    /// From the path's parts: `ID_files`, the level, `COLUMN_ROW.FORMAT`.
+    /// Parses the path segments `ID_files`, `LEVEL` and `COLUMN_ROW.FORMAT`.
     fn of([name, level, tile]: [&'a str; 3]) -> Option<Self> {
         let id = name.strip_suffix("_files")?;
         let (column, row, suffix) = tile_name(tile)?;
         Some(Self { id, level: number(level)? as usize, column, row, format: Format::of_suffix(suffix)? })
     }
 
-    /// What tells the tile in this grid from all other pictures of its file.
+    /// Identifies the tile among all images of its file, for the ETag.
     pub(super) fn name(self, grid: Grid) -> impl fmt::Display {
         let (Grid { tile_size, overlap, icc }, Self { level, column, row, format, .. }) = (grid, self);
         let (tile_size, suffix, icc) = (tile_size.unwrap_or(0), format.suffix(), Icc::tag(icc));
@@ -138,7 +138,7 @@ async fn cut(node: &Node, parts: [&str; 3], grid: Grid, headers: &HeaderMap) -> 
     node.tiles_served.fetch_add(1, Ordering::Relaxed);
     let to_srgb = srgb(node, &blob, &slide, grid.icc).await?;
     let (Grid { tile_size, overlap, .. }, Address { level, column, row, format, .. }) = (grid, address);
-    // With an overlap no tile is the file's own, and which are need not be worked out.
+    // Tiles with an overlap are never native, so skip the lookup.
     if format == Format::Jpeg
         && to_srgb.is_none()
         && overlap == 0

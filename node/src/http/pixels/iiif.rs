@@ -1,7 +1,7 @@
-//! `/iiif/3/{id}` and `/iiif/2/{id}`: the IIIF Image API at level 2.
+//! `/iiif/3/{id}` and `/iiif/2/{id}`: the IIIF Image API at compliance level 2.
 //!
-//! The base URI leads to `info.json`; `{region}/{size}/{rotation}/{quality}.{format}` behind it is a picture. What the
-//! addresses mean is in [`microtome_slide::iiif`].
+//! The base URI redirects to `info.json`. Images are at `{region}/{size}/{rotation}/{quality}.{format}`, which
+//! [`microtome_slide::iiif`] interprets.
 
 use super::{
     Colours, Icc, Refusal, address, held, opened, read, reply, srgb,
@@ -25,11 +25,11 @@ const JSON: &str = "application/json";
 const JSON_LD: &str = "application/ld+json";
 const JSON_LD_3: &str = "application/ld+json;profile=\"http://iiif.io/api/image/3/context.json\"";
 
-/// An image service: the version that it speaks, and the copy behind it.
+/// The image service for one replica and API version.
 struct Service {
     version: Version,
     blob: Arc<Blob>,
-    /// Its base URI as the asker sees it.
+    /// Base URI as the client sees it.
     uri: String,
 }
 
@@ -38,10 +38,10 @@ impl Service {
         let (version, name) = match version {
             "2" => (Version::V2, '2'),
             "3" => (Version::V3, '3'),
-            _ => return Err(not_found(format!("the IIIF Image API is served in its versions 2 and 3, not {version}"))),
+            _ => return Err(not_found(format!("the IIIF Image API is supported in versions 2 and 3, not {version}"))),
         };
-        // An identifier that is none is one of nothing: 404, as the API wants it.
-        let id: MaterialId = id.parse().map_err(|_| not_found(format!("'{id}' is no material's id")))?;
+        // The specification requires 404 for an invalid identifier.
+        let id: MaterialId = id.parse().map_err(|_| not_found(format!("'{id}' is not a valid material id")))?;
         let blob = held(node, id.as_str())?;
         let uri = format!("{}/iiif/{name}/{id}", address::base(headers, scheme, &node.url));
         Ok(Self { version, blob, uri })
@@ -65,7 +65,7 @@ fn to_info(service: &Service, asked: &Uri) -> Result<Response, Refusal> {
     *response.status_mut() = StatusCode::SEE_OTHER;
     let headers = response.headers_mut();
     headers.insert(header::LOCATION, header_value(format!("{}/info.json{query}", service.uri))?);
-    // The address that it leads to depends on who asks how.
+    // The target depends on the request's host and scheme.
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     Ok(response)
 }
@@ -108,7 +108,7 @@ async fn describe(
     Ok(response)
 }
 
-/// What the description is sent as. Version 3 wants JSON-LD unless the asker wants JSON; version 2 the other way round.
+/// Negotiates the media type of `info.json`. Version 3 defaults to JSON-LD and version 2 to JSON.
 fn media_type(version: Version, headers: &HeaderMap) -> &'static str {
     let accept = headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
     let wanted: Vec<_> = accept
@@ -158,7 +158,7 @@ async fn draw(
     let plan = Plan::new(&slide.slide, &request).map_err(refused)?;
     let canonical = plan.canonical(&slide.slide, *version);
     let (suffix, query) = (Icc::tag(icc), if icc.is_some() { "?icc=srgb" } else { "" });
-    // A comma would end the tag where tags are listed.
+    // Commas separate ETags in a list.
     let tag = canonical.replace(',', ".");
     let tagged = Tagged::new(&blob.manifest().blake3, format_args!("iiif-{tag}{suffix}"), headers)?;
     if let Some(unchanged) = tagged.unchanged() {
@@ -202,7 +202,7 @@ fn not_found(detail: String) -> Refusal {
 
 fn header_value(text: String) -> Result<HeaderValue, Problem> {
     HeaderValue::try_from(text)
-        .map_err(|_| Problem::new(Code::BadRequest, "the address has a character that no header can have"))
+        .map_err(|_| Problem::new(Code::BadRequest, "the URL contains a character that is not valid in a header"))
 }
 
 #[cfg(test)]
@@ -210,7 +210,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_description_is_sent_as_its_version_and_its_asker_want_it() {
+    fn the_info_media_type_depends_on_version_and_accept_header() {
         let sent = |version, accept: &str| {
             media_type(version, &HeaderMap::from_iter([(header::ACCEPT, accept.parse().unwrap())]))
         };

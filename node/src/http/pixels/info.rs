@@ -21,11 +21,10 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use std::sync::Arc;
 
-/// The associated image that was scanned as the levels were; the others come from a camera of their own, of whose colours
-/// the profile says nothing.
+/// The only associated image that the ICC profile applies to. The others come from a separate camera.
 const SCANNED_ALIKE: &str = "thumbnail";
 
-/// What stays as it is in a part of a path.
+/// Percent-encoding set for a path segment.
 const PLAIN: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
 
 pub(super) async fn slide(
@@ -40,7 +39,7 @@ async fn describe(node: &Node, id: &str) -> Result<Response, Refusal> {
     let blob = held(node, id)?;
     let slide = opened(node, &blob).await?;
     let mut info = info(&slide.slide, &blob.manifest().material, &blob.name());
-    // A profile beyond reading is told where it is asked for; the slide is there all the same.
+    // A damaged profile must not hide the slide. The profile's route reports the error.
     let profile = match node.pixels.icc_profile(&slide).await {
         Err(problem) if problem.code == Code::DamagedSlide => None,
         profile => read(&blob, profile)?,
@@ -50,11 +49,11 @@ async fn describe(node: &Node, id: &str) -> Result<Response, Refusal> {
         description: icc::description(&profile).unwrap_or_default(),
         url: format!("/v1/materials/{}/icc", info.id),
     });
-    // The material's name in it may change.
+    // The response contains the material's name, which can change.
     Ok(([(header::CACHE_CONTROL, "no-cache")], axum::Json(info)).into_response())
 }
 
-/// What a slide says of itself, but for its profile.
+/// Returns the slide's metadata without its ICC profile.
 pub(crate) fn info(slide: &Slide, id: &MaterialId, name: &str) -> SlideInfo {
     let levels: Vec<_> = slide
         .levels()
@@ -114,11 +113,11 @@ async fn profile(node: &Node, id: &str, headers: &HeaderMap) -> Result<Response,
     let slide = opened(node, &blob).await?;
     match read(&blob, node.pixels.icc_profile(&slide).await)? {
         Some(profile) => Ok(tagged.picture("application/vnd.iccprofile", Bytes::from(profile))),
-        None => Err(Problem::new(Code::NoIccProfile, format!("{id} carries no ICC profile")).into()),
+        None => Err(Problem::new(Code::NoIccProfile, format!("{id} has no ICC profile")).into()),
     }
 }
 
-/// What stands in the query of an associated image's address.
+/// Query parameters of an associated image request.
 #[derive(Debug, Clone, Copy, Deserialize)]
 pub(super) struct Colours {
     icc: Option<Icc>,
@@ -164,7 +163,7 @@ async fn image(node: &Node, id: &str, name: &str, icc: Option<Icc>, headers: &He
     Ok(response)
 }
 
-/// Whether the asker names PNG, and neither JPEG nor any picture whatever.
+/// Whether the client accepts PNG but not JPEG or a wildcard.
 fn wants_png(headers: &HeaderMap) -> bool {
     let accept = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let takes = |media_type: &str| {
@@ -178,7 +177,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn png_is_sent_to_who_takes_nothing_else() {
+    fn png_is_only_sent_if_jpeg_is_not_accepted() {
         let wants = |accept: &str| wants_png(&HeaderMap::from_iter([(header::ACCEPT, accept.parse().unwrap())]));
         assert!(wants("image/png") && wants("Image/PNG;q=0.9, text/html"));
         assert!(!wants("image/png,image/*;q=0.8") && !wants("*/*") && !wants("image/jpeg, image/png"));

@@ -15,7 +15,7 @@ use microtome_server::extract::{Path, Query};
 use serde::Deserialize;
 use std::sync::Arc;
 
-/// The sides of a raw answer, which has no head of its own.
+/// Dimensions of the image. Raw pixels have no file header that would contain them.
 const WIDTH: HeaderName = HeaderName::from_static("microtome-width");
 const HEIGHT: HeaderName = HeaderName::from_static("microtome-height");
 /// The longest side that a JPEG can have.
@@ -31,7 +31,7 @@ enum Wanted {
     Raw,
 }
 
-/// What stands in the query of a region's address.
+/// Query parameters of a region request.
 #[derive(Debug, Clone, Copy, Deserialize)]
 pub(crate) struct Cut {
     #[serde(default)]
@@ -48,7 +48,7 @@ pub(crate) struct Cut {
 }
 
 impl Cut {
-    /// The region, if it has pixels and not too many.
+    /// Returns the region if it is non-empty and within the limits.
     pub(crate) fn checked(self) -> Result<Region, Problem> {
         let Self { level, x, y, w: width, h: height, format, .. } = self;
         let format = match format {
@@ -57,16 +57,16 @@ impl Cut {
             Wanted::Raw => None,
         };
         if width == 0 || height == 0 {
-            return Err(bad_request(format!("a region of {width} × {height} pixels has none")));
+            return Err(bad_request(format!("a region of {width} × {height} pixels is empty")));
         }
         let too_large = |limit: String| {
-            Problem::new(Code::TooLarge, format!("a region of {width} × {height} pixels: the limit is {limit}"))
+            Problem::new(Code::TooLarge, format!("a region of {width} × {height} pixels is too large: the limit is {limit}"))
         };
         if u64::from(width) * u64::from(height) > REGION_PIXELS_MAX {
-            return Err(too_large(format!("{REGION_PIXELS_MAX} pixels in all")));
+            return Err(too_large(format!("{REGION_PIXELS_MAX} pixels in total")));
         }
         if format == Some(Format::Jpeg) && width.max(height) > JPEG_SIDE_MAX {
-            return Err(too_large(format!("{JPEG_SIDE_MAX} pixels a side for JPEG; ask for png or raw")));
+            return Err(too_large(format!("{JPEG_SIDE_MAX} pixels per side for JPEG; request png or raw instead")));
         }
         Ok(Region { x, y, level, width, height, format })
     }
@@ -99,7 +99,7 @@ async fn answer(node: &Node, id: &str, cut: Cut, headers: &HeaderMap) -> Result<
     let slide = opened(node, &blob).await?;
     let levels = slide.slide.levels().len();
     if level >= levels {
-        let detail = format!("{id} has the levels 0 to {}, not {level}", levels.saturating_sub(1));
+        let detail = format!("{id} has levels 0 to {}, not {level}", levels.saturating_sub(1));
         return Err(Problem::new(Code::OutsideSlide, detail).into());
     }
     let to_srgb = srgb(node, &blob, &slide, cut.icc).await?;

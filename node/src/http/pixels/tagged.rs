@@ -1,4 +1,4 @@
-//! Answers with a picture: what names it for caches, and how it was made.
+//! Builds image responses with ETag, cache and `microtome-tile` headers.
 
 use crate::http::conditions::{self, Outcome};
 use axum::{
@@ -9,38 +9,38 @@ use bytes::Bytes;
 use microtome_proto::{Code, Problem};
 use std::fmt::{self, Write as _};
 
-/// A picture never changes under its address: an id is never given to other bytes.
+/// The image at a URL never changes, because material ids are not reused.
 const CACHE: HeaderValue = HeaderValue::from_static("private, max-age=3600");
 /// Digits of the file's hash in an ETag.
 const TAG_DIGITS: usize = 16;
-/// Room for an ETag.
+/// Initial capacity of an ETag string.
 const TAG_LEN: usize = 64;
 
-/// How a tile was made.
+/// Says whether a tile is native or rendered.
 const TILE: HeaderName = HeaderName::from_static("microtome-tile");
 pub(super) const NATIVE: HeaderValue = HeaderValue::from_static("native");
 pub(super) const RENDERED: HeaderValue = HeaderValue::from_static("rendered");
 
-/// The name of what is asked for, and what its asker has already.
+/// An image's ETag together with the request's preconditions.
 pub(super) struct Tagged<'a> {
     tag: HeaderValue,
     wanted: &'a HeaderMap,
 }
 
 impl<'a> Tagged<'a> {
-    /// `what` tells one picture of the file with this hash from all others.
+    /// `key` identifies the image within the file with this hash.
     pub(super) fn new(blake3: &str, what: impl fmt::Display, wanted: &'a HeaderMap) -> Result<Self, Problem> {
         Ok(Self { tag: tag(blake3, what)?, wanted })
     }
 
-    /// The answer for an asker that has the picture already: known before any work.
+    /// Returns 304 if the client has the image cached. Call it before doing any work.
     pub(super) fn unchanged(&self) -> Option<Response> {
         conditions::is_known(self.wanted, self.tag.as_bytes()).then(|| self.not_modified())
     }
 
-    /// The answer with the picture.
+    /// Builds the response for an image.
     pub(super) fn picture<B: From<Bytes> + Default>(&self, media_type: &'static str, bytes: Bytes) -> Response<B> {
-        // Conditions count only where there is a picture: that is known now.
+        // Preconditions apply only to an existing resource, so they are evaluated now.
         match conditions::evaluate(self.wanted, self.tag.as_bytes()) {
             Outcome::Proceed => {}
             Outcome::NotModified => return self.not_modified(),
@@ -51,7 +51,7 @@ impl<'a> Tagged<'a> {
         response
     }
 
-    /// The same for a tile.
+    /// Builds the response for a tile.
     pub(super) fn tile<B: From<Bytes> + Default>(
         &self,
         media_type: &'static str,
@@ -71,19 +71,18 @@ impl<'a> Tagged<'a> {
     }
 }
 
-/// The tag of the picture that `what` tells from all others of the file with this hash.
+/// Builds an ETag from the file's hash and a `key` that identifies the image within the file.
 pub(super) fn tag(blake3: &str, what: impl fmt::Display) -> Result<HeaderValue, Problem> {
     let hash = blake3.get(..TAG_DIGITS).unwrap_or(blake3);
-    // Of the names few are longer.
     let mut tag = String::with_capacity(TAG_LEN);
     let written = write!(tag, "\"{hash}-{what}\"");
     written
         .ok()
         .and_then(|()| HeaderValue::try_from(tag).ok())
-        .ok_or_else(|| Problem::new(Code::BadRequest, "the address has a character that no header can have"))
+        .ok_or_else(|| Problem::new(Code::BadRequest, "the URL contains a character that is not valid in a header"))
 }
 
-/// The headers of a native tile in place of those that were there.
+/// Replaces `headers` with those of a native tile response.
 pub(super) fn describe_native(headers: &mut HeaderMap, media_type: &'static str, tag: HeaderValue) {
     headers.clear();
     describe(headers, media_type, tag);

@@ -1,4 +1,5 @@
-//! `/tiles/{id}/{level}/{column}_{row}.jpg`: the file's own grid and levels. The road that has to be fast.
+//! `/tiles/{id}/{level}/{column}_{row}.jpg`: tiles in the file's own grid and levels. This route is
+//! performance-critical.
 
 use super::{
     Colours, Icc, Refusal, bad_request, held, number, opened, read, reply, srgb,
@@ -20,7 +21,6 @@ use std::{
     sync::{Arc, atomic::Ordering},
 };
 
-/// The route in the router's words.
 pub(super) const ROUTE: &str = "/tiles/{id}/{level}/{tile}";
 
 /// A tile's address.
@@ -33,7 +33,7 @@ pub(super) struct Address<'a> {
 }
 
 impl<'a> Address<'a> {
-    /// Taken apart by hand: an address of digits needs no decoding, and this is asked most of all.
+    /// Parses the path manually, because this is the most frequent request and needs no percent-decoding.
     pub(super) fn parse(path: &'a str) -> Option<Self> {
         let (id, rest) = path.strip_prefix("/tiles/")?.split_once('/')?;
         let (level, name) = rest.split_once('/')?;
@@ -41,7 +41,7 @@ impl<'a> Address<'a> {
         (suffix == "jpg").then_some(Self { id, level: number(level)? as usize, column, row })
     }
 
-    /// What tells the tile from all other pictures of its file.
+    /// Identifies the tile among all images of its file, for the ETag.
     pub(super) fn name(self, icc: Option<Icc>) -> impl fmt::Display {
         let Self { level, column, row, .. } = self;
         fmt::from_fn(move |f| write!(f, "{level}-{column}-{row}{}", Icc::tag(icc)))
@@ -84,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_taken_apart() {
+    fn addresses_are_parsed() {
         let address = Address::parse("/tiles/m-1/0/12_3.jpg").unwrap();
         assert_eq!(address, Address { id: "m-1", level: 0, column: 12, row: 3 });
         assert_eq!(address.name(Some(Icc::Srgb)).to_string(), "0-12-3-srgb");

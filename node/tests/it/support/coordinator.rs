@@ -1,4 +1,4 @@
-//! A coordinator that answers as the test wants and writes down what it is told.
+//! A fake coordinator with configurable responses that records its requests.
 
 use super::{
     HANGS_AFTER,
@@ -25,7 +25,7 @@ use std::{
 };
 use tokio::{sync::Notify, task::JoinHandle};
 
-/// What it was told, and what it is to answer.
+/// Recorded requests and configured responses.
 #[derive(Default)]
 pub struct Seen {
     pub registered: Vec<Register>,
@@ -34,22 +34,22 @@ pub struct Seen {
     pub last_beat: Option<Heartbeat>,
     pub reports: Vec<(MaterialId, ReplicaReport)>,
     pub deleted: Vec<MaterialId>,
-    /// Refuses every deletion with this.
+    /// Rejects all deletions with this code.
     pub refuses_deletions: Option<Code>,
-    /// Repeated in every answer.
+    /// Repeated in every heartbeat response.
     pub orders: Vec<Order>,
     pub to_be_dropped: Vec<MaterialId>,
-    /// Of reads that it was told it wants to hear again.
+    /// Reads that the node should report again.
     pub reads_due: Vec<MaterialId>,
     pub located: BTreeMap<MaterialId, Located>,
-    /// Who may read what, by the token's subject.
+    /// Read permissions, by material and token subject.
     pub readers: Vec<(MaterialId, String)>,
     pub runs: SeenOfRuns,
-    /// Refuses every report with this.
+    /// Rejects all replica reports with this code.
     pub refuses_reports: Option<Code>,
-    /// Refuses every registration with this.
+    /// Rejects all registrations with this code.
     pub refuses: Option<Code>,
-    /// Asks nodes that register for heartbeats as far apart as this; 20 ms where nothing is said.
+    /// Heartbeat interval. Defaults to 20 ms.
     pub heartbeat_ms: Option<u64>,
 }
 
@@ -57,7 +57,7 @@ pub struct FakeCoordinator {
     url: String,
     seen: Mutex<Seen>,
     changed: Notify,
-    /// Inventories are answered while nobody holds it.
+    /// Holding the write lock blocks inventory requests.
     pub hears_inventories: tokio::sync::RwLock<()>,
     serving: Mutex<Option<JoinHandle<()>>>,
 }
@@ -90,7 +90,7 @@ impl FakeCoordinator {
         fake
     }
 
-    /// Nobody listens any more.
+    /// Stops listening.
     pub fn stop(&self) {
         self.serving.lock().unwrap().take().unwrap().abort();
     }
@@ -118,7 +118,7 @@ impl FakeCoordinator {
             .insert(id.clone(), Located { holders, receiving: None, joining: false, public: Default::default() });
     }
 
-    /// Waits until what it was told fulfils `wanted`.
+    /// Waits until the state satisfies `condition`.
     pub async fn wait(&self, what: &str, wanted: impl Fn(&Seen) -> bool) {
         let waiting = async {
             loop {
@@ -129,7 +129,7 @@ impl FakeCoordinator {
                 changed.await;
             }
         };
-        tokio::time::timeout(HANGS_AFTER, waiting).await.unwrap_or_else(|_| panic!("waited in vain for {what}"));
+        tokio::time::timeout(HANGS_AFTER, waiting).await.unwrap_or_else(|_| panic!("timed out waiting for {what}"));
     }
 
     pub async fn wait_for_report(&self, id: &MaterialId, wanted: impl Fn(&ReplicaReport) -> bool) {
@@ -214,14 +214,14 @@ async fn report(
 async fn locate(State(fake): Fake, Path(id): Path<MaterialId>) -> Response {
     match fake.seen().located.get(&id) {
         Some(located) => Json(located.clone()).into_response(),
-        None => Problem::new(Code::NotFound, "the test knows no such material").into_response(),
+        None => Problem::new(Code::NotFound, "unknown material").into_response(),
     }
 }
 
 async fn read(State(fake): Fake, Path(id): Path<MaterialId>, Json(reader): Json<Reader>) -> Response {
     match fake.seen().readers.contains(&(id, reader.name)) {
         true => StatusCode::NO_CONTENT.into_response(),
-        false => Problem::new(Code::Forbidden, "the test lets others read").into_response(),
+        false => Problem::new(Code::Forbidden, "no read permission").into_response(),
     }
 }
 

@@ -1,5 +1,4 @@
-//! A node as its users and its coordinator see it: real sockets, a real folder, and a coordinator that says what the
-//! test wants.
+//! Test harness: a real node with a fake coordinator.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, dead_code, unreachable_pub)]
 
@@ -64,12 +63,12 @@ pub fn config(folder: &Path, coordinator: &str) -> Config {
 }
 
 impl TestNode {
-    /// A new node with a coordinator of its own.
+    /// Starts a node with an empty folder and a new fake coordinator.
     pub async fn start() -> Self {
         Self::start_on(Arc::new(tempfile::tempdir().unwrap()), FakeCoordinator::start().await).await
     }
 
-    /// A node on a folder, registered with `coordinator`.
+    /// Starts a node on `folder` and waits for its first heartbeat.
     pub async fn start_on(folder: Arc<tempfile::TempDir>, coordinator: Arc<FakeCoordinator>) -> Self {
         let beats = coordinator.beats();
         let config = config(folder.path(), coordinator.url());
@@ -78,7 +77,7 @@ impl TestNode {
         node
     }
 
-    /// The same without waiting for the coordinator.
+    /// Starts a node without waiting for the coordinator.
     pub async fn start_with(config: Config, folder: Arc<tempfile::TempDir>, coordinator: Arc<FakeCoordinator>) -> Self {
         let stop = CancellationToken::new();
         let (ready, address) = oneshot::channel::<SocketAddr>();
@@ -88,7 +87,7 @@ impl TestNode {
         Self { url, http, coordinator, folder, stop, running }
     }
 
-    /// Stops it properly.
+    /// Shuts the node down cleanly.
     pub async fn stop(self) -> (Arc<tempfile::TempDir>, Arc<FakeCoordinator>) {
         self.stop.cancel();
         drop(self.http);
@@ -96,8 +95,8 @@ impl TestNode {
         (self.folder, self.coordinator)
     }
 
-    /// A node on a copy of the folder as it is at this moment, as if the machine had lost its power now. The file's
-    /// bytes are copied first: later writes may be missing while what was written down after them is there.
+    /// Simulates a power failure by starting a node on a copy of the live folder. Data files are copied first, so the
+    /// metadata may be newer than the data.
     pub async fn crashed(&self) -> Self {
         let copy = tempfile::tempdir().unwrap();
         for folder in ["materials", "incoming"] {
@@ -133,19 +132,19 @@ impl TestNode {
             .body(body)
     }
 
-    /// Uploads `data` in one request; it becomes a copy of the material.
+    /// Creates a replica by uploading `data` in one request.
     pub async fn put(&self, id: &MaterialId, data: &[u8]) {
         assert_eq!(self.reserve(&reserve(id, data.len() as u64)).await.status(), StatusCode::NO_CONTENT);
         let response = self.patch(id, 0, data.to_vec()).send().await.unwrap();
         assert_eq!(response.status(), StatusCode::NO_CONTENT);
     }
 
-    /// A file in the folder of a copy that is whole.
+    /// Path of a file in a replica's folder.
     pub fn path(&self, id: &MaterialId, name: &str) -> PathBuf {
         self.folder.path().join("materials").join(id.as_str()).join(name)
     }
 
-    /// `len` bytes of the file, from `from` on.
+    /// Downloads `len` bytes starting at `from`.
     pub async fn part(&self, id: &MaterialId, from: usize, len: usize) -> Response {
         let range = format!("bytes={from}-{}", from + len - 1);
         self.request("GET", &format!("/v1/materials/{id}/file")).header("range", range).send().await.unwrap()
@@ -177,7 +176,7 @@ pub fn material(number: u32) -> MaterialId {
     format!("m-{number:010}").parse().unwrap()
 }
 
-/// Bytes that do not repeat.
+/// Deterministic pseudo-random bytes.
 pub fn bytes(len: usize, seed: u64) -> Vec<u8> {
     let mut data = vec![0; len];
     blake3::Hasher::new_keyed(blake3::hash(&seed.to_le_bytes()).as_bytes()).finalize_xof().fill(&mut data);
@@ -198,7 +197,7 @@ pub async fn code(response: Response) -> String {
     problem["code"].as_str().unwrap().to_owned()
 }
 
-/// The disk flips a bit.
+/// Flips one bit of a file.
 pub fn flip(path: &Path, offset: u64) {
     let file = fs::File::options().read(true).write(true).open(path).unwrap();
     let mut byte = [0];
@@ -215,7 +214,7 @@ fn copy_folder(from: &Path, to: &Path) {
         if path.is_dir() {
             copy_folder(&path, &target);
         } else {
-            // One that is renamed at this moment is one that was not there.
+            // A concurrently renamed file is treated as missing.
             let _ = fs::copy(&path, &target);
         }
     }

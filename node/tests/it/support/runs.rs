@@ -1,5 +1,4 @@
-//! The coordinator's part in runs: it hears the reports and makes materials of the outputs, which it lets the node
-//! itself receive.
+//! Run routes of the fake coordinator. It records reports and assigns output uploads to the node under test.
 
 use super::{FakeCoordinator, coordinator::Seen, material};
 use axum::{
@@ -16,19 +15,19 @@ use microtome_proto::{
 };
 use std::sync::Arc;
 
-/// What it was told about runs, and what it is to answer.
+/// Recorded requests and configured responses for runs.
 #[derive(Default)]
 pub struct SeenOfRuns {
     pub reports: Vec<(RunId, RunReport)>,
-    /// Reports that were refused.
+    /// Number of rejected reports.
     pub refused: u64,
-    /// Refuses reports with this.
+    /// Rejects run reports with this code.
     pub refuses: Option<Code>,
-    /// Refuses to make materials with this.
+    /// Rejects material creation with this code.
     pub refuses_materials: Option<Code>,
-    /// Refuses so many materials as if they had gone.
+    /// Number of material creations to reject with `gone`.
     pub gone: u64,
-    /// The key, what was wanted, and the material made for it.
+    /// Idempotency key, request and id of each created material.
     pub created: Vec<(String, CreateMaterial, MaterialId)>,
 }
 
@@ -51,7 +50,7 @@ pub fn tissue(run: u64, attempt: u64, inputs: &[&MaterialId]) -> Order {
 }
 
 impl FakeCoordinator {
-    /// Waits for a report about a run that fulfils `wanted`, and answers with it.
+    /// Waits for a run report that satisfies `condition`, and returns it.
     pub async fn run_report(&self, what: &str, wanted: impl Fn(&RunReport) -> bool) -> RunReport {
         let find =
             |seen: &Seen| seen.runs.reports.iter().map(|(_, report)| report).find(|report| wanted(report)).cloned();

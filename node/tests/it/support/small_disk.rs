@@ -1,15 +1,15 @@
-//! A small disk for a test of its own.
+//! A small tmpfs for tests that fill a disk.
 
 use std::{
     path::{Path, PathBuf},
     process::{Command, Stdio},
 };
 
-/// A disk at a folder, as long as this lives.
+/// Unmounted when dropped.
 pub struct SmallDisk(PathBuf);
 
 impl SmallDisk {
-    /// Makes one of `bytes`; nothing where this user may not mount one.
+    /// Mounts a tmpfs of `bytes`. Returns `None` without the permission to mount.
     pub fn mount(at: &Path, bytes: u64) -> Option<Self> {
         let size = format!("size={bytes}");
         let mut mount = Command::new("mount");
@@ -17,7 +17,7 @@ impl SmallDisk {
         if mount.status().is_ok_and(|status| status.success()) {
             return Some(Self(at.to_owned()));
         }
-        eprintln!("left out: small disks can be mounted by root only");
+        eprintln!("skipped: mounting a small disk requires root");
         None
     }
 }
