@@ -1,8 +1,8 @@
-//! Pipelines that come as packages: unpacked, and their programs carried out within bounds.
+//! Unpacks pipeline packages and runs their programs in a sandbox.
 //!
-//! It owns what a package may be ([`unpack`]), what a program may do and take ([`Sandbox`]), and what `microtome pipeline new`
-//! begins with ([`new_package`]). It must never know what a material, a coordinator or a request is: whoever uses it hands
-//! over files, folders and a socket.
+//! This crate validates packages ([`unpack`]), limits what a program can do ([`Sandbox`]) and holds the template for
+//! `microtome pipeline new` ([`new_package`]). It must not know about materials, coordinators or requests: callers pass
+//! in files, folders and a socket.
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
 mod log;

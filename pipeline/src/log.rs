@@ -1,7 +1,7 @@
-//! What a program says: a file that never grows beyond 5 MiB, however much there is.
+//! Captures a program's output in a file of at most 5 MiB.
 //!
-//! The first 4 MiB are on disk as they come. What comes after them is held in memory, the last 1 MiB of it, and joins the
-//! file when the program has ended. Whoever writes is never held up, whoever reads is told what has gone.
+//! The first 4 MiB go straight to disk. Of the rest, the last 1 MiB is kept in memory and appended when the program
+//! exits. Writers never wait for readers. Readers see a marker in place of the dropped bytes.
 
 use crate::mask::Mask;
 use parking_lot::Mutex;
@@ -11,16 +11,16 @@ use tokio::{
     sync::watch,
 };
 
-/// Bytes that are kept of the beginning.
+/// Bytes kept from the start of the output.
 const FIRST: u64 = 4 << 20;
-/// Bytes that are kept of the end.
+/// Bytes kept from the end of the output.
 const LAST: u64 = 1 << 20;
-/// Most bytes of an answer to a reader.
+/// Maximum bytes returned by one read.
 const PIECE: u64 = 64 << 10;
-/// Most bytes of the last lines.
+/// Maximum bytes returned by `last_lines`.
 const LAST_LINES: u64 = 2 << 10;
 
-/// What a program says on one of its two ways. Clones are the same log.
+/// A program's stdout or stderr. Clones share the same log.
 #[derive(Debug, Clone)]
 pub struct Log(Arc<Inner>);
 
@@ -28,70 +28,68 @@ pub struct Log(Arc<Inner>);
 struct Inner {
     file: File,
     text: Mutex<Text>,
-    /// How much there is, and whether that is all.
+    /// The current length, and whether the log is closed.
     told: watch::Sender<(u64, bool)>,
 }
 
-/// All places are those in what was said, not those in the file.
+/// Offsets refer to the output stream unless stated otherwise.
 #[derive(Debug, Default)]
 struct Text {
-    /// What is before this is in the file, at the same place.
+    /// Bytes before this offset are in the file, at the same offset.
     first: u64,
-    /// The first bytes after the gap, if there is one.
+    /// Offset of the first byte after the gap, if there is one.
     last_from: u64,
-    /// What is kept from there on, while it is in memory.
+    /// The tail, until it is written to the file.
     last: VecDeque<u8>,
-    /// Where the last bytes are in the file, once they are.
+    /// File offset of the tail, once it has been written.
     in_file: Option<u64>,
-    /// All that was said.
+    /// Total length of the output.
     len: u64,
-    /// Whether the last line has not ended.
+    /// Whether the last line is unterminated.
     is_within_line: bool,
-    /// The disk took no more: what comes is kept as what comes after the beginning.
+    /// Set after a write error. All further output goes to the tail.
     is_full: bool,
-    /// What must not be in the log.
     mask: Mask,
 }
 
-/// A stretch of a log.
+/// A chunk of a log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Piece {
-    /// What was said, or a line in its place that says how much of it was not kept. Empty, where there is no more yet.
+    /// The output, or a marker with the number of dropped bytes. Empty if there is nothing new.
     pub bytes: Vec<u8>,
-    /// Where to read on.
+    /// Offset for the next read.
     pub next: u64,
 }
 
 impl Log {
-    /// An empty log. What was at `path` is replaced.
+    /// Creates an empty log, replacing any file at `path`.
     ///
     /// # Errors
-    /// Where the file cannot be made.
+    /// Fails if the file cannot be created.
     pub fn create(path: &Path) -> io::Result<Self> {
         Self::without(path, &[])
     }
 
-    /// An empty log that has `***` wherever one of these secrets is written to it.
+    /// Creates an empty log in which each of `secrets` is replaced with `***`.
     ///
     /// # Errors
-    /// Where the file cannot be made.
+    /// Fails if the file cannot be created.
     pub fn without(path: &Path, secrets: &[String]) -> io::Result<Self> {
         let file = File::options().read(true).write(true).create(true).truncate(true).open(path)?;
         let text = Text { mask: Mask::of(secrets), ..Text::default() };
         Ok(Self(Arc::new(Inner { file, text: Mutex::new(text), told: watch::Sender::new((0, false)) })))
     }
 
-    /// Adds a line of the sandbox or the node, on a line of its own.
+    /// Appends a message from the sandbox or the node on a separate line.
     pub fn line(&self, text: &str) {
         let is_within = self.0.text.lock().is_within_line;
         self.add(format!("{}{text}\n", if is_within { "\n" } else { "" }).as_bytes());
     }
 
-    /// What is there from a place on, at most 64 KiB: from 0, or from what [`Piece::next`] said. It reads the file, and blocks
-    /// no longer than that.
+    /// Reads up to 64 KiB from `offset`, which is 0 or a [`LogChunk::next`]. Blocks only to read the file.
     ///
     /// # Errors
-    /// Where the file cannot be read.
+    /// Fails if the file cannot be read.
     pub fn read_from(&self, place: u64) -> io::Result<Piece> {
         let text = self.0.text.lock();
         let from_file = |place: u64, at: u64, end: u64| {
@@ -117,14 +115,14 @@ impl Log {
         Ok(Piece { next: place + bytes.len() as u64, bytes })
     }
 
-    /// Waits until there is more than what was read up to `place`. False, where nothing comes any more.
+    /// Waits for output beyond `offset`. Returns false if the log is closed and there is none.
     pub async fn more(&self, place: u64) -> bool {
         let mut told = self.0.told.subscribe();
         let more = told.wait_for(|(len, ended)| *len > place || *ended).await;
         more.is_ok_and(|told| told.0 > place)
     }
 
-    /// The last lines, at most 2 KiB, as plain text: for reports.
+    /// Returns the last lines (at most 2 KiB) as plain text, for reports.
     pub fn last_lines(&self) -> String {
         let end = self.0.text.lock().len;
         let mut place = end.saturating_sub(LAST_LINES);
@@ -136,21 +134,21 @@ impl Log {
             bytes.extend(piece.bytes);
             place = piece.next;
         }
-        // A program that goes on may have said more meanwhile.
+        // A running program may have written more in the meantime.
         let surplus = bytes.len().saturating_sub(usize::try_from(LAST_LINES).unwrap_or_default());
         let text = String::from_utf8_lossy(bytes.get(surplus..).unwrap_or_default()).into_owned();
         let whole = match text.split_once('\n') {
             Some((_, whole)) if is_cut && !whole.trim().is_empty() => whole,
             _ => &text,
         };
-        // A bar that shows progress writes its line anew again and again.
+        // Progress bars overwrite their line, so keep only the last version.
         let last = |line: &str| line.trim_end().rsplit('\r').next().unwrap_or_default().to_owned();
         let lines: Vec<String> = whole.lines().map(last).collect();
         let plain = lines.join("\n").replace(|char: char| char.is_control() && char != '\n', " ");
         plain.trim_matches('\n').to_owned()
     }
 
-    /// Takes all that `output` gives, to its end.
+    /// Copies `output` into the log until EOF.
     pub(crate) async fn keep(self, mut output: impl AsyncRead + Unpin) {
         let mut piece = vec![0; 64 << 10];
         while let Ok(len @ 1..) = output.read(&mut piece).await {
@@ -158,7 +156,7 @@ impl Log {
         }
     }
 
-    /// Adds what was said. When the log has ended nothing is added any more.
+    /// Appends output. Does nothing once the log is closed.
     pub(crate) fn add(&self, bytes: &[u8]) {
         let mut text = self.0.text.lock();
         if text.in_file.is_some() {
@@ -184,7 +182,7 @@ impl Log {
                     bytes = rest;
                 }
                 Err(error) => {
-                    tracing::warn!(%error, "what a program says cannot be written");
+                    tracing::warn!(%error, "cannot write a program's log");
                     text.is_full = true;
                 }
             }
@@ -197,7 +195,7 @@ impl Log {
         text.last_from = text.len - text.last.len() as u64;
     }
 
-    /// Nothing comes any more: the file is what it will be.
+    /// Closes the log and writes the tail to the file.
     pub(crate) fn end(&self) {
         let mut text = self.0.text.lock();
         if text.in_file.is_none() {
@@ -211,8 +209,8 @@ impl Log {
                     text.in_file = Some(at);
                     text.last = VecDeque::new();
                 }
-                // It stays in memory, for as long as the log is held.
-                Err(error) => tracing::warn!(%error, "the end of what a program says cannot be written"),
+                // The tail stays in memory until the log is dropped.
+                Err(error) => tracing::warn!(%error, "cannot write the tail of a program's log"),
             }
         }
         let len = text.len;
@@ -222,7 +220,7 @@ impl Log {
 }
 
 impl Text {
-    /// What stands in the place of what was not kept.
+    /// Returns the marker for the dropped bytes.
     fn gap(&self) -> String {
         match self.last_from - self.first {
             0 => String::new(),
@@ -254,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_short_is_kept_as_it_is() {
+    fn short_output_is_kept_unchanged() {
         let (dir, log) = log();
         log.add(b"one\n");
         assert_eq!(all(&log), b"one\n");
@@ -266,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn of_what_is_long_the_beginning_and_the_end_are_kept() {
+    fn long_output_keeps_its_head_and_tail() {
         let (dir, log) = log();
         let line = |number: u64| format!("{number:>99}\n");
         let lines = 100_000;
@@ -275,7 +273,7 @@ mod tests {
         let growing = all(&log);
         log.end();
         let file = std::fs::read(dir.path().join("log")).unwrap();
-        assert_eq!(file, growing, "who follows it reads what is kept");
+        assert_eq!(file, growing, "a live reader sees the same bytes as the file");
         assert_eq!(file, all(&log));
 
         let said = before.concat();
@@ -299,7 +297,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_reads_to_the_end_waits_for_more() {
+    async fn a_reader_at_the_end_waits_for_more() {
         let (_dir, log) = log();
         let reader = tokio::spawn({
             let log = log.clone();

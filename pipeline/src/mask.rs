@@ -1,11 +1,10 @@
-//! Secrets that a program writes to its log, taken out of it as it comes.
+//! Redacts secrets from a stream of log output.
 
-/// Stands in the place of a secret.
 const MASKED: &[u8] = b"***";
-/// Shorter ones would take ordinary words out of the log.
+/// Shorter secrets would match ordinary words.
 const SECRET_LEN_MIN: usize = 4;
 
-/// What must not be written, and the bytes that may be the beginning of it.
+/// The secrets, and buffered bytes that may be the start of one.
 #[derive(Debug, Default)]
 pub(crate) struct Mask {
     secrets: Vec<Vec<u8>>,
@@ -13,17 +12,17 @@ pub(crate) struct Mask {
 }
 
 impl Mask {
-    /// Of a secret with several lines each line is one.
+    /// Each line of a multi-line secret is masked separately.
     pub(crate) fn of(secrets: &[String]) -> Self {
         let lines = secrets.iter().flat_map(|secret| secret.lines()).map(str::trim);
         let mut secrets: Vec<_> =
             lines.filter(|line| line.len() >= SECRET_LEN_MIN).map(|line| line.as_bytes().to_vec()).collect();
-        // The longest of those that begin at the same place.
+        // Prefer the longest match.
         secrets.sort_unstable_by_key(|secret| std::cmp::Reverse(secret.len()));
         Self { secrets, held: Vec::new() }
     }
 
-    /// What may be written now. None where that is all of it, as it is.
+    /// Returns the bytes that are safe to write now, or `None` if there are no secrets to mask.
     pub(crate) fn pass(&mut self, bytes: &[u8]) -> Option<Vec<u8>> {
         if self.secrets.is_empty() {
             return None;
@@ -45,7 +44,7 @@ impl Mask {
         Some(passed)
     }
 
-    /// What was held back: nothing follows that would make a secret of it.
+    /// Returns the buffered bytes at the end of the stream.
     pub(crate) fn end(&mut self) -> Vec<u8> {
         std::mem::take(&mut self.held)
     }
@@ -56,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_secret_is_found_however_it_is_cut_into_pieces() {
+    fn a_secret_is_masked_across_chunk_boundaries() {
         let text = b"a password, passwort, and pass: password!";
         for len in 1..=text.len() {
             let mut mask = Mask::of(&["password\nBEGIN KEY\n".to_owned(), "no".to_owned()]);

@@ -1,7 +1,8 @@
-//! Folders in which a program has worked, whatever it has made of them: unreadable ones, links to everywhere, and folders
-//! deeper in one another than paths can be long.
+//! Measures, lists and deletes a program's working folders. They may contain unreadable folders, symlinks to anywhere,
+//! and nesting beyond `PATH_MAX`.
 //!
-//! Nothing here goes by a path from the top: the program may put a link in its way meanwhile.
+//! All access is relative to open folders, because the program could replace a path component with a symlink at any
+//! time.
 
 use rustix::{
     fs::{AtFlags, CWD, Dir, FileType, Mode, OFlags, Stat, openat, renameat, statat, unlinkat},
@@ -19,30 +20,30 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Folders in one another that a program may make.
+/// Maximum nesting depth of a program's folders.
 pub(crate) const DEPTH_MAX: usize = 100;
-/// What even an empty file counts: file systems run out of them, too.
+/// Minimum size charged per file, because inodes can run out too.
 const FILE_MIN: u64 = 4096;
 
-/// What there is below folders.
+/// Disk usage of a set of folders.
 #[derive(Debug, Default)]
 pub(crate) struct Used {
     /// Bytes on the disk.
     pub(crate) bytes: u64,
-    /// Whether folders lie deeper in one another than [`DEPTH_MAX`]: then not all was counted.
+    /// Whether nesting exceeds [`DEPTH_MAX`]. If so, the total is incomplete.
     pub(crate) is_too_deep: bool,
-    /// Files with more than one name, which count once.
+    /// Device and inode of hard-linked files, which count only once.
     seen: HashSet<(u64, u64)>,
 }
 
 impl Used {
-    /// Adds all that is below `folder`. What vanishes meanwhile does not count.
+    /// Adds everything below `folder`. Ignores files that are deleted meanwhile.
     pub(crate) fn add(&mut self, folder: &Path) -> io::Result<()> {
         self.walk(&top(folder)?, 0);
         Ok(())
     }
 
-    /// Adds a file that is open under no name.
+    /// Adds a file that is open but unlinked.
     pub(crate) fn add_file(&mut self, device: u64, inode: u64, size: u64) {
         if self.seen.insert((device, inode)) {
             self.bytes += size;
@@ -67,20 +68,21 @@ impl Used {
     }
 }
 
-/// A file that a program has left.
+/// A file written by a program.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Left {
-    /// Its path below the folder that was looked through.
+    /// Path relative to the listed folder.
     pub path: PathBuf,
-    /// Bytes.
+    /// Size in bytes.
     pub size: u64,
 }
 
-/// The plain files below a folder, by path. Links, sockets and pipes are passed over: a link may lead anywhere, and whoever
-/// opens one of these files gets what the program has written. To be asked when the program has ended.
+/// Lists the regular files below a folder, sorted by path. Call this only after the program has exited.
+///
+/// Skips symlinks, sockets and pipes, so that opening a listed file yields only data that the program wrote.
 ///
 /// # Errors
-/// Where the folder cannot be read, or a name is not UTF-8.
+/// Fails if the folder cannot be read or a name is not UTF-8.
 pub fn left_in(folder: &Path) -> io::Result<Vec<Left>> {
     let mut found = Vec::new();
     let mut waiting = vec![(top(folder)?, PathBuf::new())];
@@ -103,17 +105,17 @@ pub fn left_in(folder: &Path) -> io::Result<Vec<Left>> {
     Ok(found)
 }
 
-/// Removes a folder in which a program has worked. One that is not there is no error.
+/// Deletes a program's working folder, if it exists.
 ///
 /// # Errors
-/// Where something in it cannot be removed.
+/// Fails if an entry cannot be deleted.
 pub fn clear(folder: &Path) -> io::Result<()> {
     let top = match top(folder) {
         Ok(top) => top,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         Err(error) => return Err(error),
     };
-    // Folders move up beside one another before they are emptied: so it is never deep.
+    // Move subfolders to the top level before emptying them, which avoids deep recursion.
     let mut waiting = empty(&top, &top, &mut 0)?;
     let mut moved = 0;
     while let Some(name) = waiting.pop() {
@@ -123,7 +125,7 @@ pub fn clear(folder: &Path) -> io::Result<()> {
     fs::remove_dir(folder)
 }
 
-/// Removes the files in a folder and moves its folders to `top`. Says what those are called there.
+/// Deletes the files in a folder and moves its subfolders to `top`. Returns their new names.
 fn empty(folder: &OwnedFd, top: &OwnedFd, moved: &mut u64) -> io::Result<Vec<CString>> {
     let mut folders = Vec::new();
     for (name, about) in inside(folder) {
@@ -135,7 +137,7 @@ fn empty(folder: &OwnedFd, top: &OwnedFd, moved: &mut u64) -> io::Result<Vec<CSt
             folders.push(name);
             continue;
         }
-        // It is changed by its move, and must let that happen.
+        // Moving a folder requires write permission on it, which `open` grants.
         open(folder, &name)?;
         folders.push(loop {
             *moved += 1;
@@ -150,14 +152,14 @@ fn empty(folder: &OwnedFd, top: &OwnedFd, moved: &mut u64) -> io::Result<Vec<CSt
     Ok(folders)
 }
 
-/// What is in a folder: names, and what each is, links not followed.
+/// Returns the names and metadata of a folder's entries, without following symlinks.
 fn inside(folder: &impl AsFd) -> Vec<(CString, Stat)> {
     let names = Dir::read_from(folder).into_iter().flatten().flatten();
     let names = names.map(|entry| entry.file_name().to_owned()).filter(|name| !matches!(name.to_bytes(), b"." | b".."));
     names.filter_map(|name| statat(folder, &name, AtFlags::SYMLINK_NOFOLLOW).ok().map(|about| (name, about))).collect()
 }
 
-/// How folders are opened: never by a link.
+/// Flags that open a folder without following symlinks.
 const FOLDER: OFlags = OFlags::DIRECTORY.union(OFlags::NOFOLLOW).union(OFlags::CLOEXEC);
 
 fn top(folder: &Path) -> io::Result<OwnedFd> {
@@ -168,7 +170,7 @@ fn open(folder: &impl AsFd, name: &CString) -> io::Result<OwnedFd> {
     unlocked(&openat(folder, name, FOLDER | OFlags::PATH, Mode::empty())?)
 }
 
-/// Opens a folder for reading, also one that its owner has locked for everybody.
+/// Opens a folder for reading, restoring the owner's permissions if necessary.
 fn unlocked(found: &OwnedFd) -> io::Result<OwnedFd> {
     let itself = PathBuf::from(format!("/proc/self/fd/{}", found.as_raw_fd()));
     let mode = fs::metadata(&itself)?.permissions().mode();
@@ -184,7 +186,7 @@ mod tests {
     use std::{fs::create_dir, os::unix::fs::symlink};
 
     #[test]
-    fn what_a_program_leaves_is_found_and_counted_without_its_links() {
+    fn files_are_listed_and_measured_without_following_symlinks() {
         let dir = tempfile::tempdir().unwrap();
         let top = dir.path().join("work");
         fs::create_dir_all(top.join("locked/in")).unwrap();
@@ -206,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn folders_may_lie_deeper_than_a_path_is_long() {
+    fn nesting_may_exceed_the_maximum_path_length() {
         let dir = tempfile::tempdir().unwrap();
         let top = dir.path().join("work");
         create_dir(&top).unwrap();

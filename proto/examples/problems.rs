@@ -1,4 +1,4 @@
-//! Prints docs/problems.md: every code with its status, cause and way out.
+//! Prints docs/problems.md: every code with its status, cause and remedy.
 #![allow(missing_docs)]
 
 use microtome_proto::Code;
@@ -8,17 +8,17 @@ fn main() -> std::io::Result<()> {
     std::io::stdout().write_all(markdown().as_bytes())
 }
 
-/// The whole text.
+/// Returns the page.
 pub fn markdown() -> String {
     let mut text = String::from(
-        "# Problems\n\nEach error is `application/problem+json` (RFC 9457). Its `code` never changes its meaning; `detail` \
-         tells what happened, to what, and why. Servers show the same list at `/docs/problems`, where a problem's `type` \
-         leads. `cargo xtask docs` writes this file from `proto/src/problem.rs`.\n\n\
-         | code | status | what | cause | way out |\n|---|---|---|---|---|\n",
+        "# Problems\n\nEach error is `application/problem+json` (RFC 9457). Its `code` never changes its meaning; \
+         `detail` says what happened, to what, and why. Servers show the same list at `/docs/problems`, which a \
+         problem's `type` links to. `cargo xtask docs` generates this file from `proto/src/problem.rs`.\n\n| code | \
+         status | title | cause | remedy |\n|---|---|---|---|---|\n",
     );
     for code in Code::ALL {
         let (status, title, cause, way_out) = (code.status(), code.title(), code.cause(), code.way_out());
-        // A string takes all that is written to it.
+        // Writing to a `String` cannot fail.
         let _ = writeln!(text, "| `{code}` | {status} | {title} | {cause} | {way_out} |");
     }
     text

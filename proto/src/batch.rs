@@ -1,4 +1,4 @@
-//! Batches: one pipeline over many materials, a run for each. And schedules, which begin them by the calendar.
+//! Batches, which run one pipeline on many materials, and schedules, which start batches automatically.
 
 use crate::{
     BatchId, MaterialId, RunId, ScheduleId, Timestamp,
@@ -9,53 +9,53 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
 
-/// `POST /v1/batches`: a run for each material. What the same pipeline has had to do with the same parameters before is not
-/// done again. The header `Idempotency-Key` makes a retry safe.
+/// `POST /v1/batches`: creates one run per material. Materials that the pipeline has already processed with the same
+/// parameters are skipped. The header `Idempotency-Key` makes a retry safe.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreateBatch {
     /// The pipeline, which must take a single input.
     pub pipeline: String,
-    /// The user's name for the batch; the pipeline's if left out.
+    /// Name of the batch. Defaults to the pipeline's name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = NAME_LEN_MAX), regex(pattern = NAME_PATTERN))]
     pub name: Option<String>,
-    /// The materials, none twice. Left out where `space` says which.
+    /// The materials, without duplicates. Omit this if `space` is set.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = BATCH_INPUTS_MAX), extend("uniqueItems" = true))]
     pub inputs: Vec<MaterialId>,
-    /// All files of this space, in place of `inputs`; where there are more than a batch has, those first with which nothing
-    /// was done yet.
+    /// Uses all files of this space instead of `inputs`. If they exceed the batch size limit, unprocessed files come
+    /// first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = NAME_LEN_MAX))]
     pub space: Option<String>,
-    /// Only those whose keys begin so.
+    /// Uses only files whose keys start with this prefix.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = FILE_KEY_LEN_MAX))]
     pub prefix: String,
-    /// Parameters; an object.
+    /// Parameters, as an object.
     #[serde(default = "empty_object", skip_serializing_if = "is_empty")]
     #[schemars(with = "serde_json::Map<String, serde_json::Value>")]
     pub parameters: serde_json::Value,
-    /// How urgent its runs are.
+    /// Priority of the runs. Higher values start first.
     #[serde(default, skip_serializing_if = "is_default")]
     #[schemars(range(min = -PRIORITY_MAX, max = PRIORITY_MAX))]
     pub priority: i8,
-    /// Whether all is done again.
+    /// Whether to process materials again that already have a result.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub force: bool,
-    /// Who is told once, when all has ended: see the same of a run.
+    /// Recipients of one notification when the batch has finished, in the same format as for a run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = NOTIFY_MAX))]
     pub notify: Vec<String>,
-    /// Whether they are told only where a run has failed.
+    /// Whether to notify only if a run has failed.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub notify_failures_only: bool,
-    /// Whether one run works on all materials together, in place of one for each. A pipeline without inputs is run once, and
-    /// needs neither `inputs` nor `space`.
+    /// Whether to create a single run over all materials. A pipeline without inputs runs once and needs neither
+    /// `inputs` nor `space`.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub together: bool,
-    /// Where the files that its runs make go; left out, beside what they were made of.
+    /// Destination of the output files. By default they are stored next to their inputs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<Destination>,
 }
@@ -80,36 +80,36 @@ impl CreateBatch {
     }
 }
 
-/// Where a batch stands.
+/// State of a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum BatchState {
-    /// Some of its runs have not ended.
+    /// Some runs have not finished.
     Running,
-    /// All have, as they may.
+    /// All runs have finished, successfully or not.
     Done,
-    /// A user ended it.
+    /// Cancelled by a user.
     Canceled,
 }
 
-/// How many of a batch's runs came to what.
+/// Number of a batch's runs by outcome.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Tally {
-    /// Materials in all.
+    /// Total number of materials.
     pub total: u32,
-    /// With a result.
+    /// Runs that succeeded.
     pub done: u32,
-    /// Failed, each with a reason.
+    /// Runs that failed.
     pub failed: u32,
-    /// Ended by a user.
+    /// Runs cancelled by a user.
     pub canceled: u32,
-    /// Of those that are done or failed: by an earlier batch, so that nothing was left to do.
+    /// Done or failed runs that were reused from an earlier batch.
     pub earlier: u32,
 }
 
 impl Tally {
-    /// Runs that have not ended.
+    /// Returns the number of unfinished runs.
     pub fn open(&self) -> u32 {
         self.total.saturating_sub(self.done + self.failed + self.canceled)
     }
@@ -120,16 +120,16 @@ impl Tally {
 pub struct BatchFailure {
     /// The run.
     pub run: RunId,
-    /// What it was to work on.
+    /// The run's input.
     pub input: MaterialId,
-    /// Its name, where it is still there.
+    /// The input's name, if it still exists.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub name: String,
     /// Why it failed.
     pub reason: String,
 }
 
-/// A batch as the API shows it.
+/// A batch of runs.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Batch {
     /// Its identifier.
@@ -140,17 +140,17 @@ pub struct Batch {
     pub pipeline: String,
     /// Its parameters.
     pub parameters: serde_json::Value,
-    /// Where it stands.
+    /// Current state.
     pub state: BatchState,
-    /// What became of its runs.
+    /// Number of runs by outcome.
     pub runs: Tally,
-    /// The first of those that failed.
+    /// The first failed runs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failures: Vec<BatchFailure>,
-    /// Why its run failed, where that works on no material.
+    /// Why the run failed, for a batch without inputs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// The schedule that began it.
+    /// The schedule that started it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub schedule: Option<ScheduleId>,
     /// When it was submitted.
@@ -160,27 +160,27 @@ pub struct Batch {
     pub ended_at: Option<Timestamp>,
 }
 
-/// What a schedule does while its last batch is still under way.
+/// What a schedule does if its previous batch is still running.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Overlap {
-    /// Leaves this time out.
+    /// Skips this occurrence.
     #[default]
     Skip,
-    /// Begins when that one has ended; once, however many times have passed.
+    /// Starts one batch after the previous one has finished, however many occurrences were due.
     Queue,
-    /// Ends that one.
+    /// Cancels the previous batch.
     Replace,
 }
 
-/// What a schedule does about times that passed while no coordinator led.
+/// What a schedule does about occurrences missed while there was no leader.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Missed {
-    /// Leaves them out.
+    /// Skips them.
     #[default]
     Skip,
-    /// Makes up for them, once for all.
+    /// Starts one batch for all of them.
     Once,
 }
 
@@ -191,23 +191,23 @@ pub struct CreateSchedule {
     /// The user's name for it.
     #[schemars(length(min = 1, max = NAME_LEN_MAX), regex(pattern = NAME_PATTERN))]
     pub name: String,
-    /// When, in UTC: minute, hour, day of the month, month, day of the week, as cron has them: `30 2 * * 1-5`. Left out where
-    /// `on_arrival` or `after` says when.
+    /// Cron expression in UTC (minute, hour, day of month, month, day of week), such as `30 2 * * 1-5`. Omit this if
+    /// `on_arrival` or `after` is set.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(min = 9, max = 200))]
     pub cron: String,
-    /// Whether it begins when files have arrived in the batch's space.
+    /// Whether to start when files arrive in the batch's space.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub on_arrival: bool,
-    /// It begins when a batch of this schedule has ended, and not all of it has failed.
+    /// Starts when a batch of this other schedule finishes, unless all its runs failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<ScheduleId>,
-    /// What is begun each time.
+    /// The batch to start.
     pub batch: CreateBatch,
-    /// What happens while the last one is still under way.
+    /// What to do if the previous batch is still running.
     #[serde(default)]
     pub overlap: Overlap,
-    /// What happens about times that passed while no coordinator led.
+    /// What to do about occurrences missed while there was no leader.
     #[serde(default)]
     pub missed: Missed,
 }
@@ -216,44 +216,44 @@ pub struct CreateSchedule {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PatchSchedule {
-    /// Whether it begins anything by itself from now on.
+    /// Whether the schedule starts batches automatically.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub enabled: Option<bool>,
 }
 
-/// A schedule as the API shows it.
+/// A schedule that starts batches.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Schedule {
     /// Its identifier.
     pub id: ScheduleId,
     /// The user's name for it.
     pub name: String,
-    /// When, in UTC, as cron has it; empty where it begins on something else.
+    /// Cron expression in UTC. Empty if the schedule has another trigger.
     pub cron: String,
-    /// Whether it begins when files have arrived in the batch's space.
+    /// Whether it starts when files arrive in the batch's space.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub on_arrival: bool,
-    /// The schedule whose batches it begins after.
+    /// The schedule whose finished batches trigger this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<ScheduleId>,
-    /// What is begun each time.
+    /// The batch to start.
     pub batch: CreateBatch,
-    /// What happens while the last one is still under way.
+    /// What to do if the previous batch is still running.
     pub overlap: Overlap,
-    /// What happens about times that passed while no coordinator led.
+    /// What to do about occurrences missed while there was no leader.
     pub missed: Missed,
-    /// Whether it begins anything by itself.
+    /// Whether the schedule starts batches automatically.
     pub enabled: bool,
-    /// When it does next.
+    /// When it is next due.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_at: Option<Timestamp>,
-    /// The last batch that it began.
+    /// The last batch that it started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_batch: Option<BatchId>,
-    /// Why nothing was begun the last time.
+    /// Why the last occurrence started no batch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// When it was made.
+    /// When it was created.
     pub created_at: Timestamp,
 }
 

@@ -11,72 +11,72 @@ pub struct Coordinator {
     pub id: CoordinatorId,
     /// Its base URL.
     pub url: String,
-    /// Whether it leads.
+    /// Whether it is the leader.
     pub leader: bool,
-    /// Whether the leader has heard it lately (the leader itself: yes).
+    /// Whether it has responded to the leader recently. Always true for the leader.
     pub live: bool,
-    /// How many log entries it is behind the leader; absent where unknown.
+    /// Number of log entries that it is behind the leader, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag: Option<u64>,
-    /// How far its clock is ahead of the leader's, in milliseconds; negative where it is behind, absent where unknown.
+    /// Milliseconds that its clock is ahead of the leader's (negative if behind), if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_offset_ms: Option<i64>,
 }
 
-/// `POST /v1/coordinators`: takes in a coordinator that runs with an empty folder.
+/// `POST /v1/coordinators`: adds a coordinator that is running with an empty data folder.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AddCoordinator {
-    /// Its number, which nobody had.
+    /// Its number, which must never have been used.
     #[schemars(range(min = 1))]
     pub id: CoordinatorId,
-    /// Its base URL: `http://HOST:PORT`, without a slash at its end.
+    /// Its base URL: `http://HOST:PORT`, without a trailing slash.
     #[schemars(length(max = 300), regex(pattern = "^http://[0-9A-Za-z.-]+(:[0-9]{1,5})?$"))]
     pub url: String,
 }
 
-/// What is being made whole just now.
+/// Progress of restoring missing replicas.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Healing {
-    /// Materials with fewer verified live copies than wanted.
+    /// Materials with fewer live, verified replicas than their population.
     pub materials: u64,
-    /// Copies under way.
+    /// Clones in progress.
     pub copies: u64,
     /// Bytes still to copy.
     pub bytes_left: u64,
-    /// Bytes a second over the last seconds.
+    /// Recent rate, in bytes per second.
     pub bytes_per_s: f64,
-    /// Seconds still needed at that rate; absent while nothing moves.
+    /// Estimated seconds remaining. Absent while nothing is being transferred.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seconds_left: Option<f64>,
-    /// Materials of which a single verified copy is left although more are wanted.
+    /// Materials that are down to one verified replica and should have more.
     #[serde(default)]
     pub single_copy: u64,
-    /// Materials that wait for a node that is down, before they are copied.
+    /// Materials whose repair is delayed in case a node that is down returns.
     #[serde(default)]
     pub waiting: u64,
-    /// When the first of them are copied, unless their node is back by then.
+    /// When the first delayed repair starts, unless the node has returned.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repair_starts_at: Option<Timestamp>,
 }
 
-/// Copies being moved so that nodes are equally full, as an operator asked for.
+/// Progress of a rebalance, which moves replicas to even out disk usage.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Rebalance {
-    /// When it was asked for.
+    /// When it was requested.
     pub since: Timestamp,
-    /// Copies under way.
+    /// Clones in progress.
     pub copies: u64,
     /// Bytes still to move.
     pub bytes_left: u64,
-    /// Bytes a second over the last seconds.
+    /// Recent rate, in bytes per second.
     pub bytes_per_s: f64,
-    /// Seconds still needed at that rate; absent while nothing moves.
+    /// Estimated seconds remaining. Absent while nothing is being transferred.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seconds_left: Option<f64>,
-    /// The fraction of its disk that the fullest node has used, 0 to 1.
+    /// Disk usage of the fullest node, 0 to 1.
     pub fullest: f64,
-    /// The fraction of its disk that the emptiest node has used, 0 to 1.
+    /// Disk usage of the emptiest node, 0 to 1.
     pub emptiest: f64,
 }
 
@@ -84,23 +84,23 @@ pub struct Rebalance {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Checks {
-    /// On each request; also where a cluster of an older version does not say.
+    /// Tokens are checked on every request. Assumed for older clusters that do not report this.
     #[default]
     On,
-    /// Not at all: whoever reaches a server may do everything.
+    /// Tokens are not checked. Any caller has full access.
     Off,
 }
 
-/// The cluster as the API shows it.
+/// Status of the cluster.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Cluster {
     /// Its identifier.
     pub id: ClusterId,
     /// Its name from the configuration.
     pub name: String,
-    /// The version of the program that answers.
+    /// Version of the responding server.
     pub version: String,
-    /// The protocol by which the coordinators work: the highest that all of them speak.
+    /// The protocol version in use: the highest that all coordinators support.
     #[serde(default = "crate::protocol::untold")]
     pub protocol: u32,
     /// Whether tokens are checked.
@@ -108,24 +108,24 @@ pub struct Cluster {
     pub auth: Checks,
     /// Raft's term.
     pub term: u64,
-    /// Who leads.
+    /// The current leader.
     pub leader: CoordinatorId,
     /// All coordinators.
     pub coordinators: Vec<Coordinator>,
-    /// Nodes that belong to it, and how many of them answer.
+    /// Number of member nodes.
     pub nodes: u64,
-    /// Nodes that answer.
+    /// Number of nodes that are up.
     pub nodes_up: u64,
-    /// Materials.
+    /// Number of materials.
     pub materials: u64,
     /// Bytes of materials, each counted once.
     pub bytes: u64,
-    /// What is being made whole.
+    /// Progress of restoring missing replicas.
     pub healing: Healing,
-    /// What is being moved for the balance's sake; absent where nobody asked for it, or it has come to its end.
+    /// Progress of the rebalance, if one is running.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rebalance: Option<Rebalance>,
-    /// Why nothing expires just now although its time may be over: the servers' clocks disagree. Absent where it does.
+    /// Why expiry is paused, which happens when the servers' clocks disagree. Absent otherwise.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expiry_paused: Option<String>,
 }

@@ -1,10 +1,10 @@
-//! What `GET /v1/events` tells as it happens: server-sent events whose data is one of these, as JSON.
+//! The server-sent events of `GET /v1/events`, with JSON data.
 
 use crate::{MaterialId, NodeId, batch::Batch, material::Material, node::Node, run::Run};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Something has changed, and is now so. Who was away asks for the lists once and goes on listening.
+/// The new state of something that has changed. After reconnecting, clients should fetch the lists again.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "event", content = "data", rename_all = "snake_case")]
 pub enum Event {
@@ -12,14 +12,14 @@ pub enum Event {
     Run(Box<Run>),
     /// A batch.
     Batch(Box<Batch>),
-    /// A material: also while it arrives.
+    /// A material, including upload progress.
     Material(Box<Material>),
-    /// A material that is there no more.
+    /// A material that was deleted.
     MaterialDeleted(MaterialId),
-    /// A node that has come, gone or changed.
+    /// A node that came up, went down or changed.
     Node(Box<Node>),
     /// A node that was removed.
     NodeRemoved(NodeId),
-    /// More has changed than was told: ask for the lists anew.
+    /// Events were dropped. Fetch the lists again.
     Missed,
 }

@@ -1,8 +1,7 @@
-//! What travels between Microtome's programs: identifiers, requests, answers, error codes and tokens.
+//! Types shared by Microtome's servers and clients: identifiers, requests, responses, error codes and tokens.
 //!
-//! Types only: nothing here opens a file or a socket, and nothing is async. The machine's clock is read by
-//! [`Timestamp::now`] alone. Everything that is stored or sent is JSON; a field that is added later has a default, so that
-//! yesterday's bytes stay readable.
+//! This crate does no I/O and has no async code. Only [`Timestamp::now`] reads the clock. Everything is stored and sent
+//! as JSON. Fields that are added later have defaults, so that older data stays readable.
 
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 

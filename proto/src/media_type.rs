@@ -1,9 +1,9 @@
-//! Media types by file names, for senders that name none.
+//! Guesses media types from file names.
 
-/// Those of a file about which nothing is known.
+/// Fallback media type.
 pub const UNKNOWN: &str = "application/octet-stream";
 
-/// Endings that laboratories give another meaning than the general list has, or that it lacks.
+/// Extensions that the general list lacks, or that mean something else in a laboratory.
 const OWN: [(&str, &[&str]); 5] = [
     ("image/tiff", &["svs", "btf", "scn", "bif", "ndpi"]),
     ("text/plain", &["bed", "fa", "fasta", "fastq", "fq", "gff", "gff3", "gtf", "sam", "vcf"]),
@@ -13,7 +13,7 @@ const OWN: [(&str, &[&str]); 5] = [
     ("application/cram", &["cram"]),
 ];
 
-/// The media type that the ending of a file's name tells, in any letter case.
+/// Returns the media type for a file name's extension, ignoring case.
 pub fn of_name(name: &str) -> &'static str {
     let Some((_, ending)) = name.rsplit_once('.') else { return UNKNOWN };
     let own = OWN.iter().find(|(_, endings)| endings.iter().any(|own| own.eq_ignore_ascii_case(ending)));
@@ -25,7 +25,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_tells_the_media_type() {
+    fn the_extension_determines_the_media_type() {
         for (name, media_type) in [
             ("S26-1202 B1 HE.svs", "image/tiff"),
             ("SLIDE.TIF", "image/tiff"),

@@ -1,37 +1,37 @@
-//! Storage nodes: three separate things are told of each, never mixed: whether it answers ([`Availability`]), whether
-//! it is given work ([`Scheduling`]), and whether it belongs to the cluster ([`Lifecycle`]).
+//! Storage nodes. A node has three independent states: whether it is reachable ([`Availability`]), whether it gets new
+//! work ([`Scheduling`]), and whether it is a member ([`Lifecycle`]).
 
 use crate::{NodeId, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The label that tells apart the machines that nodes run on. A node sets it by itself, unless its operator does. Where no zone is
-/// set, copies of a material are spread over machines.
+/// Label that identifies a node's machine. Set automatically unless the operator sets it. Without zones, replicas are
+/// spread over machines.
 pub const MACHINE_LABEL: &str = "machine";
 
-/// Whether a node answers. Known to the leader only, never stored.
+/// Whether a node is reachable. Known only to the leader, never stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Availability {
     /// Its heartbeats arrive.
     Up,
-    /// Silent for a while: nothing new is placed there, nothing is moved yet.
+    /// No recent heartbeat. Nothing new is placed on it, but nothing is moved yet.
     Unreachable,
-    /// Silent for longer than `down_after`: its copies no longer count.
+    /// No heartbeat for longer than `down_after`. Its replicas no longer count.
     Down,
 }
 
-/// Whether a node is given new work, as the operator wants it.
+/// Whether a node gets new work. Set by the operator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Scheduling {
-    /// It is.
+    /// It gets new work.
     #[default]
     Active,
-    /// Nothing new goes there; what is there stays.
+    /// It gets no new work and keeps its replicas.
     Cordoned,
-    /// What is there is moved away.
+    /// Its replicas are being moved to other nodes.
     Draining,
 }
 
@@ -39,83 +39,83 @@ pub enum Scheduling {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Lifecycle {
-    /// It does.
+    /// It is a member.
     #[default]
     Member,
-    /// It was removed for good; its id is never used again.
+    /// It was removed permanently. Its id is never reused.
     Removed,
 }
 
-/// What a node says of itself in every heartbeat. Kept in the leader's memory only.
+/// Status that a node sends with every heartbeat. Kept only in the leader's memory.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct NodeReport {
     /// Size of the file system that holds the data folder, in bytes.
     pub disk_total: u64,
-    /// What an ordinary user could still write there, in bytes.
+    /// Bytes available to unprivileged users.
     pub disk_free: u64,
-    /// What the node keeps back for deletes and repairs, in bytes.
+    /// Bytes held in reserve for deletions and repairs.
     pub disk_reserve: u64,
-    /// What has been promised to uploads and clones under way and is not yet written, in bytes.
+    /// Bytes reserved for uploads and clones in progress and not yet written.
     pub disk_promised: u64,
-    /// Whether somebody else has filled the disk: the node takes no uploads and clones until its reserve is there again.
+    /// Whether another process has filled the disk. The node rejects uploads and clones until its reserve is restored.
     #[serde(default)]
     pub disk_full: bool,
     /// Bytes of materials on this node.
     pub stored: u64,
     /// Number of materials on this node.
     pub materials: u64,
-    /// How many of them are damaged, and not mended yet.
+    /// Number of damaged replicas that are not yet repaired.
     #[serde(default)]
     pub damaged: u64,
-    /// How many of them belong to no material that the cluster knows: see `/v1/recovery`.
+    /// Number of replicas of materials that the cluster does not know. See `/v1/recovery`.
     #[serde(default)]
     pub unknown_copies: u64,
-    /// Groups of 16 KiB that were damaged and have been mended since the node was started.
+    /// Number of 16 KiB groups repaired since the node started.
     #[serde(default)]
     pub mended: u64,
-    /// The walk over all bytes that finds damage; absent where there was none yet.
+    /// Progress of the current or last scrub, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scrub: Option<ScrubReport>,
     /// CPU in use on the whole machine, 0 to 1.
     pub cpu: f64,
     /// Memory of the machine, in bytes.
     pub memory_total: u64,
-    /// Memory that can still be had, in bytes.
+    /// Available memory, in bytes.
     pub memory_free: u64,
     /// Load average over one minute.
     pub load: f64,
-    /// Requests being answered just now.
+    /// Requests in progress.
     pub requests_active: u32,
-    /// The protocol that its program speaks: what a later one brought is not asked of it.
+    /// The node's protocol version. It gets no orders that need a later one.
     #[serde(default = "crate::protocol::untold")]
     pub protocol: u32,
-    /// Runs that the node carries out at once; 0 where it takes none. Absent from nodes of 0.1.0, which do not tell it.
+    /// Maximum concurrent runs, or 0 if runs are disabled. Nodes of version 0.1.0 do not report this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub runs_max: Option<u32>,
-    /// Tiles answered since start.
+    /// Tiles served since start.
     pub tiles_served: u64,
     /// Seconds since the node was started.
     pub uptime_s: u64,
 }
 
-/// How far a scrub is: the walk over all bytes on a node that finds what the disk changed.
+/// Progress of a scrub, which reads all data on a node to detect disk corruption.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ScrubReport {
-    /// When the present round, or else the last one, began.
+    /// When the current or last pass started.
     pub started_at: Timestamp,
-    /// When it ended; absent while it goes on.
+    /// When it finished. Absent while it is running.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finished_at: Option<Timestamp>,
-    /// Bytes read in it.
+    /// Bytes read in this pass.
     pub read: u64,
-    /// Bytes that it has still to read.
+    /// Bytes remaining.
     pub left: u64,
     /// Groups of 16 KiB that it found damaged.
     pub damaged: u64,
 }
 
 impl NodeReport {
-    /// Bytes that can still be promised to new copies.
+    /// Returns the bytes available for new replicas.
     pub fn room(&self) -> u64 {
         if self.disk_full {
             return 0;
@@ -124,24 +124,24 @@ impl NodeReport {
     }
 }
 
-/// A node as the API shows it.
+/// A storage node.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Node {
     /// Its identifier.
     pub id: NodeId,
-    /// The name its operator gave it, its host's name otherwise.
+    /// The configured name, or else the host name.
     pub name: String,
     /// Base URL under which clients reach it.
     pub url: String,
-    /// The failure domain it stands in.
+    /// Its failure domain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zone: Option<String>,
-    /// Free labels.
+    /// Arbitrary labels.
     #[serde(default)]
     pub labels: BTreeMap<String, String>,
-    /// The version of its program.
+    /// Its Microtome version.
     pub version: String,
-    /// Whether it answers.
+    /// Whether it is reachable.
     pub availability: Availability,
     /// Whether it is given work.
     pub scheduling: Scheduling,
@@ -149,69 +149,69 @@ pub struct Node {
     pub lifecycle: Lifecycle,
     /// When it joined.
     pub registered_at: Timestamp,
-    /// When it was last heard; absent where this leader never heard it.
+    /// Time of its last heartbeat. Absent if the current leader has received none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seen_at: Option<Timestamp>,
     /// Its latest report.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub report: Option<NodeReport>,
-    /// Verified copies that the cluster counts there.
+    /// Number of verified replicas recorded for it.
     pub replicas: u64,
-    /// What is left to be moved away, while it is drained.
+    /// Progress of the drain, if it is draining.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drain: Option<Drain>,
-    /// When copies of what it holds begin to be made on other nodes, while it is down and still waited for. Materials with a
-    /// single copy left are copied before.
+    /// When its replicas will be cloned to other nodes, if it is down and within its grace period. Materials with only
+    /// one replica left are cloned earlier.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repair_starts_at: Option<Timestamp>,
-    /// When its maintenance ends; absent where it is not in maintenance.
+    /// When its maintenance ends, if it is in maintenance.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub maintenance_until: Option<Timestamp>,
-    /// How far its clock is ahead of the leader's, in milliseconds; negative where it is behind, absent where unknown.
+    /// Milliseconds that its clock is ahead of the leader's (negative if behind), if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_offset_ms: Option<i64>,
 }
 
-/// What a draining node still has. It is drained when copies, uploads and runs are 0.
+/// Progress of a drain. It is complete when `copies`, `uploads` and `runs` are 0.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Drain {
-    /// Verified copies that are still counted there.
+    /// Verified replicas left on the node.
     pub copies: u64,
-    /// Uploads that still arrive there: each is moved once it is whole.
+    /// Uploads in progress. Each is moved once it is complete.
     pub uploads: u64,
-    /// Runs under way there: each is left to its end.
+    /// Runs in progress. They are allowed to finish.
     pub runs: u64,
-    /// Bytes of the copies still there, less what has already been copied away of them.
+    /// Bytes still to transfer.
     pub bytes_left: u64,
-    /// Bytes a second over the last seconds.
+    /// Recent rate, in bytes per second.
     pub bytes_per_s: f64,
-    /// Seconds still needed at that rate; absent while nothing moves.
+    /// Estimated seconds remaining. Absent while nothing is being transferred.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seconds_left: Option<f64>,
 }
 
 impl Drain {
-    /// Whether nothing is left there.
+    /// Whether the drain is complete.
     pub fn is_done(&self) -> bool {
         self.copies == 0 && self.uploads == 0 && self.runs == 0
     }
 }
 
-/// Where an upload would go: `GET /v1/nodes/candidates?size=N`, best first.
+/// A node that could receive an upload. `GET /v1/nodes/candidates?size=N` lists the best first.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Candidate {
     /// The node.
     pub node: NodeId,
     /// Its base URL.
     pub url: String,
-    /// Bytes that can still be promised there.
+    /// Bytes available for new replicas.
     pub room: u64,
-    /// What places it: a larger score comes first.
+    /// Placement score. Higher is better.
     pub score: f64,
     /// Its name.
     #[serde(default)]
     pub name: String,
-    /// The zone that it stands in.
+    /// Its zone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zone: Option<String>,
     /// Its labels.
@@ -220,7 +220,7 @@ pub struct Candidate {
     /// CPU in use on its machine, 0 to 1.
     #[serde(default)]
     pub cpu: f64,
-    /// Uploads and copies on their way to it.
+    /// Incoming uploads and clones.
     #[serde(default)]
     pub arriving: u32,
 }

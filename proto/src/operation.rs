@@ -1,5 +1,5 @@
-//! What operators do to nodes and to the balance between them, and what each act does or would do:
-//! `POST /v1/nodes/{id}/{cordon|uncordon|drain|remove}` and `POST /v1/cluster/rebalance`.
+//! Administrative operations and their results: `POST /v1/nodes/{id}/{cordon|uncordon|drain|remove}` and `POST
+//! /v1/cluster/rebalance`.
 
 use crate::{
     MaterialId, NodeId, Timestamp,
@@ -9,25 +9,25 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// An act on a node. Each may be repeated and then changes nothing.
+/// An idempotent operation on a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Operation {
-    /// Nothing new goes there.
+    /// Stops giving it new work.
     Cordon,
-    /// It is given work again; a drain ends.
+    /// Gives it work again and cancels any drain.
     Uncordon,
-    /// What is there is moved away.
+    /// Moves its replicas to other nodes.
     Drain,
-    /// It leaves the cluster for good.
+    /// Removes it from the cluster permanently.
     Remove,
 }
 
 impl Operation {
-    /// All of them.
+    /// All operations.
     pub const ALL: [Self; 4] = [Self::Cordon, Self::Uncordon, Self::Drain, Self::Remove];
 
-    /// Its name, as it stands in the path.
+    /// Returns the name used in the URL path.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Cordon => "cordon",
@@ -44,13 +44,13 @@ impl fmt::Display for Operation {
     }
 }
 
-/// How an act is meant: the query of the call.
+/// Query parameters of an operation.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct How {
-    /// Changes nothing and tells what it would do.
+    /// Reports the effect without changing anything.
     pub dry_run: bool,
-    /// Removes a node although bytes are lost with it.
+    /// Removes a node even if data is lost.
     pub force: bool,
 }
 
@@ -58,153 +58,153 @@ pub struct How {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct BeginMaintenance {
-    /// Seconds from now on.
+    /// Duration in seconds.
     #[schemars(range(min = 1, max = 2_592_000))]
     pub for_s: u64,
 }
 
-/// What beginning or ending a node's maintenance did, or would do.
+/// Result of starting or ending a node's maintenance.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Maintained {
     /// The node.
     pub node: NodeId,
     /// Its name.
     pub name: String,
-    /// Whether nothing was done and all of this is only what would be.
+    /// Whether this was a dry run that changed nothing.
     pub dry_run: bool,
-    /// When the maintenance ends by itself; absent where it is over.
+    /// When the maintenance expires. Absent if it has ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Timestamp>,
-    /// Copies there that no other node has which answers: they are copied elsewhere while the node can still be read.
+    /// Replicas that no other reachable node has. They are cloned while the node is still readable.
     pub only_here: Amount,
-    /// Uploads that still arrive there.
+    /// Uploads in progress on the node.
     pub uploads: u64,
 }
 
-/// Some copies.
+/// A number of replicas and their size.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Amount {
-    /// How many.
+    /// Number of replicas.
     pub copies: u64,
-    /// Their bytes.
+    /// Total size in bytes.
     pub bytes: u64,
 }
 
 impl Amount {
-    /// One more copy.
+    /// Counts one more replica.
     pub fn add(&mut self, bytes: u64) {
         self.copies += 1;
         self.bytes += bytes;
     }
 }
 
-/// What an act on a node did, or would do.
+/// Result of an operation on a node.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Operated {
     /// The node.
     pub node: NodeId,
     /// Its name.
     pub name: String,
-    /// The act.
+    /// The operation.
     pub operation: Operation,
-    /// Whether nothing was done and all of this is only what would be.
+    /// Whether this was a dry run that changed nothing.
     pub dry_run: bool,
-    /// Whether it changes anything: not where the node already was as it is wanted.
+    /// False if the node was already in the requested state.
     pub changes: bool,
     /// Whether the node is given work afterwards.
     pub scheduling: Scheduling,
     /// Whether it belongs to the cluster afterwards.
     pub lifecycle: Lifecycle,
-    /// What becomes of what it holds, where it is drained or removed.
+    /// Impact on the node's data, for a drain or removal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub departure: Option<Departure>,
-    /// Why it would be refused; in the answer to a dry run only.
+    /// Why the operation would be rejected. Only set in a dry run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refusal: Option<String>,
 }
 
-/// What becomes of what a node holds when it no longer counts.
+/// The data that draining or removing a node would move or lose.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Departure {
-    /// Verified copies there.
+    /// Verified replicas on the node.
     pub held: Amount,
-    /// Copies that have to be made elsewhere and have a place to go.
+    /// Replicas that must be cloned and have a target.
     pub to_copy: Amount,
-    /// Copies that exist nowhere else: no other node that is not down has one. Lost where the node is removed.
+    /// Replicas that no other node has, not counting nodes that are down. They are lost if the node is removed.
     pub only_here: Amount,
-    /// The materials of those copies: the first of them, at most 100.
+    /// The first 100 materials counted in `only_here`.
     pub only_here_materials: Vec<MaterialId>,
-    /// Uploads that still arrive there. Broken off where the node is removed.
+    /// Uploads in progress. They are aborted if the node is removed.
     pub uploads: u64,
-    /// The materials of those uploads: the first of them, at most 100.
+    /// The first 100 materials counted in `uploads`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub upload_materials: Vec<MaterialId>,
-    /// Bytes that can still be promised on the other nodes that take work.
+    /// Bytes available on the other active nodes.
     pub room: u64,
-    /// Copies that have to be made elsewhere and have no place to go, by reason.
+    /// Replicas that must be cloned but cannot be placed, by reason.
     pub unplaced: Vec<Unplaced>,
-    /// Seconds needed at the present pace of copying; absent while nothing is copied.
+    /// Estimated seconds at the current cloning rate. Absent while nothing is being cloned.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seconds: Option<f64>,
 }
 
 impl Departure {
-    /// Whether bytes go that are nowhere else, where the node is removed.
+    /// Whether removing the node would lose data.
     pub fn loses(&self) -> bool {
         self.only_here.copies > 0 || self.uploads > 0
     }
 }
 
-/// Copies without a place.
+/// Replicas that cannot be placed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Unplaced {
-    /// Why.
+    /// The reason.
     pub why: NoPlace,
-    /// How many.
+    /// Their number and size.
     pub amount: Amount,
 }
 
-/// Why a copy has no place.
+/// Why a replica cannot be placed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum NoPlace {
-    /// Every other node that takes work has a copy already: fewer nodes are left than copies are wanted.
+    /// Every other active node already has a replica, so the population exceeds the remaining nodes.
     NoNode,
-    /// The nodes that have none yet have no room.
+    /// No node without a replica has enough free space.
     NoRoom,
-    /// No node that answers has it to copy from.
+    /// No reachable node has a replica to clone.
     NoSource,
 }
 
 impl fmt::Display for NoPlace {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::NoNode => "every other node that takes work has a copy already",
-            Self::NoRoom => "no other node has room",
-            Self::NoSource => "no node that answers has it to copy from",
+            Self::NoNode => "every other active node already has a replica",
+            Self::NoRoom => "no other node has enough free space",
+            Self::NoSource => "no reachable node has a replica to clone",
         })
     }
 }
 
-/// What rebalancing does, or would do.
+/// Result of a rebalance request.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Rebalanced {
-    /// Whether nothing was done and all of this is only what would be.
+    /// Whether this was a dry run that changed nothing.
     pub dry_run: bool,
-    /// Whether copies are being moved for the balance's sake from now on.
+    /// Whether a rebalance is now in progress.
     pub goes_on: bool,
-    /// Copies to be moved.
+    /// Replicas to move.
     pub to_move: Amount,
-    /// Whether every node is then filled within `tolerance` of the mean. Where not, the copies are too
-    /// large, or have nowhere else to go.
+    /// Whether every node ends up within `tolerance` of the mean usage. False if replicas are too large or have no
+    /// other target.
     pub evens_out: bool,
     /// How far from the mean a node may be, as a fraction of its disk.
     pub tolerance: f64,
-    /// The nodes that take part: those that answer and take work.
+    /// The participating nodes: those that are up and active.
     pub nodes: Vec<NodeLevel>,
-    /// Nodes that come back soon or still tell what they hold: nothing is moved before.
+    /// Nodes that are expected back soon or are still reporting their inventory. The rebalance waits for them.
     pub waits_for: Vec<NodeId>,
-    /// Seconds needed at the present pace of copying; absent while nothing is copied.
+    /// Estimated seconds at the current cloning rate. Absent while nothing is being cloned.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seconds: Option<f64>,
 }
@@ -216,8 +216,8 @@ pub struct NodeLevel {
     pub node: NodeId,
     /// Its name.
     pub name: String,
-    /// The fraction of its disk that is used, 0 to 1, once what is under way has ended.
+    /// Disk usage once the transfers in progress have finished, 0 to 1.
     pub used: f64,
-    /// The same when all is moved.
+    /// Disk usage after the rebalance, 0 to 1.
     pub used_then: f64,
 }

@@ -1,4 +1,4 @@
-//! Lists, a page at a time.
+//! Pagination.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -8,18 +8,18 @@ use serde::{Deserialize, Serialize};
 pub struct Page<T> {
     /// The page's entries, in the list's own order.
     pub items: Vec<T>,
-    /// Where the next page starts; absent on the last one.
+    /// Cursor of the next page. Absent on the last page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_cursor: Option<String>,
 }
 
-/// Which page is wanted: the query of every list.
+/// Pagination parameters, accepted by every list.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PageQuery {
-    /// Most entries wanted, 1 to 1,000; 100 if left out.
+    /// Page size, 1 to 1,000. Defaults to 100.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limit: Option<u32>,
-    /// The `next_cursor` of the page before.
+    /// The `next_cursor` of the previous page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cursor: Option<String>,
 }

@@ -1,7 +1,7 @@
-//! Pipelines: what a run carries out. Some are part of the program, others come as packages.
+//! Pipelines, either built in or installed from a package.
 //!
 //! A package is a `.zip`, `.tar.gz`, `.tar.xz` or `.tar.zst` with a `pipeline.toml` (the [`Manifest`]), the program, a
-//! `form.json` (JSON Schema of the parameters) and, if its author likes, documents and an icon.
+//! `form.json` (the parameter schema) and optional documents and an icon.
 
 mod endpoint;
 mod paths;
@@ -18,46 +18,46 @@ use semver::Version;
 use serde::{Deserialize, Deserializer, Serialize};
 use std::ops::Not;
 
-/// The pipelines that every node has: name, and what it does in a sentence. Each takes one slide and no parameters.
+/// Names and descriptions of the built-in pipelines. Each takes one slide and no parameters.
 pub const BUILT_IN: &[(&str, &str)] = &[
     ("tissue", "Finds the tissue on a slide: its fraction of the area, and a mask"),
-    ("stain", "Parts haematoxylin from eosin: how much there is of each, and where"),
+    ("stain", "Separates haematoxylin from eosin: how much there is of each, and where"),
     ("focus", "Maps where a slide is sharp and where it is blurred"),
     ("nuclei", "Counts the nuclei on a slide, and shows where they are dense"),
 ];
 
-/// Where the pipeline that carries a package into the cluster stands among others: nobody can submit it.
+/// Reserved name of the internal pipeline that installs a package. Users cannot submit it.
 pub const INSTALL: &str = "install";
 
-/// How a package's program is carried out.
+/// How a package's program is run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
-    /// A program for the node's own system, in a sandbox.
+    /// A native program, in a sandbox.
     Process,
     /// A WebAssembly module.
     Wasm,
-    /// A program with a root file system of its own: an OCI archive in the package.
+    /// A container, from an OCI archive in the package.
     Container,
 }
 
-/// `pipeline.toml`: what a package is, wants and makes.
+/// `pipeline.toml`: describes a package, its requirements and its outputs.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Manifest {
-    /// Lower-case letters, digits and `-`; at most 40, a letter first.
+    /// Up to 40 lower-case letters, digits and `-`, starting with a letter.
     pub name: String,
-    /// As semver.org has it: `1.4.0`.
+    /// A semantic version, such as `1.4.0`.
     #[schemars(with = "String")]
     pub version: Version,
     /// What it does, in a sentence.
     pub description: String,
-    /// How it is carried out.
+    /// How it is run.
     pub kind: Kind,
-    /// The program and its arguments. It starts in the package's folder, `/pipeline`; a first word with a slash in it is
-    /// looked for there. Of a module the first word names the `.wasm` file.
+    /// The program and its arguments. It starts in the package's folder, `/pipeline`, against which a relative path
+    /// with a slash is resolved. For WebAssembly, the first element is the `.wasm` file.
     pub command: Vec<String>,
-    /// Of a container: the OCI archive, as a path in the package.
+    /// Path of a container's OCI archive in the package.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
     /// How many inputs it takes.
@@ -66,7 +66,7 @@ pub struct Manifest {
     /// Whether a run takes all files under a key prefix, as a tree at `/inputs/folder`, instead of single inputs.
     #[serde(default, skip_serializing_if = "is_default")]
     pub input_folder: bool,
-    /// The interface that it was written for, where that is not Microtome's own: `1` for packages made for Pirus.
+    /// The compatibility interface that it needs, if any: `1` for Pirus packages.
     #[serde(default, deserialize_with = "text_or_number", skip_serializing_if = "Option::is_none")]
     pub api: Option<String>,
     /// Where its program finds its folders.
@@ -79,36 +79,36 @@ pub struct Manifest {
     /// Secrets that its program finds in environment variables of these names. The operator of the nodes has to grant them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub secrets: Vec<String>,
-    /// What it makes; where nothing is said, each file that it leaves in `/outputs`.
+    /// Its outputs. Defaults to every file that it writes to `/outputs`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub outputs: Vec<MadeFile>,
     /// Names of the databases that it reads at `/databases/NAME`: folders of the space `databases`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub databases: Vec<String>,
-    /// What it may take.
+    /// Resource limits.
     #[serde(default, skip_serializing_if = "is_default")]
     pub resources: Resources,
-    /// Whether a run over a slide may be parted among the nodes that hold it.
+    /// How a run may be split across the nodes that hold the slide.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub split: Option<Split>,
-    /// What joins the parts of a run that was: the program and its arguments.
+    /// The command that merges the shards of a split run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub merge: Vec<String>,
-    /// Its licence, as SPDX names it.
+    /// Its licence, as an SPDX identifier.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub licence: Option<String>,
-    /// Whom to ask about it.
+    /// Contacts for questions.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub contacts: Vec<String>,
-    /// A picture for it, as a path in the package; where nothing is said, `icon.svg`, `icon.png` or `icon.jpg`.
+    /// Path of its icon in the package. Defaults to `icon.svg`, `icon.png` or `icon.jpg`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub icon: Option<String>,
-    /// Texts about it, as paths in the package; where nothing is said, its `README` and `documentation`.
+    /// Paths of its documents in the package. Defaults to its `README`, `documentation` and `CHANGELOG`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub documents: Vec<String>,
 }
 
-/// `api = "1.0"`, `api = 1` and `api = 1.0` are all written.
+/// Accepts `api = "1.0"`, `api = 1` and `api = 1.0`.
 fn text_or_number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
     #[derive(Deserialize)]
     #[serde(untagged, expecting = "a version such as \"1\"")]
@@ -121,7 +121,7 @@ fn text_or_number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<S
     Ok(match Written::deserialize(deserializer)? {
         Written::Text(text) => Some(text),
         Written::Whole(number) => Some(number.to_string()),
-        // So that 1.0 keeps its point.
+        // Debug formatting keeps the decimal point in 1.0.
         Written::Number(number) => Some(format!("{number:?}")),
         Written::None(()) => None,
     })
@@ -131,9 +131,9 @@ fn text_or_number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<S
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Inputs {
-    /// At least.
+    /// Minimum.
     pub min: u32,
-    /// At most.
+    /// Maximum.
     pub max: u32,
 }
 
@@ -143,18 +143,18 @@ impl Default for Inputs {
     }
 }
 
-/// A file that a pipeline makes.
+/// An output that a pipeline declares.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MadeFile {
-    /// What it is: `mask`.
+    /// Name of the output, such as `mask`.
     pub name: String,
     /// Its path below `/outputs`.
     pub file: String,
     /// Its media type.
     #[serde(default = "any_bytes")]
     pub media_type: String,
-    /// Whether a run is done without it, too.
+    /// Whether a run can succeed without it.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub optional: bool,
 }
@@ -163,21 +163,21 @@ fn any_bytes() -> String {
     "application/octet-stream".to_owned()
 }
 
-/// How a run is parted.
+/// How a run is split.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Split {
-    /// By stretches of the slide's tiles.
+    /// Into ranges of the slide's tiles.
     Tiles,
 }
 
-/// What a program may take. Beyond it is ended, and its run fails and says by which of these.
+/// Resource limits. A program that exceeds one is terminated, and its run fails with the limit as the reason.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Resources {
-    /// Seconds from its start.
+    /// Wall-clock seconds.
     pub time_s: u64,
-    /// Seconds of processors, of all its processes together.
+    /// CPU seconds of all its processes together.
     pub cpu_s: u64,
     /// Memory of all its processes together, in MiB.
     pub memory_mb: u64,
@@ -185,7 +185,7 @@ pub struct Resources {
     pub processes: u32,
     /// Open files of each process.
     pub files: u32,
-    /// What it writes, in MiB: outputs and temporary files together.
+    /// Disk space for outputs and temporary files, in MiB.
     pub disk_mb: u64,
 }
 
@@ -199,39 +199,39 @@ impl Default for Resources {
 pub const PIPELINE_NAME_LEN_MAX: usize = 40;
 /// Largest `pipeline.toml` and `form.json`, in bytes, each.
 pub const PIPELINE_TEXT_LEN_MAX: usize = 64 << 10;
-/// Most words of a command, outputs, databases, contacts, hosts and secrets.
+/// Maximum entries in each list: command, outputs, databases, contacts, hosts and secrets.
 pub const PIPELINE_LIST_MAX: usize = 100;
-/// Most documents of a package.
+/// Maximum documents of a package.
 pub const PIPELINE_DOCUMENTS_MAX: usize = 20;
-/// Longest version of the interface that a package was written for, in bytes.
+/// Longest value of `api`, in bytes.
 const API_LEN_MAX: usize = 40;
 /// Longest name of a secret, in bytes.
 const SECRET_NAME_LEN_MAX: usize = 100;
 
 impl Manifest {
-    /// Refuses what cannot be carried out, or shown.
+    /// Validates the manifest.
     ///
     /// # Errors
-    /// A sentence that names the key and what is wrong with it.
+    /// Returns a message that names the key and the problem.
     pub fn check(&self) -> Result<(), String> {
         let is_name = |text: &str| {
             text.len() <= PIPELINE_NAME_LEN_MAX
                 && text.starts_with(|first: char| first.is_ascii_lowercase())
                 && text.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-')
         };
-        let form = format!("lower-case letters, digits and '-', a letter first, at most {PIPELINE_NAME_LEN_MAX}");
+        let form = format!("at most {PIPELINE_NAME_LEN_MAX} lower-case letters, digits and '-', starting with a letter");
         if !is_name(&self.name) {
             return Err(format!("'name' must be {form}"));
         }
         if self.name == INSTALL || BUILT_IN.iter().any(|(name, _)| *name == self.name) {
-            return Err(format!("'name': '{}' is a pipeline of the program itself", self.name));
+            return Err(format!("'name': '{}' is reserved for a built-in pipeline", self.name));
         }
         let texts = [&self.description].into_iter().chain(&self.licence).chain(&self.contacts).chain(&self.api);
         let is_shown = |text: &str| text.len() <= NAME_LEN_MAX && !text.chars().any(char::is_control);
         if let Some(text) = texts.into_iter().find(|text| !is_shown(text)) {
             let shown: String = text.chars().filter(|char| !char.is_control()).take(40).collect();
             return Err(format!(
-                "'{shown}…': description, licence and contacts have at most {NAME_LEN_MAX} bytes and no control characters"
+                "'{shown}…': description, licence and contacts may have at most {NAME_LEN_MAX} bytes and no control characters"
             ));
         }
         if self.api.as_ref().is_some_and(|api| api.is_empty() || api.len() > API_LEN_MAX) {
@@ -270,7 +270,7 @@ impl Manifest {
         }
         if self.inputs.max < self.inputs.min {
             return Err(format!(
-                "'inputs': 'max' is {}, and 'min' is {}: both are 1 where they are not given",
+                "'inputs': 'max' is {}, but 'min' is {} (both default to 1)",
                 self.inputs.max, self.inputs.min
             ));
         }
@@ -280,12 +280,12 @@ impl Manifest {
         }
         if let Some(name) = self.secrets.iter().find(|name| !is_secret_name(name)) {
             return Err(format!(
-                "'secrets': '{}' cannot be a variable's name: capital letters, digits and '_', such as API_KEY",
+                "'secrets': '{}' is not a valid variable name: use capital letters, digits and '_', such as API_KEY",
                 name.escape_debug()
             ));
         }
         if self.documents.len() > PIPELINE_DOCUMENTS_MAX {
-            return Err(format!("'documents': a package shows {PIPELINE_DOCUMENTS_MAX} at most"));
+            return Err(format!("'documents': at most {PIPELINE_DOCUMENTS_MAX} are allowed"));
         }
         if let Some(path) =
             self.documents.iter().chain(&self.icon).find(|path| !is_path(path) || path.len() > NAME_LEN_MAX)
@@ -305,13 +305,13 @@ impl Manifest {
         Ok(())
     }
 
-    /// How people name it: `count-cells@1.4.0`.
+    /// Returns name and version, as in `count-cells@1.4.0`.
     pub fn title(&self) -> String {
         format!("{}@{}", self.name, self.version)
     }
 }
 
-/// Names that programs know their environment by, but for those that nodes and the system's loader use.
+/// Whether this is a valid variable name that is not reserved for Microtome or the dynamic loader.
 fn is_secret_name(name: &str) -> bool {
     name.len() <= SECRET_NAME_LEN_MAX
         && name.starts_with(|first: char| first.is_ascii_uppercase())
@@ -319,19 +319,19 @@ fn is_secret_name(name: &str) -> bool {
         && !["MICROTOME_", "LD_"].iter().any(|start| name.starts_with(start))
 }
 
-/// A relative path that stays below the folder that it is looked for in.
+/// Whether this is a relative path that cannot leave its base folder.
 pub fn is_path(text: &str) -> bool {
     text.len() <= 1024
         && text.split('/').all(|part| !matches!(part, "" | "." | "..") && !part.chars().any(char::is_control))
 }
 
-/// Where a package stands on its way into the cluster.
+/// Installation state of a pipeline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum PipelineState {
-    /// Its package is still arriving, or waits for a node.
+    /// The package is being uploaded or is waiting for a node.
     Initializing,
-    /// A node unpacks and examines it.
+    /// A node is unpacking and validating it.
     Installing,
     /// Runs can be submitted.
     Ready,
@@ -339,30 +339,31 @@ pub enum PipelineState {
     Error,
 }
 
-/// A pipeline as the API shows it.
+/// A built-in or installed pipeline.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Pipeline {
-    /// Its id: the name of one that is part of the program, `p-1` of an installed one.
+    /// Its id: the name for a built-in pipeline, or an id such as `p-1` for an installed one.
     pub id: String,
-    /// What runs are submitted with: `NAME@VERSION`, or the name alone for the newest version. Empty until it is known.
+    /// The name to use in runs: `NAME@VERSION`, or just the name for the newest version. Empty until it is known.
     pub name: String,
     /// Its version.
     pub version: String,
     /// What it does, in a sentence.
     pub description: String,
-    /// Whether it is part of the program.
+    /// Whether it is built into Microtome.
     pub built_in: bool,
-    /// Where it stands.
+    /// Installation state.
     pub state: PipelineState,
-    /// How far its installation is, 0 to 1.
+    /// Installation progress, 0 to 1.
     pub progress: f64,
     /// Why it cannot be used.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// What its package says of it.
+    /// The package's manifest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub manifest: Option<Manifest>,
-    /// JSON Schema of its parameters. Where a property has `"enumFrom": "databases"`, `enum` lists those that are there.
+    /// JSON Schema of its parameters. For a property with `"enumFrom": "databases"`, `enum` lists the available
+    /// databases.
     pub form: serde_json::Value,
     /// Its package.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -376,14 +377,14 @@ pub struct Pipeline {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct InstallPipeline {
-    /// The package: a material. From then on it is the pipeline's, and goes with it.
+    /// The material that holds the package. It then belongs to the pipeline and is deleted with it.
     pub package: MaterialId,
 }
 
-/// What a node found in a package: the result of the run that installs it.
+/// Result of the run that installs a package.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Installed {
-    /// What the package says of itself.
+    /// The package's manifest.
     pub manifest: Manifest,
     /// JSON Schema of its parameters.
     pub form: serde_json::Value,
@@ -395,7 +396,7 @@ pub fn has_new_keys(result: &serde_json::Value) -> bool {
     result.get("manifest").is_some_and(|manifest| new.iter().any(|key| manifest.get(key).is_some()))
 }
 
-/// The id of an installed pipeline, where `text` is one.
+/// Parses `text` as the id of an installed pipeline.
 pub fn installed_id(text: &str) -> Option<PipelineId> {
     text.parse().ok()
 }
@@ -416,7 +417,7 @@ mod tests {
     }
 
     #[test]
-    fn a_manifest_needs_little() {
+    fn a_minimal_manifest_is_valid() {
         let manifest = manifest("");
         assert_eq!(manifest.check(), Ok(()));
         assert_eq!(manifest.title(), "count-cells@1.0.0");
@@ -426,9 +427,9 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_carried_out_is_refused_by_its_key() {
+    fn manifest_errors_name_the_key() {
         for (change, word) in [
-            (Manifest { name: "tissue".to_owned(), ..manifest("") }, "program itself"),
+            (Manifest { name: "tissue".to_owned(), ..manifest("") }, "built-in"),
             (Manifest { name: "../x".to_owned(), ..manifest("") }, "'name'"),
             (Manifest { command: vec![], ..manifest("") }, "'command'"),
             (Manifest { kind: Kind::Container, ..manifest("") }, "'image'"),
@@ -459,7 +460,7 @@ mod tests {
     }
 
     #[test]
-    fn the_interface_of_a_package_is_a_text_or_a_number() {
+    fn the_api_version_may_be_a_string_or_a_number() {
         for (written, api) in [("'1.0.0'", "1.0.0"), ("1", "1"), ("1.0", "1.0")] {
             let manifest = manifest(&format!("api = {written}"));
             assert_eq!((manifest.api.as_deref(), manifest.check()), (Some(api), Ok(())));

@@ -1,33 +1,31 @@
-//! Which protocol servers speak: what they ask of one another, and what they put into the log.
+//! Versions of the protocol between servers, which covers internal requests and log entries.
 //!
-//! A release that asks or writes something which the one before does not understand raises it by one. Servers whose
-//! protocols are one apart work together, so that a cluster is upgraded one server after the other while it works. What is
-//! new to the log is kept back until all coordinators speak it.
+//! A release raises the version by one if it sends or writes something that the previous release does not understand.
+//! Adjacent versions are compatible, which allows rolling upgrades. New kinds of log entries are not written until all
+//! coordinators support them.
 
-/// The protocol of version 0.1.0, and of all servers that do not tell theirs.
+/// The protocol of version 0.1.0. Assumed for servers that do not report one.
 pub const FIRST: u32 = 1;
-/// From here on files are put together from parts.
+/// Adds concatenated uploads.
 pub const CONCATENATION: u32 = 3;
-/// From here on materials belong to spaces and cases and have an end, and there are users.
+/// Adds users, spaces, cases and expiry.
 pub const BELONGING: u32 = 4;
-/// From here on there are installed pipelines, halted and parted runs, batches, schedules and messages.
+/// Adds installed pipelines, paused and split runs, batches, schedules and notifications.
 pub const PIPELINES: u32 = 5;
-/// From here on materials that come one after the other have ids that stand together.
+/// Gives consecutive materials ids that sort together.
 pub const NEIGHBOURS: u32 = 6;
-/// From here on material ids are drawn at random, deleted materials are remembered, copies that the cluster state does not
-/// know are kept and can be adopted, and nodes can be in maintenance.
+/// Adds random material ids, records of deleted materials, recovery of unknown replicas and node maintenance.
 pub const RECOVERY: u32 = 7;
-/// The protocol of this version. 2 has removed nodes, rebalancing and damaged copies; 3 has concatenation; 4 has users,
-/// teams and cases, spaces, expiry and the trail of who did what; 5 has pipelines that come as packages, and all that
-/// [`PIPELINES`] names; 6 has other ids of materials; 7 has what [`RECOVERY`] names.
+/// The protocol of this release. In addition to the changes above, 2 added node removal, rebalancing and damaged
+/// replicas, and 4 added teams and the audit log.
 pub const PROTOCOL: u32 = RECOVERY;
 
-/// What a server speaks that does not tell it.
+/// Returns the version assumed for a server that does not report one.
 pub const fn untold() -> u32 {
     FIRST
 }
 
-/// Whether servers that speak `one` and `other` work together.
+/// Whether two protocol versions are compatible.
 pub const fn work_together(one: u32, other: u32) -> bool {
     one.abs_diff(other) <= 1
 }

@@ -1,25 +1,25 @@
-//! Reverse proxies in front of a server, as they are configured: which of them are trusted, and the addresses that clients get.
+//! Reverse proxy settings: trusted proxies and public URLs.
 
 use ipnet::IpNet;
 use std::{collections::BTreeMap, net::IpAddr, str::FromStr};
 
-/// The label by which a node tells all coordinators its address for clients.
+/// Node label that holds its public URL, so that all coordinators know it.
 pub const PUBLIC_URL_LABEL: &str = "public_url";
-/// The header by which servers ask for the addresses that servers use, not for those of clients.
+/// Header with which servers request internal URLs instead of public ones.
 pub const ADDRESSES: &str = "microtome-addresses";
-/// What stands in [`ADDRESSES`].
+/// Value of the [`ADDRESSES`] header.
 pub const INTERNAL: &str = "internal";
-/// Most trusted networks.
+/// Maximum number of trusted networks.
 pub const TRUSTED_MAX: usize = 256;
 
-/// What a server knows of the proxies in front of it and of the others. Without any, headers of proxies are ignored.
+/// A server's reverse proxy settings. By default, forwarding headers are ignored.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Settings {
-    /// Proxies whose word on the client's address, scheme and host counts.
+    /// Proxies trusted to report the client's address, scheme and host.
     pub trusted: TrustedProxies,
-    /// The base URL that clients get for this server, where it is not the one that other servers use.
+    /// This server's base URL for clients, if it differs from the internal one.
     pub public_url: Option<String>,
-    /// The same for coordinators, by the base URLs that servers use.
+    /// Public URLs of the coordinators, keyed by internal URL.
     pub coordinators: BTreeMap<String, String>,
 }
 
@@ -31,12 +31,12 @@ impl TrustedProxies {
     /// From addresses (`10.0.0.7`, `fd00::7`) and networks (`10.0.0.0/24`, `fd00::/64`).
     ///
     /// # Errors
-    /// The first that is neither, in words.
+    /// Returns a message that names the first invalid entry.
     pub fn parse<'a>(all: impl IntoIterator<Item = &'a str>) -> Result<Self, String> {
         let networks: Vec<IpNet> = all.into_iter().map(network).collect::<Result<_, _>>()?;
         match networks.len() {
             ..=TRUSTED_MAX => Ok(Self(networks)),
-            len => Err(format!("{len} trusted proxies: at most {TRUSTED_MAX} addresses and networks are taken")),
+            len => Err(format!("{len} trusted proxies: at most {TRUSTED_MAX} addresses and networks are allowed")),
         }
     }
 
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_network_is_named() {
+    fn the_error_names_the_invalid_entry() {
         for text in ["proxy.lab.example", "10.0.0.0/33", "10.0.0", "", "10.0.0.1:80"] {
             assert!(TrustedProxies::parse(["::1", text]).unwrap_err().contains(&format!("'{text}'")), "{text}");
         }

@@ -1,4 +1,4 @@
-//! Copies on nodes whose materials the cluster state does not know, and how they become materials again.
+//! Recovery of replicas whose materials are missing from the cluster state.
 
 use crate::{
     Generation, MaterialId, NodeId, PipelineId, Timestamp,
@@ -9,13 +9,13 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
 
-/// Most materials on a page of the list, and recovered by one request.
+/// Maximum materials listed or recovered by one request.
 pub const RECOVERY_PAGE_MAX: usize = 250;
 
-/// Most descriptions that a node asks for at once.
+/// Maximum descriptions that a node requests at once.
 pub const DESCRIPTIONS_MAX: usize = 256;
 
-/// What each copy keeps of its material beside the bytes, so that the material can be made again from the copy alone.
+/// Metadata stored with each replica, from which the material's record can be rebuilt.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MaterialDescription {
     /// Its name.
@@ -24,15 +24,15 @@ pub struct MaterialDescription {
     pub media_type: String,
     /// When it was created.
     pub created_at: Timestamp,
-    /// Copies wanted.
+    /// Desired number of replicas.
     pub population: u32,
-    /// Whose it is, where it is not an administrator's.
+    /// The owner, unless it is an administrator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
-    /// Where it belongs, and how long it lives.
+    /// Space, key, case, expiry and metadata.
     #[serde(default)]
     pub terms: Terms,
-    /// The run that made it.
+    /// The run that created it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<Origin>,
     /// The pipeline whose package it is.
@@ -41,8 +41,8 @@ pub struct MaterialDescription {
 }
 
 impl MaterialDescription {
-    /// 16 hexadecimal digits that differ between descriptions: FNV-1a over their JSON. Nodes send it with their inventory,
-    /// so that only descriptions that have changed are sent again.
+    /// Returns the FNV-1a hash of the JSON as 16 hexadecimal digits. Nodes include it in their inventory, so that only
+    /// changed descriptions are sent to them.
     pub fn fingerprint(&self) -> String {
         let json = serde_json::to_vec(self).unwrap_or_default();
         let hash = json
@@ -52,48 +52,48 @@ impl MaterialDescription {
     }
 }
 
-/// A copy on a node whose material the cluster state does not know.
+/// A replica whose material is missing from the cluster state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnknownCopy {
-    /// The copy.
+    /// The replica.
     pub held: Held,
-    /// Its material. Where `held` has no fingerprint of it, it is only what older versions kept: name, media type and owner, and
-    /// the time of the copy.
+    /// The material's description. If `held` has no fingerprint, this has only what older versions stored: name, media
+    /// type, owner and the replica's creation time.
     pub description: MaterialDescription,
-    /// Whether it is a part of a file that was never put together.
+    /// Whether it is an upload part that was never concatenated.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub is_part: bool,
 }
 
-/// The query of lists of unknown copies.
+/// Query parameters for listing unknown replicas.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct PageAfter {
-    /// The page begins after this material.
+    /// The page starts after this material.
     #[serde(default)]
     pub after: Option<MaterialId>,
 }
 
-/// A node's unknown copies, in ascending order of materials.
+/// A page of a node's unknown replicas, sorted by material id.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnknownCopies {
     /// At most [`RECOVERY_PAGE_MAX`].
     pub copies: Vec<UnknownCopy>,
-    /// Whether there are no more.
+    /// Whether this is the last page.
     pub last: bool,
 }
 
-/// Materials that are adopted or listed, with all copies of each.
+/// A material to recover or list, with all its replicas.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FoundMaterial {
     /// Its id.
     pub material: MaterialId,
-    /// Bytes.
+    /// Size in bytes.
     pub size: u64,
     /// Its BLAKE3.
     pub blake3: String,
-    /// What it was.
+    /// The stored description.
     pub description: MaterialDescription,
-    /// Where its copies are, each with the generation under which it was made.
+    /// Node and generation of each replica.
     pub copies: Vec<(NodeId, Generation)>,
 }
 
@@ -108,18 +108,18 @@ pub struct UnknownMaterial {
     pub size: u64,
     /// BLAKE3 of its bytes.
     pub blake3: String,
-    /// When it was created; of a copy that an older version made, when that was.
+    /// When it was created. For a replica from an older version, this is the replica's creation time.
     pub created_at: Timestamp,
-    /// The space that it lies in.
+    /// Its space.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub space: Option<String>,
     /// Its key there.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
-    /// Whose it is, where it is not an administrator's.
+    /// The owner, unless it is an administrator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
-    /// The nodes that hold a copy.
+    /// The nodes that hold a replica.
     pub nodes: Vec<NodeId>,
     /// Whether it can be recovered, or was.
     pub recoverable: bool,
@@ -133,12 +133,12 @@ pub struct UnknownMaterial {
 pub struct RecoveryPage {
     /// The files, in the order of their ids.
     pub items: Vec<UnknownMaterial>,
-    /// Where the next page begins: to be sent as `after`. None after the last one.
+    /// Pass this as `after` to get the next page. Absent on the last page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<MaterialId>,
-    /// Unknown copies on all nodes that answer, as they last reported.
+    /// Number of unknown replicas on all reachable nodes, as last reported.
     pub unknown_copies: u64,
-    /// Nodes that do not answer: what they hold is not in the list.
+    /// Unreachable nodes, whose replicas are not listed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub silent_nodes: Vec<NodeId>,
 }
@@ -147,16 +147,16 @@ pub struct RecoveryPage {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Recover {
-    /// Begins after this one: the answer's `next` of the request before.
+    /// The `next` of the previous response.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<MaterialId>,
-    /// Deletes these for good instead of recovering anything. Only unknown files can be named.
+    /// Permanently deletes these materials instead of recovering any. Only unknown materials are accepted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = RECOVERY_PAGE_MAX))]
     pub delete: Vec<MaterialId>,
 }
 
-/// `POST /internal/v1/nodes/{id}/descriptions`: a node asks what its copies are to keep of their materials.
+/// `POST /internal/v1/nodes/{id}/descriptions`: a node requests the descriptions to store with its replicas.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DescriptionsWanted {
     /// At most [`DESCRIPTIONS_MAX`].

@@ -1,4 +1,4 @@
-//! Runs: a pipeline, inputs and parameters, carried out where the inputs are.
+//! Runs: executions of a pipeline on the node that holds the inputs.
 
 use crate::limits::{
     FILE_KEY_LEN_MAX, NAME_LEN_MAX, NAME_PATTERN, NOTIFY_MAX, PRIORITY_MAX, RUN_INPUTS_MAX, RUN_PARTS_MAX,
@@ -8,60 +8,60 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// Where a run stands.
+/// State of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum RunState {
-    /// For its inputs, or for a node.
+    /// Waiting for its inputs or for a node.
     Waiting,
-    /// A node has been told to start it.
+    /// Assigned to a node, which is starting it.
     Initializing,
-    /// Its program works.
+    /// Its program is running.
     Running,
     /// Its outputs are being published.
     Finalizing,
-    /// Halted by a user; goes on where it stopped.
+    /// Paused by a user. It resumes where it stopped.
     Paused,
     /// Its outputs are published. Final.
     Done,
     /// It failed. Final.
     Error,
-    /// A user ended it. Final.
+    /// Cancelled by a user. Final.
     Canceled,
 }
 
 impl RunState {
-    /// Whether nothing happens to it any more.
+    /// Whether this is a terminal state.
     pub fn is_final(self) -> bool {
         matches!(self, Self::Done | Self::Error | Self::Canceled)
     }
 }
 
-/// How far a run is.
+/// Progress of a run.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Progress {
     /// 0 to 1.
     pub value: f64,
-    /// What it does just now.
+    /// The current activity.
     pub label: String,
 }
 
-/// A part of the work on a slide: runs that are parted among nodes have disjoint ones, which cover it.
+/// One shard of a split run. The shards are disjoint and cover the whole slide.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Share {
-    /// Which, from 0.
+    /// Zero-based index.
     pub index: u32,
-    /// Of how many.
+    /// Total number of shards.
     pub count: u32,
 }
 
-/// What a program writes on.
+/// An output stream of a program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum LogStream {
-    /// Its results and what it tells.
+    /// Standard output.
     Stdout,
-    /// What it complains of.
+    /// Standard error.
     Stderr,
 }
 
@@ -74,7 +74,7 @@ impl fmt::Display for LogStream {
     }
 }
 
-/// The last lines of what a run's program wrote, at most 2 KiB of each.
+/// The last lines of a program's output, at most 2 KiB per stream.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Tails {
@@ -93,16 +93,16 @@ impl Tails {
     }
 }
 
-/// A material that a run made.
+/// A material that a run created.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Output {
-    /// What it is to the pipeline: `mask`, `summary`.
+    /// The pipeline's name for it, such as `mask` or `summary`.
     pub name: String,
     /// The material.
     pub material: MaterialId,
 }
 
-/// A run as the API shows it.
+/// A run of a pipeline.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Run {
     /// Its identifier.
@@ -115,20 +115,20 @@ pub struct Run {
     pub inputs: Vec<MaterialId>,
     /// Its parameters.
     pub parameters: serde_json::Value,
-    /// Where it stands.
+    /// Current state.
     pub state: RunState,
-    /// How far it is.
+    /// Current progress.
     pub progress: Progress,
-    /// The node that carries it out.
+    /// The node that runs it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<NodeId>,
-    /// The present attempt; a new one starts when its node dies.
+    /// The current attempt; a new one starts when its node dies.
     pub attempt: Generation,
     /// How many attempts there have been.
     pub attempts: u32,
-    /// What it made.
+    /// Its outputs.
     pub outputs: Vec<Output>,
-    /// What it found, as the pipeline says it (for `tissue`: `fraction`, …).
+    /// The pipeline-specific result. For `tissue` it includes `fraction`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub result: Option<serde_json::Value>,
     /// Why it failed, or what it waits for.
@@ -137,16 +137,16 @@ pub struct Run {
     /// The last lines that its program wrote, once it has ended.
     #[serde(default, skip_serializing_if = "Tails::is_none")]
     pub logs: Tails,
-    /// Bytes of inputs that had to travel to the node first.
+    /// Bytes of inputs that had to be transferred to the node.
     pub bytes_moved: u64,
-    /// How urgent it is: those with a higher one begin first.
+    /// Priority. Higher values start first.
     #[serde(default)]
     #[schemars(range(min = -PRIORITY_MAX, max = PRIORITY_MAX))]
     pub priority: i8,
-    /// Where it is parted among nodes: the runs that work on its shares.
+    /// For a split run, the runs of its shards.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub parts: Vec<RunId>,
-    /// Where it works on a share: the run that it is a part of.
+    /// For a shard, the split run that it belongs to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub part_of: Option<RunId>,
     /// The batch that it belongs to.
@@ -154,7 +154,7 @@ pub struct Run {
     pub batch: Option<BatchId>,
     /// When it was submitted.
     pub created_at: Timestamp,
-    /// When its present attempt began.
+    /// When the current attempt started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started_at: Option<Timestamp>,
     /// When it ended.
@@ -162,21 +162,21 @@ pub struct Run {
     pub ended_at: Option<Timestamp>,
 }
 
-/// Where the files that a run makes go: under a key of a space. They overwrite what stands there when the run is done.
+/// The space and key for a run's outputs. Existing files are overwritten when the run is done.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Destination {
     /// The space.
     #[schemars(length(min = 1, max = NAME_LEN_MAX))]
     pub space: String,
-    /// The key, such as `reports/{name}/{output}`. Filled in are `{key}`, the key of the first input, or its name where it has
-    /// none; `{name}`, that name without its extension; `{output}`, the path under which the program left the file; `{date}`, the
-    /// day on which the run was submitted, in UTC; and `{run}`, its id.
+    /// Key template, such as `reports/{name}/{output}`. The placeholders are `{key}` (the first input's key, or else
+    /// its name), `{name}` (that name without its extension), `{output}` (the path that the program wrote), `{date}`
+    /// (the submission date in UTC) and `{run}` (the run's id).
     #[schemars(length(min = 1, max = FILE_KEY_LEN_MAX))]
     pub key: String,
 }
 
-/// What is filled in in the key of a [`Destination`].
+/// Placeholders in the key of a [`Destination`].
 pub const PLACEHOLDERS: [&str; 5] = ["{key}", "{name}", "{output}", "{date}", "{run}"];
 
 /// `POST /v1/runs`. The header `Idempotency-Key` makes a retry safe.
@@ -185,32 +185,32 @@ pub const PLACEHOLDERS: [&str; 5] = ["{key}", "{name}", "{output}", "{date}", "{
 pub struct CreateRun {
     /// The pipeline: `tissue`, `count-cells@1.4.0`, or `count-cells` for its newest version.
     pub pipeline: String,
-    /// The user's name for the run; the pipeline's if left out.
+    /// Name of the run. Defaults to the pipeline's name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = NAME_LEN_MAX), regex(pattern = NAME_PATTERN))]
     pub name: Option<String>,
-    /// Up to 1,000 materials, none twice; as many as the pipeline takes.
+    /// As many materials as the pipeline accepts, up to 1,000, without duplicates.
     #[serde(default)]
     #[schemars(length(max = RUN_INPUTS_MAX), extend("uniqueItems" = true))]
     pub inputs: Vec<MaterialId>,
-    /// Parameters; an object.
+    /// Parameters, as an object.
     #[serde(default = "empty_object")]
     #[schemars(with = "serde_json::Map<String, serde_json::Value>")]
     pub parameters: serde_json::Value,
-    /// How urgent it is: those with a higher one begin first.
+    /// Priority. Higher values start first.
     #[serde(default, skip_serializing_if = "is_default")]
     #[schemars(range(min = -PRIORITY_MAX, max = PRIORITY_MAX))]
     pub priority: i8,
-    /// Among how many nodes it is parted at most, where its pipeline can be: 1 for none; where left out, among all that
-    /// hold the slide and have a free slot.
+    /// Maximum number of nodes to split the run across, if the pipeline supports it. 1 disables splitting. Defaults to
+    /// all nodes that hold the slide and have a free slot.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = RUN_PARTS_MAX))]
     pub parts: Option<u32>,
-    /// Who is told when it has ended: `mailto:ada@lab.example`, or a webhook's address. The operator has to have allowed it.
+    /// Recipients to notify when it ends: `mailto:ada@lab.example` or a webhook URL. The operator must allow them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = NOTIFY_MAX))]
     pub notify: Vec<String>,
-    /// Where the files that it makes go; left out, beside what they were made of.
+    /// Destination of the output files. By default they are stored next to their inputs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<Destination>,
 }

@@ -1,4 +1,4 @@
-//! What the API says of a slide: `GET /v1/materials/{id}/slide` and `GET /tiles/{id}/tiles.json`.
+//! Slide metadata: `GET /v1/materials/{id}/slide` and `GET /tiles/{id}/tiles.json`.
 
 use crate::MaterialId;
 use schemars::JsonSchema;
@@ -12,7 +12,7 @@ pub struct Level {
     pub width: u64,
     /// Height in pixels of this level.
     pub height: u64,
-    /// How much smaller than level 0, from the sizes; 1 for level 0.
+    /// Downsample factor relative to level 0, computed from the dimensions.
     pub downsample: f64,
     /// Width of its tiles in pixels.
     pub tile_width: u32,
@@ -24,7 +24,7 @@ pub struct Level {
     pub rows: u32,
     /// How its tiles are compressed: `jpeg`, `deflate`, `lzw`, `none`, …
     pub compression: String,
-    /// Whether its tiles are answered with the file's own bytes.
+    /// Whether its tiles are served without re-encoding.
     pub native: bool,
 }
 
@@ -37,20 +37,19 @@ pub struct Associated {
     pub width: u64,
     /// Height in pixels.
     pub height: u64,
-    /// Where it is, a path on the node.
+    /// URL path on the node.
     pub url: String,
 }
 
-/// The ICC profile that tells what the slide's colours mean. Tiles and regions come without it, their pixels as the file
-/// has them; with `icc=srgb` they are converted.
+/// The slide's ICC colour profile. Tiles and regions do not embed it, and are converted only with `icc=srgb`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct IccProfile {
     /// Its length in bytes.
     pub size: u64,
-    /// What it calls itself.
+    /// The description stored in the profile.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
-    /// Where it is, a path on the node.
+    /// URL path on the node.
     pub url: String,
 }
 
@@ -80,9 +79,9 @@ pub struct SlideInfo {
     pub levels: Vec<Level>,
     /// The associated images.
     pub associated: Vec<Associated>,
-    /// A native tile's address, a path with `{level}`, `{col}` and `{row}`.
+    /// URL path template for native tiles, with `{level}`, `{col}` and `{row}`.
     pub tiles: String,
-    /// The Deep Zoom descriptor's address, a path.
+    /// URL path of the Deep Zoom descriptor.
     pub deep_zoom: String,
     /// The base URI of the slide as an image service of the IIIF Image API 3, a path; version 2 is at `/iiif/2/…`.
     #[serde(default)]
@@ -90,6 +89,6 @@ pub struct SlideInfo {
     /// The ICC profile.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub icc: Option<IccProfile>,
-    /// What the scanner wrote besides.
+    /// Further metadata from the scanner.
     pub properties: BTreeMap<String, String>,
 }

@@ -1,4 +1,4 @@
-//! Spaces: where files of those who have to do with one another lie, and who may read and write there.
+//! Spaces: shared collections of files with access control.
 
 use crate::{
     MaterialId, TeamId, Timestamp, UserId,
@@ -13,19 +13,19 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use std::{borrow::Cow, collections::BTreeMap, fmt, str::FromStr};
 
-/// The space of uploads that name one only by their token and are not private.
+/// The space for uploads that are not private and have a space only in their token.
 pub const PUBLIC: &str = "public";
 
-/// Who may read what lies in a space, beside its members.
+/// Read access to a space for non-members.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Visibility {
-    /// Nobody.
+    /// No access.
     #[default]
     Private,
-    /// Everybody who has a token that reads.
+    /// Any caller with a token that allows reading.
     Public,
-    /// Everybody, without a token.
+    /// Any caller, even without a token.
     Anonymous,
 }
 
@@ -33,13 +33,13 @@ pub enum Visibility {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum SpaceRole {
-    /// Sends files, and reads nothing back.
+    /// Can upload files, but not read them.
     Dropper,
-    /// Reads, and changes nothing.
+    /// Can only read.
     Reader,
-    /// Reads, sends and overwrites files, and deletes what it has sent.
+    /// Can read, upload and overwrite files, and delete their own.
     Writer,
-    /// Deletes every file, and says who the members are.
+    /// Can also delete any file and manage the members.
     Manager,
 }
 
@@ -49,13 +49,13 @@ pub enum SpaceRole {
 pub enum Member {
     /// A user.
     User(UserId),
-    /// Everybody of a team.
+    /// All members of a team.
     Team(TeamId),
 }
 
-/// The text names no member.
+/// The text is not a valid member.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("a member is written user:u-7 or team:t-2")]
+#[error("a member must have the form user:u-7 or team:t-2")]
 pub struct InvalidMember;
 
 impl FromStr for Member {
@@ -104,78 +104,78 @@ impl fmt::Display for Member {
     }
 }
 
-/// A space as the API shows it.
+/// A space, with its settings and usage.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Space {
     /// Its name.
     pub name: String,
-    /// Who it is for, and how much it holds.
+    /// Access, quota and expiry settings.
     #[serde(flatten)]
     pub description: DescribeSpace,
-    /// When it was described first; absent where only tokens name it.
+    /// When it was first configured. Absent if it is only named by tokens.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub created_at: Option<Timestamp>,
-    /// Materials that lie in it, also those whose bytes are still arriving.
+    /// Number of materials, including uploads in progress.
     pub materials: u64,
     /// Their bytes, each counted once.
     pub bytes: u64,
 }
 
-/// Who a space is for, and how much lies in it for how long.
+/// Access, quota and expiry settings of a space.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct DescribeSpace {
-    /// Who may read what lies in it, beside its members.
+    /// Read access for non-members.
     pub visibility: Visibility,
-    /// Who may do what in it. Shown to those who say so.
+    /// Members and their roles. Shown only to callers who can manage them.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub members: BTreeMap<Member, SpaceRole>,
-    /// Most bytes that lie in it.
+    /// Total quota, in bytes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub quota_bytes: Option<u64>,
-    /// Most of one owner's bytes that lie in it.
+    /// Quota per owner, in bytes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub quota_bytes_per_owner: Option<u64>,
-    /// After how many seconds its materials are deleted, used or not, unless they say it themselves.
+    /// Default seconds until a material expires, regardless of use.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expires_in_s: Option<u64>,
-    /// After how many seconds without a reader they are.
+    /// Default seconds without a read after which a material expires.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub idle_expires_in_s: Option<u64>,
-    /// Beginnings of paths under which its files were served by another system: requests for them are led to its files.
+    /// Path prefixes under which another system served its files. Requests for them are mapped to this space.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub former_addresses: Vec<String>,
 }
 
-/// `PATCH /v1/spaces/{space}`: what is left out stays, and `null` takes away. With `PUT`, what is left out is as it is in a new
-/// space.
+/// `PATCH /v1/spaces/{space}`: omitted fields are unchanged, and `null` clears a field. With `PUT`, omitted fields are
+/// reset to their defaults.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct PatchSpace {
-    /// Who may read what lies in it, beside its members.
+    /// Read access for non-members.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub visibility: Option<Visibility>,
-    /// Members and their new roles; without one they are members no longer.
+    /// Members and their new roles. Null removes a member.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = SPACE_MEMBERS_MAX))]
     pub members: BTreeMap<Member, Option<SpaceRole>>,
-    /// Most bytes that lie in it.
+    /// Total quota, in bytes.
     #[serde(deserialize_with = "given", skip_serializing_if = "Option::is_none")]
     pub quota_bytes: Option<Option<u64>>,
-    /// Most of one owner's bytes that lie in it.
+    /// Quota per owner, in bytes.
     #[serde(deserialize_with = "given", skip_serializing_if = "Option::is_none")]
     pub quota_bytes_per_owner: Option<Option<u64>>,
-    /// After how many seconds its materials are deleted, used or not, unless they say it themselves.
+    /// Default seconds until a material expires, regardless of use.
     #[serde(deserialize_with = "given", skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = LIFE_S_MAX))]
     pub expires_in_s: Option<Option<u64>>,
-    /// After how many seconds without a reader they are.
+    /// Default seconds without a read after which a material expires.
     #[serde(deserialize_with = "given", skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = LIFE_S_MAX))]
     pub idle_expires_in_s: Option<Option<u64>>,
-    /// Beginnings of paths under which its files were served by another system, in place of those that it has:
-    /// `/v1/AUTH_lab/reports/`. Requests for them are led to its files.
+    /// Replaces the path prefixes under which another system served its files, such as `/v1/AUTH_lab/reports/`.
+    /// Requests for them are mapped to this space.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(
         length(max = FORMER_ADDRESSES_MAX),
@@ -185,12 +185,12 @@ pub struct PatchSpace {
 }
 
 impl PatchSpace {
-    /// Whether it changes members alone: that is their managers' to do, all else the administrators'.
+    /// Whether the patch changes only members, which managers may do. Other changes need an administrator.
     pub fn is_of_members(&self) -> bool {
         *self == Self { members: self.members.clone(), ..Self::default() }
     }
 
-    /// The description with the changes made.
+    /// Returns the settings with this patch applied.
     #[must_use]
     pub fn applied_to(&self, mut description: DescribeSpace) -> DescribeSpace {
         description.visibility = self.visibility.unwrap_or(description.visibility);
@@ -215,13 +215,13 @@ impl PatchSpace {
 /// A file that a space serves under a key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SpaceFile {
-    /// Its key: names with slashes between them.
+    /// Its key. Slashes separate segments.
     pub key: String,
     /// The material.
     pub material: MaterialId,
     /// Its length in bytes.
     pub size: u64,
-    /// BLAKE3 of its bytes: what stands between the quotes of its `ETag`.
+    /// Its BLAKE3 hash, which is its `ETag` without the quotes.
     pub etag: String,
     /// Its media type.
     pub media_type: String,
@@ -234,50 +234,50 @@ pub struct SpaceFile {
 pub struct SpaceFiles {
     /// The files.
     pub items: Vec<SpaceFile>,
-    /// Where a delimiter was given: the beginnings up to one that further keys on this page have in common.
+    /// Common prefixes of further keys on this page, if a delimiter was given.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub prefixes: Vec<String>,
-    /// Where the next page starts; absent on the last one.
+    /// Cursor of the next page. Absent on the last page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_cursor: Option<String>,
 }
 
-/// `POST /v1/spaces/{space}/arrivals`: files that belong together have all arrived. One message tells people so.
+/// `POST /v1/spaces/{space}/arrivals`: sends one notification that a set of files has arrived.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ArrivalNotice {
-    /// How their keys begin: `260101_M0123/`.
+    /// Common prefix of their keys, such as `260101_M0123/`.
     #[schemars(length(min = 1, max = FILE_KEY_LEN_MAX))]
     pub prefix: String,
     /// How many files there are.
     pub files: u64,
-    /// Their bytes.
+    /// Total size in bytes.
     pub bytes: u64,
-    /// Who is told: `mailto:ada@lab.example`, or a webhook's address.
+    /// Recipients: `mailto:ada@lab.example` or a webhook URL.
     #[schemars(length(min = 1, max = NOTIFY_MAX))]
     pub notify: Vec<String>,
 }
 
-/// Which files are wanted: the query of `GET /v1/spaces/{space}/files`.
+/// Query parameters of `GET /v1/spaces/{space}/files`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct FilesQuery {
-    /// How their keys begin.
+    /// Key prefix.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub prefix: Option<String>,
-    /// `/`: keys that have one behind the prefix are told as their beginning up to there.
+    /// If `/`, keys with a further slash after the prefix are grouped into common prefixes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub delimiter: Option<String>,
-    /// Most entries wanted, 1 to 1,000.
+    /// Page size, 1 to 1,000.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limit: Option<u32>,
-    /// The `next_cursor` of the page before.
+    /// The `next_cursor` of the previous page.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cursor: Option<String>,
 }
 
 impl Condition {
-    /// Whether it holds where a file with this hash stands under the key, or none.
+    /// Evaluates the condition against the hash of the key's current file, if any.
     pub fn holds(&self, present: Option<&str>) -> bool {
         match self {
             Self::Nothing => present.is_none(),
@@ -292,7 +292,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_patch_leaves_out_stays_and_null_takes_away() {
+    fn a_patch_keeps_omitted_fields_and_clears_null_ones() {
         let before: DescribeSpace = serde_json::from_str(
             r#"{"visibility":"public","members":{"user:u-1":"reader","team:t-1":"writer"},"quota_bytes":5,"expires_in_s":7}"#,
         )

@@ -1,18 +1,18 @@
-//! Text files as people's editors write them: with a byte-order mark, in UTF-16, with spaces that only look like one.
+//! Handles quirks of hand-edited text files: byte-order marks, UTF-16 and invisible characters.
 
-/// What an editor writes in front of UTF-8.
+/// The UTF-8 byte-order mark.
 pub const UTF8_MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// The bytes are no text.
+/// The bytes are not text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("it is neither UTF-8 nor UTF-16 text")]
 pub struct NotText;
 
-/// The text of a file, without its byte-order mark. UTF-16 is known by that mark, or by a first character that has an empty
-/// byte.
+/// Decodes a file and strips its byte-order mark. UTF-16 is detected by that mark or by a zero byte in the first
+/// character.
 ///
 /// # Errors
-/// Where it is neither UTF-8 nor UTF-16.
+/// Fails if it is neither UTF-8 nor UTF-16.
 pub fn decode(bytes: Vec<u8>) -> Result<String, NotText> {
     let (from_pair, text): (fn([u8; 2]) -> u16, _) = match bytes.as_slice() {
         [0xff, 0xfe, rest @ ..] => (u16::from_le_bytes, rest),
@@ -32,7 +32,7 @@ pub fn decode(bytes: Vec<u8>) -> Result<String, NotText> {
     String::from_utf16(&units).ok().filter(|_| rest.is_empty()).ok_or(NotText)
 }
 
-/// The first character that looks like a space or like nothing and is neither: its name, and where it begins.
+/// Returns the offset and name of the first character that is invisible or only looks like a space.
 pub fn find_invisible(text: &str) -> Option<(usize, &'static str)> {
     text.char_indices().find_map(|(at, char)| {
         let name = match char {
@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn what_looks_like_a_space_and_is_none_is_named() {
+    fn invisible_characters_are_named() {
         assert_eq!(find_invisible("a b"), None);
         assert_eq!(find_invisible("a\u{a0}b"), Some((1, "a no-break space (U+00A0)")));
     }

@@ -1,4 +1,4 @@
-//! Points in time: milliseconds since 1970 inside, RFC 3339 in UTC outside.
+//! Timestamps: Unix milliseconds in memory, RFC 3339 in UTC when serialised.
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
@@ -8,13 +8,13 @@ use std::{
     sync::atomic::{AtomicI64, Ordering},
 };
 
-/// Servers' clocks may differ by this much, in milliseconds, before it is reported, corrected, and keeps data from expiring.
+/// Tolerated clock skew between servers, in milliseconds. Larger skew is reported and corrected, and pauses expiry.
 pub const CLOCK_TOLERANCE_MS: u64 = 5_000;
 
-/// A correction of a clock that is right to this many milliseconds stays as it is.
+/// The clock correction is updated only if it is off by more than this many milliseconds.
 const CORRECTION_STEP_MS: u64 = 2_000;
 
-/// What [`Timestamp::now`] adds to the machine's clock, in milliseconds.
+/// Offset that [`Timestamp::now`] adds to the system clock, in milliseconds.
 static CORRECTION_MS: AtomicI64 = AtomicI64::new(0);
 
 /// A point in time, to the millisecond.
@@ -32,19 +32,19 @@ impl Timestamp {
         self.0
     }
 
-    /// The time by the machine's clock, corrected where most servers of the cluster have another one. Only proposers and edges
-    /// call this; decisions are handed the time.
+    /// Returns the system time, corrected if it disagrees with most servers of the cluster. Only proposers and I/O code
+    /// call this; decision logic takes the time as an argument.
     pub fn now() -> Self {
         Self(Self::of_machine().0.saturating_add(CORRECTION_MS.load(Ordering::Relaxed)))
     }
 
-    /// What the machine's clock says.
+    /// Returns the uncorrected system time.
     pub fn of_machine() -> Self {
         Self(jiff::Timestamp::now().as_millisecond())
     }
 
-    /// Corrects the clock of this process, where other servers' is more than [`CLOCK_TOLERANCE_MS`] ahead of the machine's, or
-    /// behind it. What is added to the machine's clock from now on, in milliseconds; `None` where that stays as it was.
+    /// Corrects this process's clock if the other servers differ from the system clock by more than
+    /// [`CLOCK_TOLERANCE_MS`]. Returns the new offset in milliseconds, or `None` if it is unchanged.
     pub fn follow_clock(ahead_ms: i64) -> Option<i64> {
         let present_ms = CORRECTION_MS.load(Ordering::Relaxed);
         let wanted_ms = correction(ahead_ms, present_ms);
@@ -52,34 +52,34 @@ impl Timestamp {
         (wanted_ms != present_ms).then_some(wanted_ms)
     }
 
-    /// Reads a date as HTTP writes it.
+    /// Parses an HTTP date.
     pub fn from_http_date(text: &str) -> Option<Self> {
         jiff::fmt::rfc2822::parse(text).ok().map(|time| Self(time.timestamp().as_millisecond()))
     }
 
-    /// Milliseconds from `other` to here; negative where `other` is later.
+    /// Returns `self - other` in milliseconds.
     pub const fn offset_from(self, other: Self) -> i64 {
         self.0.saturating_sub(other.0)
     }
 
-    /// The same time `later` milliseconds later.
+    /// Adds milliseconds, saturating.
     pub const fn plus_millis(self, later: u64) -> Self {
         Self(self.0.saturating_add_unsigned(later))
     }
 
-    /// The same time `earlier` milliseconds earlier.
+    /// Subtracts milliseconds, saturating.
     pub const fn minus_millis(self, earlier: u64) -> Self {
         Self(self.0.saturating_sub_unsigned(earlier))
     }
 
-    /// As HTTP writes dates, to the second (RFC 9110, 5.6.7).
+    /// Formats as an HTTP date, to the second (RFC 9110, 5.6.7).
     pub fn to_http_date(self) -> String {
         let time = jiff::Timestamp::from_millisecond(self.0).unwrap_or_default();
-        // Years beyond 9999 have no such form, and no place here.
+        // Fails only for years outside 0 to 9999, which do not occur.
         jiff::fmt::rfc2822::DateTimePrinter::new().timestamp_to_rfc9110_string(&time).unwrap_or_default()
     }
 
-    /// Milliseconds from `earlier` to here, 0 where `earlier` is later.
+    /// Returns `self - earlier` in milliseconds, or 0 if that is negative.
     pub fn millis_since(self, earlier: Self) -> u64 {
         u64::try_from(self.0.saturating_sub(earlier.0)).unwrap_or(0)
     }
@@ -123,7 +123,7 @@ impl<'de> Deserialize<'de> for Timestamp {
     }
 }
 
-/// The new correction of a clock, in milliseconds, if other clocks are `ahead_ms` ahead and `present_ms` is the present correction.
+/// Returns the new clock correction, given that other clocks are `ahead_ms` ahead of the system clock.
 const fn correction(ahead_ms: i64, present_ms: i64) -> i64 {
     if ahead_ms.unsigned_abs() <= CLOCK_TOLERANCE_MS {
         0
@@ -139,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn small_differences_correct_no_clock() {
+    fn small_skew_is_not_corrected() {
         for (ahead_ms, present_ms, wanted_ms) in [
             (4_000, 0, 0),
             (120_000, 0, 120_000),
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn travels_as_rfc_3339() {
+    fn serialises_as_rfc_3339() {
         let time = Timestamp::from_millis(1_700_000_000_123);
         let json = serde_json::to_string(&time).unwrap();
         assert_eq!(json, "\"2023-11-14T22:13:20.123Z\"");

@@ -1,61 +1,61 @@
-//! How connections are encrypted, as it is configured.
+//! TLS settings.
 //!
-//! A server that has a certificate answers plain HTTP and TLS on one port, so that an address of the one is an address of the
-//! other ([`lifted`]).
+//! A server with a certificate accepts plain HTTP and TLS on the same port, so any of its URLs can be converted with
+//! [`to_https`].
 
 use std::{borrow::Cow, fmt, path::PathBuf, str::FromStr};
 
 const PLAIN: &str = "http://";
 const PLAIN_PORT: &str = ":80";
 
-/// How servers encrypt: the same on every server, but for their own certificates.
+/// TLS settings. They must be the same on every server, except for the certificate.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Settings {
-    /// The server's own certificate and those between it and its authority, PEM, and its key, PKCS#8, PKCS#1 or SEC1 in PEM:
-    /// read again when they change. One by the cluster's own authority, if left out.
+    /// The server's certificate chain (PEM) and key (PKCS#8, PKCS#1 or SEC1 in PEM), reloaded on change. By default,
+    /// the cluster's authority issues a certificate.
     pub certificate: Option<CertificateFiles>,
-    /// Authorities that are believed beside the cluster's own, PEM, read again when they change.
+    /// PEM file with authorities to trust in addition to the cluster's. Reloaded on change.
     pub ca_file: Option<PathBuf>,
-    /// What servers say to each other; see [`Settings::between_servers`].
+    /// Whether servers use TLS with each other. See [`Settings::between_servers`].
     pub between_servers: Option<BetweenServers>,
 }
 
-/// A certificate that an operator brings.
+/// A certificate supplied by the operator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CertificateFiles {
-    /// The certificate, and those that lead to its authority.
+    /// The certificate and its intermediates.
     pub certificate: PathBuf,
     /// Its key.
     pub key: PathBuf,
 }
 
-/// Whether servers encrypt what they say to each other.
+/// Whether requests between servers use TLS.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BetweenServers {
-    /// All calls go over TLS, and what comes plain from another machine is refused.
+    /// Uses TLS and rejects unencrypted requests from other machines.
     On,
-    /// All calls go over TLS, and plain ones are answered: while servers that are still [`BetweenServers::Off`] run beside.
+    /// Uses TLS but accepts unencrypted requests. For upgrades, while some servers are still [`BetweenServers::Off`].
     Prefer,
-    /// Calls go plain: while servers run beside that know no TLS.
+    /// Does not use TLS. For upgrades, while some servers do not support it.
     Off,
 }
 
 impl Settings {
-    /// What servers do: encrypt where they have a secret or a key, unless something else is said.
+    /// Returns the effective mode. The default is `On` if there is a secret or signing key.
     pub fn between_servers(&self, has_secret: bool) -> BetweenServers {
         let default = if has_secret { BetweenServers::On } else { BetweenServers::Off };
         self.between_servers.unwrap_or(default)
     }
 
-    /// Refuses what cannot work.
+    /// Validates the settings.
     ///
     /// # Errors
-    /// What, and a way out.
+    /// Returns the problem and its fix.
     pub fn check(&self, has_secret: bool) -> Result<(), &'static str> {
         match self.between_servers {
             Some(BetweenServers::On | BetweenServers::Prefer) if !has_secret => Err(
-                "servers that encrypt what they say to each other need a common secret: set 'secret' or 'signing_key_file' \
-                 under [auth], or leave 'between_servers' out",
+                "TLS between servers needs a shared secret: set 'secret' or 'signing_key_file' under [auth], or \
+                 remove 'between_servers'",
             ),
             _ => Ok(()),
         }
@@ -89,16 +89,16 @@ impl FromStr for BetweenServers {
     fn from_str(text: &str) -> Result<Self, String> {
         let all = [Self::On, Self::Prefer, Self::Off];
         let found = all.into_iter().find(|one| one.as_str() == text);
-        found.ok_or_else(|| format!("'{text}' is none of 'on', 'prefer' and 'off'"))
+        found.ok_or_else(|| format!("'{text}' is not valid: use 'on', 'prefer' or 'off'"))
     }
 }
 
-/// The address over TLS of what is at a plain one: the same host and port. Others stay as they are.
+/// Converts an `http` URL to `https` on the same host and port. Returns other URLs unchanged.
 pub fn lifted(url: &str) -> Cow<'_, str> {
     let split = url.split_at_checked(PLAIN.len()).filter(|(scheme, _)| scheme.eq_ignore_ascii_case(PLAIN));
     let Some((_, rest)) = split else { return Cow::Borrowed(url) };
     let (authority, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
-    // What stands in brackets has colons of its own.
+    // Ignore the colons inside an IPv6 address.
     let has_port = authority.rsplit_once(':').is_some_and(|(_, port)| !port.ends_with(']'));
     let port = if has_port { "" } else { PLAIN_PORT };
     Cow::Owned(format!("https://{authority}{port}{path}"))
@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_is_lifted_with_its_port() {
+    fn conversion_to_https_keeps_the_port() {
         for (plain, encrypted) in [
             ("http://10.0.0.1:7500", "https://10.0.0.1:7500"),
             ("HTTP://node/v1/uploads/m-1?token=a:b", "https://node:80/v1/uploads/m-1?token=a:b"),
@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn servers_with_a_secret_encrypt_unless_they_are_told_not_to() {
+    fn servers_with_a_secret_encrypt_by_default() {
         let said = |between_servers| Settings { between_servers, ..Settings::default() };
         assert_eq!(said(None).between_servers(true), BetweenServers::On);
         assert_eq!(said(None).between_servers(false), BetweenServers::Off);

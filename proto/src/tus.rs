@@ -11,18 +11,18 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use http::{HeaderMap, header};
 use std::{collections::BTreeMap, str::FromStr};
 
-/// The version spoken.
+/// The supported version.
 pub const VERSION: &str = "1.0.0";
-/// The extensions spoken.
+/// The supported extensions.
 pub const EXTENSIONS: &str = "creation,creation-with-upload,creation-defer-length,expiration,checksum,checksum-trailer,\
                               termination,concatenation";
 /// Media type of a PATCH's body.
 pub const PATCH_TYPE: &str = "application/offset+octet-stream";
-/// The header with the protocol's version, on every request and answer.
+/// The header with the protocol's version, on every request and response.
 pub const RESUMABLE: &str = "tus-resumable";
-/// The header that lists the versions spoken.
+/// The header that lists the supported versions.
 pub const TUS_VERSION: &str = "tus-version";
-/// The header that lists the extensions spoken.
+/// The header that lists the supported extensions.
 pub const EXTENSION: &str = "tus-extension";
 /// The header with the largest upload accepted, in bytes.
 pub const MAX_SIZE: &str = "tus-max-size";
@@ -30,11 +30,11 @@ pub const MAX_SIZE: &str = "tus-max-size";
 pub const OFFSET: &str = "upload-offset";
 /// The header with the upload's whole length in bytes.
 pub const LENGTH: &str = "upload-length";
-/// The header that says that the length is told later.
+/// The header that defers the length to a later request.
 pub const DEFER_LENGTH: &str = "upload-defer-length";
-/// The header that tells when an upload that gets no more bytes ends.
+/// The header with the expiry time of an inactive upload.
 pub const EXPIRES: &str = "upload-expires";
-/// The header of a part of a file, and of a file that is put together from parts.
+/// The header that marks a partial or concatenated upload.
 pub const CONCAT: &str = "upload-concat";
 /// The header with the upload's metadata.
 pub const METADATA: &str = "upload-metadata";
@@ -42,10 +42,10 @@ pub const METADATA: &str = "upload-metadata";
 pub const CHECKSUM_ALGORITHM: &str = "tus-checksum-algorithm";
 /// The header, or trailer, with the checksum of one request's bytes.
 pub const CHECKSUM: &str = "upload-checksum";
-/// The header that names the method that a proxy did not let through.
+/// The header with the real method, for clients behind proxies that block it.
 pub const METHOD_OVERRIDE: &str = "x-http-method-override";
 
-/// What a server tells of itself where it is asked with OPTIONS.
+/// Returns the headers of an OPTIONS response.
 pub fn abilities() -> [(&'static str, String); 4] {
     let algorithms: Vec<_> = Algorithm::ALL.iter().map(|algorithm| algorithm.name()).collect();
     [
@@ -68,10 +68,10 @@ pub enum Algorithm {
 }
 
 impl Algorithm {
-    /// All of them.
+    /// All algorithms.
     pub const ALL: &[Self] = &[Self::Sha1, Self::Sha256, Self::Blake3];
 
-    /// As the protocol calls it.
+    /// Returns the name used in headers.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Sha1 => "sha1",
@@ -80,7 +80,7 @@ impl Algorithm {
         }
     }
 
-    /// Bytes of a digest.
+    /// Returns the digest length in bytes.
     pub const fn digest_len(self) -> usize {
         match self {
             Self::Sha1 => 20,
@@ -89,29 +89,29 @@ impl Algorithm {
     }
 }
 
-/// What one request's bytes are said to sum up to.
+/// The declared checksum of a request body.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Checksum {
-    /// By which algorithm.
+    /// The algorithm.
     pub algorithm: Algorithm,
-    /// The digest: as many bytes as the algorithm's have.
+    /// The digest, of [`Algorithm::digest_len`] bytes.
     pub digest: Vec<u8>,
 }
 
-/// Whether a request says that its checksum comes behind its body.
+/// Whether a request declares a checksum trailer.
 pub fn has_checksum_trailer(headers: &HeaderMap) -> bool {
     let trailers = headers.get_all(header::TRAILER).iter().filter_map(|names| names.to_str().ok());
     trailers.flat_map(|names| names.split(',')).any(|name| name.trim().eq_ignore_ascii_case(CHECKSUM))
 }
 
-/// The checksum header breaks the protocol's form.
+/// The checksum header is malformed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidChecksum {
     /// It names none of [`Algorithm::ALL`].
-    #[error("the algorithm '{0}' in Upload-Checksum is not supported: sha1, sha256 and blake3 are")]
+    #[error("the algorithm '{0}' in Upload-Checksum is not supported: use sha1, sha256 or blake3")]
     Algorithm(String),
-    /// What follows is no such digest.
-    #[error("Upload-Checksum is not '{0}', a blank and the base64 of a digest of {1} bytes")]
+    /// The digest is not base64 or has the wrong length.
+    #[error("Upload-Checksum must be '{0}', a space and a base64 digest of {1} bytes")]
     Digest(&'static str, usize),
 }
 
@@ -128,24 +128,24 @@ impl FromStr for Checksum {
     }
 }
 
-/// The metadata header breaks the protocol's form.
+/// The metadata header is malformed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidMetadata {
     /// It is longer than [`crate::limits::UPLOAD_METADATA_LEN_MAX`].
     #[error("Upload-Metadata is longer than {} bytes", crate::limits::UPLOAD_METADATA_LEN_MAX)]
     TooLong,
     /// A key is empty, not ASCII or given twice.
-    #[error("Upload-Metadata has an empty, doubled or non-ASCII key")]
+    #[error("Upload-Metadata has an empty, duplicate or non-ASCII key")]
     Key,
     /// A value is not base64 of UTF-8.
     #[error("the value of '{0}' in Upload-Metadata is not base64 of UTF-8 text")]
     Value(String),
 }
 
-/// Reads `Upload-Metadata`: pairs of a key and a base64 value, parted by commas; the value may be left out.
+/// Parses `Upload-Metadata`: comma-separated pairs of a key and an optional base64 value.
 ///
 /// # Errors
-/// [`InvalidMetadata`] where it breaks the form.
+/// Returns [`InvalidMetadata`] if it is malformed.
 pub fn parse_metadata(header: &str) -> Result<BTreeMap<String, String>, InvalidMetadata> {
     if header.len() > crate::limits::UPLOAD_METADATA_LEN_MAX {
         return Err(InvalidMetadata::TooLong);
@@ -176,7 +176,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn metadata_goes_there_and_back() {
+    fn metadata_round_trips() {
         let header = format_metadata([("filename", "Präparat 7.svs"), ("private", "")]);
         let pairs = parse_metadata(&header).unwrap();
         assert_eq!(pairs["filename"], "Präparat 7.svs");

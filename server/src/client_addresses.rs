@@ -1,5 +1,10 @@
-//! The addresses of the cluster's servers as a client can use them: servers reach one another by addresses that may mean nothing
-//! outside, and by a scheme that may not be the client's.
+//! Translates internal server URLs into URLs that a client can use.
+//!
+//! Behind a reverse proxy, clients need a server's `public_url`. Clients that connected over TLS need `https` URLs,
+//! because browsers and tus clients do not upgrade them. Everything inside the cluster uses `url`; only `Location`
+//! headers and URLs in JSON responses are translated. A node's public URL is one of its labels, so every coordinator
+//! finds it in the cluster state. Servers that act as clients opt out with the header
+//! [`ADDRESSES`](microtome_proto::proxy::ADDRESSES).
 
 use crate::Scheme;
 use axum::{
@@ -9,19 +14,19 @@ use axum::{
 };
 use std::{borrow::Cow, collections::BTreeMap, convert::Infallible, sync::Arc};
 
-/// How a client reaches servers: among the extensions of requests whose answers have addresses.
+/// Request extension that maps internal URLs to the client's.
 #[derive(Debug, Clone, Default)]
 pub struct ClientAddresses {
-    /// How the client came.
+    /// The client's scheme.
     pub scheme: Scheme,
-    /// Public base URLs by the base URLs that servers use. Those that have none are left out.
+    /// Public base URLs of the servers that have one, keyed by internal URL.
     pub public: Arc<BTreeMap<String, String>>,
-    /// The server that the client asked: the base URL that servers use, and the client's.
+    /// The internal base URL of the server that the client contacted, and the URL that the client used.
     pub asked: Option<(String, String)>,
 }
 
 impl ClientAddresses {
-    /// The client's address for a URL of a server of the cluster. Others, and paths, stay as they are.
+    /// Translates the URL of a cluster server. Paths are returned unchanged.
     pub fn address<'u>(&self, url: &'u str) -> Cow<'u, str> {
         let host = url.find("://").map_or(0, |at| at + 3);
         let (base, rest) = url.split_at(url[host..].find(['/', '?', '#']).map_or(url.len(), |at| host + at));
@@ -32,7 +37,7 @@ impl ClientAddresses {
         }
     }
 
-    /// The answer, whose `Location` is the client's address for it.
+    /// Translates the `Location` header of a response.
     pub fn lead_on(&self, mut answer: Response) -> Response {
         let place = answer.headers().get(header::LOCATION).and_then(|place| place.to_str().ok());
         let place = place.map(|place| self.address(place)).and_then(|place| HeaderValue::try_from(&*place).ok());
@@ -57,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_server_has_the_address_by_which_the_client_reaches_it() {
+    fn internal_urls_are_translated_for_the_client() {
         let public =
             [("http://10.0.0.2:7500", "https://node-1.example"), ("http://10.0.0.1:7400", "https://slides.example")];
         let public = Arc::new(public.map(|(own, public)| (own.to_owned(), public.to_owned())).into());

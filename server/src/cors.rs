@@ -1,7 +1,7 @@
-//! Cross-origin requests: any origin may ask, and sees the headers that viewers and tus clients look at. What it may do is
-//! for the token check to say, see [`crate::auth`].
+//! CORS. Allows any origin and exposes the headers that viewers and tus clients need. Access control is left to
+//! [`crate::auth`].
 //!
-//! Only preflight requests are answered here; a plain OPTIONS, which tus gives a meaning of its own, reaches its route.
+//! Only preflight requests are handled here. A plain OPTIONS request reaches its route, because tus uses it.
 
 use axum::{
     extract::Request,
@@ -16,15 +16,15 @@ const EXPOSED: HeaderValue = HeaderValue::from_static(
      tus-version, tus-extension, tus-max-size, tus-checksum-algorithm, upload-offset, upload-length, upload-defer-length, upload-metadata, upload-expires, \
      upload-concat",
 );
-/// How a tile was made: whoever has it has no use for the others.
+/// Present only in tile responses.
 const TILE: HeaderName = HeaderName::from_static("microtome-tile");
-/// Of an answer with a tile, of which there are many.
+/// A shorter list for tile responses, which are by far the most frequent.
 const EXPOSED_OF_TILE: HeaderValue = HeaderValue::from_static("etag, microtome-tile");
 const METHODS: HeaderValue = HeaderValue::from_static("GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS");
 const MAX_AGE_S: HeaderValue = HeaderValue::from_static("3600");
 const ANY: HeaderValue = HeaderValue::from_static("*");
 
-/// Middleware.
+/// Middleware that handles preflight requests and adds the CORS headers.
 pub(crate) async fn allow_any_origin(request: Request, next: Next) -> Response {
     let preflight =
         request.method() == Method::OPTIONS && request.headers().contains_key(header::ACCESS_CONTROL_REQUEST_METHOD);
@@ -43,7 +43,7 @@ pub(crate) async fn allow_any_origin(request: Request, next: Next) -> Response {
     response
 }
 
-/// Says in an answer's headers that any origin may read it.
+/// Adds the CORS headers to a response.
 pub fn allow(headers: &mut HeaderMap) {
     headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, ANY);
     let exposed = if headers.contains_key(TILE) { EXPOSED_OF_TILE } else { EXPOSED };

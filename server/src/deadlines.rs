@@ -1,7 +1,7 @@
-//! The deadline of a request's head, which is set anew for each request and nearly never met.
+//! A reusable timer for hyper's header timeout, which is set for each request and rarely fires.
 //!
-//! Tokio keeps its timers in order behind a lock, and to take one out and put a new one in is dear beside an answer of
-//! microseconds. To put one off is cheap: so a connection has one timer, which goes on from request to request.
+//! Registering and removing a Tokio timer takes a lock, which is significant for responses that take microseconds.
+//! Extending one is cheap, so each connection reuses a single timer.
 
 use hyper::rt::{Sleep, Timer};
 use std::{
@@ -11,7 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// Where a connection's timer is while there is no deadline.
+/// Holds the timer between deadlines.
 type Home = Arc<Mutex<Option<Pin<Box<tokio::time::Sleep>>>>>;
 
 /// The timer of one connection.
@@ -36,10 +36,9 @@ impl Timer for Deadlines {
     }
 }
 
-/// One deadline.
 #[derive(Debug)]
 struct Deadline {
-    /// Missing only while it is dropped.
+    /// `None` only during drop.
     timer: Option<Pin<Box<tokio::time::Sleep>>>,
     home: Home,
 }
@@ -65,7 +64,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn one_timer_serves_deadlines_that_come_later_sooner_and_after_one_was_met() {
+    async fn the_timer_is_reused_for_later_earlier_and_expired_deadlines() {
         let deadlines = Deadlines::default();
         for ms in [20_000, 5, 30, 20_000] {
             let start = Instant::now();

@@ -1,4 +1,4 @@
-//! The one crash-safe write, and its kin for folders. All errors name the path; all functions block.
+//! Crash-safe file and folder operations. All functions block, and all errors include the path.
 
 use std::{
     ffi::OsString,
@@ -8,21 +8,19 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The system's own default, of which the process's mask takes away.
+/// Default mode, before the umask.
 const MODE: u32 = 0o666;
-/// Its owner reads and writes it, and nobody else.
 const PRIVATE: u32 = 0o600;
 
-/// Replaces the file at `path` by `bytes`: after a crash it holds the old bytes or the new ones, whole. When this
-/// returns, the new ones are durable.
+/// Replaces a file atomically and durably. After a crash it has either the old or the new contents.
 ///
 /// # Errors
-/// Where any step fails; the old file is untouched then, unless only the folder's sync failed.
+/// Fails on an I/O error. The old file is then untouched, unless only the folder sync failed.
 pub fn write(path: &Path, bytes: &[u8]) -> io::Result<()> {
     write_as(path, bytes, MODE)
 }
 
-/// The same, for the owner's eyes only.
+/// Like [`write`], but only the owner can read the file.
 ///
 /// # Errors
 /// As [`write`].
@@ -35,7 +33,7 @@ fn write_as(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
     let written = (|| {
         let mut file = File::options().write(true).create(true).truncate(true).mode(mode).open(&beside)?;
         if mode == PRIVATE {
-            // A leftover that others may read stays so otherwise.
+            // A leftover temporary file would keep its old mode.
             file.set_permissions(Permissions::from_mode(mode))?;
         }
         file.write_all(bytes)?;
@@ -49,10 +47,10 @@ fn write_as(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
     sync_parent(path)
 }
 
-/// Removes a file durably. One that is not there is no error.
+/// Removes a file durably, if it exists.
 ///
 /// # Errors
-/// Where it cannot be removed, or its folder not synced.
+/// Fails if the removal or the folder sync fails.
 pub fn remove(path: &Path) -> io::Result<()> {
     match fs::remove_file(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(naming(path)(error)),
@@ -61,10 +59,10 @@ pub fn remove(path: &Path) -> io::Result<()> {
     sync_parent(path)
 }
 
-/// Creates a folder durably. One that is there already is no error.
+/// Creates a folder durably, unless it exists.
 ///
 /// # Errors
-/// Where it cannot be made or synced.
+/// Fails if it cannot be created or synced.
 pub fn create_folder(path: &Path) -> io::Result<()> {
     match fs::create_dir(path) {
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(naming(path)(error)),
@@ -76,7 +74,7 @@ pub fn create_folder(path: &Path) -> io::Result<()> {
 /// Renames a file or folder durably: both folders are synced.
 ///
 /// # Errors
-/// Where the rename or a sync fails.
+/// Fails if the rename or a sync fails.
 pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
     fs::rename(from, to).map_err(naming(from))?;
     sync_parent(to)?;
@@ -89,7 +87,7 @@ pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
 /// Makes a folder's entries durable.
 ///
 /// # Errors
-/// Where it cannot be opened or synced.
+/// Fails if it cannot be opened or synced.
 pub fn sync_folder(path: &Path) -> io::Result<()> {
     File::open(path).and_then(|folder| folder.sync_all()).map_err(naming(path))
 }
@@ -98,7 +96,7 @@ fn sync_parent(path: &Path) -> io::Result<()> {
     path.parent().map_or(Ok(()), sync_folder)
 }
 
-/// Where a file is prepared. A leftover of a crash is overwritten by the next write, and read by nobody.
+/// Returns the temporary path. A file left there by a crash is never read, and the next write overwrites it.
 fn beside(path: &Path) -> PathBuf {
     let mut name: OsString = path.file_name().unwrap_or_default().to_owned();
     name.push(".new");
@@ -114,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_is_replaced_whole_and_nothing_stays_beside_it() {
+    fn a_write_replaces_the_file_and_leaves_no_temporary_file() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("state.json");
         write(&path, b"old").unwrap();
@@ -124,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_private_others_cannot_read_also_where_a_leftover_could_be() {
+    fn a_private_write_restricts_a_leftover_temporary_file() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("password");
         fs::write(beside(&path), b"half").unwrap();

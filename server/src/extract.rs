@@ -1,4 +1,4 @@
-//! Extractors that refuse in problem+json: axum's own answer in plain text.
+//! Extractors that reject with problem+json instead of axum's plain text.
 
 use axum::{
     body::{Body, Bytes, HttpBody as _},
@@ -12,17 +12,17 @@ use microtome_proto::{
 use serde::de::DeserializeOwned;
 use std::time::Duration;
 
-/// The whole body of a control request.
+/// Reads the body of a control request into memory.
 ///
 /// # Errors
-/// `too_large` or `too_slow`: what is kept in memory has both limits, or slow writers could fill it.
+/// `too_large` or `too_slow`. Without both limits, slow clients could exhaust memory.
 pub async fn whole(body: Body) -> Result<Bytes, Problem> {
     within(Duration::from_secs(CONTROL_BODY_WITHIN_S), body).await
 }
 
 async fn within(time: Duration, body: Body) -> Result<Bytes, Problem> {
     let too_large = |what: &str| Problem::new(Code::TooLarge, format!("the body {what} {CONTROL_BODY_LEN_MAX} bytes"));
-    // One that says so itself is not waited for.
+    // Reject early if the declared length is too large.
     if body.size_hint().lower() > CONTROL_BODY_LEN_MAX as u64 {
         return Err(too_large("is longer than"));
     }
@@ -30,10 +30,10 @@ async fn within(time: Duration, body: Body) -> Result<Bytes, Problem> {
     let bytes = read
         .await
         .map_err(|_| Problem::new(Code::TooSlow, format!("the body did not arrive within {} s", time.as_secs())))?;
-    bytes.map_err(|_| too_large("did not arrive whole within"))
+    bytes.map_err(|_| too_large("is incomplete or longer than"))
 }
 
-/// A JSON body, read as [`whole`] does. Where it may be left out, `Option<Json<T>>`.
+/// A JSON body, read with [`read_body`]. Use `Option<Json<T>>` if it is optional.
 #[derive(Debug)]
 pub struct Json<T>(pub T);
 
@@ -61,15 +61,15 @@ impl<T: DeserializeOwned, S: Send + Sync> OptionalFromRequest<S> for Json<T> {
 }
 
 fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<Json<T>, Problem> {
-    // Serde takes a list for an object's fields in their order, which nobody means.
+    // Serde would accept an array as the struct's fields in order.
     if bytes.trim_ascii_start().starts_with(b"[") {
-        return Err(Problem::new(Code::BadRequest, "the JSON body is a list, where an object is wanted"));
+        return Err(Problem::new(Code::BadRequest, "the JSON body must be an object, not a list"));
     }
     let value = serde_json::from_slice(bytes);
-    value.map(Json).map_err(|error| Problem::new(Code::BadRequest, format!("the JSON body: {error}")))
+    value.map(Json).map_err(|error| Problem::new(Code::BadRequest, format!("invalid JSON body: {error}")))
 }
 
-/// What says that it is something else is not taken for JSON; what says nothing is.
+/// Accepts a JSON content type, or none.
 fn must_be_json(headers: &HeaderMap) -> Result<(), Problem> {
     let Some(value) = headers.get(header::CONTENT_TYPE) else { return Ok(()) };
     let media_type = value.to_str().unwrap_or_default().split(';').next().unwrap_or_default().trim();
@@ -78,7 +78,7 @@ fn must_be_json(headers: &HeaderMap) -> Result<(), Problem> {
     if is_json {
         return Ok(());
     }
-    Err(Problem::new(Code::UnsupportedMediaType, "the body is JSON: its Content-Type is 'application/json'"))
+    Err(Problem::new(Code::UnsupportedMediaType, "the Content-Type must be 'application/json'"))
 }
 
 /// Parameters from the path.
@@ -90,7 +90,7 @@ impl<T: DeserializeOwned + Send, S: Send + Sync> FromRequestParts<S> for Path<T>
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Problem> {
         let AxumPath(value) = AxumPath::from_request_parts(parts, state)
             .await
-            .map_err(|error| Problem::new(Code::BadRequest, format!("the path: {}", error.body_text())))?;
+            .map_err(|error| Problem::new(Code::BadRequest, format!("invalid path: {}", error.body_text())))?;
         Ok(Self(value))
     }
 }
@@ -104,7 +104,7 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for Query<T> {
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Problem> {
         let AxumQuery(value) = AxumQuery::from_request_parts(parts, state)
             .await
-            .map_err(|error| Problem::new(Code::BadRequest, format!("the query: {}", error.body_text())))?;
+            .map_err(|error| Problem::new(Code::BadRequest, format!("invalid query: {}", error.body_text())))?;
         Ok(Self(value))
     }
 }
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_says_that_it_is_no_json_is_refused() {
+    async fn other_content_types_are_rejected() {
         let sent = |media_type: &'static str, body: &'static str| {
             let mut request = Request::new(Body::from(body));
             request.headers_mut().insert(header::CONTENT_TYPE, header::HeaderValue::from_static(media_type));
@@ -143,7 +143,7 @@ mod tests {
             let read = <Json<u8> as FromRequest<_>>::from_request(sent(media_type, "7"), &()).await;
             assert_eq!(read.unwrap_err().code, Code::UnsupportedMediaType, "{media_type}");
             let read = <Json<u8> as OptionalFromRequest<_>>::from_request(sent(media_type, ""), &()).await;
-            assert!(read.unwrap().is_none(), "{media_type}: there is nothing that it is said of");
+            assert!(read.unwrap().is_none(), "{media_type}: the content type of an empty body is ignored");
         }
     }
 }

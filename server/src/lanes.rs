@@ -1,9 +1,8 @@
-//! The threads that serve connections: one for each processor, each with a runtime of its own.
+//! Connection threads: one per processor, each with a single-threaded runtime.
 //!
-//! A connection stays on its thread, so that what is at hand is answered where the kernel reported the request: no
-//! thread is woken for another one's work, and none takes it away. It is for answers that take microseconds. Owns those
-//! threads; must never run what waits for a disk or computes for long: that is the program's runtime's, which all that
-//! a router starts is given to.
+//! A connection stays on one thread, so the fast path responds without cross-thread wake-ups or work stealing. This
+//! matters for responses that take microseconds. These threads must never wait for a disk or compute for long. Tasks
+//! that the router spawns go to the main runtime.
 
 use hyper::body::{Body, Frame, SizeHint};
 use std::{
@@ -18,11 +17,11 @@ use tokio::{
     sync::oneshot,
 };
 
-/// One of the threads. It ends when this is dropped, and with it what it still serves.
+/// Dropping this stops the thread and closes its connections.
 #[derive(Debug)]
 struct Lane {
     runtime: Handle,
-    /// One clone for each connection.
+    /// The reference count tracks the number of connections.
     connections: Arc<()>,
     _running: Option<oneshot::Sender<()>>,
 }
@@ -39,22 +38,21 @@ impl Lane {
     }
 }
 
-/// All of them.
 #[derive(Debug)]
 pub(crate) struct Lanes(Vec<Lane>);
 
 impl Lanes {
-    /// As many as there are processors, or none where the system gives no threads.
+    /// Starts one thread per processor. Falls back to the current runtime on failure.
     pub(crate) fn start() -> Self {
         let count = thread::available_parallelism().map_or(1, Into::into);
         let lanes = (0..count).map(Lane::start).collect::<io::Result<_>>();
         lanes.map(Self).unwrap_or_else(|error| {
-            tracing::warn!(%error, "connections get no threads of their own");
+            tracing::warn!(%error, "cannot start the connection threads, using the main runtime");
             Self::none()
         })
     }
 
-    /// None: connections are served where all else is done.
+    /// Serves connections on the current runtime.
     pub(crate) fn none() -> Self {
         Self(vec![Lane { runtime: Handle::current(), connections: Arc::default(), _running: None }])
     }
@@ -70,7 +68,7 @@ impl Lanes {
     }
 }
 
-/// A future or a body whose work starts all that it starts in `runtime`: tasks, blocking work, timers.
+/// Polls a future or body in the context of `runtime`, so that its tasks, blocking work and timers run there.
 pub(crate) struct Within<T> {
     runtime: Handle,
     inner: T,

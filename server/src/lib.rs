@@ -1,7 +1,7 @@
-//! What both servers share: listening and stopping, encryption, answers in problem+json, the token check, metrics, the crash-safe
-//! write.
+//! Code shared by coordinators and nodes: HTTP serving, TLS, problem+json errors, authentication, metrics and
+//! crash-safe writes.
 //!
-//! It knows HTTP and files and nothing of materials: no route of the API is defined here.
+//! This crate defines no API routes and does not handle materials.
 
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 

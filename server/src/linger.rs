@@ -1,9 +1,8 @@
-//! Closing a connection whose client still sends: the answer has to reach it.
+//! Lingering close, so that a client that is still sending receives the response.
 //!
-//! Where a socket is closed with bytes in it that nobody has read, the kernel resets the connection, and the client may lose
-//! an answer that it has not read yet: that there is no room, say, while it sends 20 GB. So the server's side is closed
-//! first, and what still comes is read and thrown away until the client has closed its own, for a bounded time (RFC 9112,
-//! 9.6).
+//! Closing a socket with unread data resets the connection. The client may then lose the response, such as `no_space`
+//! during a 20 GB upload. So the server shuts down its write side first and discards input until the client closes or a
+//! timeout expires (RFC 9112, 9.6).
 
 use std::{
     io,
@@ -17,19 +16,18 @@ use tokio::{
     time::{Instant, Sleep, sleep},
 };
 
-/// How much patience there is with clients that were told that no more is read.
 const PATIENCE: Patience = Patience { silence: Duration::from_secs(1), sending: Duration::from_secs(10) };
-/// Bytes thrown away at once.
+/// Size of the discard buffer.
 const PIECE_LEN: usize = 16 << 10;
 
-/// How long a client may be silent, and how long it may go on sending.
+/// How long a client may stay silent, and how long it may keep sending.
 #[derive(Debug, Clone, Copy)]
 struct Patience {
     silence: Duration,
     sending: Duration,
 }
 
-/// A connection that ends so.
+/// A TCP stream with a lingering close.
 pub(crate) struct Lingering {
     stream: TcpStream,
     patience: Patience,
@@ -78,7 +76,7 @@ impl AsyncWrite for Lingering {
                 Poll::Ready(Ok(())) if !thrown_away.filled().is_empty() && Instant::now() < ending.until => {
                     ending.silence.as_mut().reset(Instant::now() + patience.silence);
                 }
-                // It has closed its side, or broke off, or has had its time.
+                // EOF, error or timeout.
                 Poll::Ready(_) => return Poll::Ready(Ok(())),
                 Poll::Pending => return ending.silence.as_mut().poll(context).map(Ok),
             }
@@ -112,9 +110,9 @@ mod tests {
         (client, Lingering { patience, ..Lingering::new(listener.accept().await.unwrap().0) })
     }
 
-    /// It sends far more than socket buffers hold, and reads only then.
+    /// The client sends far more than the socket buffers hold before it reads.
     #[tokio::test]
-    async fn a_client_that_still_sends_gets_its_answer() {
+    async fn a_client_that_is_still_sending_gets_the_response() {
         let (mut client, mut server) = pair(Patience { silence: PATIENCE.sending, ..PATIENCE }).await;
         let answering = tokio::spawn(async move {
             server.write_all(b"no room").await.unwrap();
@@ -129,7 +127,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn one_that_is_silent_or_never_ends_is_let_go() {
+    async fn silent_and_endless_clients_time_out() {
         let short = Duration::from_millis(20);
         let (_client, mut server) = pair(Patience { silence: short, ..PATIENCE }).await;
         server.shutdown().await.unwrap();

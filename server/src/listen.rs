@@ -1,4 +1,4 @@
-//! Listening, serving, stopping.
+//! The HTTP server: binding, accepting connections and graceful shutdown.
 
 use crate::{
     deadlines::Deadlines,
@@ -44,50 +44,48 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-/// Connections served at once, or half as many as the system lets files be open, so that there are always some for what
-/// else a server does; more wait in the kernel's queue.
+/// Maximum concurrent connections. Also capped at half the open file limit, to leave descriptors for other work.
+/// Further connections wait in the kernel's backlog.
 const CONNECTIONS_MAX: usize = 20_000;
-/// Time in which a request's headers must arrive, and before them the handshake of one that is encrypted: slow writers hold
-/// a socket, not the server.
+/// Timeout for the TLS handshake and for a request's headers. Protects against slow clients.
 const HEADERS_WITHIN: Duration = Duration::from_secs(20);
-/// Longest time in ms that bytes may wait for a reader that takes none: the kernel then ends the connection, and with it
-/// what the answer keeps in memory.
+/// `TCP_USER_TIMEOUT`. The kernel closes a connection whose client stops reading, which releases the response's memory.
 const STILL_MS_MAX: u32 = 120_000;
-/// Bodies of so many bytes are read to their end also where they are refused.
+/// Bodies up to this size are read completely even if the request is rejected.
 const DRAINED_LEN: u64 = 4096;
-/// Time that requests under way get to end when the server stops.
+/// Time for requests in progress to finish at shutdown.
 const STOP_WITHIN: Duration = Duration::from_secs(5);
 
-/// What a server answers at once where it can, without a wait and before its router is asked; `None` leaves the request
-/// to the router. It is for the few roads on which the router itself would be most of the cost, and must answer as the
-/// router would. Where it answers it may take the request's headers apart: hyper makes the next request's of what they
-/// leave, so that an answer that stands in them costs no memory of its own.
+/// Responds without blocking, before the router is called. Returning `None` passes the request to the router.
+///
+/// This is for the few routes where routing would dominate the cost, and must respond exactly as the router would. When
+/// it responds, it may take the request's header map for the response. hyper reuses that map for the next request, so
+/// nothing is allocated.
 pub type AtHand = Arc<dyn Fn(&mut Request<Incoming>) -> Option<Response<Bytes>> + Send + Sync>;
 
-/// The address of a request's client: among the extensions of all that the router answers. It is the one at the other end of
-/// the connection, or what a trusted proxy there says.
+/// Request extension with the client's IP address: the socket's peer, or the address reported by a trusted proxy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Peer(pub IpAddr);
 
-/// A server cannot listen; the text tells how to go on.
+/// Error from [`listen`].
 #[derive(Debug, thiserror::Error)]
 pub enum ListenError {
     /// The address does not resolve.
-    #[error("'{0}' is no address to listen on: write HOST:PORT, 127.0.0.1:7400 for example")]
+    #[error("'{0}' is not a valid listen address: use HOST:PORT, such as 127.0.0.1:7400")]
     Address(String),
-    /// Somebody else has the port.
+    /// The port is in use.
     #[error("{0} is taken by another program: stop that one, or choose another port with --listen")]
     InUse(SocketAddr),
-    /// Anything else.
+    /// Any other I/O error.
     #[error("cannot listen on {0}: {1}")]
     Io(SocketAddr, io::Error),
 }
 
-/// Binds `address` (`HOST:PORT`; port 0 lets the system choose), or takes the socket that the parent process has bound to
-/// it and passed as standard input.
+/// Binds `address` (`HOST:PORT`; port 0 lets the system choose). Uses standard input instead if it is a socket that
+/// already listens there.
 ///
 /// # Errors
-/// [`ListenError`] with a way out.
+/// See [`ListenError`].
 pub async fn listen(address: &str) -> Result<TcpListener, ListenError> {
     let resolved = address.to_socket_addrs().ok().and_then(|mut all| all.next());
     let address = resolved.ok_or_else(|| ListenError::Address(address.to_owned()))?;
@@ -100,8 +98,8 @@ pub async fn listen(address: &str) -> Result<TcpListener, ListenError> {
     })
 }
 
-/// The listening socket at `address` that is this process's standard input, as inetd passes one. A parent that chooses a
-/// free port passes it like this: no other program can take the port before the server listens.
+/// Returns standard input if it listens on `address`, as with inetd. This lets a parent choose a free port without a
+/// race against other programs.
 fn take_passed_listener(address: SocketAddr) -> io::Result<Option<std::net::TcpListener>> {
     let stdin = io::stdin();
     if !socket_acceptconn(&stdin).unwrap_or(false) {
@@ -115,9 +113,10 @@ fn take_passed_listener(address: SocketAddr) -> io::Result<Option<std::net::TcpL
     Ok(Some(listener))
 }
 
-/// Serves `router`, and what is at hand before it where anything ever is, until `stop` is cancelled; then lets requests
-/// under way end for a few seconds. Where something may be at hand, connections have threads of their own, which end with this.
-/// With `tls` the same is answered over TLS as well. What `proxies` say of their clients counts.
+/// Serves `router` until `stop` is cancelled, then gives requests in progress a few seconds to finish.
+///
+/// With a `fast_path`, connections run on dedicated threads that stop when this returns. With `tls`, the port also
+/// accepts TLS. Forwarding headers are accepted from `proxies`.
 pub async fn serve(
     listener: TcpListener,
     (tls, proxies): (Option<Acceptor>, Proxies),
@@ -138,7 +137,7 @@ pub async fn serve(
         let (stream, peer, slot) = match accepted {
             Ok(accepted) => accepted,
             Err(error) => {
-                // Out of descriptors, say: wait for some to come free rather than spin.
+                // Probably out of file descriptors. Wait instead of spinning.
                 tracing::warn!(%error, "cannot accept a connection");
                 tokio::time::sleep(Duration::from_millis(50)).await;
                 continue;
@@ -156,7 +155,8 @@ pub async fn serve(
             drop(slot);
         });
     }
-    // New clients are refused at once and go to another server; standard input may be the same socket.
+    // Refuse new clients immediately so that they fail over. Dropping the listener is not enough if standard input is
+    // the same socket.
     let _ = shutdown(&listener, Shutdown::Both);
     let _ = timeout(STOP_WITHIN, graceful.shutdown()).await;
 }
@@ -169,7 +169,7 @@ async fn accept(
     let (stream, from) = listener.accept().await?;
     let _ = stream.set_nodelay(true);
     let _ = rustix::net::sockopt::set_tcp_user_timeout(&stream, STILL_MS_MAX);
-    // The thread that serves it is to be told of its requests, not the one that accepted it.
+    // Deregister the socket, so that the connection thread's runtime can take it over.
     Ok((stream.into_std()?, Peer(from.ip()), slot))
 }
 
@@ -195,7 +195,7 @@ async fn connection(
     }
 }
 
-/// Answers the requests of one connection.
+/// Serves HTTP/1.1 on a stream.
 async fn speak(
     stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
     answers: Answers,
@@ -205,19 +205,19 @@ async fn speak(
     let service = service_fn(|request| answers.answer(request));
     let mut builder = http1::Builder::new();
     builder.timer(Deadlines::default()).header_read_timeout(HEADERS_WITHIN);
-    // The buffer's size is no limit of its own: what is read last may go beyond it.
+    // The buffer size alone is not a strict limit, because the last read may exceed it.
     builder.max_buf_size(HEAD_LEN_MAX).max_header_size(HEAD_LEN_MAX);
     Ok(watcher.watch(builder.serve_connection(stream, service)).await?)
 }
 
 type Answer = Result<Response<Either<Full<Bytes>, Within<Body>>>, Infallible>;
 
-/// What is answered.
+/// Dispatches the requests of one connection.
 #[derive(Clone)]
 struct Answers {
     at_hand: Option<AtHand>,
     router: TowerToHyperService<Router>,
-    /// Where all runs that handlers start.
+    /// Runtime for the tasks that handlers spawn.
     runtime: Handle,
     peer: Peer,
     scheme: Scheme,
@@ -226,7 +226,7 @@ struct Answers {
 }
 
 impl Answers {
-    /// What is at hand, or else what the router answers.
+    /// Tries the fast path, then the router.
     fn answer(&self, mut request: Request<Incoming>) -> impl Future<Output = Answer> + Send + use<> {
         self.understood.set();
         match self.at_hand.as_ref().and_then(|at_hand| at_hand(&mut request)) {
@@ -248,8 +248,8 @@ impl Answers {
     }
 }
 
-/// Whether a body is so large that a refusal may leave some of it unread: the connection ends then, and the client has to know
-/// before it sends its next request there.
+/// Whether rejecting the request may leave part of its body unread. The connection is then closed, which the client
+/// must learn before it reuses it.
 fn is_large(body: &Incoming) -> bool {
     body.size_hint().upper().is_none_or(|len| len > DRAINED_LEN)
 }
@@ -267,9 +267,9 @@ mod tests {
 
     const LIKE_A_REFUSAL: &str = "HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n";
 
-    /// What looks like a refusal may be anybody's file: no byte of it is another.
+    /// A stored file may look like one of hyper's error responses.
     #[tokio::test]
-    async fn a_body_that_looks_like_a_refusal_is_left_as_it_is() {
+    async fn a_body_that_looks_like_an_error_response_is_unchanged() {
         let Started { address, .. } = started(None).await;
         let mut stream = TcpStream::connect(address).await.unwrap();
         let request = "GET /like_a_refusal HTTP/1.1\r\nhost: here\r\nconnection: close\r\n\r\n";
@@ -285,10 +285,10 @@ mod tests {
         thread::current().name().unwrap_or_default().to_owned()
     }
 
-    /// A server that says which threads do what.
+    /// A server that responds with thread names.
     struct Started {
         address: SocketAddr,
-        /// Told when `/slow` begins.
+        /// Notified when `/slow` starts.
         begun: Arc<Notify>,
         stop: CancellationToken,
         serving: JoinHandle<()>,
@@ -310,7 +310,7 @@ mod tests {
             }
         };
         let refused = || async { http::StatusCode::INSUFFICIENT_STORAGE };
-        // A file that somebody has stored, of which the first bytes come when the head is out.
+        // A stored file whose first bytes are written after the response head.
         let like_a_refusal = || async {
             let bytes = futures_util::stream::once(async {
                 tokio::time::sleep(Duration::from_millis(50)).await;
@@ -347,7 +347,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn what_is_at_hand_has_its_own_threads_and_what_handlers_start_runs_on_the_programs() {
+    async fn the_fast_path_runs_on_connection_threads_and_spawned_tasks_do_not() {
         let Started { address, .. } = started(at_hand()).await;
         assert!(ask(address, "/at_hand").await.starts_with("lane-"));
         let routed = ask(address, "/routed").await;
@@ -355,13 +355,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn where_nothing_is_ever_at_hand_no_thread_is_started() {
+    async fn without_a_fast_path_no_threads_are_started() {
         let Started { address, .. } = started(None).await;
         assert!(!ask(address, "/routed").await.contains("lane-"));
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_refusal_reaches_a_client_that_sends_a_large_body_all_the_same() {
+    async fn a_rejection_reaches_a_client_that_sends_a_large_body() {
         let Started { address, .. } = started(None).await;
         let mut stream = TcpStream::connect(address).await.unwrap();
         let body = vec![0; 32 << 20];
@@ -375,7 +375,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_server_that_stops_ends_what_is_under_way_and_closes_what_is_idle() {
+    async fn shutdown_finishes_active_requests_and_closes_idle_connections() {
         let Started { address, begun, stop, serving } = started(at_hand()).await;
         let mut idle = TcpStream::connect(address).await.unwrap();
         idle.write_all(b"GET /at_hand HTTP/1.1\r\nhost: here\r\n\r\n").await.unwrap();

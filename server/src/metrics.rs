@@ -1,4 +1,4 @@
-//! Metrics in the OpenMetrics text format, answered at `/metrics`.
+//! Metrics in the OpenMetrics text format, served at `/metrics`.
 
 use axum::{
     extract::{MatchedPath, Request, State},
@@ -36,14 +36,14 @@ impl Default for Metrics {
         let mut registry = Registry::with_prefix("microtome");
         let requests = Family::default();
         let seconds = Histogram::new([0.0001, 0.0003, 0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0, 10.0]);
-        registry.register("http_requests", "Requests answered, by route and status", requests.clone());
-        registry.register("http_request_seconds", "Time to the answer's head", seconds.clone());
+        registry.register("http_requests", "Requests handled, by route and status", requests.clone());
+        registry.register("http_request_seconds", "Time until the response headers are ready", seconds.clone());
         Self { registry: Arc::new(Mutex::new(registry)), requests, seconds }
     }
 }
 
 impl Metrics {
-    /// Adds a part's own metrics.
+    /// Registers a component's metrics.
     pub fn register(&self, add: impl FnOnce(&mut Registry)) {
         add(&mut self.registry.lock().unwrap_or_else(std::sync::PoisonError::into_inner));
     }
@@ -56,7 +56,7 @@ impl Metrics {
         ([(header::CONTENT_TYPE, "application/openmetrics-text; version=1.0.0; charset=utf-8")], text).into_response()
     }
 
-    /// The books of one route's good answers, for what is answered without the middleware.
+    /// Returns the metrics for a route's 200 responses, for the fast path, which bypasses the middleware.
     pub fn route(&self, route: &str) -> RouteMetrics {
         let labels = RouteLabels { route: route.to_owned(), status: 200 };
         RouteMetrics { requests: self.requests.get_or_create_owned(&labels), seconds: self.seconds.clone() }
@@ -73,7 +73,7 @@ impl Metrics {
     }
 }
 
-/// Counts and times the good answers of one route.
+/// Counts and times the 200 responses of one route.
 #[derive(Debug, Clone)]
 pub struct RouteMetrics {
     requests: Counter,
@@ -81,7 +81,7 @@ pub struct RouteMetrics {
 }
 
 impl RouteMetrics {
-    /// Books an answer that was begun at `start`.
+    /// Records a request that started at `start`.
     pub fn count(&self, start: Instant) {
         self.seconds.observe(start.elapsed().as_secs_f64());
         self.requests.inc();

@@ -1,8 +1,7 @@
-//! Whether the disk that should hold a data folder is mounted.
+//! Checks that the disk of a data folder is mounted.
 //!
-//! Without its disk a mount point is an empty folder on the system disk: a server that starts there takes itself for a new
-//! one. [`missing_mount`] finds that by what the machine is configured to mount, [`RequireMount::check`] by what the
-//! operator requires.
+//! Without its disk, a mount point is an empty folder, and a server would start there as a new one. [`missing_mount`]
+//! detects this from the machine's mount configuration, [`RequireMount::check`] from the operator's setting.
 
 use std::{
     fmt, fs, io,
@@ -11,18 +10,18 @@ use std::{
 
 const FSTAB: &str = "/etc/fstab";
 const MOUNTINFO: &str = "/proc/self/mountinfo";
-/// Where administrators keep units of their own. Units for the lines of fstab are generated elsewhere.
+/// Folder of hand-written systemd units. Units generated from fstab are elsewhere.
 const UNITS: &str = "/etc/systemd/system";
 
 /// The setting `require_mount`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum RequireMount {
-    /// `false`: the data folder may lie on the system disk.
+    /// `false`: the data folder may be on the system disk.
     #[default]
     No,
     /// `true`: the data folder or a folder above it must be a mount point; `/` does not count.
     Yes,
-    /// This folder must be a mount point, and the data folder must lie in it.
+    /// This folder must be a mount point, and the data folder must be inside it.
     At(PathBuf),
 }
 
@@ -31,7 +30,7 @@ pub enum RequireMount {
 pub struct MissingMount {
     /// Where it should be mounted.
     pub mount_point: PathBuf,
-    /// The file that says so.
+    /// The file that configures it.
     pub configured_in: PathBuf,
 }
 
@@ -42,10 +41,10 @@ impl fmt::Display for MissingMount {
 }
 
 impl RequireMount {
-    /// Refuses a data folder whose disk is not mounted. Blocks.
+    /// Checks that the data folder's disk is mounted. Blocks.
     ///
     /// # Errors
-    /// A sentence that says what is not mounted and what to do, or that it could not be found out.
+    /// Returns a message if it is not, or if the mounts cannot be read.
     pub fn check(&self, data_dir: &Path) -> Result<(), String> {
         if *self == Self::No {
             return Ok(());
@@ -61,14 +60,14 @@ impl RequireMount {
             Self::No => Ok(()),
             Self::Yes if mounted.iter().any(|point| *point != Path::new("/") && folder.starts_with(point)) => Ok(()),
             Self::Yes => Err(format!(
-                "require_mount is set, and no disk is mounted at {} or above it: {way_out}",
+                "require_mount is set, but no disk is mounted at {} or above it: {way_out}",
                 folder.display()
             )),
             Self::At(point) => {
                 let point = resolve(point).unwrap_or_else(|_| point.clone());
                 if !folder.starts_with(&point) {
                     return Err(format!(
-                        "require_mount is {}, and the data folder {} does not lie in it: correct one of them",
+                        "require_mount is {}, but the data folder {} is not inside it: correct one of them",
                         point.display(),
                         folder.display()
                     ));
@@ -76,14 +75,14 @@ impl RequireMount {
                 if mounted.contains(&point) {
                     return Ok(());
                 }
-                Err(format!("require_mount is {}, and nothing is mounted there: {way_out}", point.display()))
+                Err(format!("require_mount is {}, but nothing is mounted there: {way_out}", point.display()))
             }
         }
     }
 }
 
-/// A file system that this machine is configured to mount at the folder or above it, and that is not mounted. `None` also
-/// where the configuration cannot be read: not every machine has one. Blocks.
+/// Finds a file system that is configured at or above the folder but not mounted. Returns `None` if the configuration
+/// is unreadable, because not every machine has one. Blocks.
 pub fn missing_mount(data_dir: &Path) -> Option<MissingMount> {
     // This also triggers an automount.
     let folder = resolve(data_dir).ok()?;
@@ -130,7 +129,7 @@ fn unit_mount_point(unit: &str) -> Option<PathBuf> {
     Some(PathBuf::from(point.trim()))
 }
 
-/// Spaces, tabs, line ends and backslashes stand as a backslash and three octal digits.
+/// Decodes the octal escapes used for whitespace and backslashes.
 fn unescape(text: &str) -> PathBuf {
     use std::os::unix::ffi::OsStringExt as _;
     let (mut bytes, mut rest) = (Vec::new(), text.as_bytes());
@@ -151,7 +150,7 @@ fn unescape(text: &str) -> PathBuf {
     PathBuf::from(std::ffi::OsString::from_vec(bytes))
 }
 
-/// The absolute path without links, as far as it exists.
+/// Canonicalises the part of the path that exists.
 fn resolve(path: &Path) -> io::Result<PathBuf> {
     let path = std::path::absolute(path)?;
     for existing in path.ancestors() {
@@ -204,7 +203,7 @@ mod tests {
         assert!(check(RequireMount::Yes, "/srv/slides").unwrap_err().contains("/srv/slides"));
         assert!(check(RequireMount::Yes, "/mnt/old slides/node").is_ok());
         assert!(check(RequireMount::At("/mnt/old slides".into()), "/mnt/old slides/node").is_ok());
-        assert!(check(RequireMount::At("/mnt/old slides".into()), "/srv/slides").unwrap_err().contains("does not lie"));
+        assert!(check(RequireMount::At("/mnt/old slides".into()), "/srv/slides").unwrap_err().contains("is not inside"));
         assert!(
             check(RequireMount::At("/srv/slides".into()), "/srv/slides").unwrap_err().contains("nothing is mounted")
         );

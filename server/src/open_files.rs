@@ -1,11 +1,11 @@
-//! The system's limit on open files, which connections count as, too.
+//! The limit on open files, which includes connections.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Assumed where the system names no limit.
+/// Used if the limit is infinite.
 const OPEN_FILES_DEFAULT: u64 = 1 << 20;
 
-/// Raises the soft limit on open files to the hard one, which needs no right; answers what it is then.
+/// Raises the soft limit on open files to the hard limit, which needs no privileges. Returns the resulting limit.
 pub fn raise_open_files_max() -> u64 {
     let limits = getrlimit(Resource::Nofile);
     let raised = setrlimit(Resource::Nofile, Rlimit { current: limits.maximum, maximum: limits.maximum });

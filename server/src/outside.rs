@@ -1,8 +1,10 @@
-//! Asking servers that are not the cluster's: one request each, bounded in time and size, without redirects, over TLS by the
-//! certificates that this machine trusts, or plain where the address says so.
+//! A minimal HTTP client for servers outside the cluster, such as identity providers.
+//!
+//! It uses hyper instead of reqwest to make exactly one request, with limits on time and size, no redirects and no
+//! connection pool. `https` URLs are verified against the machine's root certificates.
 
 use crate::tls::files::machine_roots;
-use axum::http::{Error as Unbuilt, HeaderValue, Request, StatusCode, Uri, header};
+use axum::http::{Error as HttpError, HeaderValue, Request, StatusCode, Uri, header};
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::client::conn::http1;
@@ -17,35 +19,35 @@ use tokio::{
 use tokio_rustls::TlsConnector;
 use tokio_util::task::AbortOnDropHandle;
 
-/// A provider's keys at `url`, or why they cannot be had.
+/// Fetches a provider's key set.
 pub(crate) async fn get(url: &str, within: Duration) -> Result<Vec<u8>, String> {
     let uri = KeysAt::url(url).map_err(|error| error.to_string())?;
     let request = Request::get(path(&uri)).body(Full::default());
     let (status, body) = ask(url, &uri, request, within).await?;
     match status {
         StatusCode::OK => Ok(body),
-        status => Err(format!("{url}: it answers {status}")),
+        status => Err(format!("{url}: the server responded with {status}")),
     }
 }
 
-/// Sends JSON to `url`; the status and the body of the answer.
+/// Posts JSON to `url` and returns the response's status and body.
 ///
 /// # Errors
-/// Why there is none, in words.
+/// Returns a message if there is no usable response.
 pub async fn post_json(url: &str, body: Vec<u8>, within: Duration) -> Result<(StatusCode, Vec<u8>), String> {
     let uri = address(url)?;
     let request = Request::post(path(&uri)).header(header::CONTENT_TYPE, "application/json").body(Full::from(body));
     ask(url, &uri, request, within).await
 }
 
-/// An address that can be asked.
+/// Parses an HTTP or HTTPS URL without credentials.
 ///
 /// # Errors
-/// A sentence, where it is none.
+/// Returns a message if it is invalid.
 pub fn address(url: &str) -> Result<Uri, String> {
     let uri = url.parse::<Uri>().ok().filter(|uri| matches!(uri.scheme_str(), Some("https" | "http")));
     let uri = uri.filter(|uri| uri.authority().is_some_and(|own| !own.as_str().contains('@')));
-    uri.ok_or_else(|| format!("'{url}' is no address: write https://HOST/PATH, or http://…"))
+    uri.ok_or_else(|| format!("'{url}' is not a valid URL: use https://HOST/PATH or http://…"))
 }
 
 fn path(uri: &Uri) -> &str {
@@ -57,15 +59,15 @@ type Asked = Request<Full<Bytes>>;
 async fn ask(
     url: &str,
     uri: &Uri,
-    request: Result<Asked, Unbuilt>,
+    request: Result<Asked, HttpError>,
     within: Duration,
 ) -> Result<(StatusCode, Vec<u8>), String> {
     let request = request.map_err(|error| error.to_string())?;
-    // What stands in a query may be a secret.
+    // Keep the query out of errors, because it may contain a secret.
     let url = url.split('?').next().unwrap_or_default();
     match tokio::time::timeout(within, send(uri, request)).await {
         Ok(answer) => answer.map_err(|error| format!("{url}: {error}")),
-        Err(_) => Err(format!("{url}: no whole answer within {} s", within.as_secs_f32())),
+        Err(_) => Err(format!("{url}: no complete response within {} s", within.as_secs_f32())),
     }
 }
 
@@ -82,7 +84,7 @@ async fn send(uri: &Uri, request: Asked) -> Result<(StatusCode, Vec<u8>), String
     answer(stream, uri, request).await
 }
 
-/// The machine's certificates are read anew each time: seldom enough, and those that were added count.
+/// Reloads the root certificates each time. Requests are rare, and this picks up new ones.
 async fn connector() -> Result<TlsConnector, String> {
     let read = tokio::task::spawn_blocking(machine_roots).await.map_err(|error| error.to_string())?;
     let roots = read.map_err(|error| error.to_string())?;
@@ -109,7 +111,7 @@ async fn answer(
     let response = sender.send_request(request).await.map_err(|error| error.to_string())?;
     let status = response.status();
     if status.is_redirection() {
-        return Err(format!("it answers {status}, and redirects are not followed: name the address itself"));
+        return Err(format!("the server responded with {status}, and redirects are not followed: configure the final URL"));
     }
     let body = Limited::new(response.into_body(), JWKS_LEN_MAX).collect().await;
     body.map(|body| (status, body.to_bytes().to_vec())).map_err(|error| error.to_string())

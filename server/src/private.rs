@@ -7,38 +7,37 @@ use std::{
     path::Path,
 };
 
-/// Rights of the group and of all others.
+/// Permission bits for group and others.
 const OTHERS: u32 = 0o077;
 
-/// Files and folders that this process creates from now on are its owner's alone, unless their mode is set. For servers,
-/// before they open anything.
+/// Sets the umask so that new files and folders are private. Servers call this before they open anything.
 pub fn create_private_files() {
     rustix::process::umask(rustix::fs::Mode::from_raw_mode(OTHERS));
 }
 
-/// Creates a data folder with mode 0700, or takes the rights of others away from an existing one. What lies in it need not
-/// be changed: nobody reaches a file through a folder that they cannot enter, so a million files cost nothing.
+/// Creates a data folder with mode 0700, or restricts an existing one. This also protects its contents without touching
+/// each file.
 ///
 /// # Errors
-/// Where it cannot be created. An existing folder of another owner stays as it is, which the log says.
+/// Fails if it cannot be created. A folder of another owner only causes a warning.
 pub fn private_folder(path: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(path)?;
     restrict(path)
 }
 
-/// Takes the rights of others away from a file or folder.
+/// Removes the permissions of group and others from a file or folder.
 ///
 /// # Errors
-/// Where it cannot be looked at.
+/// Fails if its metadata cannot be read.
 pub fn restrict(path: &Path) -> io::Result<()> {
     let mode = fs::metadata(path)?.permissions().mode();
     if mode & OTHERS == 0 {
         return Ok(());
     }
     match fs::set_permissions(path, Permissions::from_mode(mode & 0o777 & !OTHERS)) {
-        Ok(()) => tracing::info!(path = %path.display(), "other accounts of this machine cannot read it any more"),
+        Ok(()) => tracing::info!(path = %path.display(), "removed access for other accounts of this machine"),
         Err(error) => {
-            tracing::warn!(path = %path.display(), %error, "other accounts of this machine may read it: chmod go= it");
+            tracing::warn!(path = %path.display(), %error, "other accounts of this machine can read this path: run 'chmod go=' on it");
         }
     }
     Ok(())

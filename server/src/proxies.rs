@@ -1,10 +1,10 @@
-//! Requests that come through a reverse proxy: who the client is, and how it reached the proxy.
+//! Resolves the forwarding headers of reverse proxies.
 //!
-//! A proxy's headers count only where the connection comes from a trusted proxy. Then the request is changed to what it was at
-//! the client: its [`Peer`], its [`Scheme`] and its `Host`. The headers themselves are removed from all requests.
+//! The headers are used only if the connection comes from a trusted proxy. They are resolved once, as the request comes
+//! in, and removed from all requests. After that, [`ClientIp`], [`Scheme`] and `Host` are always the client's.
 //!
-//! `X-Forwarded-For` is read from the right, as long as the address to the right of an entry is a trusted proxy's: what stands
-//! further left the client may have written itself.
+//! `X-Forwarded-For` is read from the right, up to the first address that is not a trusted proxy. The client could have
+//! forged any entry further left.
 
 use crate::{Peer, Scheme};
 use http::{HeaderMap, HeaderName, HeaderValue, Request, header, uri::Authority};
@@ -15,20 +15,20 @@ const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 const FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
 const FORWARDED_HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
 const FORWARDED_PORT: HeaderName = HeaderName::from_static("x-forwarded-port");
-/// All that proxies say.
+/// All forwarding headers.
 const HEADERS: [HeaderName; 5] = [FORWARDED_FOR, FORWARDED_PROTO, FORWARDED_HOST, FORWARDED_PORT, header::FORWARDED];
-/// Longest host that is repeated in an answer: a name's 253 letters and a port.
+/// Longest host that is echoed in a response: a 253-byte name and a port.
 const HOST_LEN_MAX: usize = 260;
 
 /// The proxies in front of this server.
 #[derive(Debug, Clone, Default)]
 pub struct Proxies {
     trusted: TrustedProxies,
-    /// What a proxy leaves out is taken from here.
+    /// Scheme and host of `public_url`, used if the proxy omits them.
     public: Option<(Scheme, HeaderValue)>,
 }
 
-/// The connection that a request came on, where a trusted proxy stands between it and the client.
+/// Request extension that describes the connection from a trusted proxy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Proxied {
     /// The proxy.
@@ -37,7 +37,7 @@ pub struct Proxied {
     pub scheme: Scheme,
 }
 
-/// What a proxy says of a client.
+/// The client as reported by a proxy.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Client {
     address: Option<IpAddr>,
@@ -46,7 +46,7 @@ struct Client {
 }
 
 impl Proxies {
-    /// From the configuration.
+    /// Creates the resolver from the configuration.
     pub fn new(settings: &Settings) -> Self {
         let public = settings.public_url.as_deref().and_then(|url| {
             let (scheme, host) = url.split_once("://")?;
@@ -56,12 +56,12 @@ impl Proxies {
         Self { trusted: settings.trusted.clone(), public }
     }
 
-    /// Gives a request its client's address, scheme and host.
+    /// Sets the client's address, scheme and host on a request.
     pub(crate) fn resolve<B>(&self, peer: Peer, scheme: Scheme, request: &mut Request<B>) {
         request.extensions_mut().insert(peer);
         request.extensions_mut().insert(scheme);
         if !HEADERS.iter().any(|name| request.headers().contains_key(name)) {
-            // It may be somebody at the proxy's machine.
+            // A direct request, possibly from the proxy's machine.
             return;
         }
         if self.trusted.contains(peer.0) {
@@ -77,14 +77,14 @@ impl Proxies {
             extensions.insert(client_scheme);
             extensions.insert(Proxied { peer, scheme });
         }
-        // Nothing behind this is to believe them.
+        // Later layers must not trust these headers.
         for name in HEADERS {
             request.headers_mut().remove(name);
         }
     }
 }
 
-/// The client as a trusted proxy's headers describe it. `Forwarded` (RFC 7239) counts where no `X-Forwarded-…` is there.
+/// Parses a trusted proxy's headers. `Forwarded` (RFC 7239) is used only if there is no `X-Forwarded-…`.
 fn client(trusted: &TrustedProxies, proxy: IpAddr, headers: &HeaderMap) -> Client {
     let (addresses, protos, hosts, ports);
     let forwarded: Vec<&str> = list(headers, &header::FORWARDED);
@@ -120,7 +120,7 @@ fn client(trusted: &TrustedProxies, proxy: IpAddr, headers: &HeaderMap) -> Clien
     Client { address: (hops > 0).then_some(client), scheme, host }
 }
 
-/// The values of a header that is a list, over all its lines. A comma between quotes divides nothing.
+/// Returns the values from all lines of a list header. Quoted commas are not separators.
 fn list<'h>(headers: &'h HeaderMap, name: &HeaderName) -> Vec<&'h str> {
     let lines = headers.get_all(name).into_iter().map(|value| value.to_str().unwrap_or_default());
     lines.flat_map(|line| divided(line, ',')).collect()
@@ -141,7 +141,7 @@ fn parameter<'h>(element: &'h str, name: &str) -> Option<&'h str> {
     pairs.find_map(|(key, value)| key.trim().eq_ignore_ascii_case(name).then(|| value.trim().trim_matches('"')))
 }
 
-/// An address, with a port behind it or without, and of IPv6 also in brackets.
+/// Parses an IP address with an optional port. IPv6 may be in brackets.
 fn address(text: &str) -> Option<IpAddr> {
     let text = text.trim().trim_matches('"');
     let bare = text.strip_prefix('[').and_then(|text| text.strip_suffix(']')).unwrap_or(text);
@@ -149,8 +149,8 @@ fn address(text: &str) -> Option<IpAddr> {
     address.map(|address: IpAddr| address.to_canonical())
 }
 
-/// Letters, digits, dots, hyphens, a port; or an IPv6 address in brackets: nothing that would end a URL's host, a header or a
-/// JSON string.
+/// Whether `host` is a name or IP address, with an optional port, that is safe to embed in a URL, header or JSON
+/// string.
 pub fn is_plain_host(host: &str) -> bool {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || b".-_:[]".contains(&byte);
     let authority = (host.len() <= HOST_LEN_MAX && host.bytes().all(plain)).then(|| host.parse::<Authority>().ok());
@@ -163,7 +163,7 @@ mod tests {
 
     const PROXY: &str = "10.0.0.1";
 
-    /// The client's address, scheme and host behind these headers, of a request that the proxy or somebody else sends.
+    /// Returns the resolved address, scheme and host of a request from `from`.
     fn seen(from: &str, headers: &[(&'static str, &str)]) -> (String, Scheme, String) {
         let trusted = TrustedProxies::parse(["10.0.0.0/24", "fd00::1"]).unwrap();
         let proxies = Proxies::new(&Settings { trusted, ..Settings::default() });
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn a_trusted_proxy_says_who_the_client_is_and_how_it_came() {
+    fn a_trusted_proxy_sets_address_scheme_and_host() {
         let headers = [
             ("x-forwarded-for", "192.0.2.7"),
             ("x-forwarded-proto", "https"),
@@ -212,7 +212,7 @@ mod tests {
         let mut request = Request::new(());
         request.headers_mut().insert(FORWARDED_PROTO, HeaderValue::from_static("https"));
         Proxies::default().resolve(Peer(PROXY.parse().unwrap()), Scheme::Http, &mut request);
-        assert!(request.headers().is_empty(), "nothing behind this could tell that no proxy is trusted");
+        assert!(request.headers().is_empty(), "untrusted forwarding headers are removed");
     }
 
     #[test]
@@ -220,13 +220,13 @@ mod tests {
         assert_eq!(
             address_seen(&[("x-forwarded-for", "1.1.1.1, 192.0.2.7")]),
             "192.0.2.7",
-            "1.1.1.1 is the client's word"
+            "1.1.1.1 was supplied by the client"
         );
         assert_eq!(address_seen(&[("x-forwarded-for", "1.1.1.1, 192.0.2.7, 10.0.0.9")]), "192.0.2.7");
         assert_eq!(address_seen(&[("x-forwarded-for", "1.1.1.1"), ("x-forwarded-for", "192.0.2.7")]), "192.0.2.7");
         assert_eq!(address_seen(&[("forwarded", "for=1.1.1.1, for=\"[2001:db8::7]:4711\"")]), "2001:db8::7");
         assert_eq!(address_seen(&[("forwarded", "for=1.1.1.1"), ("x-forwarded-for", "192.0.2.7")]), "192.0.2.7");
-        // The client's own scheme stands to the left of the proxy's.
+        // A scheme supplied by the client is to the left of the proxy's.
         assert_eq!(
             seen(PROXY, &[("x-forwarded-for", "1.1.1.1, 192.0.2.7"), ("x-forwarded-proto", "https, http")]).1,
             Scheme::Http
@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_proxy_leaves_out_the_public_address_tells() {
+    fn the_public_url_fills_in_missing_headers() {
         let settings = Settings {
             trusted: TrustedProxies::parse([PROXY]).unwrap(),
             public_url: Some("https://slides.example".to_owned()),

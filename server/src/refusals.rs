@@ -1,12 +1,10 @@
-//! What the HTTP library refuses by itself, in our words.
+//! Replaces hyper's own error responses with problem+json.
 //!
-//! A head that is too large, or is none, never becomes a request: hyper answers it with a bare status and closes the
-//! connection. Such an answer is taken out of the stream, and a problem is sent in its place. Owns those words; knows
-//! nothing of requests that were understood.
+//! hyper responds to a malformed or oversized request head with a bare status and closes the connection, without
+//! calling the service. This module intercepts that response in the byte stream.
 //!
-//! Bytes do not tell who wrote them: a file that looks like a refusal is somebody's file. So it looks at a connection's
-//! bytes only until a first request was [`Understood`]; before that nobody but hyper writes. What it refuses later has its
-//! status alone.
+//! A stored file could contain the same bytes, so rewriting stops once a request has been parsed ([`RequestParsed`]).
+//! Until then only hyper writes. Later parse errors on the connection keep their bare status.
 
 use http::header;
 use microtome_proto::{Code, Problem};
@@ -21,27 +19,26 @@ use std::{
 };
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// Largest head of a request, its address included, in bytes.
+/// Maximum size of a request head, including the URL, in bytes.
 pub(crate) const HEAD_LEN_MAX: usize = 64 << 10;
-/// Most headers of a request: what hyper reads unless it is told otherwise.
+/// hyper's default limit on the number of headers.
 const HEADERS_MAX: usize = 100;
 
-/// Whether a request of a connection was understood. Clones are the same one's.
+/// Shared flag that is set once a request on the connection has been parsed.
 #[derive(Clone, Default)]
 pub(crate) struct Understood(Arc<AtomicBool>);
 
 impl Understood {
-    /// One was: from now on others write, too.
     pub(crate) fn set(&self) {
         self.0.store(true, Ordering::Release);
     }
 }
 
-/// A connection on which they are so.
+/// A stream that rewrites hyper's error responses.
 pub(crate) struct Worded<S> {
     stream: S,
     understood: Understood,
-    /// Of ours, not sent yet.
+    /// Unsent bytes of the replacement.
     left: Vec<u8>,
 }
 
@@ -63,7 +60,7 @@ impl<S: AsyncWrite + Unpin> Worded<S> {
         Poll::Ready(Ok(()))
     }
 
-    /// Whether these bytes were a bare refusal, in whose place ours is to be sent.
+    /// If `bytes` is a bare error response, queues the replacement and returns true.
     fn has_taken(&mut self, bytes: &[u8]) -> bool {
         if self.understood.0.load(Ordering::Acquire) {
             return false;
@@ -74,19 +71,20 @@ impl<S: AsyncWrite + Unpin> Worded<S> {
     }
 }
 
-/// The problem behind one of hyper's own answers.
+/// Maps one of hyper's error responses to a problem.
 fn refused(bytes: &[u8]) -> Option<Problem> {
     let rest = bytes.strip_prefix(b"HTTP/1.1 4")?;
     let is_bare = rest.ends_with(b"\r\n\r\n") && rest.windows(19).any(|part| part == b"content-length: 0\r\n");
     match rest.get(..2)? {
         b"00" if is_bare => Some(Problem::new(
             Code::BadRequest,
-            "this is no request of HTTP/1.1: its method, address, version or one of its headers breaks the protocol's form",
+            "this is not a valid HTTP/1.1 request: its method, URL, version or one of its headers is malformed",
         )),
         b"14" | b"31" if is_bare => Some(Problem::new(
             Code::HeadTooLarge,
             format!(
-                "a request's address and headers have at most {HEAD_LEN_MAX} bytes together, in {HEADERS_MAX} headers"
+                "a request may have at most {HEAD_LEN_MAX} bytes of URL and headers, and at most {HEADERS_MAX} \
+                 headers"
             ),
         )),
         _ => None,
@@ -142,7 +140,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Worded<S> {
         bufs: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         ready!(self.poll_send(context))?;
-        // A bare refusal has no body that would make it two.
+        // A bare error response has no body, so it is a single buffer.
         if let [only] = bufs
             && self.has_taken(only)
         {
@@ -161,7 +159,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_bare_refusals_are_reworded() {
+    fn only_bare_error_responses_are_rewritten() {
         let bare =
             |status: &str| refused(format!("HTTP/1.1 {status}\r\ncontent-length: 0\r\ndate: x\r\n\r\n").as_bytes());
         assert_eq!(bare("400 Bad Request").unwrap().code, Code::BadRequest);
@@ -172,6 +170,6 @@ mod tests {
         for others in ["HTTP/1.1 400 Bad Request\r\ncontent-length: 10\r\n\r\n", "HTTP/1.1 4", "", "HTTP/1.1 400 x"] {
             assert!(refused(others.as_bytes()).is_none(), "{others}");
         }
-        assert!(refused(&answer(&large)).is_none(), "ours is left as it is");
+        assert!(refused(&answer(&large)).is_none(), "a replacement is not rewritten again");
     }
 }

@@ -11,11 +11,11 @@ use axum::{
 use microtome_proto::{Code, Problem};
 use std::sync::Arc;
 
-/// Whether the server can do its work, asked by `/readyz`.
+/// Readiness check for `/readyz`.
 pub type Ready = Arc<dyn Fn() -> Result<(), String> + Send + Sync>;
 
-/// Puts a server together: `users` for what users call, `servers` for what servers say to each other, `open` for what
-/// needs no token (the console's page), and `/healthz`, `/readyz` and `/metrics`. `elsewhere` answers at all other addresses.
+/// Builds a server's router from the public API (`users`), the internal API (`servers`) and routes that need no token
+/// (`open`). Adds `/healthz`, `/readyz` and `/metrics`. `fallback` handles all other paths.
 pub fn assemble<T: 'static>(
     (auth, tls): (&Auth, &Tls),
     metrics: &Metrics,
@@ -46,7 +46,7 @@ fn not_ready(reason: String) -> Problem {
     Problem::new(Code::NotReady, reason)
 }
 
-/// The answer where nothing is served.
+/// Handler that responds with `not_found`.
 pub async fn nothing_here(uri: Uri) -> Problem {
     Problem::new(Code::NotFound, format!("nothing is served at {}", uri.path()))
 }

@@ -1,4 +1,4 @@
-//! How a request came, plain or encrypted: what leads its asker on has to go the same way.
+//! The scheme of a request. URLs in the response must not downgrade it.
 
 use axum::{
     extract::FromRequestParts,
@@ -7,10 +7,10 @@ use axum::{
 use microtome_proto::tls::lifted;
 use std::{borrow::Cow, convert::Infallible};
 
-/// How a request came: among the extensions of all that the router answers.
+/// Request extension that records whether the client used TLS.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Scheme {
-    /// Plain.
+    /// Unencrypted.
     #[default]
     Http,
     /// Over TLS.
@@ -18,12 +18,12 @@ pub enum Scheme {
 }
 
 impl Scheme {
-    /// A request's, by its extensions.
+    /// Reads the scheme from a request's extensions.
     pub fn of(extensions: &Extensions) -> Self {
         extensions.get().copied().unwrap_or_default()
     }
 
-    /// As it stands in a URL.
+    /// Returns the URL scheme.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Http => "http",
@@ -31,7 +31,7 @@ impl Scheme {
         }
     }
 
-    /// The address of a server of the cluster, for this asker: whoever came encrypted goes on so.
+    /// Converts the URL of a cluster server to `https` if the client used TLS.
     pub fn address(self, url: &str) -> Cow<'_, str> {
         match self {
             Self::Http => Cow::Borrowed(url),

@@ -1,14 +1,14 @@
-//! What stands for the engine in programs that were built without it.
+//! A stub for builds without the feature `engine`.
 
 use crate::{Control, Ended, Error, Task};
 use std::convert::Infallible;
 
-/// Carries modules out. There is none here.
+/// An engine that cannot be constructed.
 #[derive(Debug, Clone)]
 pub struct Engine(Infallible);
 
 impl Engine {
-    /// Says how to get one.
+    /// Explains how to enable WebAssembly support.
     ///
     /// # Errors
     /// Always.
@@ -16,10 +16,10 @@ impl Engine {
         Err("this program was built without WebAssembly; build it with --features wasm".to_owned())
     }
 
-    /// Carries a program out.
+    /// Runs a module.
     ///
     /// # Errors
-    /// None: nobody has an engine to call this on.
+    /// None, because this can never be called.
     pub async fn carry_out(&self, _task: Task, _control: &Control) -> Result<Ended, Error> {
         match self.0 {}
     }
@@ -30,7 +30,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_asks_for_an_engine_is_told_how_to_get_one() {
+    fn the_error_names_the_missing_feature() {
         assert!(Engine::new().unwrap_err().contains("--features wasm"));
     }
 }

@@ -1,8 +1,7 @@
-//! A program's switch, for whoever has it carried out.
+//! A handle to pause, resume and stop a module.
 
 use tokio::sync::watch;
 
-/// What a program is to do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Want {
     Run,
@@ -10,8 +9,7 @@ pub(crate) enum Want {
     Stop,
 }
 
-/// Halts, continues and ends a program from outside. Clones are the same switch. It may be turned before the program has
-/// started.
+/// Pauses, resumes and stops a module. Clones share state. May be used before the module starts.
 #[derive(Debug, Clone)]
 pub struct Control(watch::Sender<Want>);
 
@@ -22,17 +20,17 @@ impl Default for Control {
 }
 
 impl Control {
-    /// Halts it where it computes. What is halted needs no time, and keeps its memory.
+    /// Pauses the module. It keeps its memory, and the pause does not count towards the time limit.
     pub fn pause(&self) {
         self.turn(Want::Pause);
     }
 
-    /// Lets it go on.
+    /// Resumes the module.
     pub fn resume(&self) {
         self.turn(Want::Run);
     }
 
-    /// Ends it. For good: it neither goes on nor starts after this.
+    /// Stops the module. It cannot be resumed or started afterwards.
     pub fn stop(&self) {
         self.turn(Want::Stop);
     }

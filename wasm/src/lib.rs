@@ -1,10 +1,10 @@
-//! WebAssembly programs of pipelines, carried out within bounds.
+//! Runs WebAssembly pipeline programs within resource limits.
 //!
-//! It owns what a module can import: WASI preview 1 with the folders that it is given, and pixels ([`Pixels`]). It must never
-//! know what a package, a run or a node is: whoever uses it hands over files and folders, and has the pixels.
+//! A module can import WASI preview 1, restricted to the given folders, and pixel functions ([`Pixels`]). This crate
+//! must not know about packages, runs or nodes: callers supply the files, folders and pixels.
 //!
-//! wasmtime takes minutes to build. It is there with the feature `engine` alone; without it [`Engine::new`] says so, and all
-//! else is the same to whoever uses this.
+//! wasmtime takes minutes to build, so it is behind the feature `engine`. Without it the API is the same, but
+//! [`Engine::new`] fails.
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
 #[cfg(not(feature = "engine"))]
@@ -24,76 +24,75 @@ pub use pixels::{Pixels, Refused, Region};
 use microtome_proto::pipeline::Resources;
 use std::{fs::File, io, path::PathBuf, sync::Arc};
 
-/// A program to be carried out.
+/// A module to run.
 #[derive(Debug)]
 pub struct Task {
-    /// The module, as bytes of WebAssembly: a WASI command, which exports `_start` and its memory.
+    /// Path of the module, a WASI command that exports `_start` and its memory.
     pub module: PathBuf,
     /// Its arguments; the first one is its own name.
     pub arguments: Vec<String>,
-    /// All its variables.
+    /// The complete environment.
     pub environment: Vec<(String, String)>,
-    /// What it sees of this machine.
+    /// The files and folders that it can access.
     pub places: Vec<Place>,
-    /// A folder for the engine itself, which is there. Best on the disk that has the files of `places`: where it is on another
-    /// one they are copied.
+    /// An existing scratch folder for the engine. Files in `mounts` are hard-linked into it, or copied if they are on
+    /// another file system.
     pub own: PathBuf,
-    /// What it may take: time, processor, memory and open files hold here. What it writes is to be watched by whoever has
-    /// the folders.
+    /// Limits on time, CPU, memory and open files. The caller must enforce the disk limit.
     pub resources: Resources,
-    /// Where it writes what it says. Of a pipe somebody has to read: meanwhile the program stands still.
+    /// Standard output. The program blocks if this is a pipe that is not being read.
     pub stdout: File,
-    /// The same for errors. Why it trapped is there, too.
+    /// Standard error. Also receives the reason for a trap.
     pub stderr: File,
-    /// Who answers for the module `microtome`.
+    /// Implements the import module `microtome`.
     pub pixels: Arc<dyn Pixels>,
 }
 
 /// A file or folder that a program sees.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Place {
-    /// On this machine.
+    /// Path on the host.
     pub here: PathBuf,
-    /// As the program sees it: `/outputs`, or `/inputs/slide.svs`. A file lies in a folder.
+    /// Path in the sandbox, such as `/outputs` or `/inputs/slide.svs`. A file must be inside a folder.
     pub inside: String,
-    /// Whether it may be changed. Single files never are.
+    /// Whether it is writable. Single files never are.
     pub writable: bool,
 }
 
 /// How a program ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ended {
-    /// By itself, with this code.
+    /// Exited with this code.
     Code(i32),
-    /// By a trap: it did what no program can do, such as to read beyond its memory.
+    /// Trapped, for example on an out-of-bounds read.
     Trapped,
-    /// It went beyond a limit.
+    /// Exceeded a limit.
     Limit(Limit),
-    /// Whoever carries it out has stopped it.
+    /// Stopped by the caller.
     Stopped,
 }
 
-/// What a program took too much of, as [`Resources`] has it.
+/// The limit from [`Resources`] that was exceeded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Limit {
-    /// Seconds since its start, those left out in which it was halted.
+    /// Wall-clock time, excluding pauses.
     #[error("it ran for too long")]
     Time,
-    /// Seconds of a processor. What is computed for it counts, too: its pixels.
+    /// CPU time, including the time to produce its pixels.
     #[error("it computed for too long")]
     Cpu,
-    /// Memory, with its tables.
+    /// Memory, including tables.
     #[error("it used too much memory")]
     Memory,
 }
 
-/// Why a program did not run, or nothing can be told of it.
+/// A module could not be run, or its outcome is unknown.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The module is at fault: a sentence for its author.
+    /// The module is invalid. The message is for its author.
     #[error("{0}")]
     Program(String),
-    /// This machine is.
+    /// A local I/O error.
     #[error(transparent)]
     Machine(#[from] io::Error),
 }

@@ -1,36 +1,36 @@
-//! What programs import from the module `microtome`, and who answers them.
+//! The import module `microtome`, and the trait that implements it.
 //!
-//! To a program these are functions of C, with pointers into its own memory; one that leads out of it ends the program.
+//! Programs see these C functions. A pointer outside the program's memory causes a trap.
 //!
 //! ```c
-//! // JSON about the slide in an input, counted from 0. Its length, or a negative code.
-//! // It is written where `out_len` bytes are enough for it: ask with 0 first.
+//! // Returns the length of the JSON description of an input slide (counted from 0), or a negative code.
+//! // Writes the JSON only if it fits into `out_len` bytes, so call it with 0 first.
 //! int32_t slide(int32_t input, void *out, int32_t out_len);
-//! // Pixels, three bytes each: red, green, blue. x and y are pixels of level 0, w and h of this level. 0, or a negative code.
+//! // Writes RGB pixels. x and y are in pixels of level 0, w and h of this level. Returns 0 or a negative code.
 //! int32_t region(int32_t input, int32_t level, int64_t x, int64_t y, int32_t w, int32_t h, void *out);
-//! // How far the program is, 0 to 1, and what it does: UTF-8, of which the first 1 KiB counts.
+//! // Reports progress from 0 to 1, with a UTF-8 label that is truncated to 1 KiB.
 //! void progress(double fraction, const char *label, int32_t label_len);
 //! ```
 //!
-//! The codes are those of [`Refused`].
+//! The codes are those of [`PixelsError`].
 
 use std::fmt;
 
-/// Who has the pixels of a program's inputs. All of it may block: the program waits, on a thread of its own.
+/// Supplies the pixels of a program's inputs. Methods may block, because each program has a dedicated thread.
 pub trait Pixels: Send + Sync {
-    /// What is known of the slide in an input, as JSON: at most 2 GiB, and few KiB as a rule.
+    /// Returns an input slide's metadata as JSON. At most 2 GiB, usually a few KiB.
     ///
     /// # Errors
-    /// What the program is told instead.
+    /// The code to return to the program.
     fn slide(&self, input: usize) -> Result<Vec<u8>, Refused>;
 
-    /// Its pixels: red, green, blue, from left to right and from top to bottom; 3 · width · height bytes.
+    /// Returns RGB pixels in row-major order, 3 · width · height bytes.
     ///
     /// # Errors
-    /// What the program is told instead.
+    /// The code to return to the program.
     fn region(&self, input: usize, region: Region) -> Result<Vec<u8>, Refused>;
 
-    /// How far the program says that it is, 0 to 1, and what it says that it does.
+    /// Receives the program's progress, 0 to 1, and its current activity.
     fn progress(&self, fraction: f64, label: &str);
 }
 
@@ -40,7 +40,7 @@ impl fmt::Debug for dyn Pixels {
     }
 }
 
-/// Those of a program that has no slides.
+/// For programs without slides.
 impl Pixels for () {
     fn slide(&self, _input: usize) -> Result<Vec<u8>, Refused> {
         Err(Refused::NoInput)
@@ -53,7 +53,7 @@ impl Pixels for () {
     fn progress(&self, _fraction: f64, _label: &str) {}
 }
 
-/// A piece of a slide.
+/// A rectangle of a slide.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Region {
     /// The level, 0 the largest.
@@ -68,13 +68,13 @@ pub struct Region {
     pub height: u32,
 }
 
-/// Why a program does not get what it asks for. It is told the number.
+/// Error codes returned to a program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(i32)]
 pub enum Refused {
     /// It has no such input.
     NoInput = -1,
-    /// The input is no slide, or one that cannot be read.
+    /// The input is not a readable slide.
     NoSlide = -2,
     /// The slide has no such level, or the region has no pixels or too many.
     NoRegion = -3,

@@ -1,4 +1,4 @@
-//! A package's icon and documents: for people, and never carried out.
+//! Finds a package's icon and documents. They are displayed, never executed.
 
 use microtome_proto::pipeline::{Manifest, PIPELINE_DOCUMENTS_MAX};
 use std::{fs, path::Path};
@@ -7,17 +7,17 @@ use std::{fs, path::Path};
 pub(super) const ICON_LEN_MAX: u64 = 1 << 20;
 /// Largest document, in bytes.
 pub(super) const DOCUMENT_LEN_MAX: u64 = 16 << 20;
-/// Taken where the manifest names none: the first that there is.
+/// Default icons, in order of preference.
 const ICONS: &[&str] = &["icon.svg", "icon.png", "icon.jpg", "icon.jpeg"];
-/// Names of texts that are shown without being named in the manifest, in lower case and without their endings.
+/// Lower-case stems of the default documents.
 const DOCUMENTS: &[&str] = &["readme", "documentation", "changelog"];
-/// Endings of those.
+/// Extensions of the default documents.
 const ENDINGS: &[&str] = &["", "md", "txt", "html", "pdf"];
 
-/// Fills in what the manifest does not name, and checks what it does.
+/// Checks the manifest's icon and documents, and fills in defaults.
 ///
 /// # Errors
-/// A sentence that names the file.
+/// Returns a message that names the file.
 pub(super) fn complete(folder: &Path, manifest: &mut Manifest) -> Result<(), String> {
     let size = |path: &str| fs::metadata(folder.join(path)).ok().filter(fs::Metadata::is_file).map(|file| file.len());
     let fits = |path: &str, most: u64| size(path).is_some_and(|size| size <= most);
@@ -25,9 +25,9 @@ pub(super) fn complete(folder: &Path, manifest: &mut Manifest) -> Result<(), Str
     let named = named.chain(manifest.documents.iter().map(|path| ("documents", path, DOCUMENT_LEN_MAX)));
     for (key, path, most) in named {
         match size(path) {
-            None => return Err(format!("'{key}' names '{path}', and there is no such file in the package")),
+            None => return Err(format!("'{key}' names '{path}', but there is no such file in the package")),
             Some(size) if size > most => {
-                return Err(format!("'{key}' names '{path}', which has {size} bytes: at most {most}"));
+                return Err(format!("'{key}' names '{path}', which is too large: {size} bytes, at most {most} are allowed"));
             }
             Some(_) => {}
         }

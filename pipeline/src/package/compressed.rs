@@ -1,4 +1,4 @@
-//! What tar archives are compressed by.
+//! Decompresses tar archives.
 
 use super::{PackageError, zstd};
 use flate2::bufread::MultiGzDecoder;
@@ -15,7 +15,6 @@ use std::{
 /// Memory for unpacking an `.xz`. `xz -9` needs 65 MiB.
 const XZ_MEMORY_MAX: u64 = 256 << 20;
 
-/// Kinds of compressed archives, by their first bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Compression {
     Gzip,
@@ -24,7 +23,7 @@ pub(super) enum Compression {
 }
 
 impl Compression {
-    /// By the first six bytes of a file.
+    /// Detects the format from the first six bytes of a file.
     pub(super) fn of(magic: &[u8]) -> Option<Self> {
         match magic {
             [0x1f, 0x8b, ..] => Some(Self::Gzip),
@@ -34,7 +33,7 @@ impl Compression {
         }
     }
 
-    /// What the archive is without its compression.
+    /// Returns a reader of the decompressed archive.
     pub(super) fn open(self, package: &Path) -> Result<Box<dyn Read>, PackageError> {
         let file = BufReader::new(File::open(package).map_err(PackageError::machine(package))?);
         Ok(match self {
@@ -45,13 +44,13 @@ impl Compression {
     }
 }
 
-/// Looks at the first block: it tells how much memory is needed.
+/// Decodes the first block eagerly, because its header declares the memory requirement.
 fn xz(file: impl BufRead) -> Result<impl Read, PackageError> {
     let refuse = |error: io::Error| match error.get_ref().and_then(|cause| cause.downcast_ref::<Error>()) {
         Some(Error::MemLimit) => {
             let most = XZ_MEMORY_MAX >> 20;
             PackageError::Refused(format!(
-                "the .xz needs more than {most} MiB of memory to be unpacked: pack it anew with 'xz -9' or less"
+                "the .xz needs more than {most} MiB of memory to unpack: repack it with 'xz -9' or lower"
             ))
         }
         _ => PackageError::Refused(format!("the .xz cannot be read: {error}")),

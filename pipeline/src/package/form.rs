@@ -1,21 +1,20 @@
-//! Forms of older drafts of JSON Schema, as packages made for Pirus have them, in the present form.
+//! Converts parameter schemas from JSON Schema draft 03, which Pirus packages use, to draft 07.
 
 use serde_json::{Map, Value, json};
 
-/// Keys whose values are schemas by the names of properties.
+/// Keywords that map property names to schemas.
 const BY_NAME: &[&str] = &["properties", "patternProperties", "definitions"];
-/// Keys whose value is a schema, a list of them, or something else.
+/// Keywords whose value may be a schema or a list of schemas.
 const WITHIN: &[&str] =
     &["items", "additionalItems", "additionalProperties", "extends", "allOf", "anyOf", "oneOf", "not"];
-/// The draft that the converted forms follow.
 const PRESENT: &str = "http://json-schema.org/draft-07/schema#";
-/// Lists that Pirus filled in, and what fills them in here.
+/// Pirus placeholders for generated lists, and the equivalent `enumFrom` values.
 const FILLED_IN: &[(&str, &str)] = &[("__PIRUS_INPUT_FILES__", "inputs"), ("__PIRUS_DB_", "databases")];
 
-/// A form as it is, or converted where it follows draft 03: there each property says whether it is required.
+/// Converts a draft 03 schema, in which `required` is a flag on each property. Returns other schemas unchanged.
 ///
 /// # Errors
-/// A sentence that names the property, where it cannot be converted.
+/// Returns a message that names the property that cannot be converted.
 pub(super) fn converted(form: Value) -> Result<Value, String> {
     let says_so = form["$schema"].as_str().is_some_and(|draft| draft.contains("draft-03"));
     if !says_so && !is_old(&form) {
@@ -28,7 +27,7 @@ pub(super) fn converted(form: Value) -> Result<Value, String> {
     Ok(form)
 }
 
-/// Whether `required` is said by a property itself somewhere.
+/// Whether `required` appears anywhere as a boolean.
 fn is_old(form: &Value) -> bool {
     let Value::Object(schema) = form else { return false };
     schema.get("required").is_some_and(Value::is_boolean)
@@ -39,11 +38,11 @@ fn is_old(form: &Value) -> bool {
         })
 }
 
-/// Converts a schema, and says whether the property that it describes is required. `name` is that property's.
+/// Converts the schema of the property `name`. Also returns whether the property is required.
 fn schema(old: Value, name: &str) -> Result<(Value, bool), String> {
     let Value::Object(old) = old else { return Ok((old, false)) };
     let refuse = |key: &str, why: &str| {
-        let place = if name.is_empty() { "the form".to_owned() } else { format!("the property '{name}'") };
+        let place = if name.is_empty() { "the parameter schema".to_owned() } else { format!("the property '{name}'") };
         Err(format!("{place}: '{key}' {why}"))
     };
     let (mut new, mut is_required) = (Map::new(), false);
@@ -85,7 +84,7 @@ fn schema(old: Value, name: &str) -> Result<(Value, bool), String> {
             ("maximum", _) if is_true("exclusiveMaximum") => {}
             ("enum", Value::String(list)) => match FILLED_IN.iter().find(|(start, _)| list.starts_with(start)) {
                 Some((_, from)) => drop(new.insert("enumFrom".to_owned(), json!(from))),
-                None => return refuse(key, &format!("is '{}', and must be a list of values", list.escape_debug())),
+                None => return refuse(key, &format!("is '{}', but must be a list of values", list.escape_debug())),
             },
             ("dependencies", Value::Object(dependencies)) => {
                 let mut all = Map::new();
@@ -123,7 +122,7 @@ fn schema(old: Value, name: &str) -> Result<(Value, bool), String> {
     Ok((Value::Object(new), is_required))
 }
 
-/// Names of types and whole schemas side by side, as schemas.
+/// Converts a mixed list of type names and schemas to a list of schemas.
 fn types_of(types: Vec<Value>, name: &str) -> Result<Value, String> {
     let one = |one: Value| match one {
         Value::String(any) if any == "any" => Ok(json!({})),
@@ -137,9 +136,9 @@ fn types_of(types: Vec<Value>, name: &str) -> Result<Value, String> {
 mod tests {
     use super::*;
 
-    /// The form of Pirus' own example, with its texts left out.
+    /// Uses the example schema from Pirus, without its descriptions.
     #[test]
-    fn a_form_made_for_pirus_becomes_a_present_one() {
+    fn a_pirus_schema_is_converted_to_draft_07() {
         let old = json!({
             "$schema": "http://json-schema.org/draft-03/schema#",
             "type": "object",
@@ -164,11 +163,11 @@ mod tests {
         let mut made = converted(old).unwrap();
         made["required"].as_array_mut().unwrap().sort_by_key(ToString::to_string);
         assert_eq!(made, new);
-        assert_eq!(converted(new.clone()).unwrap(), new, "a present form stays as it is");
+        assert_eq!(converted(new.clone()).unwrap(), new, "a draft 07 schema is unchanged");
     }
 
     #[test]
-    fn what_is_required_deeper_is_found_without_a_word_about_the_draft() {
+    fn nested_required_flags_are_detected_without_a_declared_draft() {
         let old = json!({ "properties": {
             "stain": { "type": "object", "properties": { "name": { "type": "any", "required": true } } },
             "required": { "type": ["string", { "type": "array", "items": { "type": "string", "required": true } }] },
@@ -190,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_converted_is_named() {
+    fn a_conversion_error_names_the_property() {
         let of = |property: Value| {
             converted(json!({ "properties": { "threshold": property, "other": { "required": true } } })).unwrap_err()
         };

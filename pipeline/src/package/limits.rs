@@ -1,18 +1,18 @@
-//! How large a package may become.
+//! Size limits for packages.
 
 use super::PackageError;
 use std::io::{self, Read};
 
-/// What a package may come to when it is unpacked.
+/// Limits on the unpacked contents of a package.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UnpackLimits {
-    /// Bytes of all its files.
+    /// Total size of all files, in bytes.
     pub bytes: u64,
-    /// Files, folders and links.
+    /// Number of files, folders and links.
     pub entries: u64,
-    /// Folders in one another.
+    /// Nesting depth of folders.
     pub depth: usize,
-    /// Unpacked bytes for each byte of the package. What comes to less than 64 MiB may have more.
+    /// Compression ratio. Applies only above 64 MiB of unpacked data.
     pub ratio: u64,
 }
 
@@ -22,21 +22,21 @@ impl Default for UnpackLimits {
     }
 }
 
-/// A package that comes to less is no bomb, however small it is.
+/// Unpacked size up to which any compression ratio is accepted.
 const HARMLESS: u64 = 64 << 20;
 
 impl UnpackLimits {
-    /// Refuses a package of `len` bytes that has come to `bytes` so far.
+    /// Checks an archive of `len` bytes that has expanded to `bytes` so far.
     pub(super) fn check(&self, bytes: u64, len: u64) -> Result<(), PackageError> {
         if bytes > self.bytes {
             return Err(PackageError::Refused(format!(
-                "unpacked, the package has more than {} MiB, which is the most that is taken",
+                "the package is too large: it unpacks to more than {} MiB",
                 self.bytes >> 20
             )));
         }
         if bytes > HARMLESS.max(len.saturating_mul(self.ratio)) {
             return Err(PackageError::Refused(format!(
-                "unpacked, the package has more than {} times its bytes: it is taken for a bomb",
+                "the package unpacks to more than {} times its size and may be a decompression bomb",
                 self.ratio
             )));
         }
@@ -44,7 +44,7 @@ impl UnpackLimits {
     }
 }
 
-/// A reader that fails when more than so many bytes are read: what an archive says of itself costs memory.
+/// A reader that fails after a number of bytes, which limits the memory used for archive metadata.
 pub(super) struct Bounded<R> {
     pub(super) inner: R,
     pub(super) left: u64,
@@ -53,7 +53,7 @@ pub(super) struct Bounded<R> {
 impl<R: Read> Read for Bounded<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let read = self.inner.read(buffer)?;
-        self.left = self.left.checked_sub(read as u64).ok_or_else(|| io::Error::other("it is longer than is taken"))?;
+        self.left = self.left.checked_sub(read as u64).ok_or_else(|| io::Error::other("the archive is too long"))?;
         Ok(read)
     }
 }

@@ -1,7 +1,7 @@
-//! Packages: archives that strangers send, unpacked into a folder of their own, or not at all.
+//! Unpacks untrusted package archives atomically.
 //!
-//! It owns what an archive may hold and how large it may become. [`staging`] is the one place that writes: what reads a
-//! kind of archive only says what comes next.
+//! This module decides what an archive may contain and how large it may get. Only [`staging`] writes to disk; the
+//! readers for each format pass their entries to it.
 
 mod about;
 mod compressed;
@@ -31,34 +31,33 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// What a package says of itself.
 const MANIFEST: &str = "pipeline.toml";
-/// JSON Schema of its parameters.
+/// File that holds the parameter schema.
 const FORM: &str = "form.json";
 
-/// A package that was unpacked.
+/// An unpacked package.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Package {
-    /// Where it lies. Nobody may change what is in it while programs of it are carried out.
+    /// Root folder. It must not be modified while a program of the package is running.
     pub folder: PathBuf,
-    /// What it says of itself.
+    /// Contents of `pipeline.toml`.
     pub manifest: Manifest,
-    /// JSON Schema of its parameters, an object.
+    /// JSON Schema of the parameters. Always an object.
     pub form: Value,
 }
 
-/// Why there is no package.
+/// Error from packing, unpacking or opening a package.
 #[derive(Debug, thiserror::Error)]
 pub enum PackageError {
-    /// The package is at fault: a sentence for its author, which names the entry.
+    /// The package is invalid. The message is for its author and names the entry.
     #[error("{0}")]
     Refused(String),
-    /// This machine is: its disk is full, say.
+    /// A local I/O error, such as a full disk.
     #[error("{}: {source}", path.display())]
     Machine {
-        /// What could not be read or written.
+        /// The path that could not be read or written.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: io::Error,
     },
 }
@@ -69,21 +68,23 @@ impl PackageError {
         move |source| Self::Machine { path, source }
     }
 
-    /// Of an entry.
+    /// Creates an error about one archive entry.
     fn entry(name: &str, why: impl std::fmt::Display) -> Self {
         let shown: String = name.chars().filter(|char| !char.is_control()).take(200).collect();
         Self::Refused(format!("'{shown}': {why}"))
     }
 }
 
-/// Unpacks a `.zip`, `.tar.gz`, `.tar.xz` or `.tar.zst`, whatever its name is, as the folder `into`, which must not be there yet. It blocks. When
-/// it returns, all of the folder is durable; where it is refused, or the power fails, there is none. What an earlier
-/// attempt at the same folder left beside it is removed.
+/// Unpacks a `.zip`, `.tar.gz`, `.tar.xz` or `.tar.zst` to the folder `into`, which must not exist. The format is
+/// detected from the contents. Blocks.
+///
+/// On success the whole folder is durable. After a rejection or a power failure it does not exist. Leftovers of an
+/// earlier attempt are deleted.
 ///
 /// # Errors
-/// Where the package is refused, or cannot be read or written.
+/// Fails if the package is invalid, or on an I/O error.
 pub fn unpack(package: &Path, into: &Path, limits: &UnpackLimits) -> Result<Package, PackageError> {
-    let taken = || io::Error::new(ErrorKind::AlreadyExists, "it is there already");
+    let taken = || io::Error::new(ErrorKind::AlreadyExists, "the folder already exists");
     if fs::symlink_metadata(into).is_ok() {
         return Err(PackageError::machine(into)(taken()));
     }
@@ -108,14 +109,14 @@ pub fn unpack(package: &Path, into: &Path, limits: &UnpackLimits) -> Result<Pack
 }
 
 impl Package {
-    /// A package that was unpacked before.
+    /// Opens an unpacked package.
     ///
     /// # Errors
-    /// Where `pipeline.toml` or `form.json` cannot be used, or the program that they speak of is not there.
+    /// Fails if `pipeline.toml` or `form.json` is invalid, or the program is missing.
     pub fn open(folder: &Path) -> Result<Self, PackageError> {
         let manifest = read_text(folder, MANIFEST)?.ok_or_else(|| {
             PackageError::Refused(format!(
-                "there is no '{MANIFEST}' at the root of the package: it says what the pipeline is"
+                "there is no '{MANIFEST}' at the root of the package: add one to describe the pipeline"
             ))
         })?;
         let mut manifest: Manifest = toml::from_str(&manifest).map_err(|error| {
@@ -129,13 +130,13 @@ impl Package {
                 let line = form.lines().nth(error.line().saturating_sub(1)).unwrap_or_default();
                 let invisible = text::find_invisible(line);
                 let why =
-                    invisible.map(|(_, name)| format!(": {name} stands in this line, type a plain space instead"));
+                    invisible.map(|(_, name)| format!(": this line contains {name}, use a plain space instead"));
                 PackageError::entry(FORM, format!("{error}{}", why.unwrap_or_default()))
             })?,
             None => json!({"type": "object", "additionalProperties": false}),
         };
         if !form.is_object() {
-            return Err(PackageError::entry(FORM, "it must be a JSON Schema, an object"));
+            return Err(PackageError::entry(FORM, "it must be a JSON Schema object"));
         }
         let form = form::converted(form).map_err(|why| PackageError::entry(FORM, why))?;
         about::complete(folder, &mut manifest).map_err(|why| PackageError::entry(MANIFEST, why))?;
@@ -144,8 +145,8 @@ impl Package {
         Ok(package)
     }
 
-    /// Whether what it starts is in it, as far as it can be told here: a word without a slash is looked for where the program
-    /// runs.
+    /// Checks that the package contains the programs that it starts. A command without a slash is resolved at run time
+    /// and is not checked.
     fn has_its_programs(&self) -> Result<(), String> {
         let Manifest { kind, command, merge, image, .. } = &self.manifest;
         let is_file = |path: &str| fs::metadata(self.folder.join(path)).ok().filter(fs::Metadata::is_file);
@@ -157,9 +158,9 @@ impl Package {
             };
             match is_file(word) {
                 _ if !of_package => {}
-                None => return Err(format!("it starts '{word}', and there is no such file in the package")),
+                None => return Err(format!("the command '{word}' is not a file in the package")),
                 Some(file) if *kind == Kind::Process && file.permissions().mode() & 0o111 == 0 => {
-                    return Err(format!("it starts '{word}', which is not executable: 'chmod +x' it before packing"));
+                    return Err(format!("the command '{word}' is not executable: run 'chmod +x' on it before packing"));
                 }
                 Some(_) => {}
             }
@@ -169,20 +170,20 @@ impl Package {
             let is_there = fs::symlink_metadata(self.folder.join(top)).is_ok();
             if is_there && !(below.is_empty() && self.folder.join(top).is_dir()) {
                 return Err(format!(
-                    "'paths': '/pipeline/{path}' lies in the package's own '{top}': choose another folder"
+                    "'paths': '/pipeline/{path}' conflicts with the package's own '{top}': choose another folder"
                 ));
             }
         }
         match image {
             Some(image) if is_file(image).is_none() => {
-                Err(format!("its image is '{image}', and there is no such file in the package"))
+                Err(format!("the image '{image}' is not a file in the package"))
             }
             _ => Ok(()),
         }
     }
 }
 
-/// A short file of a package; none, where there is none.
+/// Reads a small text file of a package. Returns `None` if it does not exist.
 fn read_text(folder: &Path, name: &str) -> Result<Option<String>, PackageError> {
     let path = folder.join(name);
     let file = match File::open(&path) {
@@ -194,7 +195,7 @@ fn read_text(folder: &Path, name: &str) -> Result<Option<String>, PackageError> 
     let bound = PIPELINE_TEXT_LEN_MAX as u64 + 1;
     file.take(bound).read_to_end(&mut bytes).map_err(|error| PackageError::entry(name, error))?;
     if bytes.len() > PIPELINE_TEXT_LEN_MAX {
-        return Err(PackageError::entry(name, format!("it has more than {} KiB", PIPELINE_TEXT_LEN_MAX >> 10)));
+        return Err(PackageError::entry(name, format!("it is larger than {} KiB", PIPELINE_TEXT_LEN_MAX >> 10)));
     }
     text::decode(bytes).map(Some).map_err(|error| PackageError::entry(name, error))
 }

@@ -1,52 +1,51 @@
-//! Names in archives: what may stand in a package's folder.
+//! Validates the paths and symlink targets in an archive.
 
 use std::{collections::VecDeque, str};
 
-/// Longest name of a file, in bytes, that file systems take.
+/// Maximum length of a file name, in bytes.
 const NAME_LEN_MAX: usize = 255;
-/// Links that are followed on the way to where one leads.
+/// Maximum number of symlinks followed to resolve one link.
 const HOPS_MAX: usize = 40;
 
-/// The path of an entry below the package, without a slash at either end; empty for the package itself.
+/// Returns an entry's path relative to the package, without leading or trailing slashes. The root is the empty string.
 ///
 /// # Errors
-/// Why there can be no such file.
+/// Returns the reason why the name is invalid.
 pub(super) fn path(name: &[u8], depth_max: usize) -> Result<String, String> {
     let name = str::from_utf8(name).map_err(|_| "its name is not UTF-8".to_owned())?;
     if name.chars().any(char::is_control) {
         return Err("its name has control characters".to_owned());
     }
     if name.contains('\\') {
-        return Err("its name has a backslash: folders are parted by '/' in packages".to_owned());
+        return Err("its name contains a backslash: use '/' to separate folders".to_owned());
     }
     if name.starts_with('/') || matches!(name.as_bytes(), [letter, b':', ..] if letter.is_ascii_alphabetic()) {
-        return Err("its name is that of a place outside the package".to_owned());
+        return Err("its path is absolute and points outside the package".to_owned());
     }
     let parts: Vec<&str> = name.split('/').filter(|part| !matches!(*part, "" | ".")).collect();
     if parts.contains(&"..") {
-        return Err("its name has '..', which leaves the package".to_owned());
+        return Err("its path contains '..', which could leave the package".to_owned());
     }
     if parts.iter().any(|part| part.len() > NAME_LEN_MAX) {
-        return Err(format!("its name has more than {NAME_LEN_MAX} bytes"));
+        return Err(format!("its name is longer than {NAME_LEN_MAX} bytes"));
     }
     if parts.len() > depth_max {
-        return Err(format!("it lies more than {depth_max} folders deep"));
+        return Err(format!("it is nested more than {depth_max} folders deep"));
     }
     Ok(parts.join("/"))
 }
 
-/// Where a link leads, with all links on the way followed. `links` knows where those of the package lead, `top` is the
-/// folder that must not be left.
+/// Resolves a symlink. `links` returns the targets of the package's other symlinks.
 ///
 /// # Errors
-/// Why it is refused.
+/// Fails on a loop, or if the path leaves the folder `top`.
 pub(super) fn follow<'a>(
     link: &str,
     target: &'a str,
     top: &str,
     links: impl Fn(&str) -> Option<&'a str>,
 ) -> Result<String, String> {
-    let outside = || format!("it is a link to '{target}', which lies outside the package");
+    let outside = || format!("it is a link to '{target}', which is outside the package");
     let folders = |path: &str| path.split('/').filter(|part| !part.is_empty()).map(str::to_owned).collect::<Vec<_>>();
     let (top, mut at) = (folders(top), folders(link));
     at.pop();
@@ -57,7 +56,7 @@ pub(super) fn follow<'a>(
         if let Some(target) = next.take() {
             hops += 1;
             if hops > HOPS_MAX {
-                return Err("it is a link that leads in a circle".to_owned());
+                return Err("it is a link that forms a loop".to_owned());
             }
             if target.starts_with('/') {
                 return Err(outside());
@@ -119,11 +118,11 @@ mod tests {
         let lead = |link, target, top| follow(link, target, top, links);
         assert_eq!(lead("sub/x", "lib/so.1", ""), Ok("real/so.1".to_owned()));
         assert_eq!(lead("x", "up/real", ""), Ok("real".to_owned()));
-        // What a link leads to counts, not how it is written.
+        // The resolved target counts, not its spelling.
         assert!(lead("x", "out", "").unwrap_err().contains("outside"));
         assert!(lead("x", "/pipeline/a", "").unwrap_err().contains("outside"));
-        assert!(lead("x", "a", "").unwrap_err().contains("circle"));
-        // The folder around everything goes, and what leads through it with it.
+        assert!(lead("x", "a", "").unwrap_err().contains("loop"));
+        // The wrapping folder is stripped, so a path through it is invalid.
         assert_eq!(lead("top/a/x", "../b", "top"), Ok("top/b".to_owned()));
         assert!(lead("top/x", "../top/b", "top").unwrap_err().contains("outside"));
     }

@@ -1,4 +1,4 @@
-//! Making a package: the same folder comes to the same bytes, wherever and whenever it is packed.
+//! Creates package archives reproducibly: the same folder always gives the same bytes.
 
 use super::{Package, PackageError, names};
 use std::{
@@ -10,15 +10,15 @@ use std::{
 };
 use zip::{CompressionMethod, DateTime, ZipWriter, write::SimpleFileOptions};
 
-/// What tools leave in folders, and no program needs.
+/// Tool artefacts that no program needs.
 const LEFT_OUT: &[&str] = &[".git", ".DS_Store", "__pycache__"];
-/// Deeper ones could not be unpacked.
+/// Deeper folders would be rejected when unpacking.
 const DEPTH_MAX: usize = 50;
 
-/// Packs a pipeline's folder as a `.zip`, and says what is in it. What is at `to` is replaced, once the new one is whole.
+/// Packs a pipeline's folder as a `.zip` and returns the package. Replaces `to` only once the archive is complete.
 ///
 /// # Errors
-/// Where the folder is no pipeline, has what no package may have, or cannot be read; or `to` cannot be written.
+/// Fails if the folder is not a valid package, or on an I/O error.
 pub fn pack(folder: &Path, to: &Path) -> Result<Package, PackageError> {
     let package = Package::open(folder)?;
     let mut name: OsString = to.file_name().unwrap_or_default().to_owned();
@@ -26,7 +26,7 @@ pub fn pack(folder: &Path, to: &Path) -> Result<Package, PackageError> {
     let beside = to.with_file_name(name);
     let written = write(folder, &beside, to).and_then(|()| fs::rename(&beside, to).map_err(PackageError::machine(to)));
     if written.is_err() {
-        // It may not be there.
+        // The file may not exist.
         let _ = fs::remove_file(&beside);
     }
     written.map(|()| package)
@@ -61,7 +61,7 @@ fn write(folder: &Path, beside: &Path, to: &Path) -> Result<(), PackageError> {
                     inside.push(if path.is_empty() { name } else { format!("{path}/{name}") });
                 }
             }
-            // The last one is the next.
+            // Reverse order, because entries are popped from the end.
             inside.sort_unstable_by(|one, other| other.cmp(one));
             waiting.append(&mut inside);
             continue;
@@ -73,7 +73,7 @@ fn write(folder: &Path, beside: &Path, to: &Path) -> Result<(), PackageError> {
         if about.is_symlink() {
             let target = fs::read_link(&on_disk).map_err(failed())?;
             let target = target.to_string_lossy();
-            // Links on the way are looked at when it is unpacked.
+            // Chains of symlinks are checked when unpacking.
             names::follow(&path, &target, "", |_| None).map_err(|why| PackageError::entry(&path, why))?;
             archive.add_symlink(&path, &target, options).map_err(cannot)?;
         } else if about.is_file() {

@@ -1,7 +1,6 @@
-//! A folder beside the one that is to come, in which a package is unpacked.
+//! The temporary folder, next to the destination, into which a package is unpacked.
 //!
-//! It knows all that stands in it, so nothing is ever written through a link: links are made last, when it is known where
-//! they all lead.
+//! Symlinks are created last, after all their targets have been checked, so nothing is ever written through one.
 
 use super::{PackageError, UnpackLimits, names};
 use std::{
@@ -13,10 +12,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// What macOS adds to archives, for itself.
+/// Metadata folder that macOS adds to archives.
 const OF_MACOS: &str = "__MACOSX";
 
-/// What stands at a path.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Entry {
     Folder,
@@ -27,7 +25,7 @@ enum Entry {
 pub(super) struct Staging<'a> {
     folder: PathBuf,
     limits: &'a UnpackLimits,
-    /// Bytes of the package.
+    /// Size of the archive in bytes.
     len: u64,
     bytes: u64,
     entries: BTreeMap<String, Entry>,
@@ -36,10 +34,10 @@ pub(super) struct Staging<'a> {
 impl Drop for Staging<'_> {
     fn drop(&mut self) {
         match fs::remove_dir_all(&self.folder) {
-            // It has become the package.
+            // Already renamed to the destination.
             Err(error) if error.kind() == ErrorKind::NotFound => {}
             Err(error) => {
-                tracing::warn!(folder = %self.folder.display(), %error, "what a package has left cannot be removed");
+                tracing::warn!(folder = %self.folder.display(), %error, "cannot delete a package's staging folder");
             }
             Ok(()) => {}
         }
@@ -63,22 +61,22 @@ impl<'a> Staging<'a> {
         self.limits
     }
 
-    /// Refuses an archive that has come to so many bytes.
+    /// Checks the unpacked size so far against the limits.
     pub(super) fn check(&self, bytes: u64) -> Result<(), PackageError> {
         self.limits.check(bytes, self.len)
     }
 
-    /// Has a folder; the same one may come more than once.
+    /// Creates a folder. An archive may list it more than once.
     pub(super) fn folder(&mut self, name: &[u8]) -> Result<(), PackageError> {
         let Some(path) = self.path(name)? else { return Ok(()) };
         self.folders(&path, &path)
     }
 
-    /// Takes a file's bytes, and says how many there were; none, where it is left out.
+    /// Writes a file and returns its size, or `None` if it is ignored.
     pub(super) fn file(&mut self, name: &[u8], mode: u32, mut bytes: impl Read) -> Result<Option<u64>, PackageError> {
         let shown = String::from_utf8_lossy(name).into_owned();
         if mode & 0o6000 != 0 {
-            return Err(PackageError::entry(&shown, "it is to run with the rights of its owner or group"));
+            return Err(PackageError::entry(&shown, "it has the setuid or setgid bit set"));
         }
         let Some(path) = self.new_path(name, Entry::File)? else { return Ok(None) };
         let on_disk = self.folder.join(&path);
@@ -88,7 +86,7 @@ impl<'a> Staging<'a> {
         let (mut piece, mut len) = (vec![0; 128 << 10], 0_u64);
         loop {
             let read = bytes.read(&mut piece).map_err(|error| {
-                PackageError::entry(&shown, format!("{error}: the package is damaged, or was cut off"))
+                PackageError::entry(&shown, format!("{error}: the package is damaged or truncated"))
             })?;
             let Some(read @ [_, ..]) = piece.get(..read) else { return Ok(Some(len)) };
             len += read.len() as u64;
@@ -98,20 +96,19 @@ impl<'a> Staging<'a> {
         }
     }
 
-    /// Remembers a symbolic link.
+    /// Records a symlink, to be created later.
     pub(super) fn symlink(&mut self, name: &[u8], target: &[u8]) -> Result<(), PackageError> {
         let shown = String::from_utf8_lossy(name).into_owned();
         let target = String::from_utf8(target.to_owned()).ok().filter(|target| !target.contains('\0'));
-        let target = target.ok_or_else(|| PackageError::entry(&shown, "what it links to is no name of a file"))?;
+        let target = target.ok_or_else(|| PackageError::entry(&shown, "its link target is not a valid path"))?;
         self.new_path(name, Entry::Link(target)).map(drop)
     }
 
-    /// Has a file under a second name.
     pub(super) fn hard_link(&mut self, name: &[u8], target: &[u8]) -> Result<(), PackageError> {
         let shown = String::from_utf8_lossy(name).into_owned();
         let target = names::path(target, self.limits.depth).map_err(|why| PackageError::entry(&shown, why))?;
         if self.entries.get(&target) != Some(&Entry::File) {
-            let why = format!("it is a second name of '{target}', and no such file comes before it");
+            let why = format!("it is a hard link to '{target}', but no such file comes before it");
             return Err(PackageError::entry(&shown, why));
         }
         let Some(path) = self.new_path(name, Entry::File)? else { return Ok(()) };
@@ -119,7 +116,7 @@ impl<'a> Staging<'a> {
         fs::hard_link(&from, &to).map_err(PackageError::machine(&to))
     }
 
-    /// Makes the links, and says where the package is: in the one folder that is around everything, where there is one.
+    /// Creates the symlinks and returns the package root. If a single folder wraps all entries, that is the root.
     pub(super) fn link(&self) -> Result<PathBuf, PackageError> {
         let mut tops = self.entries.iter().filter(|(path, _)| !path.contains('/'));
         let top = match (tops.next(), tops.next()) {
@@ -142,9 +139,9 @@ impl<'a> Staging<'a> {
         Ok(self.folder.join(top))
     }
 
-    /// Makes all of it durable, and gives it its name.
+    /// Syncs the package and renames it to its destination.
     pub(super) fn publish(&self, root: &Path, into: &Path) -> Result<(), PackageError> {
-        // One call for thousands of files.
+        // One `syncfs` instead of thousands of `fsync` calls.
         let all = File::open(root).map_err(PackageError::machine(root))?;
         rustix::fs::syncfs(all).map_err(|error| PackageError::machine(root)(error.into()))?;
         fs::rename(root, into).map_err(PackageError::machine(into))?;
@@ -152,7 +149,7 @@ impl<'a> Staging<'a> {
         File::open(beside).and_then(|folder| folder.sync_all()).map_err(PackageError::machine(beside))
     }
 
-    /// An entry's path; none for what is left out.
+    /// Returns an entry's path, or `None` if it is ignored.
     fn path(&self, name: &[u8]) -> Result<Option<String>, PackageError> {
         let path = names::path(name, self.limits.depth);
         let path = path.map_err(|why| PackageError::entry(&String::from_utf8_lossy(name), why))?;
@@ -160,7 +157,7 @@ impl<'a> Staging<'a> {
         Ok(Some(path).filter(|_| !left_out))
     }
 
-    /// The path of an entry that may not be there yet, with the folders that it is in.
+    /// Registers a new entry and creates its parent folders. Rejects duplicates.
     fn new_path(&mut self, name: &[u8], entry: Entry) -> Result<Option<String>, PackageError> {
         let Some(path) = self.path(name)? else { return Ok(None) };
         if let Some((parent, _)) = path.rsplit_once('/') {
@@ -173,14 +170,14 @@ impl<'a> Staging<'a> {
         Ok(Some(path))
     }
 
-    /// Has a folder, and those around it, for the sake of an entry.
+    /// Creates the folder `path` and its ancestors. Errors are reported for `entry`.
     fn folders(&mut self, path: &str, entry: &str) -> Result<(), PackageError> {
         let ends = path.match_indices('/').map(|(end, _)| end).chain([path.len()]);
         for folder in ends.filter_map(|end| path.get(..end)) {
             match self.entries.get(folder) {
                 Some(Entry::Folder) => {}
                 Some(_) => {
-                    return Err(PackageError::entry(entry, format!("'{folder}' is no folder, and should be one")));
+                    return Err(PackageError::entry(entry, format!("'{folder}' is not a folder")));
                 }
                 None => {
                     self.add(folder.to_owned(), Entry::Folder)?;

@@ -1,6 +1,6 @@
-//! Packages that are tar archives.
+//! Reads tar archives.
 //!
-//! Headers are read one by one, not by the library's walk: that reads names of any length into memory.
+//! Headers are parsed here because the `tar` crate's iterator reads names of any length into memory.
 
 use super::{PackageError, limits::Bounded, staging::Staging};
 use std::{
@@ -9,16 +9,15 @@ use std::{
 };
 use tar::{EntryType, Header};
 
-/// Archives are made of these.
 const BLOCK: u64 = 512;
-/// Longest name, target, or further headers of an entry, in bytes.
+/// Maximum length of a name, link target or extended header, in bytes.
 const HEADER_LEN_MAX: u64 = 64 << 10;
-/// What headers and padding add to each entry.
+/// Maximum bytes of headers and padding per entry.
 const AROUND_ENTRY: u64 = 2 * BLOCK + HEADER_LEN_MAX;
-/// What may follow the archive's end: programs fill it up.
+/// Maximum padding after the end of the archive.
 const FILLING: u64 = 1 << 20;
 
-/// What headers say of the entry after them.
+/// Values from extended headers, which apply to the next entry.
 #[derive(Default)]
 struct Told {
     name: Option<Vec<u8>>,
@@ -26,15 +25,15 @@ struct Told {
     size: Option<u64>,
 }
 
-/// Unpacks what `archive` gives, to its end.
+/// Unpacks all of `archive`.
 pub(super) fn read(archive: impl Read, staging: &mut Staging<'_>) -> Result<(), PackageError> {
     let limits = staging.limits();
     let left = limits.entries.saturating_mul(AROUND_ENTRY).saturating_add(limits.bytes).saturating_add(FILLING);
     let mut archive = Bounded { inner: archive, left };
-    let cut = |error: io::Error| PackageError::Refused(format!("{error}: the package is damaged, or was cut off"));
+    let cut = |error: io::Error| PackageError::Refused(format!("{error}: the package is damaged or truncated"));
     let mut told = Told::default();
     while let Some(header) = next_header(&mut archive).map_err(cut)? {
-        // Headers can be a bomb, too.
+        // Headers can be a decompression bomb too.
         staging.check(left - archive.left)?;
         let kind = header.entry_type();
         let name = told.name.clone().unwrap_or_else(|| header.path_bytes().into_owned());
@@ -46,7 +45,7 @@ pub(super) fn read(archive: impl Read, staging: &mut Staging<'_>) -> Result<(), 
         );
         if describes {
             if size > HEADER_LEN_MAX {
-                return Err(refuse("what is said of it is too long".to_owned()));
+                return Err(refuse("its extended header is too long".to_owned()));
             }
             let mut text = Vec::new();
             (&mut archive).take(size).read_to_end(&mut text).map_err(cut)?;
@@ -72,18 +71,18 @@ pub(super) fn read(archive: impl Read, staging: &mut Staging<'_>) -> Result<(), 
             EntryType::Directory => staging.folder(&name)?,
             EntryType::Symlink => staging.symlink(&name, &target)?,
             EntryType::Link => staging.hard_link(&name, &target)?,
-            EntryType::GNUSparse => return Err(refuse("it is sparse, which is not read here".to_owned())),
+            EntryType::GNUSparse => return Err(refuse("sparse files are not supported".to_owned())),
             _ => return Err(refuse("it is neither a file nor a folder nor a link".to_owned())),
         }
-        // What is left out is read, too.
+        // Skip the padding and the contents of ignored entries.
         let rest = bytes.limit().saturating_add(size.next_multiple_of(BLOCK) - size);
         skip(&mut archive, rest).map_err(cut)?;
     }
-    // What follows has the checksum of what came before.
+    // Read to the end so that the decompressor verifies its checksum.
     io::copy(&mut archive.take(FILLING), &mut io::sink()).map(drop).map_err(cut)
 }
 
-/// The next header; none at the archive's end, which is a block of zeros.
+/// Reads the next header. Returns `None` at the block of zeros that ends the archive.
 fn next_header(archive: &mut impl Read) -> io::Result<Option<Header>> {
     let mut header = Header::new_old();
     archive.read_exact(header.as_mut_bytes())?;
@@ -91,11 +90,11 @@ fn next_header(archive: &mut impl Read) -> io::Result<Option<Header>> {
     if bytes.iter().all(|byte| *byte == 0) {
         return Ok(None);
     }
-    // The sum's own eight bytes count as spaces.
+    // The checksum field itself counts as eight spaces.
     let sum = bytes.iter().enumerate().map(|(at, byte)| if (148..156).contains(&at) { 32 } else { u32::from(*byte) });
     match header.cksum()? == sum.sum::<u32>() {
         true => Ok(Some(header)),
-        false => Err(io::Error::other("a header's checksum is another")),
+        false => Err(io::Error::other("header checksum mismatch")),
     }
 }
 
@@ -112,18 +111,18 @@ fn until_zero(mut text: Vec<u8>) -> Vec<u8> {
 }
 
 impl Told {
-    /// Takes over records of the form `LENGTH KEY=VALUE`, each with its line's end (POSIX, pax interchange format).
+    /// Parses newline-terminated `LENGTH KEY=VALUE` records (POSIX pax interchange format).
     fn hear(&mut self, mut records: &[u8]) -> Result<(), String> {
         while !records.is_empty() {
-            let (key, value, rest) = record(records).ok_or("its further headers are damaged")?;
+            let (key, value, rest) = record(records).ok_or("its extended header is damaged")?;
             match key {
                 b"path" => self.name = Some(value.to_owned()),
                 b"linkpath" => self.target = Some(value.to_owned()),
                 b"size" => {
                     let size = str::from_utf8(value).ok().and_then(|size| size.parse().ok());
-                    self.size = Some(size.ok_or("its size is no number")?);
+                    self.size = Some(size.ok_or("its size is not a number")?);
                 }
-                key if key.starts_with(b"GNU.sparse.") => return Err("it is sparse, which is not read here".to_owned()),
+                key if key.starts_with(b"GNU.sparse.") => return Err("sparse files are not supported".to_owned()),
                 _ => {}
             }
             records = rest;
@@ -132,7 +131,7 @@ impl Told {
     }
 }
 
-/// The first record's key and value, and what follows it.
+/// Returns the first record's key and value, and the remaining bytes.
 fn record(records: &[u8]) -> Option<(&[u8], &[u8], &[u8])> {
     let digits = records.iter().position(|byte| *byte == b' ')?;
     let len: usize = str::from_utf8(records.get(..digits)?).ok()?.parse().ok()?;

@@ -1,4 +1,4 @@
-//! Archives as strangers send them.
+//! Tests with valid, damaged and malicious archives.
 
 use super::*;
 use ::tar::{EntryType, Header};
@@ -8,7 +8,7 @@ use std::io::{Cursor, Write as _};
 const MANIFEST_TEXT: &str =
     "name = 'count-cells'\nversion = '1.0.0'\ndescription = 'Counts'\nkind = 'process'\ncommand = ['./count']";
 
-/// Unpacks into a folder of its own, and finds nothing beside it afterwards.
+/// Unpacks into a temporary folder and checks that nothing else is left behind.
 fn unpacked(package: &[u8], limits: &UnpackLimits) -> Result<(tempfile::TempDir, Package), String> {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("file");
@@ -24,7 +24,7 @@ fn refusal(package: &[u8]) -> String {
     unpacked(package, &UnpackLimits::default()).map(|(_, package)| package).unwrap_err()
 }
 
-/// What a package needs, and one more entry.
+/// Returns a minimal package with additional entries.
 fn zipped(write: impl FnOnce(&mut ZipWriter<Cursor<Vec<u8>>>)) -> Vec<u8> {
     let mut archive = ZipWriter::new(Cursor::default());
     archive.start_file("pipeline.toml", SimpleFileOptions::default()).unwrap();
@@ -42,7 +42,7 @@ fn zip_of(name: &str, mode: u32, bytes: &[u8]) -> Vec<u8> {
     })
 }
 
-/// Changes bytes wherever they stand.
+/// Replaces every occurrence of `from`.
 fn forged(mut archive: Vec<u8>, from: &[u8], to: &[u8]) -> Vec<u8> {
     let places: Vec<usize> = (0..=archive.len() - from.len()).filter(|at| archive[*at..].starts_with(from)).collect();
     assert!(!places.is_empty());
@@ -50,7 +50,7 @@ fn forged(mut archive: Vec<u8>, from: &[u8], to: &[u8]) -> Vec<u8> {
     archive
 }
 
-/// An entry of a tar archive, with whatever name.
+/// Returns a tar entry without validating its name.
 fn tar_entry(kind: EntryType, name: &str, target: &str, mode: u32, bytes: &[u8]) -> Vec<u8> {
     let mut header = Header::new_gnu();
     header.as_old_mut().name[..name.len()].copy_from_slice(name.as_bytes());
@@ -73,7 +73,7 @@ fn of_package(folder: &str) -> Vec<u8> {
     [file(&format!("{folder}pipeline.toml"), MANIFEST_TEXT.as_bytes()), program].concat()
 }
 
-/// A Zstandard frame (RFC 8878) of blocks as they are, then as many of 128 KiB of zeros.
+/// Returns a Zstandard frame (RFC 8878) of raw blocks, followed by `zeros` blocks of 128 KiB of zeros.
 fn frame(bytes: &[u8], zeros: usize) -> Vec<u8> {
     let mut frame = vec![0x28, 0xb5, 0x2f, 0xfd, 0, 0x68];
     let block = |kind: u32, len: usize, is_last: bool| {
@@ -134,7 +134,7 @@ fn all_kinds_of_archive_become_the_same_package() {
 }
 
 #[test]
-fn one_folder_around_everything_is_left_out() {
+fn a_single_wrapping_folder_is_stripped() {
     let long = "d/".repeat(60);
     let name = format!("top/{}", "n".repeat(150));
     let pax = format!("path={name}\n");
@@ -160,7 +160,7 @@ fn one_folder_around_everything_is_left_out() {
 }
 
 #[test]
-fn what_leads_out_of_the_folder_is_refused_by_name() {
+fn unsafe_entries_are_rejected_by_name() {
     let link = |name: &str, target: &str| {
         zipped(|archive| archive.add_symlink(name, target, SimpleFileOptions::default()).unwrap())
     };
@@ -174,16 +174,16 @@ fn what_leads_out_of_the_folder_is_refused_by_name() {
         (forged(zip_of("a_b", 0o644, b"x"), b"a_b", b"a\0b"), "ab", "control"),
         (link("passwd", "/etc/passwd"), "passwd", "outside"),
         (link("sub/up", "../../x"), "sub/up", "outside"),
-        (link("self", "self"), "self", "circle"),
+        (link("self", "self"), "self", "loop"),
         (tar(EntryType::Regular, "a/../../evil", ""), "a/../../evil", "'..'"),
         (tar(EntryType::Link, "shadow", "../../etc/shadow"), "shadow", "'..'"),
         (tar(EntryType::Link, "later", "not/there"), "later", "no such file"),
         (tar(EntryType::Char, "null", ""), "null", "neither"),
         (tar(EntryType::Fifo, "pipe", ""), "pipe", "neither"),
-        (set_uid, "su", "rights of its owner"),
-        (tarred(&through), "way/out", "no folder"),
+        (set_uid, "su", "setuid"),
+        (tarred(&through), "way/out", "not a folder"),
         (tarred(&[file("twice", b"1"), file("twice", b"2")]), "twice", "twice"),
-        (tarred(&[file("count/in", b"1")]), "count/in", "no folder"),
+        (tarred(&[file("count/in", b"1")]), "count/in", "not a folder"),
     ] {
         let refusal = refusal(&archive);
         assert!(refusal.contains(name) && refusal.contains(why), "{name}: {refusal}");
@@ -200,7 +200,7 @@ fn bombs_are_refused_before_they_fill_anything() {
     header.set_cksum();
     let bomb = frame(&[&of_package("")[..], header.as_bytes()].concat(), 1700);
     assert!(bomb.len() < 10_000 && refusal(&bomb).contains("bomb"));
-    // A name can be one, too.
+    // A long name can be a bomb too.
     let mut header = Header::new_gnu();
     header.set_entry_type(EntryType::GNULongName);
     header.set_size(large);
@@ -215,32 +215,32 @@ fn bombs_are_refused_before_they_fill_anything() {
 }
 
 #[test]
-fn a_zip_is_held_against_its_directory() {
+fn a_zip_is_checked_against_its_directory() {
     let honest = zip_of("some/file", 0o644, b"0123456789");
     assert!(unpacked(&honest, &UnpackLimits::default()).is_ok());
     let entry = honest.windows(4).rposition(|window| window == b"PK\x01\x02").unwrap();
-    // Other lengths than it has.
+    // A wrong size.
     let mut lying = honest.clone();
     lying[entry + 24..entry + 28].copy_from_slice(&3_u32.to_le_bytes());
     assert!(refusal(&lying).contains("some/file"));
-    // Two entries of the same bytes.
+    // Overlapping entries.
     let first = honest.windows(4).position(|window| window == b"PK\x01\x02").unwrap();
     let mut sharing = honest.clone();
     sharing.copy_within(first + 42..first + 46, entry + 42);
     sharing.copy_within(first + 16..first + 28, entry + 16);
-    assert!(refusal(&sharing).contains("share"), "{}", refusal(&sharing));
-    // A name that is there twice.
+    assert!(refusal(&sharing).contains("overlapping"), "{}", refusal(&sharing));
+    // A duplicate name.
     let twice = forged(zip_of("other", 0o644, b"x"), b"other", b"count");
     assert!(refusal(&twice).contains("twice"));
-    // An end that knows of fewer.
+    // An end record with too few entries.
     let mut fewer = honest.clone();
     let end = honest.windows(4).rposition(|window| window == b"PK\x05\x06").unwrap();
     fewer[end + 8..end + 12].copy_from_slice(&[2, 0, 2, 0]);
-    assert!(refusal(&fewer).contains("other files"), "{}", refusal(&fewer));
+    assert!(refusal(&fewer).contains("number of entries"), "{}", refusal(&fewer));
 }
 
 #[test]
-fn what_was_cut_off_or_damaged_is_no_package() {
+fn truncated_and_damaged_archives_are_rejected() {
     let zip = zip_of("data", 0o644, &[7; 5000]);
     let entries = [of_package(""), file("data", &[7; 5000]), vec![0; 1024]].concat();
     let tar = tarred(&[file("data", &[7; 5000])]);
@@ -249,21 +249,21 @@ fn what_was_cut_off_or_damaged_is_no_package() {
             assert!(unpacked(&archive[..cut], &UnpackLimits::default()).is_err(), "{cut}");
         }
     }
-    // Whole frames, but the archive in them was cut.
-    assert!(refusal(&frame(&of_package(""), 0)).contains("cut off"));
+    // Complete frames that contain a truncated archive.
+    assert!(refusal(&frame(&of_package(""), 0)).contains("truncated"));
     assert!(refusal(b"hello").contains("neither a .zip"));
     assert!(refusal(b"").contains("neither a .zip"));
 }
 
 #[test]
-fn what_a_package_says_of_itself_is_checked() {
+fn manifest_and_parameter_schema_are_validated() {
     let of = |files: &[(&str, &str)]| {
         let files: Vec<u8> = files.iter().flat_map(|(name, text)| file(name, text.as_bytes())).collect();
         refusal(&frame(&[files, vec![0; 1024]].concat(), 0))
     };
     assert!(of(&[("readme", "")]).contains("no 'pipeline.toml'"));
     assert!(of(&[("pipeline.toml", "name = 'a'\nversion = 1")]).contains("line 2"));
-    assert!(of(&[("pipeline.toml", &MANIFEST_TEXT.replace("count-cells", "tissue"))]).contains("program itself"));
+    assert!(of(&[("pipeline.toml", &MANIFEST_TEXT.replace("count-cells", "tissue"))]).contains("built-in"));
     assert!(of(&[("pipeline.toml", MANIFEST_TEXT)]).contains("'./count'"));
     assert!(of(&[("pipeline.toml", MANIFEST_TEXT), ("count", "")]).contains("chmod"));
     let in_path = MANIFEST_TEXT.replace("./count", "python3");
@@ -271,11 +271,11 @@ fn what_a_package_says_of_itself_is_checked() {
     assert!(of(&[("pipeline.toml", &in_path), ("form.json", &" ".repeat(70_000))]).contains("64 KiB"));
 }
 
-/// An `.xz` says itself how much memory it needs, and a small one may become a large package.
+/// An `.xz` declares its memory requirement, and a small archive may expand enormously.
 #[test]
-fn other_archives_are_bounded_as_well() {
-    // The first block's header comes after 12 bytes (the .xz file format, 3.1): its length in fours, flags, the filter LZMA2 with a byte
-    // for its dictionary's size, and a checksum.
+fn limits_also_apply_to_gzip_and_xz() {
+    // The first block header is at offset 12 (.xz file format, 3.1): length in units of 4 bytes, flags, the LZMA2
+    // filter with one byte for the dictionary size, and a checksum.
     let mut greedy = xz(&of_package(""), 1);
     let len = (usize::from(greedy[12]) + 1) * 4;
     let header = &mut greedy[12..12 + len];
@@ -315,11 +315,11 @@ fn icons_and_documents_are_found_by_their_usual_names() {
     assert!(about().unwrap_err().to_string().contains("'manual.html'"));
     fs::write(folder.join("manual.html"), "x").unwrap();
     fs::write(folder.join("logo.svg"), vec![b' '; 2 << 20]).unwrap();
-    assert!(about().unwrap_err().to_string().contains("'logo.svg', which has"));
+    assert!(about().unwrap_err().to_string().contains("'logo.svg', which is too large"));
 }
 
 #[test]
-fn a_form_is_read_as_editors_write_it() {
+fn a_parameter_schema_may_have_a_byte_order_mark() {
     let dir = tempfile::tempdir().unwrap();
     let folder = dir.path().join("source");
     crate::new_package(&folder, "count-cells").unwrap();
@@ -331,7 +331,7 @@ fn a_form_is_read_as_editors_write_it() {
     }
     fs::write(folder.join(FORM), "{\n\u{a0}\"type\": \"object\"}").unwrap();
     let error = Package::open(&folder).unwrap_err().to_string();
-    assert!(error.contains("a no-break space (U+00A0) stands in this line"), "{error}");
+    assert!(error.contains("this line contains a no-break space (U+00A0)"), "{error}");
 }
 
 #[test]
@@ -346,7 +346,7 @@ fn a_folder_is_packed_into_the_same_bytes_each_time() {
     pack(&folder, &one).unwrap();
     fs::write(folder.join("README.md"), fs::read(folder.join("README.md")).unwrap()).unwrap();
     pack(&folder, &other).unwrap();
-    // Also where the last one lies in the folder.
+    // The previous archive is now inside the folder.
     let packed = pack(&folder, &other).unwrap();
     assert!(fs::read(&one).unwrap() == fs::read(&other).unwrap());
 

@@ -1,4 +1,4 @@
-//! Packages that are ZIP archives. Their directory is believed in nothing that can be held against the bytes.
+//! Reads ZIP archives. The central directory is not trusted and is checked against the data.
 
 use super::{PackageError, staging::Staging};
 use std::{
@@ -12,9 +12,9 @@ use std::{
 };
 use zip::{ZipArchive, result::ZipError};
 
-/// Bytes of an archive's directory for each entry that is taken: it is held in memory.
+/// Central directory bytes allowed per entry. The directory is held in memory.
 const DIRECTORY_PER_ENTRY: u64 = 256;
-/// What a mode says of an entry's kind, as `stat` has it.
+/// File type bits of a mode (`S_IFMT`).
 const KIND: u32 = 0o170_000;
 const REGULAR: u32 = 0o100_000;
 const FOLDER: u32 = 0o040_000;
@@ -22,8 +22,7 @@ const LINK: u32 = 0o120_000;
 /// Longest target of a link.
 const TARGET_LEN_MAX: u64 = 4096;
 
-/// An archive, of which only so much is read as long as there is a bound: the library has no other one on what it holds of a
-/// directory.
+/// A reader with a removable limit. The `zip` crate has no other way to limit the size of the central directory.
 struct Counted {
     inner: BufReader<File>,
     left: Rc<Cell<Option<u64>>>,
@@ -34,7 +33,7 @@ impl Read for Counted {
         let read = self.inner.read(buffer)?;
         if let Some(left) = self.left.get() {
             let left = left.checked_sub(read as u64);
-            self.left.set(Some(left.ok_or_else(|| io::Error::other("its directory is longer than is taken"))?));
+            self.left.set(Some(left.ok_or_else(|| io::Error::other("its directory is too long"))?));
         }
         Ok(read)
     }
@@ -59,7 +58,7 @@ pub(super) fn read(package: &Path, staging: &mut Staging<'_>) -> Result<(), Pack
     for index in 0..archive.len() {
         let listed = archive.name_for_index(index).unwrap_or_default().to_owned();
         let mut entry = archive.by_index(index).map_err(|error| PackageError::entry(&listed, error))?;
-        // Many write UTF-8 without saying so.
+        // Many tools write UTF-8 without setting the flag.
         let raw = entry.name_raw();
         let name = if str::from_utf8(raw).is_ok() { raw.to_owned() } else { entry.name().as_bytes().to_owned() };
         let mode = entry.unix_mode().unwrap_or_default();
@@ -69,10 +68,10 @@ pub(super) fn read(package: &Path, staging: &mut Staging<'_>) -> Result<(), Pack
             FOLDER => staging.folder(&name)?,
             0 | REGULAR if name.ends_with(b"/") => staging.folder(&name)?,
             0 | REGULAR => {
-                // A byte more than it should have shows that there are more.
+                // Read one extra byte to detect an understated size.
                 let len = staging.file(&name, mode, (&mut entry).take(size.saturating_add(1)))?;
                 if len.is_some_and(|len| len != size) {
-                    let why = format!("the directory of the .zip says that it has {size} bytes, and it has others");
+                    let why = format!("its size differs from the {size} bytes declared in the directory of the .zip");
                     return Err(PackageError::entry(&listed, why));
                 }
             }
@@ -85,15 +84,15 @@ pub(super) fn read(package: &Path, staging: &mut Staging<'_>) -> Result<(), Pack
             _ => return Err(PackageError::entry(&listed, "it is neither a file nor a folder nor a link")),
         }
     }
-    // Entries that share their bytes make a small archive a large package.
+    // Overlapping entries are a known form of ZIP bomb.
     stretches.sort_unstable();
     match stretches.is_sorted_by(|(_, end), (begin, _)| end <= begin) {
         true => Ok(()),
-        false => Err(PackageError::Refused("the .zip has files that share their bytes".to_owned())),
+        false => Err(PackageError::Refused("the .zip has overlapping entries".to_owned())),
     }
 }
 
-/// Walks the directory: of entries with the same name the library knows the last one only.
+/// Checks the central directory for duplicate names, of which the `zip` crate keeps only the last.
 fn check_directory(mut archive: BufReader<File>, start: u64, entries: u64) -> Result<(), PackageError> {
     let unreadable =
         |error: io::Error| PackageError::Refused(format!("the directory of the .zip cannot be read: {error}"));
@@ -101,7 +100,7 @@ fn check_directory(mut archive: BufReader<File>, start: u64, entries: u64) -> Re
     let mut names = HashSet::new();
     let mut header = [0; 46];
     loop {
-        // What ends the directory is shorter than an entry, and may be the archive's last bytes.
+        // The end record is shorter than an entry, so this read may hit EOF.
         let read = archive.read_exact(&mut header);
         if read.is_err() || !header.starts_with(b"PK\x01\x02") {
             break;
@@ -122,6 +121,6 @@ fn check_directory(mut archive: BufReader<File>, start: u64, entries: u64) -> Re
     }
     match names.len() as u64 == entries {
         true => Ok(()),
-        false => Err(PackageError::Refused("the .zip has other files than its end says".to_owned())),
+        false => Err(PackageError::Refused("the number of entries in the .zip differs from its end record".to_owned())),
     }
 }

@@ -1,4 +1,4 @@
-//! Zstandard: one frame after the other, as `zstd`, `pzstd` and `cat` make them.
+//! Decodes concatenated Zstandard frames, as produced by `zstd`, `pzstd` and `cat`.
 
 use ruzstd::decoding::{
     BlockDecodingStrategy, FrameDecoder,
@@ -6,7 +6,7 @@ use ruzstd::decoding::{
 };
 use std::io::{self, BufRead, Read};
 
-/// What the frames of `source` come to. Checksums are tried where a frame has one.
+/// Reads the decompressed frames of `source` and verifies any checksums.
 pub(super) struct Frames<R> {
     source: R,
     decoder: FrameDecoder,
@@ -18,7 +18,7 @@ impl<R: BufRead> Frames<R> {
         Self { source, decoder: FrameDecoder::new(), in_frame: false }
     }
 
-    /// Begins the next frame, where there is one; those that carry no data are passed over.
+    /// Starts the next frame, ignoring skippable frames. Returns false at EOF.
     fn next_frame(&mut self) -> io::Result<bool> {
         while !self.source.fill_buf()?.is_empty() {
             match self.decoder.init(&mut self.source) {
@@ -46,7 +46,7 @@ impl<R: BufRead> Read for Frames<R> {
             }
             let told = self.decoder.get_checksum_from_data();
             if self.in_frame && told.is_some() && told != self.decoder.get_calculated_checksum() {
-                return Err(io::Error::other("its checksum is another"));
+                return Err(io::Error::other("checksum mismatch"));
             }
             self.in_frame = self.next_frame()?;
             if !self.in_frame {

@@ -1,25 +1,26 @@
-//! Addresses that a host's name must not lead to unless the operator has named them: a name's owner decides where it leads.
+//! Blocks private addresses unless the operator has granted them. The owner of a host name controls what it resolves
+//! to.
 
 use microtome_proto::pipeline::Endpoint;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-/// Azure's metadata service, whose address looks like any other.
+/// Azure's metadata service, which has an address in the public range.
 const OF_AZURE: Ipv4Addr = Ipv4Addr::new(168, 63, 129, 16);
 
-/// Why a program may not connect to an address of a host that it may connect to.
+/// Returns the reason, if any, why this address of a granted host is blocked.
 pub(super) fn refusal(to: &Endpoint, address: SocketAddr, named: &[Endpoint]) -> Option<String> {
     let ip = address.ip().to_canonical();
     let is_named = named.iter().any(|named| named.address() == Some(ip) && named.port == address.port());
-    // This name has no owner: it is the machine itself (RFC 6761).
+    // These names always refer to the local machine (RFC 6761).
     let is_local_name = to.host == "localhost" || to.host.ends_with(".localhost");
     if is_named || is_public(ip) || (is_local_name && ip.is_loopback()) {
         return None;
     }
     let address = Endpoint { host: ip.to_string(), port: address.port() };
-    Some(format!("its name leads to {address}, inside a private network: the operator has to grant '{address}', too"))
+    Some(format!("it resolves to {address}, inside a private network: the operator has to grant '{address}', too"))
 }
 
-/// Whether an address is one of the public Internet's (IANA's registries for special purposes).
+/// Whether an address is public, according to IANA's special-purpose registries.
 fn is_public(ip: IpAddr) -> bool {
     match ip {
         IpAddr::V4(ip) => {
@@ -36,7 +37,7 @@ fn is_public(ip: IpAddr) -> bool {
             !is_special && ip != OF_AZURE
         }
         IpAddr::V6(ip) => match ip.segments() {
-            // NAT64 and 6to4 have an address of the old kind in them.
+            // NAT64 and 6to4 addresses embed an IPv4 address.
             [0x64, 0xff9b, 0, 0, 0, 0, high, low] => is_public(embedded(high, low)),
             [0x2002, high, low, ..] => is_public(embedded(high, low)),
             [0x2001, 0..=0x1ff | 0xdb8, ..] | [0x3fff, 0..=0xfff, ..] => false,
@@ -54,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_lead_to_public_addresses_and_to_those_that_were_named() {
+    fn only_public_and_granted_addresses_are_allowed() {
         let [api, local]: [Endpoint; 2] = ["api.example.org:443", "localhost:443"].map(|text| text.parse().unwrap());
         let refused = |to: &Endpoint, ip: &str, named: &[Endpoint]| {
             refusal(to, SocketAddr::new(ip.parse().unwrap(), 443), named).is_some()

@@ -1,27 +1,27 @@
-//! The beginning of a request to a proxy (RFC 9110, 7.6 and 9.3.6; RFC 9112, 3.2).
+//! Parses the head of a proxy request (RFC 9110, 7.6 and 9.3.6; RFC 9112, 3.2).
 
 use microtome_proto::pipeline::Endpoint;
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 
 /// Longest request line and headers together, in bytes.
 const HEAD_LEN_MAX: usize = 64 << 10;
-/// Headers about the connection to the proxy, which end here. The name of the host is written anew.
+/// Hop-by-hop headers, which are not forwarded. `Host` is rewritten.
 const OWN: &[&str] = &["connection", "host", "keep-alive", "proxy-connection", "te", "upgrade"];
 
-/// Where a program wants to connect to, and what the host is sent first.
+/// The destination of a request, and the first bytes to send there.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Head {
     pub(super) to: Endpoint,
-    /// Whether the program speaks to the host itself from now on (`CONNECT`).
+    /// Whether this is a `CONNECT` request.
     pub(super) is_tunnel: bool,
     pub(super) forwarded: Vec<u8>,
 }
 
 impl Head {
-    /// Reads to the end of the headers, and perhaps some of what follows.
+    /// Reads the request head. May also read the start of the body.
     ///
     /// # Errors
-    /// A sentence for whoever has written the program.
+    /// Returns a message for the program's author.
     pub(super) async fn read(program: &mut (impl AsyncRead + Unpin)) -> Result<Self, String> {
         let mut bytes = Vec::new();
         loop {
@@ -31,7 +31,7 @@ impl Head {
                 return Self::parse(head, rest);
             }
             if read == 0 || bytes.len() > HEAD_LEN_MAX {
-                return Err(format!("this is no HTTP request, or its headers have more than {HEAD_LEN_MAX} bytes"));
+                return Err(format!("not an HTTP request, or its headers exceed {HEAD_LEN_MAX} bytes"));
             }
         }
     }
@@ -43,14 +43,14 @@ impl Head {
         let (Some(method), Some(target), Some(version), None) =
             (words.next(), words.next(), words.next(), words.next())
         else {
-            return Err("this is no HTTP request".to_owned());
+            return Err("not an HTTP request".to_owned());
         };
         if method == "CONNECT" {
             return Ok(Self { to: target.parse()?, is_tunnel: true, forwarded: rest.to_owned() });
         }
         let is_http = target.get(..7).is_some_and(|scheme| scheme.eq_ignore_ascii_case("http://"));
         let Some(address) = target.get(7..).filter(|_| is_http) else {
-            return Err("this is a proxy: ask it for whole addresses such as http://api.example.org/".to_owned());
+            return Err("this is a proxy: use an absolute URL such as http://api.example.org/".to_owned());
         };
         let path_at = address.find(['/', '?']).unwrap_or(address.len());
         let (authority, path) = address.split_at(path_at);
@@ -59,7 +59,7 @@ impl Head {
         let to: Endpoint = if has_port { authority.parse() } else { format!("{authority}:80").parse() }?;
         let slash = if path.starts_with('/') { "" } else { "/" };
         let host = if to.port == 80 { to.to_string().trim_end_matches(":80").to_owned() } else { to.to_string() };
-        // The host closes when it has answered: the next request may be for another one.
+        // One request per connection, because the next one may be for another host.
         let mut forwarded = format!("{method} {slash}{path} {version}\r\nHost: {host}\r\nConnection: close\r\n");
         for line in lines.filter(|line| !line.is_empty()) {
             let name = line.split(':').next().unwrap_or_default().trim().to_ascii_lowercase();
@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_goes_on_as_its_host_expects_it() {
+    fn a_request_is_rewritten_for_the_origin_server() {
         let head = parsed(
             "POST http://u:p@API.example.org?a=b HTTP/1.1\r\nHost: other\r\nProxy-Authorization: x\r\nX-A: b\r\nConnection: keep-alive\r\n\r\n",
         )
@@ -99,12 +99,12 @@ mod tests {
     }
 
     #[test]
-    fn other_requests_are_answered_with_a_reason() {
+    fn invalid_requests_are_rejected_with_a_reason() {
         for (head, words) in [
-            ("GET / HTTP/1.1\r\n\r\n", "whole addresses"),
-            ("GET ftp://a/ HTTP/1.1\r\n\r\n", "whole addresses"),
+            ("GET / HTTP/1.1\r\n\r\n", "absolute URL"),
+            ("GET ftp://a/ HTTP/1.1\r\n\r\n", "absolute URL"),
             ("CONNECT a HTTP/1.1\r\n\r\n", "HOST:PORT"),
-            ("hello\r\n\r\n", "no HTTP request"),
+            ("hello\r\n\r\n", "not an HTTP request"),
         ] {
             let refusal = parsed(head).unwrap_err();
             assert!(refusal.contains(words), "{refusal}");

@@ -1,8 +1,8 @@
-//! The way out for programs whose operator grants them hosts: an HTTP proxy on a Unix socket.
+//! An HTTP proxy on a Unix socket, through which programs reach the hosts that the operator has granted.
 //!
-//! A sandbox has no network. Its program asks this proxy, which connects to the hosts that were granted and to no others. It
-//! resolves names itself, so that a name cannot lead to a machine that nobody meant (see [`addresses`]), and writes each host into
-//! the run's log. What passes through it is not looked at: of `https` it sees the host's name alone.
+//! A sandbox has no other network access. The proxy resolves names itself, so that DNS cannot point a granted name at
+//! an internal machine (see [`addresses`]). It records each host in the run's log. It does not inspect traffic; for
+//! `https` it sees only the host name.
 
 mod addresses;
 mod head;
@@ -28,31 +28,31 @@ use tokio::{
     time::timeout,
 };
 
-/// Connections of one program at once.
+/// Maximum concurrent connections per program.
 const CONNECTIONS_MAX: usize = 64;
-/// Time to say where to.
+/// Timeout for receiving the request head.
 const HEAD_WITHIN: Duration = Duration::from_secs(30);
-/// Time to find a host's addresses, and to reach one of them.
+/// Timeout for resolving a host, and again for connecting to it.
 const CONNECT_WITHIN: Duration = Duration::from_secs(15);
-/// Different lines that are written into the log.
+/// Maximum number of distinct log lines.
 const LINES_MAX: usize = 200;
 
-/// Where a program may connect to.
+/// The hosts that a program may connect to.
 #[derive(Debug, Clone, Default)]
 pub struct Allowed {
-    /// The hosts that it has asked for and was granted.
+    /// Hosts that the pipeline requested and the operator granted.
     pub hosts: Vec<Endpoint>,
-    /// All that the operator has named for it. An address inside the operator's own network is reached only where it is among these.
+    /// All hosts that the operator granted. A private address is reachable only if it is listed here.
     pub named: Vec<Endpoint>,
 }
 
-/// A proxy that serves one program, until this is dropped.
+/// The proxy for one program. Stops when dropped.
 #[derive(Debug)]
 pub struct Proxy(JoinHandle<()>);
 
 impl Drop for Proxy {
     fn drop(&mut self) {
-        // Its connections are in a set that ends with it.
+        // This also drops the `JoinSet`, which aborts all connections.
         self.0.abort();
     }
 }
@@ -61,12 +61,12 @@ struct Shared {
     allowed: Allowed,
     log: Log,
     written: Mutex<HashSet<String>>,
-    /// The node's socket, which programs reach through the proxy, too: many send everything there.
+    /// The node's socket. It is reachable through the proxy because many programs send every request there.
     api: Option<PathBuf>,
 }
 
 impl Proxy {
-    /// Serves a socket. Requests to the loopback port [`API_PORT`] go on to the socket `api`.
+    /// Starts the proxy. Requests to the loopback port [`API_PORT`] are forwarded to the socket `api`.
     pub fn serve(listener: UnixListener, allowed: Allowed, api: Option<&Path>, log: Log) -> Self {
         let (written, api) = (Mutex::default(), api.map(Path::to_owned));
         let shared = Arc::new(Shared { allowed, log, written, api });
@@ -77,7 +77,7 @@ impl Proxy {
                 while connections.try_join_next().is_some() {}
                 let shared = Arc::clone(&shared);
                 connections.spawn(async move {
-                    // A connection that breaks is the program's to notice.
+                    // The program notices a broken connection.
                     let _ = shared.answer(program).await;
                     drop(place);
                 });
@@ -111,7 +111,7 @@ impl Shared {
             failed => {
                 let why = match failed {
                     Ok(Err(error)) => error.to_string(),
-                    _ => format!("it does not answer within {} s", CONNECT_WITHIN.as_secs()),
+                    _ => format!("no response within {} s", CONNECT_WITHIN.as_secs()),
                 };
                 self.write(&format!("network: {} cannot be reached: {why}", head.to));
                 refuse(&mut program, "502 Bad Gateway", &format!("{} cannot be reached: {why}", head.to)).await
@@ -119,7 +119,7 @@ impl Shared {
         }
     }
 
-    /// Where a host is, if the program may connect to it.
+    /// Resolves a host to the addresses that the program may connect to.
     async fn addresses(&self, to: &Endpoint) -> Result<Vec<SocketAddr>, String> {
         if !self.allowed.hosts.contains(to) {
             return Err(
@@ -127,8 +127,8 @@ impl Shared {
             );
         }
         let found = timeout(CONNECT_WITHIN, lookup_host((&*to.host, to.port))).await;
-        let found = found.map_err(|_| "no name server answers".to_owned())?;
-        let found: Vec<_> = found.map_err(|error| format!("its address is not known: {error}"))?.collect();
+        let found = found.map_err(|_| "the DNS lookup timed out".to_owned())?;
+        let found: Vec<_> = found.map_err(|error| format!("the DNS lookup failed: {error}"))?.collect();
         let (refused, allowed): (Vec<_>, Vec<_>) =
             found.into_iter().partition(|address| refusal(to, *address, &self.allowed.named).is_some());
         match refused.first() {
@@ -138,7 +138,7 @@ impl Shared {
         }
     }
 
-    /// Writes a line into the run's log, the first time.
+    /// Writes a line to the run's log unless it is a repeat.
     fn write(&self, line: &str) {
         let mut written = self.written.lock();
         if written.len() < LINES_MAX && written.insert(line.to_owned()) {
@@ -147,7 +147,7 @@ impl Shared {
     }
 }
 
-/// Connects a program with a host, for as long as both want.
+/// Relays bytes between the program and the host until both have closed.
 async fn pass(mut program: UnixStream, mut host: impl AsyncRead + AsyncWrite + Unpin, head: &Head) -> io::Result<()> {
     if head.is_tunnel {
         program.write_all(b"HTTP/1.1 200 Connection established\r\n\r\n").await?;

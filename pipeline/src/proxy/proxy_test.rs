@@ -1,4 +1,4 @@
-//! Programs that ask the proxy, and hosts on loopback that answer them.
+//! Tests the proxy against servers on loopback.
 
 use super::*;
 use std::{
@@ -25,7 +25,7 @@ fn host() -> u16 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_granted_hosts_are_reached_and_all_are_written_down() {
+async fn only_granted_hosts_are_reached_and_all_are_logged() {
     let dir = tempfile::tempdir().unwrap();
     let (socket, log) = (dir.path().join("proxy"), Log::create(&dir.path().join("log")).unwrap());
     let (granted, other) = (host(), host());

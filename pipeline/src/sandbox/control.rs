@@ -1,8 +1,7 @@
-//! A program's switch, for whoever has it carried out.
+//! A handle to pause, resume and stop a program.
 
 use tokio::sync::watch::{self, Receiver};
 
-/// What a program is to do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Want {
     Run,
@@ -10,8 +9,7 @@ pub(super) enum Want {
     Stop,
 }
 
-/// Halts, continues and ends a program from outside. Clones are the same switch. It may be turned before the program has
-/// started.
+/// Pauses, resumes and stops a program. Clones share state. May be used before the program starts.
 #[derive(Debug, Clone)]
 pub struct Control(watch::Sender<Want>);
 
@@ -22,17 +20,17 @@ impl Default for Control {
 }
 
 impl Control {
-    /// Halts every process of the program. What is halted needs no time, and keeps its memory.
+    /// Pauses all processes. They keep their memory, and the pause does not count towards the time limit.
     pub fn pause(&self) {
         self.turn(Want::Pause);
     }
 
-    /// Lets it go on.
+    /// Resumes the program.
     pub fn resume(&self) {
         self.turn(Want::Run);
     }
 
-    /// Ends it, with all that it has started. For good: it neither goes on nor starts after this.
+    /// Terminates the program and its descendants. It cannot be resumed or started afterwards.
     pub fn stop(&self) {
         self.turn(Want::Stop);
     }
@@ -47,9 +45,9 @@ impl Control {
         });
     }
 
-    /// Waits until it is to end.
+    /// Waits until a stop is requested.
     pub(super) async fn stopped(&self) {
-        // It fails only where there is no switch any more, and this is one.
+        // Cannot fail, because `self` holds a sender.
         let _ = self.heard().wait_for(|want| *want == Want::Stop).await;
     }
 

@@ -1,4 +1,4 @@
-//! How a program ended, in words for whoever started it.
+//! The outcome of a program, and its description for users.
 
 use microtome_proto::pipeline::Resources;
 use std::fmt;
@@ -6,32 +6,32 @@ use std::fmt;
 /// How a program ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ended {
-    /// By itself, with this code.
+    /// Exited with this code.
     Code(i32),
-    /// By a signal of its own or of the system.
+    /// Terminated by a signal that the sandbox did not send.
     Signal(i32),
-    /// A module did what none can do, such as to read beyond its memory. Its stderr ends with what that was.
+    /// A WebAssembly module trapped, for example on an out-of-bounds read. The reason is at the end of stderr.
     Trapped,
-    /// It went beyond a limit, and was ended with all that it had started.
+    /// Terminated, with all descendants, for exceeding a limit.
     Limit(Limit),
-    /// Whoever carries it out has stopped it.
+    /// Stopped by the caller.
     Stopped,
 }
 
-/// What a program may take of one thing, as [`Resources`] has it.
+/// A limit that was exceeded, with its value from [`Resources`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Limit {
-    /// Seconds since its start, those left out in which it was halted.
+    /// Wall-clock seconds, excluding pauses.
     Time(u64),
-    /// Seconds of processors.
+    /// CPU seconds.
     Cpu(u64),
     /// Memory, in MiB.
     Memory(u64),
     /// Processes and threads.
     Processes(u32),
-    /// What it writes, in MiB.
+    /// Disk usage, in MiB.
     Disk(u64),
-    /// Folders in one another.
+    /// Nesting depth of folders.
     Depth(usize),
 }
 
@@ -40,7 +40,7 @@ const SIGXCPU: i32 = 24;
 const SIGXFSZ: i32 = 25;
 
 impl Ended {
-    /// A program that ended by a signal: some are the system's way to say which limit it was.
+    /// Maps a fatal signal to an outcome. Some signals indicate an exceeded rlimit.
     pub(super) fn by_signal(signal: i32, resources: &Resources) -> Self {
         match signal {
             SIGXCPU => Self::Limit(Limit::Cpu(resources.cpu_s)),
@@ -54,21 +54,21 @@ impl fmt::Display for Ended {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Code(code) => write!(f, "it ended with code {code}"),
-            Self::Signal(SIGKILL) => f.write_str("it was killed (signal 9), as the system does where memory runs out"),
-            Self::Signal(signal) => write!(f, "it was ended by signal {signal}"),
-            Self::Limit(Limit::Time(seconds)) => write!(f, "it ran for more than {seconds} s and was ended"),
+            Self::Signal(SIGKILL) => f.write_str("it was killed (signal 9), possibly because the system ran out of memory"),
+            Self::Signal(signal) => write!(f, "it was terminated by signal {signal}"),
+            Self::Limit(Limit::Time(seconds)) => write!(f, "it ran for more than {seconds} s and was terminated"),
             Self::Limit(Limit::Cpu(seconds)) => {
-                write!(f, "it used more than {seconds} s of processors and was ended")
+                write!(f, "it used more than {seconds} s of CPU time and was terminated")
             }
-            Self::Limit(Limit::Memory(mib)) => write!(f, "it used more than {mib} MiB of memory and was ended"),
+            Self::Limit(Limit::Memory(mib)) => write!(f, "it used more than {mib} MiB of memory and was terminated"),
             Self::Limit(Limit::Processes(most)) => {
-                write!(f, "it had more than {most} processes and threads and was ended")
+                write!(f, "it had more than {most} processes and threads and was terminated")
             }
-            Self::Limit(Limit::Disk(mib)) => write!(f, "it wrote more than {mib} MiB and was ended"),
+            Self::Limit(Limit::Disk(mib)) => write!(f, "it wrote more than {mib} MiB and was terminated"),
             Self::Limit(Limit::Depth(most)) => {
-                write!(f, "it made more than {most} folders in one another and was ended")
+                write!(f, "it nested folders more than {most} levels deep and was terminated")
             }
-            Self::Trapped => f.write_str("it trapped: what it said ends with why"),
+            Self::Trapped => f.write_str("it trapped: see the end of its log for the reason"),
             Self::Stopped => f.write_str("it was stopped"),
         }
     }
@@ -79,13 +79,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_end_is_a_sentence() {
+    fn each_outcome_has_a_description() {
         let resources = Resources::default();
         for (ended, sentence) in [
             (Ended::Code(3), "it ended with code 3"),
-            (Ended::Limit(Limit::Memory(2048)), "it used more than 2048 MiB of memory and was ended"),
-            (Ended::by_signal(24, &resources), "it used more than 14400 s of processors and was ended"),
-            (Ended::by_signal(11, &resources), "it was ended by signal 11"),
+            (Ended::Limit(Limit::Memory(2048)), "it used more than 2048 MiB of memory and was terminated"),
+            (Ended::by_signal(24, &resources), "it used more than 14400 s of CPU time and was terminated"),
+            (Ended::by_signal(11, &resources), "it was terminated by signal 11"),
         ] {
             assert_eq!(ended.to_string(), sentence);
         }

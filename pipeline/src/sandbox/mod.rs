@@ -1,8 +1,16 @@
-//! Programs of packages, carried out within bounds.
+//! Runs the programs of packages in isolation and within resource limits.
 //!
-//! It owns what a program sees, what it may take, and that nothing of it is left when it has ended. There are two ways:
-//! [`process`] has namespaces made by bubblewrap, [`container`] has podman run an image of the package's. Both watch what
-//! they have started by the same eyes ([`watch`]).
+//! There are three backends:
+//! - [`process`] creates namespaces with bubblewrap. Inside, this binary runs again as the launcher ([`confine`]),
+//!   because rlimits, Landlock and seccomp have to be applied from within.
+//! - [`container`] runs the package's image with podman.
+//! - [`wasm`] runs a WebAssembly module inside the node and interrupts it with epochs.
+//!
+//! Limits apply to all processes of a program together, so one [`watchdog`] measures, pauses and terminates them. No
+//! process outlives the program.
+//!
+//! The only network interface is a loopback. [`relay`] forwards two of its ports: one to the node's socket for pixels
+//! and progress, and one to the HTTP proxy for the hosts that the operator has granted.
 
 pub(crate) mod confine;
 mod container;
@@ -34,17 +42,17 @@ use std::{
     sync::Arc,
 };
 
-/// How an operator has programs carried out.
+/// The operator's sandbox settings.
 #[derive(Debug, Clone)]
 pub struct Settings {
-    /// A program that has the hidden command [`CONFINE`](confine::CONFINE): this one.
+    /// A binary with the hidden command [`CONFINE`](confine::CONFINE), normally the current one.
     pub launcher: PathBuf,
-    /// A folder for what sandboxes keep: images of containers. One process uses it at a time.
+    /// Folder for persistent data such as container images. Only one process may use it at a time.
     pub folder: PathBuf,
-    /// Folders of this machine that programs may read beside `/usr`: `/opt/conda`, say.
+    /// Host folders that programs may read in addition to `/usr`, such as `/opt/conda`.
     pub read: Vec<PathBuf>,
-    /// Whether programs are carried out, too, where this machine cannot give them namespaces of their own. They then see
-    /// its processes, and hold back from its files as far as the system makes them.
+    /// Whether to run programs even if namespaces are unavailable. They then see the host's processes, and only
+    /// Landlock and file permissions protect its files.
     pub unconfined: bool,
     /// bubblewrap, by name or path.
     pub bwrap: PathBuf,
@@ -53,7 +61,7 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// What most operators want.
+    /// Returns the default settings.
     pub fn new(launcher: PathBuf, folder: PathBuf) -> Self {
         Self {
             launcher,
@@ -66,7 +74,7 @@ impl Settings {
     }
 }
 
-/// What this machine offers to programs, found out once.
+/// The backends available on this machine, detected once.
 #[derive(Debug)]
 pub struct Sandbox {
     process: Result<Launcher, String>,
@@ -75,69 +83,69 @@ pub struct Sandbox {
     notes: Vec<String>,
 }
 
-/// A program to be carried out. It finds its package at `/pipeline`, where it starts, and may write to the folders for outputs
-/// and logs that its manifest names (`/outputs` and `/logs` otherwise), and to `/tmp`.
+/// A program to run. It starts in `/pipeline`, where its package is mounted. It may write to `/tmp` and to the output
+/// and log folders of its manifest (by default `/outputs` and `/logs`).
 #[derive(Debug)]
 pub struct Task<'a> {
-    /// What it belongs to.
+    /// The program's package.
     pub package: &'a Package,
     /// The program and its arguments: the manifest's `command` or `merge`.
     pub command: &'a [String],
-    /// What it reads at `/inputs/NAME`.
+    /// Mounted read-only at `/inputs/NAME`.
     pub inputs: Vec<Mount>,
-    /// What it reads at `/databases/NAME`: files or folders. A name may be a path here: `genes/index` lies in `genes`.
+    /// Files or folders mounted read-only at `/databases/NAME`. The name may be a path, such as `genes/index`.
     pub databases: Vec<Mount>,
-    /// A folder of its own. `outputs`, `tmp` and `logs` are made in it, and are there afterwards; [`clear`](crate::clear)
-    /// removes it.
+    /// Private working folder. `outputs`, `tmp` and `logs` are created in it and remain after the run. Delete it with
+    /// [`remove_tree`](crate::remove_tree).
     pub work: &'a Path,
-    /// What it reads at `/inputs/run.json`.
+    /// Contents of `/inputs/run.json`.
     pub run_json: Vec<u8>,
-    /// What it reads at `/inputs/config.json`, where it was written for Pirus and no input has this name.
+    /// Contents of `/inputs/config.json`, for Pirus packages. An input of that name takes precedence.
     pub config_json: Option<Vec<u8>>,
-    /// Variables beside the usual ones.
+    /// Additional environment variables.
     pub environment: Vec<(String, String)>,
-    /// A unix socket, which it finds at `/run/microtome/api.sock`, and where it has a loopback of its own
-    /// ([`Sandbox::has_loopback`]) also at port [`API_PORT`](crate::API_PORT).
+    /// A Unix socket, mounted at `/run/microtome/api.sock`. If [`Sandbox::has_loopback`], it is also reachable on port
+    /// [`API_PORT`](crate::API_PORT).
     pub socket: Option<PathBuf>,
-    /// The socket of an HTTP proxy, which it finds at port [`PROXY_PORT`](crate::PROXY_PORT) of its loopback.
+    /// The socket of an HTTP proxy, reachable on the loopback port [`PROXY_PORT`](crate::PROXY_PORT).
     pub proxy: Option<PathBuf>,
-    /// Who has the pixels of its inputs, for modules: others ask by the socket.
+    /// Source of input pixels for WebAssembly modules. Other programs use the socket.
     pub pixels: Arc<dyn Pixels>,
-    /// What it may take.
+    /// Resource limits.
     pub resources: Resources,
-    /// What it says. Has ended when the program has.
+    /// Standard output. Closed when the program exits.
     pub stdout: Log,
-    /// What it says of errors; words of the sandbox itself are there, too.
+    /// Standard error, including messages from the sandbox.
     pub stderr: Log,
 }
 
 /// A file or folder that a program reads.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mount {
-    /// Where it is.
+    /// Path on the host.
     pub from: PathBuf,
-    /// What users call it. Inside an input has the name that [`names_inside`](crate::names_inside) makes of those of all
-    /// inputs, in their order.
+    /// The user-visible name. [`mount_names`](crate::mount_names) derives the file names in the sandbox from the names
+    /// of all inputs, in order.
     pub name: String,
 }
 
-/// Why a program did not run, or nothing can be told of it.
+/// A program could not be run, or its outcome is unknown.
 #[derive(Debug, thiserror::Error)]
 pub enum SandboxError {
-    /// This machine does not carry out programs of this kind: why, and the way out.
+    /// This machine cannot run this kind of program. The message gives the cause and the fix.
     #[error("{0}")]
     NotOffered(String),
-    /// The package or the task is at fault: a sentence for its author.
+    /// The package or task is invalid. The message is for its author.
     #[error("the program cannot be started: {0}")]
     Program(String),
-    /// This machine is.
+    /// A local I/O error.
     #[error("the sandbox failed: {0}")]
     Machine(#[from] io::Error),
 }
 
 impl Sandbox {
-    /// Finds out what this machine offers, by trying it, and ends what a node that was killed has left running. It takes a
-    /// second where there is podman.
+    /// Probes the backends and kills programs left over from a crashed node. Takes about a second if podman is
+    /// installed.
     pub async fn examine(settings: &Settings) -> Self {
         let (process, container) = tokio::join!(Launcher::examine(settings), Podman::examine(settings));
         let (process, notes) = match process {
@@ -147,10 +155,10 @@ impl Sandbox {
         Self { process, container, wasm: Engine::new(), notes }
     }
 
-    /// Whether packages of this kind can be carried out.
+    /// Checks that packages of this kind can run.
     ///
     /// # Errors
-    /// Why not, and the way out.
+    /// Returns the cause and the fix.
     pub fn offers(&self, kind: Kind) -> Result<(), String> {
         match kind {
             Kind::Process => self.process.as_ref().map(drop).map_err(String::clone),
@@ -159,8 +167,7 @@ impl Sandbox {
         }
     }
 
-    /// Whether programs of this kind have a network interface of their own that leads nowhere: a loopback, with ports that
-    /// lead to a task's sockets.
+    /// Whether programs of this kind get a private loopback interface, with ports forwarded to the task's sockets.
     pub fn has_loopback(&self, kind: Kind) -> bool {
         match kind {
             Kind::Process => self.process.as_ref().is_ok_and(Launcher::has_namespaces),
@@ -169,19 +176,19 @@ impl Sandbox {
         }
     }
 
-    /// What this machine cannot do to bound programs, though they are carried out: for the operator, a sentence each.
+    /// Returns warnings for the operator about restrictions that this machine cannot enforce.
     pub fn notes(&self) -> &[String] {
         &self.notes
     }
 
-    /// Carries a program out. When this returns, or is dropped, nothing of the program runs any more.
+    /// Runs a program. None of its processes is left when the future completes or is dropped.
     ///
     /// # Errors
-    /// Where it could not be started, or the machine fails.
+    /// Fails if the program cannot be started, or on an I/O error.
     pub async fn carry_out(&self, task: Task<'_>, control: &Control) -> Result<Ended, SandboxError> {
         let logs = Logs::of(&task);
         let not_offered = |why: &String| SandboxError::NotOffered(why.clone());
-        // Large, and seldom: not worth their place in every future around.
+        // Boxed because these futures are large and would inflate every enclosing future.
         let ended = match task.package.manifest.kind {
             Kind::Process => Box::pin(self.process.as_ref().map_err(not_offered)?.carry_out(&task, control)).await,
             Kind::Container => Box::pin(self.container.as_ref().map_err(not_offered)?.carry_out(&task, control)).await,
@@ -191,10 +198,10 @@ impl Sandbox {
         ended
     }
 
-    /// Forgets what was kept for a package that is removed: a container's image.
+    /// Deletes the container image of a package that is being removed.
     ///
     /// # Errors
-    /// Where it cannot be removed.
+    /// Fails if the image cannot be deleted.
     pub async fn forget(&self, package: &Package) -> io::Result<()> {
         match (&self.container, &package.manifest.image) {
             (Ok(podman), Some(image)) => podman.forget(&package.folder.join(image)).await,
@@ -203,7 +210,7 @@ impl Sandbox {
     }
 }
 
-/// Where a program lies, given by name or path.
+/// Locates an executable by path, or by name in `PATH`.
 fn find(program: &Path) -> Option<PathBuf> {
     let is_program =
         |path: &PathBuf| fs::metadata(path).is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0);

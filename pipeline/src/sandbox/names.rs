@@ -1,21 +1,22 @@
-//! Names of files as a program sees them: users chose them, for other places.
+//! Turns user-chosen names into safe file names for the sandbox.
 
 use std::collections::HashSet;
 
-/// Longest name of a file, in bytes, that file systems take.
+/// Maximum length of a file name, in bytes.
 const NAME_LEN_MAX: usize = 255;
-/// What stands among the inputs already.
+/// Reserved name in the input folder.
 pub(super) const RUN_JSON: &str = "run.json";
 
-/// Names under which files can lie beside one another in a folder, in the order of `wanted`: each as it was wanted, where
-/// that can be. What a path, a shell or a container's options would take for something else becomes `_`, a second one of the
-/// same name gets a number, and a long one keeps its ending. Names that were made here stay as they are.
+/// Returns a unique, safe file name for each of `requested`, in order. Idempotent.
+///
+/// Characters that are special in paths, shells or container options become `_`. Duplicates get a number. Long names
+/// are shortened but keep their extension.
 pub fn names_inside<'a>(wanted: impl IntoIterator<Item = &'a str>) -> Vec<String> {
     let mut taken = HashSet::from([RUN_JSON.to_owned()]);
     wanted.into_iter().map(|wanted| free("", &safe(wanted), &mut taken)).collect()
 }
 
-/// The same for files in folders: `genes/index` stays one.
+/// Like [`mount_names`], but preserves folders, as in `genes/index`.
 pub fn paths_inside<'a>(wanted: impl IntoIterator<Item = &'a str>) -> Vec<String> {
     let mut taken = HashSet::new();
     let path = |wanted: &str| {
@@ -36,7 +37,7 @@ fn safe(wanted: &str) -> String {
     name
 }
 
-/// The first form of a name that is free in a folder.
+/// Reserves the first unused variant of a name in a folder.
 fn free(folder: &str, name: &str, taken: &mut HashSet<String>) -> String {
     let mut number = 1;
     loop {
@@ -48,7 +49,7 @@ fn free(folder: &str, name: &str, taken: &mut HashSet<String>) -> String {
     }
 }
 
-/// `slide.svs`, `slide-2.svs`, …, none too long.
+/// Returns `slide.svs`, `slide-2.svs` and so on, shortened if necessary.
 fn numbered(name: &str, number: u32) -> String {
     let ending_begins = name.rfind('.').filter(|at| *at > 0 && name.len() - at <= 20).unwrap_or(name.len());
     let (stem, ending) = name.split_at(ending_begins);
@@ -105,7 +106,7 @@ mod tests {
             assert!(name.len() <= 255 && name.ends_with(".svs"), "{name}");
         }
         assert_ne!(names[14], names[15]);
-        assert_eq!(names_inside(names.iter().map(String::as_str)), names, "made once, they stay");
+        assert_eq!(names_inside(names.iter().map(String::as_str)), names, "sanitising is idempotent");
     }
     #[test]
     fn files_of_databases_stay_in_their_folders() {

@@ -1,44 +1,43 @@
-//! What a node and the launcher of one of its programs tell one another, on the launcher's standard input: a line each. Both
-//! are the same program, so nothing of it has to stay readable.
+//! The protocol between a node and a launcher: one JSON line per message, over the launcher's standard input. Both
+//! sides are the same binary, so the format need not be stable.
 
 use microtome_proto::pipeline::Resources;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
-/// What the launcher is to do.
+/// Describes the program to launch.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Orders {
     /// The program and its arguments.
     pub(super) command: Vec<String>,
-    /// Where it starts.
+    /// Working folder.
     pub(super) folder: PathBuf,
-    /// All its variables.
+    /// The complete environment.
     pub(super) environment: Vec<(String, String)>,
-    /// What it may read and execute.
+    /// Paths that it may read and execute.
     pub(super) read: Vec<PathBuf>,
-    /// What it may write, too.
+    /// Paths that it may also write.
     pub(super) write: Vec<PathBuf>,
-    /// What it may take.
     pub(super) resources: Resources,
-    /// Whether it has a network interface of its own, which leads nowhere: then it may use it.
+    /// Whether it has a private loopback interface, and may therefore use IP sockets.
     pub(super) has_loopback: bool,
-    /// Ports there that lead to its sockets.
+    /// Loopback ports to forward to the node's sockets.
     pub(super) ports: Vec<u16>,
 }
 
-/// What the launcher says.
+/// A message from the launcher to the node.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Said {
-    /// It is there, and waits for its orders.
+    /// The launcher is waiting for the request.
     Ready,
-    /// The program runs. This machine cannot hold it to all of what was ordered: what is missing, a sentence each.
+    /// The program is running. Lists the restrictions that this machine cannot enforce.
     Started(Vec<String>),
     /// The program cannot be started.
     Failed(String),
-    /// It ended and left more processes than it may have: the system refused it others before the node looked.
+    /// The program exited and left too many processes. It hit the kernel's limit before the watchdog noticed.
     TooManyProcesses,
-    /// It ended by itself, with this code.
+    /// The program exited with this code.
     Code(i32),
-    /// It ended by a signal.
+    /// The program was terminated by this signal.
     Signal(i32),
 }

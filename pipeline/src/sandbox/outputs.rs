@@ -1,4 +1,4 @@
-//! What comes from a program while it runs, and what it has left when it has ended.
+//! Collects a program's output streams and log files.
 
 use super::{Ended, Task, places::Places, watch::wrote_too_much};
 use crate::{Log, left_in};
@@ -13,15 +13,15 @@ use tokio::{
     task::{JoinHandle, spawn_blocking},
 };
 
-/// Processes that got away may hold a program's outputs open: they are heard for this long.
+/// How long to keep reading after exit. Escaped processes may hold the pipes open.
 const LAST_WORDS: Duration = Duration::from_secs(5);
 
-/// Files in a program's folder for logs that are joined to its log.
+/// Maximum number of log files appended to the log.
 const FILES_MAX: usize = 50;
-/// Bytes of each of them: the last ones.
+/// Bytes kept from the end of each log file.
 const FILE_LEN_MAX: u64 = 1 << 20;
 
-/// Both logs of a task. With this they have ended, whatever has come of the program: nobody waits for more of them in vain.
+/// Closes both logs of a task when dropped, so that readers stop waiting whatever the outcome.
 pub(super) struct Logs(Log, Log);
 
 impl Logs {
@@ -29,10 +29,10 @@ impl Logs {
         Self(task.stdout.clone(), task.stderr.clone())
     }
 
-    /// Adds what the program has left in its folder for logs to what it has written to its standard output.
+    /// Appends the files in the program's log folder to its stdout log.
     pub(super) async fn join(&self, folder: PathBuf) {
         let log = self.0.clone();
-        // What has no such folder has left nothing.
+        // The folder may not exist.
         let _ = spawn_blocking(move || join(&folder, &log)).await;
     }
 }
@@ -64,7 +64,7 @@ impl Drop for Logs {
     }
 }
 
-/// Both outputs of a process on their way into logs.
+/// The tasks that copy stdout and stderr into the logs.
 pub(super) struct Outputs([Option<JoinHandle<()>>; 2]);
 
 impl Outputs {
@@ -75,7 +75,7 @@ impl Outputs {
         ])
     }
 
-    /// Waits for their end, when the process has ended.
+    /// Waits for EOF on both streams. Call after the process has exited.
     pub(super) async fn heard(self) {
         for mut output in self.0.into_iter().flatten() {
             if tokio::time::timeout(LAST_WORDS, &mut output).await.is_err() {
@@ -85,7 +85,7 @@ impl Outputs {
     }
 }
 
-/// How a program ended that has written all that it will: also one that was faster than the watch may have written too much.
+/// Checks disk usage after exit, because a program can exceed the limit between two checks of the watchdog.
 pub(super) async fn judged(ended: Ended, places: &Places, disk_mb: u64) -> io::Result<Ended> {
     if matches!(ended, Ended::Limit(_) | Ended::Stopped) {
         return Ok(ended);

@@ -1,4 +1,4 @@
-//! What a program sees, and where that lies on this machine. Each kind of sandbox makes it true in its own way.
+//! The file system layout of a sandbox: which host paths appear where. Each backend implements it differently.
 
 use super::{
     SandboxError, Task,
@@ -13,27 +13,25 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Files and folders that a program can be given: each is an option of a command line.
+/// Maximum number of inputs and databases. Each one becomes a command-line option.
 const MOUNTS_MAX: usize = 2000;
-/// Files and folders at a package's top that are mounted one by one.
+/// Maximum number of top-level package entries that are mounted individually.
 const ENTRIES_MAX: usize = 500;
-/// What programs written for Pirus read among their inputs.
+/// Configuration file that Pirus packages expect among their inputs.
 const CONFIG_JSON: &str = "config.json";
 
-/// Two sides of the same.
 pub(super) struct Place {
-    /// On this machine.
     pub(super) here: PathBuf,
-    /// As the program sees it.
+    /// Path in the sandbox.
     pub(super) inside: String,
 }
 
 pub(super) struct Places {
-    /// What can be read: the package, inputs, databases, the socket.
+    /// Read-only mounts: the package, inputs, databases and sockets.
     pub(super) read: Vec<Place>,
-    /// What can be written: it counts as the program's use of the disk.
+    /// Writable mounts. They count towards the disk limit.
     pub(super) write: Vec<Place>,
-    /// Files for the sandbox itself, which its program does not see.
+    /// Folder for the sandbox's files, hidden from the program.
     pub(super) own: PathBuf,
     /// The package's folder on this machine.
     pub(super) package: PathBuf,
@@ -42,7 +40,7 @@ pub(super) struct Places {
 }
 
 impl Places {
-    /// Makes the folders of a task.
+    /// Creates the folders of a task.
     pub(super) fn of(task: &Task<'_>) -> Result<Self, SandboxError> {
         if task.inputs.len() + task.databases.len() > MOUNTS_MAX {
             return Err(SandboxError::Program(format!("a program can have {MOUNTS_MAX} inputs and databases at most")));
@@ -71,7 +69,7 @@ impl Places {
         Ok(places)
     }
 
-    /// A program's folders alone.
+    /// Creates a layout without inputs, databases or sockets.
     pub(super) fn bare(package: &Path, work: &Path, paths: &Paths) -> io::Result<Self> {
         let own = work.join("sandbox");
         fs::create_dir_all(&own)?;
@@ -85,7 +83,7 @@ impl Places {
         Ok(Self { read: vec![whole], write: write.into(), own, package, paths })
     }
 
-    /// Loopback ports that the program has, and the sockets that they lead to.
+    /// Returns the loopback ports to forward.
     pub(super) fn ports(&self) -> Vec<Port> {
         let is_there = |port: &Port| self.read.iter().any(|place| place.inside == port.socket);
         [LOOPBACK_API, LOOPBACK_PROXY].into_iter().filter(is_there).collect()
@@ -96,7 +94,7 @@ impl Places {
         self.write.iter().map(|place| place.here.clone()).collect()
     }
 
-    /// A file for the sandbox itself, which nobody else on this machine can read.
+    /// Writes a sandbox file that only the node's user can read.
     pub(super) fn own_file(&self, name: &str, text: &str) -> io::Result<PathBuf> {
         let path = self.own.join(name);
         let file = fs::File::options().write(true).create(true).truncate(true).mode(0o600).open(&path);
@@ -104,7 +102,7 @@ impl Places {
         Ok(path)
     }
 
-    /// A folder in which links stand for all places, for programs that see this machine as it is.
+    /// Recreates the layout with symlinks, for programs that run without namespaces. Returns its root.
     pub(super) fn linked(&self) -> io::Result<PathBuf> {
         let root = self.own.join("root");
         match fs::remove_dir_all(&root) {
@@ -120,8 +118,8 @@ impl Places {
     }
 }
 
-/// Where a package's files are. In containers each file and folder at its top is mounted by itself, so that what the image has
-/// in the same folder stays visible; so it is where the program's other folders lie among them.
+/// Returns the mounts for a package. Top-level entries are mounted individually in a container, so that the image's
+/// files in the same folder stay visible, and if other mounts are nested in the package.
 fn package(package: &Package) -> Result<Vec<Place>, SandboxError> {
     let Package { folder, manifest, .. } = package;
     let whole = || vec![Place { here: folder.clone(), inside: PACKAGE.to_owned() }];
@@ -138,14 +136,14 @@ fn package(package: &Package) -> Result<Vec<Place>, SandboxError> {
         return match holds_others {
             false => Ok(whole()),
             true => Err(SandboxError::Program(format!(
-                "with 'paths' in {PACKAGE} a package has at most {ENTRIES_MAX} files and folders at its top, none with a comma, \
-                 colon or quote in its name"
+                "with 'paths' in {PACKAGE}, a package may have at most {ENTRIES_MAX} top-level files and folders, \
+                 and their names must not contain commas, colons or quotes"
             ))),
         };
     };
     let hidden: Vec<_> = manifest.paths.in_package().collect();
     let names = names.into_iter().filter(|name| !hidden.contains(name));
-    // A link that leads nowhere has nothing to be mounted.
+    // Skip dangling symlinks.
     let places = names.filter_map(|name| {
         let here = fs::canonicalize(folder.join(name)).ok()?;
         Some(Place { here, inside: format!("{PACKAGE}/{name}") })
@@ -158,7 +156,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_an_image_has_beside_the_package_stays_visible() {
+    fn image_files_next_to_the_package_stay_visible() {
         let dir = tempfile::tempdir().unwrap();
         let write = |kind: &str, rest: &str| {
             let manifest =

@@ -1,7 +1,7 @@
-//! The processes of a sandbox, as `/proc` has them: all that its first one has started, and they in their turn.
+//! Inspects and signals a sandbox's process tree through `/proc`.
 //!
-//! Who loses its parent falls to the first process, which is its namespace's init or has asked for that. So nobody gets out
-//! of this family, and finding it costs no look at other processes.
+//! The root process is either the namespace's init or a subreaper, so orphans are reparented to it. No process can
+//! leave the tree, and unrelated processes need not be scanned.
 
 use rustix::process::{Pid, Signal, kill_process};
 use std::{
@@ -10,28 +10,28 @@ use std::{
     os::unix::fs::{MetadataExt as _, PermissionsExt as _},
 };
 
-/// A process and all that come from it.
+/// A process and its descendants.
 #[derive(Debug)]
 pub(super) struct Family {
-    /// Their ids, the first one's first.
+    /// Process ids, starting with the root.
     pub(super) pids: Vec<i32>,
-    /// Whether the first one is of the program itself: otherwise it counts for nothing.
+    /// Whether the root belongs to the program and counts towards its limits.
     with_first: bool,
-    /// Threads of those that count.
+    /// Number of threads in the counted processes.
     pub(super) threads: u64,
 }
 
-/// A file that is open for writing and has no name any more.
+/// An unlinked file that is open for writing.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Nameless {
     pub(super) device: u64,
     pub(super) inode: u64,
-    /// Bytes.
+    /// Size in bytes.
     pub(super) size: u64,
 }
 
 impl Family {
-    /// Finds them; no more are looked for when there are more than `most` threads.
+    /// Walks the tree. Stops early once it has found more than `max_threads` threads.
     pub(super) fn of(first: i32, with_first: bool, most: u64) -> Self {
         let mut found = Self { pids: vec![first], with_first, threads: 0 };
         let mut known = BTreeSet::from([first]);
@@ -51,22 +51,22 @@ impl Family {
         found
     }
 
-    /// Those that count.
+    /// Returns the processes that count towards the limits.
     pub(super) fn counted(&self) -> &[i32] {
         self.pids.get(usize::from(!self.with_first)..).unwrap_or_default()
     }
 
-    /// Processor time of all of them, in clock ticks: what their ended children have used is with those who waited for them.
+    /// Returns the total CPU time in clock ticks, including that of reaped children.
     pub(super) fn ticks(&self) -> u64 {
         self.pids.iter().map(|pid| ticks(&fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default())).sum()
     }
 
-    /// Their memory, but for what is a file's, in KiB. What several share counts for each.
+    /// Returns the memory that is not file-backed, in KiB. Shared pages count once per process.
     pub(super) fn memory(&self) -> u64 {
         self.counted().iter().copied().map(memory).sum()
     }
 
-    /// The same, with what several share counted once, where the system tells that. Dearer: each page is looked at.
+    /// Like `memory`, but counts shared pages once if the kernel reports PSS. Slower, because it walks all pages.
     pub(super) fn memory_once(&self) -> u64 {
         let of = |pid: &i32| match fs::read_to_string(format!("/proc/{pid}/smaps_rollup")) {
             Ok(pages) if pages.contains("Pss_Anon:") => fields_of(&pages, &["Pss_Anon:", "Pss_Shmem:", "SwapPss:"]),
@@ -75,13 +75,13 @@ impl Family {
         self.counted().iter().map(of).sum()
     }
 
-    /// Their nameless files, one as often as it is open.
+    /// Returns the unlinked files, once per descriptor.
     pub(super) fn nameless(&self) -> impl Iterator<Item = Nameless> {
         self.counted().iter().flat_map(|pid| {
             let folder = format!("/proc/{pid}/fd");
             numbers(&folder).into_iter().filter_map(move |number| {
                 let path = format!("{folder}/{number}");
-                // The link's own mode says how the file is open.
+                // The symlink's mode reflects the descriptor's access mode.
                 let is_written = fs::symlink_metadata(&path).ok()?.permissions().mode() & 0o200 != 0;
                 let file = fs::metadata(&path).ok().filter(|file| is_written && file.is_file() && file.nlink() == 0)?;
                 Some(Nameless { device: file.dev(), inode: file.ino(), size: file.blocks() * 512 })
@@ -90,8 +90,8 @@ impl Family {
     }
 }
 
-/// Halts all that come from `first`, and it too where `with_first`: again, until none is new. Who is told to halt starts
-/// nobody any more.
+/// Stops all descendants of `root`, and `root` itself if `include_root`. Repeats until no new process appears, which
+/// terminates because stopped processes cannot fork.
 pub(super) fn halt(first: i32, with_first: bool) {
     let mut told = BTreeSet::new();
     loop {
@@ -104,12 +104,11 @@ pub(super) fn halt(first: i32, with_first: bool) {
     }
 }
 
-/// Lets them go on.
 pub(super) fn go_on(first: i32) {
     Family::of(first, true, u64::MAX).pids.into_iter().for_each(|pid| send(pid, Signal::CONT));
 }
 
-/// Sends a signal. That the process has ended meanwhile is no error.
+/// Sends a signal. Ignores a process that has already exited.
 pub(super) fn send(pid: i32, signal: Signal) {
     if let Some(pid) = Pid::from_raw(pid) {
         let _ = kill_process(pid, signal);
@@ -127,8 +126,8 @@ fn memory(pid: i32) -> u64 {
     fields_of(&status, &["RssAnon:", "RssShmem:", "VmSwap:"])
 }
 
-/// `utime`, `stime`, `cutime` and `cstime` of `/proc/PID/stat` (proc(5), fields 14 to 17). The name before them may hold
-/// anything.
+/// Sums `utime`, `stime`, `cutime` and `cstime` of `/proc/PID/stat` (proc(5), fields 14 to 17). The process name before
+/// them may contain any character.
 fn ticks(stat: &str) -> u64 {
     let after_name = stat.rsplit_once(')').map(|(_, rest)| rest).unwrap_or_default();
     after_name.split_ascii_whitespace().skip(11).take(4).filter_map(|ticks| ticks.parse::<u64>().ok()).sum()
@@ -146,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_of_a_process_are_read_whatever_its_name_is() {
+    fn stat_is_parsed_regardless_of_the_process_name() {
         let stat = "7 (a) b) 1 2 (c) S 1 7 7 0 -1 4194304 98 0 0 0 10 20 300 4000 20 0 1 0 5 6 7";
         assert_eq!(ticks(stat), 4330);
         assert_eq!(ticks(""), 0);
@@ -156,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn a_family_is_found_with_its_grandchildren() {
+    fn a_process_tree_includes_grandchildren() {
         let mut child = std::process::Command::new("sh")
             .args(["-c", "sleep 60 & echo; wait"])
             .stdout(std::process::Stdio::piped())

@@ -1,8 +1,8 @@
-//! Loopback ports inside a sandbox that lead to sockets of the node.
+//! Forwards loopback ports inside a sandbox to the node's Unix sockets.
 //!
-//! A sandbox has a network interface of its own, and nothing is at its other end. Many programs can speak to a host and a port
-//! only. So something inside listens there and passes the bytes on to a Unix socket, which the node serves. Of a process the
-//! launcher does it. In a container a second process does, started by [`start`] before it becomes the program.
+//! A sandbox has no network, but many programs can only connect to a host and port. With the process backend, the
+//! launcher does the forwarding. In a container, [`start`] spawns a second process for it and then executes the
+//! program.
 
 use std::{
     env,
@@ -16,12 +16,12 @@ use std::{
 };
 use tokio::{io::copy_bidirectional, net::UnixStream, runtime};
 
-/// Where a program reaches its node's socket by HTTP. Above the ports that systems choose for connections.
+/// Loopback port of the node's HTTP API. Above the ephemeral port range.
 pub const API_PORT: u16 = 61_001;
-/// Where a program finds the proxy to the hosts that were granted to it.
+/// Loopback port of the HTTP proxy.
 pub const PROXY_PORT: u16 = 61_002;
 
-/// A port, and the socket that it leads to, as the program sees it.
+/// A port and the sandbox path of the socket that it is forwarded to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Port {
     pub(super) number: u16,
@@ -31,31 +31,30 @@ pub(super) struct Port {
 pub(super) const LOOPBACK_API: Port = Port { number: API_PORT, socket: "/run/microtome/api.sock" };
 pub(super) const LOOPBACK_PROXY: Port = Port { number: PROXY_PORT, socket: "/run/microtome/proxy.sock" };
 
-/// Where this program lies in a container, with the libraries that it needs: the image may have others, or none.
+/// Path of this binary in a container. Its libraries are mounted too, because the image may lack them.
 pub(super) const LAUNCHER: &str = "/run/microtome/launcher";
 pub(super) const LIBRARIES: &str = "/run/microtome/lib";
-/// The system's loader, which starts programs with such libraries.
+/// The host's dynamic loader, needed to use those libraries.
 pub(super) const LOADER: &str = "/run/microtome/lib/loader";
-/// Further words of the hidden command: start a program with its ports, or serve them.
+/// Subcommands of the hidden command: start a program with forwarded ports, or forward the ports.
 pub(super) const START: &str = "start";
 const SERVE: &str = "serve";
-/// What is written, and the code, where the program itself cannot be started.
+/// Message and exit code for a program that cannot be started.
 pub(super) const NOT_STARTED: &str = "the program cannot be started in its container";
 const NOT_STARTED_CODE: i32 = 127;
 
-/// Before another connection is accepted, where one could not be.
+/// Delay after a failed `accept`.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// Ports that listen, each with its socket.
+/// Listeners and the sockets that they forward to.
 pub(super) type Listening = Vec<(TcpListener, &'static str)>;
 
-/// Listens on the ports of these numbers.
 pub(super) fn listen(numbers: &[u16]) -> io::Result<Listening> {
     let ports = [LOOPBACK_API, LOOPBACK_PROXY].into_iter().filter(|port| numbers.contains(&port.number));
     ports.map(|port| Ok((TcpListener::bind((Ipv4Addr::LOCALHOST, port.number))?, port.socket))).collect()
 }
 
-/// Passes on what comes, for as long as this process lives.
+/// Forwards connections until the process exits.
 pub(super) fn serve(listening: Listening) -> io::Result<()> {
     runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
         for (listener, socket) in listening {
@@ -64,12 +63,12 @@ pub(super) fn serve(listening: Listening) -> io::Result<()> {
             tokio::spawn(async move {
                 loop {
                     let Ok((mut program, _)) = listener.accept().await else {
-                        // It has as many files open as it may: some will be closed.
+                        // Probably out of file descriptors. Wait for some to be closed.
                         tokio::time::sleep(PAUSE).await;
                         continue;
                     };
                     tokio::spawn(async move {
-                        // Either side may go away: the other one sees that its connection is closed.
+                        // On an error, the other side sees its connection close.
                         if let Ok(mut node) = UnixStream::connect(socket).await {
                             let _ = copy_bidirectional(&mut program, &mut node).await;
                         }
@@ -98,7 +97,7 @@ fn numbers(ports: impl Iterator<Item = u16>) -> String {
     ports.map(|number| number.to_string()).collect::<Vec<_>>().join(",")
 }
 
-/// The further words of the hidden command, in a container. It returns only where that fails.
+/// Runs a subcommand of the hidden command in a container. Returns only on failure.
 pub(super) fn carry_out(mut words: impl Iterator<Item = OsString>) -> io::Error {
     let (what, ports) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
     let ports: Vec<u16> = ports.to_string_lossy().split(',').filter_map(|number| number.parse().ok()).collect();
@@ -106,7 +105,7 @@ pub(super) fn carry_out(mut words: impl Iterator<Item = OsString>) -> io::Error 
         return start(&ports, words.collect());
     }
     if what != SERVE {
-        return io::Error::new(io::ErrorKind::InvalidInput, "nodes call this with other words");
+        return io::Error::new(io::ErrorKind::InvalidInput, "unknown subcommand: this command is for internal use by nodes");
     }
     let served = listen(&ports).and_then(|listening| {
         writeln!(io::stdout(), "ready")?;
@@ -115,7 +114,7 @@ pub(super) fn carry_out(mut words: impl Iterator<Item = OsString>) -> io::Error 
     served.err().unwrap_or_else(|| io::ErrorKind::UnexpectedEof.into())
 }
 
-/// Has the ports served by another process, and becomes the program.
+/// Spawns the relay process, then executes the program.
 fn start(ports: &[u16], words: Vec<OsString>) -> io::Error {
     let began = || -> io::Result<()> {
         let own = own_command(Path::new(LOADER).exists());
@@ -125,7 +124,7 @@ fn start(ports: &[u16], words: Vec<OsString>) -> io::Error {
         let relay = relay.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
         let mut line = String::new();
         relay.stdout.map(|ready| BufReader::new(ready).read_line(&mut line)).transpose()?;
-        if line.is_empty() { Err(io::Error::other("nothing listens on its loopback")) } else { Ok(()) }
+        if line.is_empty() { Err(io::Error::other("the loopback relay did not start")) } else { Ok(()) }
     };
     let mut words = words.into_iter();
     let program = words.next().unwrap_or_default();
@@ -134,7 +133,7 @@ fn start(ports: &[u16], words: Vec<OsString>) -> io::Error {
         Err(error) => error,
     };
     let why = match error.kind() {
-        io::ErrorKind::NotFound => "it is not there".to_owned(),
+        io::ErrorKind::NotFound => "it was not found".to_owned(),
         _ => error.to_string(),
     };
     // The node looks for this line.
@@ -142,7 +141,7 @@ fn start(ports: &[u16], words: Vec<OsString>) -> io::Error {
     process::exit(NOT_STARTED_CODE)
 }
 
-/// The words after the hidden command, where there are any.
+/// Returns the arguments after the hidden command, if any.
 pub(super) fn further_words() -> Option<impl Iterator<Item = OsString>> {
     let mut words = env::args_os().skip(2).peekable();
     words.peek().is_some().then_some(words)

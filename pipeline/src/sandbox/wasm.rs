@@ -1,4 +1,4 @@
-//! WebAssembly modules, carried out by the crate that knows them. This says what they see, and watches what they write.
+//! The WebAssembly backend. Passes the layout to `microtome-wasm` and enforces the disk limit.
 
 use super::{
     Control, Ended, Limit, SandboxError, Task,
@@ -21,7 +21,7 @@ use std::{
 };
 use tokio::net::unix::pipe::Receiver;
 
-/// Folders that modules do not see: they have a socket in them, or are for what modules do not do.
+/// Folders hidden from modules, which cannot use sockets or shared memory.
 const UNSEEN: &[&str] = &["run", "dev"];
 
 pub(super) async fn carry_out(engine: &Engine, task: &Task<'_>, control: &Control) -> Result<Ended, SandboxError> {
@@ -52,14 +52,14 @@ pub(super) async fn carry_out(engine: &Engine, task: &Task<'_>, control: &Contro
     Ok(judged(ended?, &places, task.resources.disk_mb).await?)
 }
 
-/// A file to write to, and what comes of it on its way into a log.
+/// Returns the write end of a pipe, and a future that copies the pipe into `log`.
 fn into(log: &Log) -> io::Result<(File, impl Future<Output = ()>)> {
     let (out, inside) = io::pipe()?;
     let out = Receiver::from_owned_fd(out.into())?;
     Ok((File::from(OwnedFd::from(inside)), log.clone().keep(out)))
 }
 
-/// Waits for a module's end, tells it what the control says, and ends it when it has written too much.
+/// Runs a module, forwards control requests and stops it if it exceeds the disk limit.
 async fn held(
     engine: &Engine,
     program: wasm::Task,
@@ -100,7 +100,7 @@ async fn held(
     }
 }
 
-/// Files of these folders that are open and have no name any more. The process that has them is this one.
+/// Returns the unlinked files from `folders` that this process still has open.
 fn nameless(folders: &[PathBuf]) -> Vec<Nameless> {
     let open = fs::read_dir("/proc/self/fd").into_iter().flatten().flatten().map(|file| file.path());
     let theirs =

@@ -1,7 +1,7 @@
-//! Eyes on all processes of a program together. What they see beyond a limit ends it.
+//! Enforces resource limits across all processes of a program by polling.
 //!
-//! A look takes as long as there are processes and files to look at, so the next one comes only after ten times as long:
-//! watching costs a tenth of a processor at most.
+//! A check takes longer with more processes and files. The watchdog sleeps ten times as long as the last check took, so
+//! it uses about a tenth of a CPU at most.
 
 use super::{
     control::{Control, Want},
@@ -20,19 +20,18 @@ use std::{
 };
 use tokio::task::spawn_blocking;
 
-/// Before the first look: programs that start others without end do so at once.
+/// Delay before the first check. Short, to catch fork bombs early.
 const REST_FIRST: Duration = Duration::from_millis(10);
-/// Between two looks, before long.
+/// Normal interval between checks.
 pub(super) const REST: Duration = Duration::from_millis(100);
-/// And at most.
 pub(super) const REST_MAX: Duration = Duration::from_secs(5);
 
 /// The first process of a program.
 #[derive(Debug, Clone)]
 pub(super) enum First {
-    /// A launcher: it is never halted, and counts for nothing.
+    /// A launcher. It is never paused and does not count towards the limits.
     Launcher(i32),
-    /// The program itself. The file has its id, once it is there.
+    /// The program itself. The file holds its pid once it has started.
     InFile(PathBuf),
 }
 
@@ -49,14 +48,13 @@ impl First {
     }
 }
 
-/// What looks, and what it remembers.
 #[derive(Debug)]
 pub(super) struct Watch {
     first: First,
     resources: Resources,
-    /// What the program writes to.
+    /// The program's writable folders.
     folders: Vec<PathBuf>,
-    /// The most that was seen: whose end nobody awaited takes its time with it.
+    /// Highest CPU time observed. The total can drop when a process exits without being waited for.
     ticks: u64,
     rest: Duration,
 }
@@ -66,10 +64,10 @@ impl Watch {
         Self { first, resources, folders, ticks: 0, rest: REST_FIRST }
     }
 
-    /// Waits for the program's end, and does meanwhile what the control says.
+    /// Waits for `end` while enforcing the limits and applying control requests.
     ///
     /// # Errors
-    /// Where the program is to be ended, as this says.
+    /// Returns the reason why the caller must terminate the program.
     pub(super) async fn until<T>(self, end: impl Future<Output = T>, control: &Control) -> Result<T, Ended> {
         let (mut end, mut heard) = (pin!(end), control.heard());
         let (mut watch, mut ran) = (self, Duration::ZERO);
@@ -79,7 +77,7 @@ impl Watch {
             if want == Want::Stop {
                 return Err(Ended::Stopped);
             }
-            // One that has not begun yet is halted when it has.
+            // A program that has not started yet is paused in a later iteration.
             if want == Want::Pause
                 && let Some(first) = watch.first.pid()
             {
@@ -121,7 +119,6 @@ impl Watch {
         seen
     }
 
-    /// The limit that the program is beyond, if there is one.
     fn beyond(&mut self, first: i32) -> Option<Limit> {
         let Resources { cpu_s, memory_mb, processes, disk_mb, .. } = self.resources;
         let family = Family::of(first, self.first.is_program(), processes.into());
@@ -140,7 +137,7 @@ impl Watch {
     }
 }
 
-/// Whether a program has written more than it may: to folders, and to files on the same disk that have no name any more.
+/// Checks the disk usage of `folders` plus unlinked files on the same device.
 pub(super) fn wrote_too_much(
     folders: &[PathBuf],
     disk_mb: u64,
@@ -148,9 +145,9 @@ pub(super) fn wrote_too_much(
 ) -> Option<Limit> {
     let mut used = Used::default();
     for folder in folders {
-        // It is seen when the program has ended.
+        // The error surfaces again after the program exits.
         if let Err(error) = used.add(folder) {
-            tracing::debug!(%error, folder = %folder.display(), "a program's folder cannot be looked through");
+            tracing::debug!(%error, folder = %folder.display(), "cannot scan a program's folder");
         }
     }
     let disk = folders.first().and_then(|folder| fs::metadata(folder).ok()).map(|folder| folder.dev());
@@ -163,13 +160,13 @@ pub(super) fn wrote_too_much(
     (used.bytes > disk_mb.saturating_mul(1 << 20)).then_some(Limit::Disk(disk_mb))
 }
 
-/// Does what blocks on a thread for that.
+/// Runs `work` on the blocking thread pool.
 pub(super) async fn elsewhere<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     match spawn_blocking(work).await {
         Ok(done) => done,
         Err(error) => match error.try_into_panic() {
             Ok(panic) => std::panic::resume_unwind(panic),
-            // The runtime ends, and this with it.
+            // The runtime is shutting down and will drop this future.
             Err(_) => std::future::pending().await,
         },
     }

@@ -1,12 +1,11 @@
-//! What a new pipeline begins with: a program that works, to be changed into another.
+//! The template for a new pipeline: a working example to adapt.
 
 use crate::{Package, PackageError};
 use microtome_proto::pipeline::Manifest;
 use std::{fs, io, path::Path};
 
-/// What stands in the files for the pipeline's name.
+/// Placeholder for the pipeline's name.
 const NAME: &str = "NAME";
-/// What says that name, among them.
 const MANIFEST: &str = include_str!("files/pipeline.toml");
 const FILES: &[(&str, &str)] = &[
     ("pipeline.toml", MANIFEST),
@@ -16,19 +15,19 @@ const FILES: &[(&str, &str)] = &[
     ("README.md", include_str!("files/README.md")),
 ];
 
-/// Makes a folder with a pipeline that measures tissue, in Python. The folder may be there already, if it is empty.
+/// Creates a Python pipeline that measures tissue. The folder may exist if it is empty.
 ///
 /// # Errors
-/// Where no pipeline can have this name, or the folder cannot be written.
+/// Fails if the name is invalid or the folder cannot be written.
 pub fn new_package(folder: &Path, name: &str) -> Result<Package, PackageError> {
     let wrong = |why: String| PackageError::Refused(why);
-    // Its text cannot leave the name's quotes: the check knows only names without them.
+    // Validate the name first. A valid name has no quotes, so it cannot break out of the TOML string.
     let manifest: Manifest = toml::from_str(MANIFEST).map_err(|error| wrong(error.to_string()))?;
     Manifest { name: name.to_owned(), ..manifest }.check().map_err(wrong)?;
     let machine = |path: &Path, source| PackageError::Machine { path: path.to_owned(), source };
     fs::create_dir_all(folder).map_err(|error| machine(folder, error))?;
     if fs::read_dir(folder).map_err(|error| machine(folder, error))?.next().is_some() {
-        return Err(machine(folder, io::Error::new(io::ErrorKind::DirectoryNotEmpty, "there is something in it")));
+        return Err(machine(folder, io::Error::new(io::ErrorKind::DirectoryNotEmpty, "the folder is not empty")));
     }
     for (file, text) in FILES {
         let path = folder.join(file);
@@ -42,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_new_pipeline_has_its_name_and_an_empty_place() {
+    fn a_new_pipeline_needs_a_valid_name_and_an_empty_folder() {
         let dir = tempfile::tempdir().unwrap();
         let folder = dir.path().join("new");
         let package = new_package(&folder, "count-cells").unwrap();

@@ -1,4 +1,4 @@
-//! A machine to try programs on: what they get, what they said, and whether anything of them still runs.
+//! Test harness that runs programs, captures their output and checks for leftover processes.
 
 use microtome_pipeline::{Control, Ended, Log, Mount, Package, Sandbox, SandboxError, Settings, Task, clear};
 use microtome_proto::pipeline::{Kind, Resources};
@@ -17,18 +17,16 @@ use std::{
 };
 use tempfile::TempDir;
 
-/// Whoever waits longer than this has found a failure.
 const LONG: Duration = Duration::from_secs(60);
 
 pub(crate) struct Bench {
     pub(crate) dir: TempDir,
     pub(crate) sandbox: Sandbox,
     pub(crate) package: Package,
-    /// In the variables of all that a bench starts.
+    /// Environment variable that marks this harness's processes.
     mark: String,
 }
 
-/// What came of a program.
 #[derive(Debug)]
 pub(crate) struct Came {
     pub(crate) ended: Ended,
@@ -37,7 +35,7 @@ pub(crate) struct Came {
 }
 
 pub(crate) fn settings(dir: &Path) -> Settings {
-    // Podman takes a second to be tried out, and few tests want it.
+    // Probing podman takes a second, and few tests need it.
     Settings {
         podman: "/no/podman".into(),
         ..Settings::new(env!("CARGO_BIN_EXE_microtome-confine").into(), dir.join("kept"))
@@ -45,7 +43,7 @@ pub(crate) fn settings(dir: &Path) -> Settings {
 }
 
 impl Bench {
-    /// None, where programs of this kind cannot be carried out here.
+    /// Returns `None` if this machine cannot run programs of this kind.
     pub(crate) async fn of(kind: Kind, change: impl FnOnce(&mut Settings)) -> Option<Self> {
         static BENCHES: AtomicU64 = AtomicU64::new(0);
         let dir = tempfile::tempdir().unwrap();
@@ -61,7 +59,7 @@ impl Bench {
         fs::create_dir(&package).unwrap();
         fs::write(package.join("data"), "of the package").unwrap();
         fs::write(package.join("image.tar"), "").unwrap();
-        // A module has to be there.
+        // The module file must exist.
         let program = if kind == Kind::Wasm { "data" } else { "sh" };
         let kind = serde_json::to_value(kind).unwrap();
         let manifest = format!(
@@ -85,7 +83,7 @@ impl Bench {
         self.work().join("outputs")
     }
 
-    /// Carries out whatever task this makes of the usual one, and makes sure that nothing is left.
+    /// Runs the default task as modified by `change`, and checks that no process is left.
     pub(crate) async fn carry_out(
         &self,
         command: &[&str],
@@ -122,29 +120,29 @@ impl Bench {
         ended.map(|ended| Came { ended, stdout: said(&stdout), stderr: said(&stderr) })
     }
 
-    /// The same, with nobody at the switch, where it can be started.
+    /// Like `execute`, without a control handle. Panics if the program cannot be started.
     pub(crate) async fn with(&self, command: &[&str], change: impl FnOnce(&mut Task<'_>)) -> Came {
         self.carry_out(command, &Control::default(), change).await.unwrap()
     }
 
-    /// A shell's script, with so many resources.
+    /// Runs a shell script.
     pub(crate) async fn script(&self, script: &str, resources: Resources) -> Came {
         self.with(&["sh", "-c", script], |task| task.resources = resources).await
     }
 
-    /// A script that has what it wants, and ends well.
+    /// Runs a script that must succeed, and returns its output.
     pub(crate) async fn says(&self, script: &str) -> String {
         let came = self.script(script, Resources::default()).await;
         assert_eq!(came.ended, Ended::Code(0), "{came:?}");
         came.stdout
     }
 
-    /// The same for Python.
+    /// Runs a Python script.
     pub(crate) async fn python(&self, script: &str, resources: Resources) -> Came {
         self.with(&["/usr/bin/python3", "-c", script], |task| task.resources = resources).await
     }
 
-    /// Processes of this bench that have not ended.
+    /// Returns this harness's live processes.
     pub(crate) fn running(&self) -> Vec<i32> {
         let processes =
             fs::read_dir("/proc").unwrap().flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok());
@@ -155,7 +153,7 @@ impl Bench {
         processes.filter(ours).collect()
     }
 
-    /// Whether all that runs is halted, or waits for a child that is halted on its way to its own program.
+    /// Whether every process is stopped, or waits in `vfork` for a stopped child.
     pub(crate) fn is_halted(&self) -> bool {
         let is_halted = |pid: &i32| {
             let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
@@ -165,7 +163,6 @@ impl Bench {
     }
 }
 
-/// Whether programs find Python here, which some of these are written in.
 pub(crate) fn has_python() -> bool {
     let is_there = Path::new("/usr/bin/python3").exists();
     if !is_there {
@@ -174,7 +171,6 @@ pub(crate) fn has_python() -> bool {
     is_there
 }
 
-/// Whether programs find curl here.
 pub(crate) fn has_curl() -> bool {
     let is_there = Path::new("/usr/bin/curl").exists();
     if !is_there {
@@ -183,7 +179,7 @@ pub(crate) fn has_curl() -> bool {
     is_there
 }
 
-/// A node's socket that answers each request with nothing, and tells what it was.
+/// A mock node socket that responds with 204 and passes on each request.
 pub(crate) fn answering(path: &Path) -> Receiver<String> {
     let (socket, (tell, told)) = (UnixListener::bind(path).unwrap(), channel());
     thread::spawn(move || {
@@ -197,12 +193,12 @@ pub(crate) fn answering(path: &Path) -> Receiver<String> {
     told
 }
 
-/// Nodes have many.
+/// Asserts that the future is `Send`, as nodes require.
 fn on_any_thread<T: Send>(future: T) -> T {
     future
 }
 
-/// All that is kept of a log.
+/// Reads a whole log.
 pub(crate) fn all(log: &Log) -> Vec<u8> {
     let (mut bytes, mut place) = (Vec::new(), 0);
     loop {
@@ -215,11 +211,11 @@ pub(crate) fn all(log: &Log) -> Vec<u8> {
     }
 }
 
-/// Of what the system tells nobody: asked again and again.
+/// Polls until `condition` holds.
 pub(crate) async fn until(what: &str, mut is_so: impl FnMut() -> bool) {
     let start = Instant::now();
     while !is_so() {
-        assert!(start.elapsed() < LONG, "in vain: {what}");
+        assert!(start.elapsed() < LONG, "timed out waiting until {what}");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }

@@ -1,4 +1,4 @@
-//! Programs in images of their own. The image is made here, of this machine's shell.
+//! Tests containers, with an image built from this machine's shell.
 
 use crate::bench::{Bench, answering, has_curl, mount, until};
 use microtome_pipeline::{API_PORT, Allowed, Control, Ended, Limit, Log, PROXY_PORT, Package, Proxy, SandboxError};
@@ -15,7 +15,7 @@ use tokio::net::UnixListener;
 
 const PROGRAMS: &[&str] = &["sh", "cat", "sleep", "ls", "head", "id", "unshare"];
 
-/// A program that an image brings along, as those made for Pirus do.
+/// A program inside the image, as in Pirus packages.
 const OF_IMAGE: &str = r#"#!/bin/sh
 cat data inputs/slide.svs inputs/config.json db/genes/index
 ls /pipeline
@@ -56,13 +56,13 @@ fn make_image(dir: &Path, to: &Path) {
         podman.arg("--root").arg(dir.join("s")).arg("--runroot").arg(dir.join("r"));
         output(podman.args(words).arg(path).args(Some(last).filter(|last| !last.is_empty())))
     };
-    // A name that could be somebody's.
+    // A tag that could belong to another image.
     podman(&["import", "--quiet"], &dir.join("root.tar"), "localhost/somebodys:latest");
     podman(&["save", "--quiet", "--format", "oci-archive", "--output"], to, "localhost/somebodys:latest");
     podman(&["rmi", "--all", "--force"], Path::new("--ignore"), "");
 }
 
-/// Removes what podman keeps until the machine's next start, when none of it is at work any more.
+/// Removes podman's run root once podman has exited.
 async fn tidy(bench: &Bench) {
     let bound = fs::read(bench.dir.path().join("kept/containers/bound")).unwrap();
     let [_, short]: [String; 2] = serde_json::from_slice(&bound).unwrap();
@@ -85,7 +85,7 @@ async fn bench() -> Option<Bench> {
 const FEW: Resources = Resources { time_s: 60, cpu_s: 60, memory_mb: 100, processes: 40, files: 64, disk_mb: 20 };
 
 #[tokio::test]
-async fn they_see_what_other_programs_see_and_are_bounded_alike() {
+async fn containers_have_the_same_layout_and_limits() {
     let Some(bench) = bench().await else { return };
     let slide = bench.dir.path().join("slide");
     fs::write(&slide, "|slide|").unwrap();
@@ -113,14 +113,14 @@ async fn they_see_what_other_programs_see_and_are_bounded_alike() {
         ("a=xxxxxxxxxxxxxxxx; while :; do a=$a$a; done", FEW, Limit::Memory(100)),
     ] {
         let came = bench.script(script, resources).await;
-        // A shell that doubles what it has may be over both bounds between two looks.
+        // Doubling may also exceed the cgroup limit between two checks.
         let is_killed = limit == Limit::Memory(100) && came.ended == Ended::Signal(9);
         assert!(came.ended == Ended::Limit(limit) || is_killed, "{script}: {came:?}");
     }
     let error = bench.carry_out(&["nothing"], &Control::default(), |_| {}).await.unwrap_err();
     assert!(matches!(&error, SandboxError::Program(why) if why.contains("nothing")), "{error}");
 
-    // What an archive calls itself means nothing here, and with the package its image goes.
+    // The archive's own tag does not keep the image alive when the package is removed.
     let images = || {
         let folders = ["overlay", "vfs/dir"].map(|folder| bench.dir.path().join("kept/containers/store").join(folder));
         let layers = folders.iter().filter_map(|folder| fs::read_dir(folder).ok()).flatten().flatten();
@@ -133,14 +133,14 @@ async fn they_see_what_other_programs_see_and_are_bounded_alike() {
 }
 
 #[tokio::test]
-async fn they_can_be_halted_stopped_and_left() {
+async fn containers_can_be_paused_stopped_and_dropped() {
     let Some(bench) = bench().await else { return };
     let (control, begun) = (Control::default(), bench.outputs().join("begun"));
     let command = ["sh", "-c", "trap '' TERM; sleep 1000 & echo > /outputs/begun; while :; do sleep 1000; done"];
     let turning = async {
         until("it begins", || begun.exists()).await;
         control.pause();
-        until("it is halted", || bench.running().len() >= 2 && bench.is_halted()).await;
+        until("it is paused", || bench.running().len() >= 2 && bench.is_halted()).await;
         control.stop();
     };
     let (came, ()) = tokio::join!(bench.carry_out(&command, &control, |_| {}), turning);
@@ -157,7 +157,7 @@ async fn they_can_be_halted_stopped_and_left() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn they_reach_granted_hosts_and_no_others() {
+async fn containers_reach_only_granted_hosts() {
     let Some(bench) = bench().await else { return };
     if !has_curl() {
         return;
@@ -187,8 +187,7 @@ async fn they_reach_granted_hosts_and_no_others() {
     tidy(&bench).await;
 }
 
-/// As packages made for Pirus have it: the program is in the image, in the folder where the package lies, and so are the folders
-/// that it works with.
+/// In Pirus packages, the image's program and the working folders are all below `/pipeline`.
 #[tokio::test]
 async fn an_image_keeps_its_own_pipeline_folder() {
     let Some(mut bench) = bench().await else { return };

@@ -1,4 +1,4 @@
-//! Programs that look for what is not theirs, or for a way out.
+//! Tests that programs cannot escape the sandbox.
 
 use crate::bench::{Bench, has_python, mount};
 use microtome_pipeline::{Ended, names_inside};
@@ -32,7 +32,7 @@ async fn it_sees_what_it_is_given_and_nothing_else() {
     for name in names_inside(names) {
         assert!(came.stdout.lines().any(|line| line == name), "{name}: {}", came.stdout);
     }
-    // Each thing that is not there, by the complaint of who looked for it.
+    // Each missing path causes an error message.
     for missing in ["secret", "/etc/shadow", "/root/.profile", "/home", "/var", "/sys", "/boot"] {
         assert!(came.stderr.lines().any(|line| line.contains(missing)), "{missing}: {}", came.stderr);
     }
@@ -44,10 +44,10 @@ async fn it_sees_what_it_is_given_and_nothing_else() {
 #[tokio::test]
 async fn it_has_none_of_the_nodes_open_files() {
     let Some(bench) = Bench::new().await else { return };
-    // One that nobody closes when another program starts.
+    // A descriptor without close-on-exec.
     let secret = fs::File::create(bench.dir.path().join("secret")).unwrap();
     rustix::io::fcntl_setfd(&secret, rustix::io::FdFlags::empty()).unwrap();
-    // What lists them opens the folder.
+    // `ls` itself opens descriptor 3.
     assert_eq!(bench.says("ls /proc/self/fd").await, "0\n1\n2\n3");
 }
 
@@ -104,19 +104,19 @@ node.send(b"hello")
 }
 
 #[tokio::test]
-async fn it_cannot_end_those_who_watch_it() {
+async fn a_program_cannot_kill_its_launcher() {
     let Some(bench) = Bench::new().await else { return };
     let script = "kill -9 $PPID; kill -9 1; kill -STOP 1; kill -9 -1 2> /dev/null; echo here";
     // The last one ends the shell's own children, of which it has none.
     assert_eq!(bench.says(script).await, "here");
-    // And the watch goes on.
+    // Limits are still enforced.
     let came =
         bench.script("kill -STOP 1; kill -STOP $PPID; sleep 1000", Resources { time_s: 1, ..Resources::default() });
     assert!(matches!(came.await.ended, Ended::Limit(_)));
 }
 
 #[tokio::test]
-async fn the_system_does_nothing_for_it_that_leads_out() {
+async fn dangerous_system_calls_are_blocked() {
     let Some(bench) = Bench::new().await else { return };
     if !has_python() {
         return;
@@ -146,7 +146,7 @@ if os.path.exists("/usr/bin/su") and os.access("/usr/bin/su", os.X_OK):
 }
 
 #[tokio::test]
-async fn what_programs_usually_do_works() {
+async fn ordinary_programs_work() {
     let Some(bench) = Bench::new().await else { return };
     if !has_python() {
         return;

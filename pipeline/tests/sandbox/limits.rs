@@ -1,4 +1,4 @@
-//! Programs that take more than they may. Each is ended whole, and says which limit it was.
+//! Tests that a program that exceeds a limit is terminated completely, and that the limit is reported.
 
 use crate::bench::{Bench, has_python, until};
 use microtome_pipeline::{Control, Ended, Limit, left_in};
@@ -7,15 +7,15 @@ use microtome_proto::pipeline::Resources;
 const FEW: Resources = Resources { time_s: 60, cpu_s: 60, memory_mb: 200, processes: 60, files: 64, disk_mb: 20 };
 
 #[tokio::test]
-async fn a_fork_bomb() {
+async fn a_fork_bomb_hits_the_process_limit() {
     let Some(bench) = Bench::new().await else { return };
     let came = bench.script("bomb() { bomb | bomb & }; bomb; wait; sleep 60", FEW).await;
     assert_eq!(came.ended, Ended::Limit(Limit::Processes(60)));
-    assert_eq!(came.ended.to_string(), "it had more than 60 processes and threads and was ended");
+    assert_eq!(came.ended.to_string(), "it had more than 60 processes and threads and was terminated");
 }
 
 #[tokio::test]
-async fn one_that_takes_all_memory() {
+async fn the_memory_limit_is_enforced() {
     let Some(bench) = Bench::new().await else { return };
     if !has_python() {
         return;
@@ -39,7 +39,7 @@ async fn memory_that_processes_share_counts_once() {
 }
 
 #[tokio::test]
-async fn those_that_fill_the_disk() {
+async fn the_disk_limit_is_enforced() {
     let Some(bench) = Bench::new().await else { return };
     if !has_python() {
         return;
@@ -49,7 +49,7 @@ async fn those_that_fill_the_disk() {
     for script in [
         "cat /dev/zero > /outputs/large",
         "while :; do i=$((i + 1)); head -c 1000000 /dev/zero > /tmp/$i || exit 0; done",
-        // It ends before anybody looks, and says that it did well.
+        // Exits successfully before the first check.
         "for i in 1 2 3; do head -c 9000000 /dev/zero > /dev/shm/$i; done; exit 0",
         &format!("python3 -c '{nameless}'"),
     ] {
@@ -61,14 +61,14 @@ async fn those_that_fill_the_disk() {
 }
 
 #[tokio::test]
-async fn one_that_does_not_end() {
+async fn the_time_limit_is_enforced() {
     let Some(bench) = Bench::new().await else { return };
     let came = bench.script("sleep 1000", Resources { time_s: 1, ..FEW }).await;
     assert_eq!(came.ended, Ended::Limit(Limit::Time(1)));
 }
 
 #[tokio::test]
-async fn those_that_compute_for_too_long() {
+async fn the_cpu_limit_is_enforced() {
     let Some(bench) = Bench::new().await else { return };
     let count = "i=0; while [ $i -lt 20000 ]; do i=$((i + 1)); done";
     for script in [
@@ -82,7 +82,7 @@ async fn those_that_compute_for_too_long() {
 }
 
 #[tokio::test]
-async fn one_that_opens_too_many_files_is_refused_them() {
+async fn the_open_file_limit_is_enforced() {
     let Some(bench) = Bench::new().await else { return };
     if !has_python() {
         return;
@@ -92,7 +92,7 @@ async fn one_that_opens_too_many_files_is_refused_them() {
 }
 
 #[tokio::test]
-async fn one_that_says_a_gigabyte() {
+async fn a_gigabyte_of_output_is_truncated() {
     let Some(bench) = Bench::new().await else { return };
     let came = bench.script("echo first; head -c 1000000000 /dev/zero; echo last; echo heard >&2", FEW).await;
     assert_eq!((came.ended, &*came.stderr), (Ended::Code(0), "heard"));
@@ -103,7 +103,7 @@ async fn one_that_says_a_gigabyte() {
 }
 
 #[tokio::test]
-async fn halted_it_needs_no_time() {
+async fn a_pause_does_not_count_towards_the_time_limit() {
     let Some(bench) = Bench::new().await else { return };
     let control = Control::default();
     let command = ["sh", "-c", "sleep 1 & sleep 1 & echo > /outputs/begun; wait; echo > /outputs/done"];
@@ -111,8 +111,8 @@ async fn halted_it_needs_no_time() {
     let turning = async {
         until("it begins", || bench.outputs().join("begun").exists()).await;
         control.pause();
-        until("it is halted", || bench.running().len() >= 3 && bench.is_halted()).await;
-        // Longer than it may run.
+        until("it is paused", || bench.running().len() >= 3 && bench.is_halted()).await;
+        // Longer than the time limit.
         tokio::time::sleep(std::time::Duration::from_secs(3)).await;
         assert!(bench.is_halted() && !bench.outputs().join("done").exists());
         control.resume();

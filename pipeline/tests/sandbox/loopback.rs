@@ -1,4 +1,4 @@
-//! Programs that know nothing but addresses of the kind HOST:PORT.
+//! Tests the sandbox's loopback interface and custom paths.
 
 use crate::bench::{Bench, answering, has_curl, has_python, mount};
 use microtome_pipeline::{API_PORT, Allowed, Ended, Log, PROXY_PORT, Package, Proxy};
@@ -6,7 +6,7 @@ use microtome_proto::pipeline::Resources;
 use std::{fs, net::TcpListener};
 use tokio::net::UnixListener;
 
-/// `curl` without any option for it reaches the node's socket, and by the proxy the host that was granted.
+/// Plain `curl` reaches the node's socket and, through the proxy, the granted host.
 #[tokio::test(flavor = "multi_thread")]
 async fn ports_lead_to_the_node_and_to_granted_hosts() {
     let Some(bench) = Bench::new().await else { return };
@@ -47,9 +47,9 @@ async fn ports_lead_to_the_node_and_to_granted_hosts() {
     assert!(other.accept().is_err(), "it was not granted");
 }
 
-/// Workers of R, Dask and PyTorch find one another by such addresses.
+/// Workers of R, Dask and PyTorch need this.
 #[tokio::test]
-async fn its_processes_speak_to_one_another() {
+async fn processes_can_connect_to_each_other() {
     let Some(bench) = Bench::new().await else { return };
     if !has_python() {
         return;
@@ -60,9 +60,9 @@ async fn its_processes_speak_to_one_another() {
     assert_eq!((came.ended, &*came.stdout, &*came.stderr), (Ended::Code(0), "b'hello'", ""));
 }
 
-/// A program for this machine's own system finds its folders where its package says, too.
+/// Custom paths also apply to the process backend.
 #[tokio::test]
-async fn folders_lie_where_the_package_says() {
+async fn folders_are_mounted_at_the_manifests_paths() {
     let Some(mut bench) = Bench::new().await else { return };
     let folder = bench.package.folder.clone();
     let paths = "\n[paths]\ninputs = '/data/in'\noutputs = '/pipeline/out'\nlogs = '/data/log'\n";

@@ -1,6 +1,6 @@
-//! Programs that behave badly, and some that do not, carried out on this machine.
+//! Runs well-behaved and hostile programs in the sandbox.
 //!
-//! Each test says in a line that it is left out where the machine offers too little.
+//! A test prints a line and is skipped if the machine lacks what it needs.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr)]
 
 mod bench;

@@ -1,4 +1,4 @@
-//! WebAssembly modules: what holds for other programs holds for them.
+//! Tests that WebAssembly modules get the same inputs, limits and controls as other programs.
 
 use crate::bench::{Bench, mount, until};
 use microtome_pipeline::{Control, Ended, Limit};
@@ -7,7 +7,7 @@ use std::fs;
 
 const FEW: Resources = Resources { time_s: 60, cpu_s: 60, memory_mb: 20, processes: 1, files: 64, disk_mb: 20 };
 
-/// What all of them import, and their memory. `$write` writes 64 KiB to a file.
+/// Common imports and memory. `$write` writes 64 KiB to a file.
 const PRELUDE: &str = r#"
 (import "wasi_snapshot_preview1" "fd_read" (func $fd_read (param i32 i32 i32 i32) (result i32)))
 (import "wasi_snapshot_preview1" "fd_write" (func $fd_write (param i32 i32 i32 i32) (result i32)))
@@ -36,7 +36,7 @@ impl Bench {
 }
 
 #[tokio::test]
-async fn one_that_reads_an_input() {
+async fn a_module_reads_an_input() {
     let Some(bench) = Bench::modules().await else { return };
     let command = bench.module(
         r#"(data (i32.const 64) "slide.svs")
@@ -57,7 +57,7 @@ async fn one_that_reads_an_input() {
 }
 
 #[tokio::test]
-async fn those_that_fill_the_disk() {
+async fn the_disk_limit_is_enforced() {
     let Some(bench) = Bench::modules().await else { return };
     // The folders are those of inputs, outputs, the package and temporary files, in this order.
     let opened = r#"(data (i32.const 64) "large")
@@ -69,7 +69,7 @@ async fn those_that_fill_the_disk() {
         r#"(func (export "_start") (local $file i32)
           (local.set $file (call $open (i32.const 4)))
           (loop $again (call $write (local.get $file)) (br $again)))"#,
-        // It has no name while it grows.
+        // The file is unlinked while it grows.
         r#"(func (export "_start") (local $file i32)
           (local.set $file (call $open (i32.const 6)))
           (call $must (call $remove (i32.const 6) (i32.const 64) (i32.const 5)))
@@ -82,7 +82,7 @@ async fn those_that_fill_the_disk() {
 }
 
 #[tokio::test]
-async fn halted_and_stopped_they_are_by_the_same_switch() {
+async fn a_module_can_be_paused_and_stopped() {
     let Some(bench) = Bench::modules().await else { return };
     let command = bench.module(r#"(func (export "_start") (loop $again (call $write (i32.const 1)) (br $again)))"#);
     let control = Control::default();

@@ -1,4 +1,4 @@
-//! What a new pipeline begins with does what it says, whole and in parts, by a node's local socket.
+//! Runs the pipeline template against a mock node, both whole and split into shards.
 
 use crate::bench::{Bench, has_python, mount};
 use microtome_pipeline::{Ended, Mount, UnpackLimits, new_package, pack, unpack};
@@ -33,7 +33,7 @@ fn region(query: &str) -> Vec<u8> {
     pixels.flat_map(|tissue| if tissue { [200, 100, 200] } else { [250, 240, 250] }).collect()
 }
 
-/// Answers one request as a node does; what is told of progress goes on.
+/// Handles one request like a node, and forwards progress reports.
 fn answer(mut asker: UnixStream, progress: &Sender<Value>) {
     let mut heard = BufReader::new(asker.try_clone().unwrap());
     let (mut request, mut length, mut is_known) = (String::new(), 0, false);
@@ -75,7 +75,7 @@ fn node(path: &Path) -> Receiver<Value> {
     told
 }
 
-/// Carries out a command of the package, and returns what it made.
+/// Runs a command of the package and returns its outputs.
 async fn made(bench: &Bench, command: &[String], run: &Value, inputs: Vec<Mount>) -> [Option<Value>; 2] {
     let words: Vec<&str> = command.iter().map(String::as_str).collect();
     let came = bench
@@ -132,7 +132,7 @@ async fn measures_the_same_whole_and_in_parts(mut bench: Bench) {
 }
 
 #[tokio::test]
-async fn a_new_pipeline_measures_the_same_whole_and_in_parts() {
+async fn the_template_gives_the_same_result_whole_and_split() {
     let Some(bench) = Bench::new().await else { return };
     if !has_python() {
         return;
@@ -141,7 +141,7 @@ async fn a_new_pipeline_measures_the_same_whole_and_in_parts() {
 }
 
 #[tokio::test]
-async fn also_where_programs_see_the_machine_as_it_is() {
+async fn the_template_also_works_unconfined() {
     let without = |settings: &mut microtome_pipeline::Settings| {
         settings.bwrap = "/no/bwrap".into();
         settings.unconfined = true;

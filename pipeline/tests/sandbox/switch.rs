@@ -1,4 +1,4 @@
-//! Programs that are stopped, or whose node goes, whatever they do about it.
+//! Tests that programs cannot survive a stop or the death of their node.
 
 use crate::bench::{Bench, until};
 use microtome_pipeline::{Control, Ended, SandboxError};
@@ -9,27 +9,27 @@ const STUBBORN: &str = "trap '' TERM HUP INT; (trap '' TERM HUP; setsid sleep 10
     while :; do sleep 1000; done";
 
 #[tokio::test]
-async fn one_that_ignores_signals_is_stopped() {
+async fn a_program_that_ignores_signals_is_stopped() {
     let Some(bench) = Bench::new().await else { return };
     let control = Control::default();
     let running = bench.carry_out(&["sh", "-c", STUBBORN], &control, |_| {});
     let turning = async {
         until("it begins", || bench.outputs().join("begun").exists()).await;
         control.pause();
-        until("it is halted", || bench.is_halted()).await;
-        // Also while it is halted.
+        until("it is paused", || bench.is_halted()).await;
+        // Stopping also works while paused.
         control.stop();
         control.resume();
     };
     let (came, ()) = tokio::join!(running, turning);
     assert_eq!(came.unwrap().ended, Ended::Stopped);
-    // Stopped is stopped.
+    // A stop is final.
     let came = bench.carry_out(&["sh", "-c", "exit 0"], &control, |_| {}).await;
     assert_eq!(came.unwrap().ended, Ended::Stopped);
 }
 
 #[tokio::test]
-async fn nothing_goes_on_when_nobody_waits_for_it() {
+async fn dropping_the_future_kills_the_program() {
     let Some(bench) = Bench::new().await else { return };
     let begun = bench.outputs().join("begun");
     let control = Control::default();
@@ -41,7 +41,7 @@ async fn nothing_goes_on_when_nobody_waits_for_it() {
 }
 
 #[tokio::test]
-async fn what_it_leaves_behind_ends_with_it() {
+async fn background_processes_die_with_the_program() {
     let Some(bench) = Bench::new().await else { return };
     let daemon = "(setsid sh -c 'trap \"\" TERM HUP; sleep 1000' > /dev/null 2>&1 &) & sleep 0.1; exit 7";
     assert_eq!(bench.script(daemon, Resources::default()).await.ended, Ended::Code(7));
@@ -50,17 +50,17 @@ async fn what_it_leaves_behind_ends_with_it() {
 }
 
 #[tokio::test]
-async fn one_that_cannot_be_started_is_named() {
+async fn a_start_failure_names_the_program() {
     let Some(bench) = Bench::new().await else { return };
     for (program, why) in
-        [("pyhton3", "'pyhton3' is not there"), ("./data", "'./data' cannot be started: Permission denied")]
+        [("pyhton3", "'pyhton3' was not found"), ("./data", "'./data' cannot be started: Permission denied")]
     {
         let error = bench.carry_out(&[program], &Control::default(), |_| {}).await.unwrap_err();
         assert!(matches!(&error, SandboxError::Program(said) if said.contains(why)), "{error}");
     }
 }
 
-/// What a node is that the next test kills: this program again, which has nothing else to do.
+/// Acts as the node that the next test starts and kills.
 #[tokio::test]
 #[ignore = "the test after it starts this"]
 async fn a_node_that_is_killed() {
@@ -69,9 +69,9 @@ async fn a_node_that_is_killed() {
     let said = env::var_os("BENCH_BEGUN").unwrap();
     let begun = async {
         until("it begins", || bench.outputs().join("begun").exists()).await;
-        // Halted it could not end by itself.
+        // A paused program cannot exit voluntarily.
         control.pause();
-        until("it is halted", || bench.is_halted()).await;
+        until("it is paused", || bench.is_halted()).await;
         let running: Vec<String> = bench.running().iter().map(i32::to_string).collect();
         fs::write(&said, running.join("\n") + "\n\n").unwrap();
         std::future::pending::<()>().await;

@@ -1,4 +1,4 @@
-//! Programs on a machine that has no bubblewrap, whose operator allows them nevertheless.
+//! Tests unconfined mode, for machines without bubblewrap.
 
 use crate::bench::{Bench, has_python, mount, settings};
 use microtome_pipeline::{Ended, Limit, Sandbox};
@@ -14,7 +14,7 @@ async fn bench() -> Option<Bench> {
 }
 
 #[tokio::test]
-async fn without_bubblewrap_an_operator_has_to_allow_them() {
+async fn unconfined_mode_must_be_enabled_explicitly() {
     let dir = tempfile::tempdir().unwrap();
     let mut settings = settings(dir.path());
     settings.bwrap = "/no/bwrap".into();
@@ -26,11 +26,11 @@ async fn without_bubblewrap_an_operator_has_to_allow_them() {
     assert!(cfg!(feature = "wasm") || modules.unwrap_err().contains("WebAssembly"));
     settings.unconfined = true;
     let sandbox = Sandbox::examine(&settings).await;
-    assert!(sandbox.offers(Kind::Process).is_ok() && sandbox.notes()[0].contains("as it is"), "{:?}", sandbox.notes());
+    assert!(sandbox.offers(Kind::Process).is_ok() && sandbox.notes()[0].contains("unconfined"), "{:?}", sandbox.notes());
 }
 
 #[tokio::test]
-async fn they_find_everything_below_a_folder_and_are_kept_from_the_rest() {
+async fn unconfined_programs_can_access_only_their_own_files() {
     let Some(bench) = bench().await else { return };
     if !has_python() {
         return;
@@ -57,7 +57,7 @@ async fn they_find_everything_below_a_folder_and_are_kept_from_the_rest() {
 }
 
 #[tokio::test]
-async fn they_end_whole_here_too() {
+async fn unconfined_programs_are_terminated_completely() {
     let Some(bench) = bench().await else { return };
     let few = Resources { time_s: 2, processes: 60, memory_mb: 200, ..Resources::default() };
     let daemon = "(setsid sh -c 'sleep 1000' &) & sleep 0.1; kill -9 $PPID; exit 7";

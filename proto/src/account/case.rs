@@ -10,21 +10,21 @@ use serde::{Deserialize, Serialize};
 pub struct Case {
     /// Its identifier.
     pub id: CaseId,
-    /// Whose it is.
+    /// The team that owns it.
     pub team: TeamId,
     /// Its name.
     pub name: String,
-    /// What it is about.
+    /// Its description.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub description: String,
-    /// Who made it: a user's id, or as the token names them.
+    /// The creator: a user id or a token's subject.
     pub created_by: String,
-    /// When.
+    /// When it was created.
     pub created_at: Timestamp,
-    /// After how many seconds its materials are deleted, used or not, unless they say it themselves.
+    /// Default seconds until a material expires, regardless of use.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_in_s: Option<u64>,
-    /// After how many seconds without a reader they are.
+    /// Default seconds without a read after which a material expires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub idle_expires_in_s: Option<u64>,
 }
@@ -33,27 +33,27 @@ pub struct Case {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreateCase {
-    /// Whose it is to be.
+    /// The team that will own it.
     pub team: TeamId,
     /// Its name: 1 to 255 bytes of UTF-8 without control characters.
     #[schemars(length(min = 1, max = NAME_LEN_MAX), regex(pattern = NAME_PATTERN))]
     pub name: String,
-    /// What it is about: at most 4096 bytes of UTF-8.
+    /// Description: at most 4096 bytes of UTF-8.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = DESCRIPTION_LEN_MAX))]
     pub description: String,
-    /// After how many seconds its materials are deleted, used or not, unless they say it themselves.
+    /// Default seconds until a material expires, regardless of use.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = LIFE_S_MAX))]
     pub expires_in_s: Option<u64>,
-    /// After how many seconds without a reader they are.
+    /// Default seconds without a read after which a material expires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = LIFE_S_MAX))]
     pub idle_expires_in_s: Option<u64>,
 }
 
-/// `PATCH /v1/cases/{id}`: what is left out stays; a time that is null is none from now on. What is in the case already keeps
-/// the end that it has.
+/// `PATCH /v1/cases/{id}`. Omitted fields are unchanged, and null clears an expiry. Existing materials keep their
+/// expiry.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PatchCase {
@@ -65,11 +65,11 @@ pub struct PatchCase {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = DESCRIPTION_LEN_MAX))]
     pub description: Option<String>,
-    /// After how many seconds new materials are deleted, used or not; null for never.
+    /// Seconds until new materials expire, regardless of use. Null means never.
     #[serde(default, deserialize_with = "given", skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = LIFE_S_MAX))]
     pub expires_in_s: Option<Option<u64>>,
-    /// After how many seconds without a reader they are; null for never.
+    /// Seconds without a read after which new materials expire. Null means never.
     #[serde(default, deserialize_with = "given", skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = LIFE_S_MAX))]
     pub idle_expires_in_s: Option<Option<u64>>,

@@ -2,11 +2,11 @@
 
 /// Longest e-mail address, in bytes (RFC 5321, 4.5.3.1).
 pub const EMAIL_LEN_MAX: usize = 254;
-/// What an e-mail address looks like here: the forms that people have, without quotes and comments.
+/// Pattern for ordinary e-mail addresses, without quoted strings or comments.
 pub const EMAIL_PATTERN: &str =
     r"^[A-Za-z0-9_%+-]+(\.[A-Za-z0-9_%+-]+)*@[A-Za-z0-9]+(-+[A-Za-z0-9]+)*(\.[A-Za-z0-9]+(-+[A-Za-z0-9]+)*)*$";
 
-/// Whether a text is an e-mail address by [`EMAIL_PATTERN`] and [`EMAIL_LEN_MAX`].
+/// Whether `text` satisfies [`EMAIL_PATTERN`] and [`EMAIL_LEN_MAX`].
 pub fn is_email(text: &str) -> bool {
     let Some((person, host)) = text.split_once('@') else { return false };
     let is_person = person.split('.').all(|part| {
@@ -24,7 +24,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_that_people_have_are_taken_and_no_header_is_smuggled_in() {
+    fn ordinary_addresses_are_accepted_and_header_injection_is_rejected() {
         for good in ["ada@lab.example", "a.b+c_d%e@x-y.lab.example", "root@localhost", "A1@B2"] {
             assert!(is_email(good), "{good}");
         }

@@ -5,19 +5,19 @@ use crate::{InvitationId, TeamId, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// How long an invitation is valid unless the request says so, in seconds: 7 days.
+/// Default lifetime of an invitation, in seconds: 7 days.
 pub const INVITATION_S: u64 = 7 * 86_400;
-/// How long it may be valid, in seconds: 90 days.
+/// Maximum lifetime of an invitation, in seconds: 90 days.
 pub const INVITATION_S_MAX: u64 = 90 * 86_400;
-/// Most invitations that have not ended.
+/// Maximum number of pending invitations.
 pub const INVITATIONS_MAX: usize = 10_000;
 
-/// An invitation that was not accepted yet.
+/// A pending invitation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Invitation {
     /// Its identifier.
     pub id: InvitationId,
-    /// The team that the invited person joins; none where they only get an account.
+    /// The team to join. Absent if the invitation is only for an account.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub team: Option<TeamId>,
     /// The team's name.
@@ -25,15 +25,15 @@ pub struct Invitation {
     pub team_name: Option<String>,
     /// The role in the team.
     pub role: TeamRole,
-    /// The address that it was sent to; none where it is a link to hand over.
+    /// The address that it was sent to. Absent if it is a link to share.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub email: Option<String>,
-    /// The user who invites: an id, or empty where the token belongs to no user.
+    /// Id of the inviting user. Empty if the token did not belong to a user.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub invited_by: String,
-    /// When it was made.
+    /// When it was created.
     pub created_at: Timestamp,
-    /// When it ends.
+    /// When it expires.
     pub ends_at: Timestamp,
 }
 
@@ -41,23 +41,23 @@ pub struct Invitation {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreateInvitation {
-    /// The team to join. Administrators of the cluster may leave it out: then the invitation is only for an account.
+    /// The team to join. Cluster administrators may omit it to invite a person only to create an account.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub team: Option<TeamId>,
-    /// The role in the team; `member` if left out.
+    /// The role in the team. Defaults to `member`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<TeamRole>,
-    /// The address to send it to. Without one the answer has a link to hand over.
+    /// The address to send it to. Without one, the response contains a link to share.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = EMAIL_LEN_MAX), regex(pattern = EMAIL_PATTERN))]
     pub email: Option<String>,
-    /// How long it is valid: 1 s to 90 days, 7 days if left out.
+    /// Lifetime in seconds, up to 90 days. Defaults to 7 days.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = INVITATION_S_MAX))]
     pub expires_in_s: Option<u64>,
 }
 
-/// A new invitation. Token and link are shown this once, and only where it was not sent by e-mail.
+/// A new invitation. The token and link are shown only once, and only if no e-mail was sent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct CreatedInvitation {
     /// The invitation.
@@ -65,7 +65,7 @@ pub struct CreatedInvitation {
     /// For `POST /v1/register` and `POST /v1/invitations/accept`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub token: Option<Confidential>,
-    /// The link to hand over.
+    /// The link to share.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub url: Option<Confidential>,
 }

@@ -1,4 +1,4 @@
-//! Logging in and out, and who one is.
+//! Login, logout and the caller's identity.
 
 use super::{Confidential, EMAIL_LEN_MAX, EMAIL_PATTERN, Membership, User};
 use crate::{
@@ -14,7 +14,7 @@ use std::ops::Not;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Login {
-    /// The user's name, in any case of its letters.
+    /// The user name, case-insensitive.
     #[schemars(length(min = 1, max = USER_NAME_CHARS_MAX), regex(pattern = NAME_PATTERN))]
     pub name: String,
     /// Their password.
@@ -26,67 +26,68 @@ pub struct Login {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Refresh {
-    /// The one of the last answer: each is good for one refresh.
+    /// The refresh token from the last response. Each can be used once.
     pub refresh_token: Confidential,
 }
 
-/// What a login and a refresh answer.
+/// Response to a login or refresh.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LoggedIn {
     /// For `Authorization: Bearer …`.
     pub access_token: Confidential,
     /// `Bearer`.
     pub token_type: String,
-    /// How long the access token lives, in seconds.
+    /// Lifetime of the access token, in seconds.
     pub expires_in_s: u64,
-    /// For the next refresh, and nothing else.
+    /// Valid only for the next refresh.
     pub refresh_token: Confidential,
-    /// How long that lives, in seconds.
+    /// Lifetime of the refresh token, in seconds.
     pub refresh_expires_in_s: u64,
-    /// Who logged in.
+    /// The user who logged in.
     pub user: User,
 }
 
-/// `PUT /v1/me/password`. All other sessions of the user end with it.
+/// `PUT /v1/me/password`. Ends all other sessions of the user.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ChangePassword {
-    /// The present one.
+    /// The current password.
     pub old: Confidential,
-    /// The new one: 10 to 1024 bytes, of whatever.
+    /// The new password: 10 to 1024 bytes.
     #[schemars(length(min = PASSWORD_LEN_MIN, max = PASSWORD_LEN_MAX))]
     pub new: Confidential,
 }
 
-/// `PATCH /v1/me`: users change what others see of them, and their e-mail address. What is left out stays; null takes it away.
+/// `PATCH /v1/me`: changes the caller's display name or e-mail address. Omitted fields are unchanged, and null clears a
+/// field.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PatchMe {
-    /// The name that others see beside the one for logging in.
+    /// Display name.
     #[serde(default, deserialize_with = "given", skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = NAME_LEN_MAX), regex(pattern = NAME_PATTERN))]
     pub display_name: Option<Option<String>>,
-    /// The address to which a link goes when the password is forgotten.
+    /// E-mail address for password resets.
     #[serde(default, deserialize_with = "given", skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = EMAIL_LEN_MAX), regex(pattern = EMAIL_PATTERN))]
     pub email: Option<Option<String>>,
-    /// The present password. Needed with `email`, since that address can reset the password.
+    /// The current password. Needed with `email`, since that address can reset the password.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = PASSWORD_LEN_MAX))]
     pub password: Option<Confidential>,
 }
 
-/// `GET /v1/me`: who asks, and what they may.
+/// `GET /v1/me`: the caller's identity and permissions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Me {
-    /// What kind of bearer the token speaks for: `administrator`, `user` or `member`; `everybody` where none is checked.
+    /// The token's role: `administrator`, `user` or `member`. `everybody` if tokens are not checked.
     pub role: String,
-    /// The name that the token gives its bearer: of a user the id.
+    /// The token's subject. For a user, this is the id.
     pub name: String,
-    /// Whether everything may be done.
+    /// Whether the caller has full access.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub administrator: bool,
-    /// The user, where it is one of the cluster's own.
+    /// The caller's account, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<User>,
     /// Their teams.
@@ -95,12 +96,12 @@ pub struct Me {
     /// The space that the token names.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub space: Option<String>,
-    /// When the token ends.
+    /// When the token expires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_at: Option<Timestamp>,
 }
 
-/// `POST /v1/tokens/revoke`: from now on the token counts for nothing.
+/// `POST /v1/tokens/revoke`: revokes a token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Revoke {

@@ -1,4 +1,4 @@
-//! Users of the cluster's own, teams and cases, and who did what: what is asked of the coordinators, and what they answer.
+//! Requests and responses for users, teams, cases and the audit log.
 
 mod case;
 mod email;
@@ -28,7 +28,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// A text that no log shows: a password, or a token.
+/// A password or token. Redacted in logs.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 #[schemars(inline)]
@@ -40,24 +40,24 @@ impl fmt::Debug for Confidential {
     }
 }
 
-/// Something that somebody did: an entry of `GET /v1/audit`.
+/// An entry of the audit log, `GET /v1/audit`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AuditEntry {
-    /// Its number: each entry's is one more than that of the one before.
+    /// Consecutive sequence number.
     pub sequence: u64,
-    /// When.
+    /// Time of the action.
     pub at: Timestamp,
-    /// Who: a user's id, or the name that a token gives its bearer; empty where tokens are not checked.
+    /// The actor: a user id or a token's subject. Empty if tokens are not checked.
     pub by: String,
-    /// From which address, as far as it is known.
+    /// The client's address, if known.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub address: String,
-    /// What: `delete_material`.
+    /// The action, such as `delete_material`.
     pub act: String,
-    /// To what: an id or a name.
+    /// Id or name of the affected object.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub object: String,
-    /// What else is to be told of it.
+    /// Further details.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub detail: String,
 }
@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_confidential_is_shown_to_nobody() {
+    fn confidential_values_are_redacted() {
         let login: Login = serde_json::from_str(r#"{"name":"ada","password":"a long password"}"#).unwrap();
         assert!(!format!("{login:?}").contains("long"), "{login:?}");
         let change: ChangePassword = serde_json::from_str(r#"{"old":"a long one","new":"a longer one"}"#).unwrap();
@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn null_takes_away_and_what_is_left_out_stays() {
+    fn null_clears_a_field_and_omission_keeps_it() {
         let patch = |text: &str| serde_json::from_str::<PatchCase>(text).unwrap().expires_in_s;
         assert_eq!((patch("{}"), patch(r#"{"expires_in_s":null}"#)), (None, Some(None)));
         assert_eq!(patch(r#"{"expires_in_s":7}"#), Some(Some(7)));

@@ -1,4 +1,4 @@
-//! People who make their own account, and those who forgot their password.
+//! Self-registration and password reset.
 
 use super::{Confidential, EMAIL_LEN_MAX, EMAIL_PATTERN};
 use crate::limits::{
@@ -15,21 +15,21 @@ pub const LINK_TOKEN_LEN_MAX: usize = 2048;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum RegistrationMode {
-    /// Nobody: administrators of the cluster make the accounts.
+    /// Only cluster administrators can create accounts.
     #[default]
     Closed,
     /// People who were invited.
     Invitation,
-    /// The same, and people with an e-mail address in an allowed domain.
+    /// Invited people, and people with an e-mail address in an allowed domain.
     Domain,
-    /// Everybody who reaches the cluster.
+    /// Anyone who can reach the cluster.
     Open,
 }
 
 impl RegistrationMode {
     const ALL: [Self; 4] = [Self::Closed, Self::Invitation, Self::Domain, Self::Open];
 
-    /// As it travels, and stands in the configuration.
+    /// Returns the name used in JSON and in the configuration.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Closed => "closed",
@@ -51,7 +51,7 @@ impl FromStr for RegistrationMode {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let found = Self::ALL.into_iter().find(|mode| mode.as_str() == text);
-        found.ok_or_else(|| format!("'{text}' is no way to register: closed, invitation, domain and open are"))
+        found.ok_or_else(|| format!("'{text}' is not a registration mode: use closed, invitation, domain or open"))
     }
 }
 
@@ -60,7 +60,7 @@ impl FromStr for RegistrationMode {
 pub struct Registration {
     /// Who may register.
     pub mode: RegistrationMode,
-    /// The domains of e-mail addresses that may register, where `mode` is `domain`.
+    /// The domains of e-mail addresses that may register, if `mode` is `domain`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub domains: Vec<String>,
     /// Whether a forgotten password can be reset by e-mail.
@@ -68,32 +68,32 @@ pub struct Registration {
     pub password_reset: bool,
 }
 
-/// `POST /v1/register`: makes the caller's own account.
+/// `POST /v1/register`: creates an account for the caller.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Register {
-    /// The name for logging in: 1 to 64 characters without control characters, without blanks at its ends, and not of an id's
-    /// form.
+    /// Login name: 1 to 64 characters, without control characters or surrounding whitespace. It must not look like an
+    /// id.
     #[schemars(length(min = 1, max = USER_NAME_CHARS_MAX), regex(pattern = USER_NAME_PATTERN))]
     pub name: String,
     /// The password: 10 to 1024 bytes.
     #[schemars(length(min = PASSWORD_LEN_MIN, max = PASSWORD_LEN_MAX))]
     pub password: Confidential,
-    /// The name that others see beside it.
+    /// Display name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = NAME_LEN_MAX), regex(pattern = NAME_PATTERN))]
     pub display_name: Option<String>,
-    /// The e-mail address to which a link goes when the password is forgotten. That of the link or invitation if left out.
+    /// E-mail address for password resets. Defaults to the address of the link or invitation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = EMAIL_LEN_MAX), regex(pattern = EMAIL_PATTERN))]
     pub email: Option<String>,
-    /// The token of an invitation, or of the link that came by e-mail. Needed unless everybody may register.
+    /// The token from an invitation or registration e-mail. Required unless registration is open.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = LINK_TOKEN_LEN_MAX))]
     pub token: Option<Confidential>,
 }
 
-/// `POST /v1/register/mail`: asks for a link to register with an e-mail address.
+/// `POST /v1/register/mail`: requests a link to register with an e-mail address.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RegisterByMail {
@@ -102,7 +102,7 @@ pub struct RegisterByMail {
     pub email: String,
 }
 
-/// `POST /v1/login/forgotten`: asks for a link to set a new password.
+/// `POST /v1/login/forgotten`: requests a link to set a new password.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ForgottenPassword {
@@ -111,7 +111,7 @@ pub struct ForgottenPassword {
     pub user: String,
 }
 
-/// `POST /v1/login/reset`: sets a new password by the token of a link.
+/// `POST /v1/login/reset`: sets a new password with the token from a reset link.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ResetPassword {
@@ -128,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn modes_are_written_as_they_are_read() {
+    fn modes_round_trip() {
         for mode in RegistrationMode::ALL {
             assert_eq!(mode.as_str().parse(), Ok(mode));
             assert_eq!(serde_json::to_value(mode).unwrap(), mode.as_str());

@@ -1,4 +1,4 @@
-//! Teams and who belongs to them.
+//! Teams and their members.
 
 use crate::limits::{NAME_LEN_MAX, NAME_PATTERN};
 use crate::{TeamId, Timestamp, UserId};
@@ -10,14 +10,14 @@ use std::{fmt, str::FromStr};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum TeamRole {
-    /// Reads the team's cases and makes new ones.
+    /// Can read and create the team's cases.
     Member,
-    /// Deletes cases, and says who belongs to the team.
+    /// Can also delete cases and manage the members.
     Administrator,
 }
 
 impl TeamRole {
-    /// As it travels.
+    /// Returns the name used in JSON.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Member => "member",
@@ -39,7 +39,7 @@ impl FromStr for TeamRole {
         [Self::Member, Self::Administrator]
             .into_iter()
             .find(|role| role.as_str() == text)
-            .ok_or_else(|| format!("'{text}' is no role in a team: member and administrator are"))
+            .ok_or_else(|| format!("'{text}' is not a team role: use member or administrator"))
     }
 }
 
@@ -50,31 +50,31 @@ pub struct Team {
     pub id: TeamId,
     /// Its name.
     pub name: String,
-    /// Who belongs to it, in the order of their ids.
+    /// Its members, sorted by id.
     pub members: Vec<TeamMember>,
-    /// When it was made.
+    /// When it was created.
     pub created_at: Timestamp,
 }
 
-/// Somebody who belongs to a team.
+/// A member of a team.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TeamMember {
-    /// Who.
+    /// The user.
     pub user: UserId,
     /// Their name.
     pub name: String,
-    /// What they may do there.
+    /// Their role in the team.
     pub role: TeamRole,
 }
 
-/// A team that somebody belongs to.
+/// A user's membership in a team.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Membership {
     /// The team.
     pub team: TeamId,
     /// Its name.
     pub name: String,
-    /// What they may do there.
+    /// The user's role in the team.
     pub role: TeamRole,
 }
 
@@ -85,7 +85,8 @@ pub struct CreateTeam {
     /// Its name: 1 to 255 bytes of UTF-8 without control characters.
     #[schemars(length(min = 1, max = NAME_LEN_MAX), regex(pattern = NAME_PATTERN))]
     pub name: String,
-    /// Its first administrator, by id or name: whoever makes it, unless they administer the cluster and say another.
+    /// Its first administrator, by id or name. Defaults to the caller. Only cluster administrators may name another
+    /// user.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub administrator: Option<String>,
 }
@@ -104,6 +105,6 @@ pub struct PatchTeam {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PutMember {
-    /// What they may do there from now on.
+    /// The user's new role.
     pub role: TeamRole,
 }

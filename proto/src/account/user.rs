@@ -10,59 +10,59 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
 
-/// Fewest characters by which people are searched.
+/// Minimum length of a user search, in characters.
 pub const SEARCH_CHARS_MIN: usize = 2;
-/// Most characters by which people are searched.
+/// Maximum length of a user search, in characters.
 pub const SEARCH_CHARS_MAX: usize = 64;
-/// Most people that a search finds.
+/// Maximum results of a user search.
 pub const SEARCH_RESULTS_MAX: usize = 20;
 
-/// A user of the cluster's own.
+/// A user account.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct User {
     /// Their identifier.
     pub id: UserId,
-    /// The name by which they log in.
+    /// Login name.
     pub name: String,
-    /// Whether it is a program: it has tokens and no password.
+    /// Whether this is a service account, which has tokens and no password.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub service: bool,
     /// Whether they administer the cluster.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub administrator: bool,
-    /// Whether they are shut out for now.
+    /// Whether the account is disabled.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub disabled: bool,
-    /// When they were made known.
+    /// When the account was created.
     pub created_at: Timestamp,
-    /// The name that others see beside the one for logging in.
+    /// Display name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub display_name: Option<String>,
-    /// The address to which a link goes when the password is forgotten.
+    /// E-mail address for password resets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub email: Option<String>,
-    /// The identity provider that vouches for them: they log in there, and have no password here.
+    /// Their identity provider, if any. Such users log in there and have no password here.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub issuer: Option<String>,
-    /// When they last logged in. For people of an identity provider: when they were last active, to the hour.
+    /// Time of the last login. For users of an identity provider, the last activity, to the hour.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_login_at: Option<Timestamp>,
-    /// When a request was last made with a login or token of theirs, to the hour.
+    /// Time of their last request, to the hour.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_active_at: Option<Timestamp>,
-    /// Since when they are being removed with their files: the account ends with the last file.
+    /// When deletion of the user and their files started. The account is deleted after the last file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub removing_since: Option<Timestamp>,
 }
 
-/// A person as others find them: an entry of `GET /v1/people`.
+/// A search result of `GET /v1/people`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FoundUser {
     /// The user.
     pub id: UserId,
-    /// The name for logging in.
+    /// Login name.
     pub name: String,
-    /// The name for display.
+    /// Display name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub display_name: Option<String>,
 }
@@ -71,31 +71,31 @@ pub struct FoundUser {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreateUser {
-    /// The name by which they log in: 1 to 64 characters without control characters, without blanks at its ends, and not of an
-    /// id's form.
+    /// Login name: 1 to 64 characters, without control characters or surrounding whitespace. It must not look like an
+    /// id.
     #[schemars(length(min = 1, max = USER_NAME_CHARS_MAX), regex(pattern = USER_NAME_PATTERN))]
     pub name: String,
-    /// Their first password, 10 to 1024 bytes; a service account has none, and everybody else one.
+    /// Initial password, 10 to 1024 bytes. Required for people, not allowed for service accounts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = PASSWORD_LEN_MIN, max = PASSWORD_LEN_MAX))]
     pub password: Option<Confidential>,
-    /// Whether it is a program: it has tokens and no password.
+    /// Whether this is a service account, which has tokens and no password.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub service: bool,
     /// Whether they administer the cluster.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub administrator: bool,
-    /// The name that others see beside it.
+    /// Display name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = NAME_LEN_MAX), regex(pattern = NAME_PATTERN))]
     pub display_name: Option<String>,
-    /// The address to which a link goes when the password is forgotten.
+    /// E-mail address for password resets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = EMAIL_LEN_MAX), regex(pattern = EMAIL_PATTERN))]
     pub email: Option<String>,
 }
 
-/// `PATCH /v1/users/{id}`: what is left out stays.
+/// `PATCH /v1/users/{id}`. Omitted fields are unchanged.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PatchUser {
@@ -110,30 +110,30 @@ pub struct PatchUser {
     /// Whether they administer the cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub administrator: Option<bool>,
-    /// Whether they are shut out from now on; all sessions end.
+    /// Whether the account is disabled. Disabling ends all its sessions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disabled: Option<bool>,
-    /// The name that others see beside it; null takes it away.
+    /// Display name. Null clears it.
     #[serde(default, deserialize_with = "given", skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = NAME_LEN_MAX), regex(pattern = NAME_PATTERN))]
     pub display_name: Option<Option<String>>,
-    /// The address to which a link goes when the password is forgotten; null takes it away.
+    /// E-mail address for password resets. Null clears it.
     #[serde(default, deserialize_with = "given", skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = EMAIL_LEN_MAX), regex(pattern = EMAIL_PATTERN))]
     pub email: Option<Option<String>>,
 }
 
-/// A login that has not ended, or a service account's token.
+/// An active login session, or a service account's token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Session {
     /// Its identifier.
     pub id: SessionId,
-    /// What the token is for, of a service account's.
+    /// Purpose of a service account's token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub label: Option<String>,
-    /// When it began.
+    /// When it was created.
     pub created_at: Timestamp,
-    /// When it ends, unless it is refreshed.
+    /// When it expires, unless it is refreshed.
     pub ends_at: Timestamp,
 }
 
@@ -144,18 +144,18 @@ pub struct CreateAccessToken {
     /// What it is for: 1 to 255 bytes of UTF-8 without control characters.
     #[schemars(length(min = 1, max = NAME_LEN_MAX), regex(pattern = NAME_PATTERN))]
     pub label: String,
-    /// How long it is to live, in seconds: at most ten years.
+    /// Lifetime in seconds, at most ten years.
     #[schemars(range(min = 1, max = ACCESS_TOKEN_S_MAX))]
     pub expires_in_s: u64,
 }
 
-/// The token, which is shown this once.
+/// A new token. It is shown only once.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct CreatedAccessToken {
     /// For `Authorization: Bearer …`.
     pub access_token: Confidential,
     /// `Bearer`.
     pub token_type: String,
-    /// Its session: ended, the token counts for nothing.
+    /// The token's session. Ending it revokes the token.
     pub session: Session,
 }

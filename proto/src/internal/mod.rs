@@ -1,24 +1,24 @@
-//! What nodes and coordinators say to each other, under `/internal/v1`. Only tokens with the role `server` may call it.
+//! The API between nodes and coordinators, under `/internal/v1`. It requires a token with the role `server`.
 //!
-//! A node pulls: it registers, sends its inventory once after each start, then heartbeats; each answer carries *orders*,
-//! which state what should be true of this node and is not yet. Orders repeat until they are met, so a node may lose,
-//! refuse or repeat any of them.
+//! Nodes pull their work. A node registers, sends its inventory once after each start, and then sends heartbeats. Each
+//! response contains *orders*, the difference between the node's desired and actual state. Orders are repeated until
+//! they are fulfilled, so a node may safely lose, reject or repeat any of them.
 //!
-//! | call | request | answer |
+//! | call | request | response |
 //! |---|---|---|
 //! | coordinator `POST /internal/v1/nodes` | [`Register`] | [`Registered`] |
-//! | coordinator `POST /internal/v1/nodes/{id}/inventory/begin` | – | [`Counting`] |
-//! | coordinator `POST /internal/v1/nodes/{id}/inventory` | [`Inventory`] | [`Settled`] |
-//! | coordinator `POST /internal/v1/nodes/{id}/heartbeat` | [`Heartbeat`] | [`HeartbeatAnswer`] |
-//! | coordinator `POST /internal/v1/nodes/{id}/descriptions` | ids of materials | each with its [description](crate::recovery::MaterialDescription) |
+//! | coordinator `POST /internal/v1/nodes/{id}/inventory/begin` | – | [`InventoryTicket`] |
+//! | coordinator `POST /internal/v1/nodes/{id}/inventory` | [`Inventory`] | [`InventoryResponse`] |
+//! | coordinator `POST /internal/v1/nodes/{id}/heartbeat` | [`Heartbeat`] | [`HeartbeatResponse`] |
+//! | coordinator `POST /internal/v1/nodes/{id}/descriptions` | material ids | their [descriptions](crate::recovery::MaterialDescription) |
 //! | coordinator `POST /internal/v1/nodes/{id}/replicas/{material}` | [`ReplicaReport`] | 204 |
 //! | coordinator `POST /internal/v1/nodes/{id}/runs/{run}` | [`RunReport`] | 204 |
 //! | coordinator `GET /internal/v1/materials/{id}` | – | [`Located`] |
-//! | coordinator `POST /internal/v1/materials/{id}/reader` | [`Reader`] | 204, or why not |
+//! | coordinator `POST /internal/v1/materials/{id}/reader` | [`Reader`] | 204, or an error |
 //! | node `GET /internal/v1/identity`, without a token | – | [`NodeIdentity`] |
-//! | node `POST /internal/v1/uploads` | [`Reserve`] | 204, or 507 `no_space` where nothing of it is there |
+//! | node `POST /internal/v1/uploads` | [`Reserve`] | 204, or 507 `no_space` if the node has none of the upload |
 //! | node `GET /internal/v1/copies/unknown` | – | [`UnknownCopies`](crate::recovery::UnknownCopies) |
-//! | node `GET /internal/v1/blobs/{id}/leaves` | – | the leaves of the hash tree, 32 bytes a group |
+//! | node `GET /internal/v1/blobs/{id}/leaves` | – | the leaves of the hash tree, 32 bytes per group |
 //! | node `GET /internal/v1/blobs/{id}/data` with `Range` | – | bytes of the file |
 
 mod heartbeat;
@@ -47,7 +47,7 @@ mod tests {
     };
 
     #[test]
-    fn an_order_to_join_goes_there_and_back() {
+    fn a_join_order_round_trips() {
         let wanted = Reserve {
             material: "m-a".parse().unwrap(),
             generation: Generation(7),
@@ -72,9 +72,9 @@ mod tests {
         assert_eq!(serde_json::from_value::<Order>(json).unwrap(), order);
     }
 
-    /// A body of which a coordinator takes too little would silence the node that sends it.
+    /// A node whose heartbeats exceeded the body limit would appear to be down.
     #[test]
-    fn the_most_that_a_node_tells_is_taken() {
+    fn the_largest_heartbeat_and_inventory_page_fit_the_body_limit() {
         let material = MaterialId::from_random(Timestamp::now(), u128::MAX);
         let generation = Generation(u64::MAX >> 16);
         let check = Some("\"".repeat(CHECK_TOLD_LEN_MAX));

@@ -1,4 +1,4 @@
-//! What should be true of a node, and what it says of it.
+//! Orders to a node, and its reports on them.
 
 use super::Reserve;
 use crate::{
@@ -10,11 +10,11 @@ use crate::{
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
 
-/// What a node is to do. Every order is idempotent.
+/// An idempotent instruction to a node.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "order", rename_all = "snake_case")]
 pub enum Order {
-    /// Pull a copy from any of the sources, then report [`ReplicaReport::Verified`].
+    /// Clone a replica from any of the sources, then report [`ReplicaReport::Verified`].
     Copy {
         /// The material.
         material: MaterialId,
@@ -24,11 +24,11 @@ pub enum Order {
         size: u64,
         /// BLAKE3 in hexadecimal.
         blake3: String,
-        /// The material's name and media type, for the manifest.
+        /// The material's name, for the manifest.
         name: String,
-        /// See [`Order::Copy::name`].
+        /// The material's media type, for the manifest.
         media_type: String,
-        /// Base URLs of the nodes that hold verified copies and answer.
+        /// Base URLs of the reachable nodes with a verified replica.
         sources: Vec<String>,
         /// See [`Reserve::concat`].
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -40,33 +40,33 @@ pub enum Order {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         description: Option<MaterialDescription>,
     },
-    /// Put a file together from parts that are all here, then report [`ReplicaReport::Verified`]. Only nodes that speak
-    /// [`crate::protocol::CONCATENATION`] get it.
+    /// Concatenate local upload parts, then report [`ReplicaReport::Verified`]. Requires
+    /// [`crate::protocol::CONCATENATION`].
     Join {
-        /// What is to be: as it was reserved, or is to be reserved now where nothing of it is here.
+        /// The reservation for the result. The node creates it if it does not exist.
         #[serde(flatten)]
         wanted: Reserve,
         /// The parts, in order.
         parts: Vec<MaterialId>,
     },
-    /// Free the copy, then report [`ReplicaReport::Dropped`].
+    /// Delete the replica, then report [`ReplicaReport::Dropped`].
     Drop {
         /// The material.
         material: MaterialId,
-        /// The generation of the assignment that ends. A copy of a newer generation stays.
+        /// Generation of the assignment to delete. A newer replica is kept.
         generation: Generation,
-        /// Only what is not whole, and nothing is reported: of a copy that has become whole in the meantime the
-        /// coordinator has yet to hear, and it may be the last.
+        /// Delete only an incomplete replica, and send no report. One that has completed meanwhile is not yet known to
+        /// the coordinator and may be the last.
         #[serde(default, skip_serializing_if = "Not::not")]
         half: bool,
-        /// The material's BLAKE3, where it is known: a copy with another one is not of this material, and stays.
+        /// The material's BLAKE3, if known. A replica with another hash belongs to another material and is kept.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         blake3: Option<String>,
-        /// Only a clone: an upload of a material that the cluster state does not know goes on.
+        /// Delete only a clone. An upload of a material that is missing from the cluster state continues.
         #[serde(default, skip_serializing_if = "Not::not")]
         keeps_upload: bool,
     },
-    /// Carry out a run, then report [`RunReport`].
+    /// Execute a run, then send a [`RunReport`].
     Run {
         /// The run.
         run: RunId,
@@ -78,17 +78,17 @@ pub enum Order {
         inputs: Vec<MaterialId>,
         /// Its parameters.
         parameters: serde_json::Value,
-        /// How, where there is more to say. Only nodes that speak [`crate::protocol::PIPELINES`] get such a run.
+        /// Further details. If any are set, the order requires [`crate::protocol::PIPELINES`].
         #[serde(default, skip_serializing_if = "Particulars::is_none")]
         particulars: Particulars,
     },
-    /// Halt a run's attempt where it stands, or let it go on. Only nodes that speak [`crate::protocol::PIPELINES`] get it.
+    /// Pause or resume a run attempt. Requires [`crate::protocol::PIPELINES`].
     Hold {
         /// The run.
         run: RunId,
         /// The attempt's generation.
         attempt: Generation,
-        /// Whether it is to stand still.
+        /// True to pause, false to resume.
         hold: bool,
     },
     /// Stop a run's attempt without reporting it: it was cancelled or given to another node.
@@ -100,23 +100,23 @@ pub enum Order {
     },
 }
 
-/// What a run of an installed pipeline needs, and one that is parted among nodes.
+/// Additional data for runs of installed pipelines and for split runs.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Particulars {
-    /// The package that its program comes with.
+    /// The pipeline's package.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub package: Option<Package>,
     /// Files that it reads as databases.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub databases: Vec<DatabaseFile>,
-    /// The part of the slide that it works on, where that is not all of it.
+    /// The shard to process, for a split run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub share: Option<Share>,
-    /// What the runs that were its parts have made, by part: it joins that.
+    /// The outputs of each shard, for the merge step.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub parts: Vec<Vec<Output>>,
-    /// Whether it begins halted.
+    /// Whether it starts paused.
     #[serde(skip_serializing_if = "Not::not")]
     pub held: bool,
     /// The folder that the program gets instead of single inputs.
@@ -141,7 +141,7 @@ pub struct InputFolder {
 }
 
 impl Particulars {
-    /// Whether there is nothing to say.
+    /// Whether all fields have their defaults.
     pub fn is_none(&self) -> bool {
         *self == Self::default()
     }
@@ -165,11 +165,11 @@ pub struct DatabaseFile {
     pub material: MaterialId,
 }
 
-/// What became of a replica.
+/// A node's report on a replica.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "report", rename_all = "snake_case")]
 pub enum ReplicaReport {
-    /// The copy is whole, durable and verified.
+    /// The replica is complete, durable and verified.
     Verified {
         /// The assignment's generation.
         generation: Generation,
@@ -178,37 +178,37 @@ pub enum ReplicaReport {
         /// BLAKE3 in hexadecimal.
         blake3: String,
     },
-    /// The copy was freed.
+    /// The replica was deleted.
     Dropped {
         /// The generation of the order.
         generation: Generation,
     },
-    /// The copy cannot be made here (no room, a broken disk) or was lost.
+    /// The replica cannot be created (no free space, disk error) or was lost.
     Failed {
         /// The assignment's generation.
         generation: Generation,
-        /// Why, for the operator.
+        /// Message for the operator.
         reason: String,
     },
-    /// All of an upload has come, and the operator's check refuses it: its material ends. Only coordinators that speak
-    /// [`crate::protocol::BELONGING`] are told so.
+    /// The upload check rejected the complete upload, so the material is deleted. Requires
+    /// [`crate::protocol::ACCOUNTS_AND_SPACES`].
     Refused {
         /// The assignment's generation.
         generation: Generation,
-        /// Why, for its sender.
+        /// Message for the uploader.
         reason: String,
     },
-    /// How an upload was checked that is accepted. Only coordinators that speak [`crate::protocol::RECOVERY`] are told so.
+    /// The upload check accepted the upload. Requires [`crate::protocol::RECOVERY`].
     Checked {
         /// The assignment's generation.
         generation: Generation,
-        /// What the check came to.
+        /// Result of the check.
         result: CheckResult,
     },
 }
 
-/// What became of a run's attempt. The first report of the present attempt counts; later ones are refused with
-/// `stale_generation`, and the node then deletes what the attempt made.
+/// A node's report on a run attempt. The first final report of the current attempt wins. Later ones are rejected with
+/// `stale_generation`, and the node then deletes the attempt's outputs.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "report", rename_all = "snake_case")]
 pub enum RunReport {
@@ -217,8 +217,7 @@ pub enum RunReport {
         /// The attempt.
         attempt: Generation,
     },
-    /// Its program has ended, and what it made is being published. Only coordinators that speak
-    /// [`crate::protocol::PIPELINES`] are told so.
+    /// The program has exited and its outputs are being published. Requires [`crate::protocol::PIPELINES`].
     Finalizing {
         /// The attempt.
         attempt: Generation,
@@ -227,31 +226,31 @@ pub enum RunReport {
     Done {
         /// The attempt.
         attempt: Generation,
-        /// What it made.
+        /// Its outputs.
         outputs: Vec<Output>,
-        /// What it found.
+        /// Its result.
         result: serde_json::Value,
-        /// Bytes of inputs that had to travel to the node.
+        /// Bytes of inputs that had to be transferred to the node.
         bytes_moved: u64,
         /// The last lines that its program wrote.
         #[serde(default, skip_serializing_if = "Tails::is_none")]
         logs: Tails,
     },
-    /// It failed by its own fault; it is not tried again.
+    /// The run itself failed. It is not retried.
     Failed {
         /// The attempt.
         attempt: Generation,
-        /// Why, for the user.
+        /// Message for the user.
         reason: String,
         /// The last lines that its program wrote.
         #[serde(default, skip_serializing_if = "Tails::is_none")]
         logs: Tails,
     },
-    /// The node cannot carry it out (no input here any more, stopping): another may.
+    /// The node cannot execute the run, for example because an input is gone or it is stopping. Another node may.
     Refused {
         /// The attempt.
         attempt: Generation,
-        /// Why, for the operator.
+        /// Message for the operator.
         reason: String,
     },
 }

@@ -1,4 +1,4 @@
-//! Who asks for something, and where it is.
+//! Access checks and location lookups that nodes send to a coordinator.
 
 use crate::{
     SessionId, UserId,
@@ -7,23 +7,23 @@ use crate::{
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, ops::Not};
 
-/// The header by which a server says for whom it asks: the subject of the token that it was asked with.
+/// Header with the token subject of the caller on whose behalf a server sends a request.
 pub const ASKED_BY: &str = "microtome-asked-by";
 
-/// Somebody whose token a node has proven, and whose rights stand in the books.
+/// A caller whose token a node has verified, and whose permissions are in the cluster state.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Reader {
-    /// What kind of bearer.
+    /// The token's role.
     pub role: Role,
     /// The token's subject.
     pub name: String,
-    /// The space that it names.
+    /// The token's space.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub space: Option<String>,
-    /// The login that it comes from.
+    /// The token's session.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub session: Option<SessionId>,
-    /// The account, of an identity provider's member.
+    /// The account, for a member of an identity provider.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<UserId>,
 }
@@ -35,18 +35,18 @@ impl From<&Bearer> for Reader {
     }
 }
 
-/// Where a material's bytes can be read just now.
+/// Current locations of a material.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Located {
-    /// Base URLs of live nodes with a verified copy, the least loaded first.
+    /// Base URLs of live nodes with a verified replica, the least loaded first.
     pub holders: Vec<String>,
-    /// Base URL of the node that receives its upload, or puts it together, while it does.
+    /// Base URL of the node that is receiving or concatenating it, if any.
     #[serde(default)]
     pub receiving: Option<String>,
-    /// Whether it is to be put together from parts: it is there, also where no node has anything of it yet.
+    /// Whether concatenation is pending. The material then exists even if no node has any of it yet.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub joining: bool,
-    /// The base URLs that clients get, of those servers above that have others for them.
+    /// Public URLs of these servers, keyed by internal URL.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub public: BTreeMap<String, String>,
 }

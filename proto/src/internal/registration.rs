@@ -1,13 +1,13 @@
-//! A node makes itself known, and tells what it holds.
+//! Node registration and inventory.
 
 use crate::{Generation, MaterialId, NodeId, node::NodeReport};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// A node makes itself known, at each of its starts. Idempotent by `instance`.
+/// Sent by a node at every start. Idempotent by `instance`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Register {
-    /// Random, 32 hexadecimal digits, drawn once and kept in the data folder: who has it is the same node.
+    /// Identifies the node: 32 random hexadecimal digits, generated once and kept in the data folder.
     pub instance: String,
     /// The cluster that the data folder belongs to; absent at the first start.
     #[serde(default)]
@@ -19,12 +19,12 @@ pub struct Register {
     /// Failure domain.
     #[serde(default)]
     pub zone: Option<String>,
-    /// Free labels.
+    /// Arbitrary labels.
     #[serde(default)]
     pub labels: BTreeMap<String, String>,
-    /// Version of its program.
+    /// Its Microtome version.
     pub version: String,
-    /// The protocol that it speaks.
+    /// Its protocol version.
     #[serde(default = "crate::protocol::untold")]
     pub protocol: u32,
     /// See [`NodeIdentity::start`]; nodes before [`crate::protocol::RECOVERY`] have none.
@@ -34,19 +34,20 @@ pub struct Register {
     pub report: NodeReport,
 }
 
-/// Which node answers at an address. It needs no token: a coordinator that checks an address does not know yet who is there.
+/// Identifies the node at a URL. Served without a token, because a coordinator that checks a URL does not yet know who
+/// would receive it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeIdentity {
     /// See [`Register::instance`].
     pub instance: String,
-    /// Random, drawn at each start of the process: it tells two processes apart that run on copies of one data folder.
+    /// Random for each start. Distinguishes processes that run on copies of one data folder.
     pub start: String,
     /// Its id, once it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<NodeId>,
 }
 
-/// The answer to [`Register`].
+/// The response to [`Register`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Registered {
     /// The node's id, the same at every start.
@@ -57,72 +58,70 @@ pub struct Registered {
     pub heartbeat_ms: u64,
     /// All coordinators' base URLs, the leader first.
     pub coordinators: Vec<String>,
-    /// The protocol that the coordinator speaks.
+    /// The coordinator's protocol version.
     #[serde(default = "crate::protocol::untold")]
     pub protocol: u32,
-    /// What the node's operator should look at.
+    /// A warning for the node's operator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
 }
 
-/// A verified copy that a node holds.
+/// A verified replica that a node holds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Held {
     /// The material.
     pub material: MaterialId,
-    /// The generation under which the copy was made.
+    /// The generation under which the replica was created.
     pub generation: Generation,
     /// Its length in bytes.
     pub size: u64,
     /// Its BLAKE3 in hexadecimal.
     pub blake3: String,
-    /// [The fingerprint](crate::recovery::MaterialDescription::fingerprint) of the description beside the copy; none where
-    /// an older version made it.
+    /// [Fingerprint](crate::recovery::MaterialDescription::fingerprint) of the stored description. Absent for replicas
+    /// from older versions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
 }
 
-/// The answer to a node that is about to count what it holds. A page of what it counted is settled only as long as this
-/// leader leads and has heard of no change to the node's copies since: a page that was long on its way would take for lost
-/// what came in between.
+/// Issued to a node before it takes its inventory. A page is accepted only if neither the leader nor the node's
+/// replicas have changed since. Otherwise a delayed page would mark newer replicas as lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counting {
-    /// To be told with each page.
+    /// Must be sent with each page.
     pub count: u64,
 }
 
-/// A part of what a node holds, in ascending order of materials: at most [`crate::limits::INVENTORY_PAGE_MAX`]
-/// entries. A page speaks for all materials after `after` up to its last entry, and up to the end if it is `last`.
+/// A page of a node's replicas, sorted by material id, with at most [`crate::limits::INVENTORY_PAGE_MAX`] entries. It
+/// covers the ids after `after` up to its last entry, or to the end if `last` is set.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Inventory {
-    /// The last material of the page before; absent on the first.
+    /// The last material of the previous page. Absent on the first page.
     #[serde(default)]
     pub after: Option<MaterialId>,
-    /// Whole copies.
+    /// Complete replicas.
     pub held: Vec<Held>,
     /// Whether it is the last page.
     pub last: bool,
-    /// Uploads and clones under way on the node, on the last page only: their assignments stand.
+    /// Uploads and clones in progress, whose assignments remain valid. Only on the last page.
     #[serde(default)]
     pub incoming: Vec<(MaterialId, Generation)>,
-    /// See [`Counting`]; nodes that speak the first protocol have none.
+    /// See [`InventoryTicket`]. Absent in protocol 1.
     #[serde(default)]
     pub count: Option<u64>,
 }
 
-/// The answer to [`Inventory`]: what the node holds and should not. All else that it told stands.
+/// The response to [`Inventory`]. Replicas that are not listed need no action.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settled {
-    /// Copies and incoming ones to be dropped now: the cluster state says that this very material was deleted, or that the
-    /// copy is surplus.
+    /// Complete or incoming replicas to delete, because this exact material was deleted or the replica is surplus.
     pub drop: Vec<MaterialId>,
-    /// Copies whose material the cluster state does not know: they are kept, and can be recovered.
+    /// Replicas whose material is missing from the cluster state. They are kept and can be recovered.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unknown: Vec<MaterialId>,
-    /// Copies whose id belongs to another material, with another hash: they are kept under an id of their own.
+    /// Replicas whose id belongs to a material with another hash. They are kept under a new id.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub misnamed: Vec<MaterialId>,
-    /// Copies whose description has changed since the node wrote it down: the node asks for it.
+    /// Replicas whose description has changed. The node should fetch it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub outdated_descriptions: Vec<MaterialId>,
 }

@@ -1,4 +1,4 @@
-//! Hosts that programs connect to, as a package asks for them and an operator grants them.
+//! Network endpoints that packages request and operators grant.
 
 use serde::{Deserialize, Serialize};
 use std::{fmt, net::IpAddr, str::FromStr};
@@ -17,10 +17,10 @@ pub struct Endpoint {
 }
 
 impl Endpoint {
-    /// The same host, however it was written: names have no letter case, and may end with a dot.
+    /// Creates a normalised endpoint: lower case, without a trailing dot.
     ///
     /// # Errors
-    /// Where this is the name of no host.
+    /// Fails if the host name is invalid.
     pub fn new(host: &str, port: u16) -> Result<Self, String> {
         let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
         if let Ok(address) = host.parse::<IpAddr>() {
@@ -39,7 +39,7 @@ impl Endpoint {
         }
     }
 
-    /// The host's address, where it is given as one.
+    /// Returns the host if it is an IP address.
     pub fn address(&self) -> Option<IpAddr> {
         self.host.parse().ok()
     }
@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_host_is_the_same_however_it_is_written() {
+    fn hosts_are_normalised() {
         for (text, shown) in [
             ("API.Example.org.:443", "api.example.org:443"),
             ("localhost:8080", "localhost:8080"),

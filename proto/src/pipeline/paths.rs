@@ -1,27 +1,27 @@
-//! Where a program finds its files, as it sees them.
+//! Locations of a program's folders inside the sandbox.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Longest of these paths, in bytes.
 const PATH_LEN_MAX: usize = 200;
-/// Folders of the system, and others that a sandbox fills by itself.
+/// Top-level folders reserved for the system and the sandbox.
 const RESERVED: &[&str] =
     &["bin", "boot", "dev", "etc", "lib", "lib32", "lib64", "libx32", "proc", "run", "sbin", "sys", "tmp", "usr"];
-/// Where the package lies.
+/// Mount point of the package.
 pub const PACKAGE: &str = "/pipeline";
 
-/// Folders of a program, as whole paths inside its sandbox.
+/// Folders of a program, as absolute paths inside its sandbox.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Paths {
-    /// Its inputs and `run.json`, to be read.
+    /// Its inputs and `run.json`, read-only.
     pub inputs: String,
-    /// Files that it leaves here become materials.
+    /// Files written here become materials.
     pub outputs: String,
-    /// Files that it leaves here are joined to the run's log.
+    /// Files written here are appended to the run's log.
     pub logs: String,
-    /// Its databases, to be read.
+    /// Its databases, read-only.
     pub databases: String,
 }
 
@@ -38,15 +38,15 @@ impl Paths {
         [("inputs", inputs), ("outputs", outputs), ("logs", logs), ("databases", databases)]
     }
 
-    /// Those that lie in the package's folder, by their names there.
+    /// Returns the paths inside the package's folder, relative to it.
     pub fn in_package(&self) -> impl Iterator<Item = &str> {
         self.all().into_iter().filter_map(|(_, path)| path.strip_prefix(PACKAGE)?.strip_prefix('/'))
     }
 
-    /// Rejects paths that no sandbox can offer.
+    /// Validates the paths.
     ///
     /// # Errors
-    /// A sentence that names the key and what is wrong with it.
+    /// Returns a message that names the key and the problem.
     pub(super) fn check(&self) -> Result<(), String> {
         let all = self.all();
         for (key, path) in all {
@@ -59,14 +59,14 @@ impl Paths {
                 path.strip_prefix('/').filter(|parts| path.len() <= PATH_LEN_MAX && parts.split('/').all(is_part))
             else {
                 return refuse(
-                    "it must be a whole path such as '/data/inputs', without '..', colons, commas and quotes",
+                    "it must be an absolute path such as '/data/inputs', without '..', colons, commas or quotes",
                 );
             };
             if path == PACKAGE {
-                return refuse("the package itself lies there: choose a folder in it, or another one");
+                return refuse("the package is mounted there: choose a subfolder or another folder");
             }
             if RESERVED.contains(&parts.split('/').next().unwrap_or_default()) {
-                return refuse("this folder is the system's: choose another one, '/data' for example");
+                return refuse("this folder is reserved for the system: choose another one, such as '/data'");
             }
         }
         for (index, (key, path)) in all.into_iter().enumerate() {
@@ -75,7 +75,7 @@ impl Paths {
                     path.strip_prefix(other).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
                 };
                 if is_in(path, other) || is_in(other, path) {
-                    return Err(format!("'paths': '{key}' and '{other_key}' lie in one another: {path} and {other}"));
+                    return Err(format!("'paths': '{key}' and '{other_key}' overlap: {path} and {other}"));
                 }
             }
         }
@@ -88,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn folders_may_lie_anywhere_but_in_the_system_and_in_one_another() {
+    fn folders_must_not_be_reserved_or_overlap() {
         let of_pirus: Paths = serde_json::from_str(
             r#"{"inputs": "/pipeline/inputs", "outputs": "/pipeline/outputs", "logs": "/pipeline/logs", "databases": "/pipeline/db"}"#,
         )
@@ -97,17 +97,17 @@ mod tests {
         assert_eq!(of_pirus.in_package().collect::<Vec<_>>(), ["inputs", "outputs", "logs", "db"]);
         assert_eq!(Paths::default().check(), Ok(()));
         for (inputs, word) in [
-            ("/", "whole path"),
-            ("data", "whole path"),
-            ("/data/../etc", "whole path"),
-            ("/a,b", "whole path"),
-            ("/data/", "whole path"),
+            ("/", "absolute path"),
+            ("data", "absolute path"),
+            ("/data/../etc", "absolute path"),
+            ("/a,b", "absolute path"),
+            ("/data/", "absolute path"),
             ("/proc", "system"),
             ("/usr/share/x", "system"),
             ("/pipeline", "package"),
-            ("/outputs", "one another"),
-            ("/outputs/in", "one another"),
-            (&*format!("/{}", "a".repeat(300)), "whole path"),
+            ("/outputs", "overlap"),
+            ("/outputs/in", "overlap"),
+            (&*format!("/{}", "a".repeat(300)), "absolute path"),
         ] {
             let refusal = Paths { inputs: inputs.to_owned(), ..Paths::default() }.check().unwrap_err();
             assert!(refusal.contains(word) && refusal.contains("'inputs'"), "{refusal}");

@@ -1,51 +1,51 @@
-//! Who a proven token speaks for, and until when.
+//! The identity and validity period of a verified token.
 
 use super::{LEEWAY_S, Person, Refused, SERVER_LEEWAY_S};
 use crate::{MaterialId, SessionId, material::Owner};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// What kind of bearer a token speaks for.
+/// The role that a token grants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Role {
-    /// A coordinator or a node: may call `/internal`, and do everything else.
+    /// A coordinator or node. Has full access, including `/internal`.
     Server,
-    /// A person or a program that may do everything but that.
+    /// Has full access, except to `/internal`.
     Administrator,
-    /// A user of the cluster's own, logged in: what they may do the coordinators know.
+    /// A logged-in local user. Permissions come from the cluster state.
     User,
-    /// Somebody whom a provider vouches for, or a token made by hand: reads and writes in one space.
+    /// A user of an identity provider, or a manually issued token. Can read and write in one space.
     Member,
-    /// Drops files off in one space, and reads nothing back.
+    /// Can upload to one space, but not read.
     Uploader,
-    /// Reads one material: its pixels, what is known of it, its file.
+    /// Can read one material's pixels, metadata and file.
     Viewer,
 }
 
-/// What a token that was proven says. An uploader has a space, a viewer has a material, a user a session, and a member a space
+/// The claims of a verified token. An uploader has a space, a viewer a material, a user a session, and a member a space
 /// or an account.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Bearer {
-    /// The bearer's name; empty where the token has none. A user's is their id.
+    /// The subject, or empty. For a user, this is the id.
     pub name: String,
-    /// What kind of bearer it is.
+    /// The role.
     pub role: Role,
-    /// The only material that it may read, of a viewer.
+    /// For a viewer, the material that it may read.
     pub material: Option<MaterialId>,
-    /// The space that it writes to, whatever a request says.
+    /// The space that it writes to. Overrides the space in a request.
     pub space: Option<String>,
-    /// The login that it comes from, of a user: it counts while that one has not ended.
+    /// For a user, the session. The token is valid only while the session lasts.
     pub session: Option<SessionId>,
-    /// The person behind it, of a provider's member or administrator: they have an account.
+    /// For a provider's member or administrator, the account.
     pub person: Option<Arc<Person>>,
-    /// The e-mail address that the token names, of an uploader, who is told what becomes of each file.
+    /// For an uploader, the e-mail address to notify about each file.
     pub email: Option<String>,
-    /// When it may do so.
+    /// The validity period.
     pub validity: Validity,
 }
 
-/// From when until when a token is valid, in seconds since 1970.
+/// A token's validity period, in Unix seconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Validity {
     /// Not before.
@@ -55,11 +55,11 @@ pub struct Validity {
 }
 
 impl Bearer {
-    /// Whether its time has come and not yet gone. A server's clock may be a day wrong: what such a server may ask for says
-    /// [`admits_wrong_clocks`](super::admits_wrong_clocks).
+    /// Checks the validity period. Servers get a day of leeway, which
+    /// [`admits_wrong_clocks`](super::admits_wrong_clocks) restricts to a few requests.
     ///
     /// # Errors
-    /// [`Refused::Expired`], [`Refused::MaterialExpired`] or [`Refused::Early`].
+    /// [`TokenError::Expired`], [`TokenError::MaterialExpired`] or [`TokenError::Early`].
     pub fn holds(&self, now_s: u64) -> Result<(), Refused> {
         let leeway_s = if self.role == Role::Server { SERVER_LEEWAY_S } else { LEEWAY_S };
         self.validity.holds_within(now_s, leeway_s).map_err(|refused| match refused {
@@ -68,16 +68,16 @@ impl Bearer {
         })
     }
 
-    /// Whose the uploads are that it makes: its own, or an administrator's.
+    /// Returns the owner of this bearer's uploads, or `None` if they belong to the administrators.
     pub fn owner(&self) -> Option<Owner> {
         let space = match self.role {
             Role::Uploader | Role::Member => match (&self.space, &self.person) {
                 (Some(space), _) => space.clone(),
-                // Without a space it is the account's.
+                // Without a space, the account owns the upload.
                 (None, Some(person)) => return Some(Owner { space: String::new(), name: person.user.to_string() }),
                 (None, None) => return None,
             },
-            // A user's are theirs wherever they lie.
+            // Users own their uploads in any space.
             Role::User => String::new(),
             Role::Server | Role::Administrator | Role::Viewer => return None,
         };
@@ -86,18 +86,18 @@ impl Bearer {
 }
 
 impl Validity {
-    /// Whether its time has come and not yet gone, give or take what clocks may differ.
+    /// Checks the period, allowing for the default clock skew.
     ///
     /// # Errors
-    /// [`Refused::Expired`] or [`Refused::Early`].
+    /// [`TokenError::Expired`] or [`TokenError::Early`].
     pub const fn holds(self, now_s: u64) -> Result<(), Refused> {
         self.holds_within(now_s, LEEWAY_S)
     }
 
-    /// The same where clocks may differ by `leeway_s` seconds.
+    /// Checks the period, allowing for `leeway_s` seconds of clock skew.
     ///
     /// # Errors
-    /// [`Refused::Expired`] or [`Refused::Early`].
+    /// [`TokenError::Expired`] or [`TokenError::Early`].
     pub const fn holds_within(self, now_s: u64, leeway_s: u64) -> Result<(), Refused> {
         if self.until_s.saturating_add(leeway_s) <= now_s {
             return Err(Refused::Expired(now_s - self.until_s));

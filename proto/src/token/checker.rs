@@ -1,4 +1,5 @@
-//! A ring of keys that remembers what it has proven: a tile costs a look at memory, not a signature.
+//! Caches verified tokens until they expire, so that a tile request needs no signature check. Rejected tokens are not
+//! cached.
 
 use super::{Bearer, KeyRing, Refused};
 use std::{
@@ -8,24 +9,25 @@ use std::{
     sync::{Arc, PoisonError, RwLock},
 };
 
-/// Parts of the memory: those who look at different ones do not wait for each other.
+/// Number of independently locked shards.
 const SHARDS: usize = 16;
-/// Most tokens remembered in a part.
+/// Maximum tokens per shard.
 const SHARD_MAX: usize = 512;
-/// Most bytes of tokens remembered in a part.
+/// Maximum total length of the tokens in a shard, in bytes.
 const SHARD_LEN_MAX: usize = 2 << 20;
-/// Bytes at a token's end, the signature's, by which it is looked for. What is found is compared as a whole.
+/// Number of trailing signature bytes used as the lookup key. A hit is then compared in full.
 const TAIL_LEN: usize = 32;
 
-/// Checks tokens. Another ring wants another checker: nothing that was proven by keys that are gone is remembered.
+/// A key ring with a cache. Replace the whole checker when the keys change, so that tokens of a removed key are
+/// forgotten.
 pub struct Checker {
     ring: KeyRing,
-    /// Nobody outside knows it, so nobody can choose where tokens go.
+    /// Randomly seeded, so that callers cannot force collisions.
     hasher: RandomState,
     shards: [RwLock<Shard>; SHARDS],
 }
 
-/// Proven tokens, and their length in all.
+/// Verified tokens and their total length.
 #[derive(Default)]
 struct Shard {
     tokens: HashMap<u64, Proven, BuildHasherDefault<AsItIs>>,
@@ -49,7 +51,7 @@ struct Proven {
 }
 
 impl Checker {
-    /// Checks by this ring.
+    /// Creates a checker with an empty cache.
     pub fn new(ring: KeyRing) -> Self {
         Self { ring, hasher: RandomState::new(), shards: array::from_fn(|_| RwLock::default()) }
     }
@@ -59,10 +61,10 @@ impl Checker {
         &self.ring
     }
 
-    /// What a token proves at the time `now_s` (seconds since 1970).
+    /// Verifies a token at the Unix time `now_s`.
     ///
     /// # Errors
-    /// [`Refused`]: why it is not taken.
+    /// Returns the reason for rejecting it.
     pub fn check(&self, token: &str, now_s: u64) -> Result<Arc<Bearer>, Refused> {
         if let Some(bearer) = self.known(token) {
             bearer.holds(now_s)?;
@@ -73,7 +75,7 @@ impl Checker {
         Ok(bearer)
     }
 
-    /// The same where it was proven before; nothing is computed.
+    /// Looks a token up in the cache, without verifying a signature.
     pub fn remembered(&self, token: &str, now_s: u64) -> Option<Arc<Bearer>> {
         self.known(token).filter(|bearer| bearer.validity.holds(now_s).is_ok())
     }
@@ -104,7 +106,7 @@ impl Checker {
     }
 }
 
-/// Hashes what is a hash already.
+/// Hasher for keys that are already hashes.
 #[derive(Default)]
 struct AsItIs(u64);
 
@@ -114,14 +116,14 @@ impl Hasher for AsItIs {
     }
 
     fn write(&mut self, bytes: &[u8]) {
-        // Not asked for: keys are numbers.
+        // Never called, because keys are `u64`.
         let mut hasher = DefaultHasher::new();
         hasher.write(bytes);
         self.0 = hasher.finish();
     }
 
     fn write_u64(&mut self, hash: u64) {
-        // The shard has used up the lowest bits.
+        // The lowest bits already selected the shard.
         self.0 = hash.rotate_right(SHARDS.trailing_zeros());
     }
 }
@@ -143,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_proven_is_remembered_until_it_expires() {
+    fn a_verified_token_is_cached_until_it_expires() {
         let checker = checker(SECRET);
         let token = token("somebody", 60);
         assert!(checker.remembered(&token, NOW).is_none());
@@ -155,12 +157,12 @@ mod tests {
     }
 
     #[test]
-    fn what_is_refused_is_not_remembered_and_a_changed_token_is_another_one() {
+    fn a_forged_token_neither_hits_nor_enters_the_cache() {
         let checker = checker(SECRET);
         let good = token("somebody", 60);
         checker.check(&good, NOW).unwrap();
         let other = token("somebody else", 60);
-        // The same end, and another beginning: found at its place, and not it.
+        // The same signature with another payload has the same lookup key.
         let (message, _) = other.rsplit_once('.').unwrap();
         let (_, signature) = good.rsplit_once('.').unwrap();
         let forged = format!("{message}.{signature}");

@@ -1,16 +1,16 @@
-//! Sets of public keys as they travel: JWKS (RFC 7517).
+//! Parses JSON Web Key Sets (RFC 7517).
 
 use super::{InvalidKey, JWKS_KEYS_MAX, JWKS_LEN_MAX, Key};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use serde::Deserialize;
 use serde_json::Value;
 
-/// The keys of a set that tokens can be checked by.
+/// The usable verification keys of a set.
 #[derive(Clone)]
 pub struct Jwks {
-    /// Those that can.
+    /// The usable keys.
     pub keys: Vec<Key>,
-    /// Why others were left out, for the log.
+    /// Reasons for skipping the other keys, for the log.
     pub left_out: Vec<String>,
 }
 
@@ -36,28 +36,28 @@ struct Jwk {
 }
 
 impl Jwks {
-    /// Reads a set. What is no key for signatures, or of a kind that is not taken, is left out.
+    /// Parses a set. Skips unsupported keys and keys that are not for signatures.
     ///
     /// # Errors
-    /// Where it is no set of keys, or has a secret one, which nobody should have been told.
+    /// Fails if the set is malformed or contains a private key.
     pub fn read(bytes: &[u8]) -> Result<Self, InvalidKey> {
         if bytes.len() > JWKS_LEN_MAX {
-            return Err(InvalidKey(format!("a set of keys has at most {JWKS_LEN_MAX} bytes")));
+            return Err(InvalidKey(format!("a key set may have at most {JWKS_LEN_MAX} bytes")));
         }
         let set: Set = serde_json::from_slice(bytes)
-            .map_err(|_| InvalidKey::new("it is no JWKS: a JSON object with a list 'keys' is needed"))?;
+            .map_err(|_| InvalidKey::new("not a JWKS: expected a JSON object with a list 'keys'"))?;
         if set.keys.len() > JWKS_KEYS_MAX {
-            return Err(InvalidKey(format!("a set has at most {JWKS_KEYS_MAX} keys, not {}", set.keys.len())));
+            return Err(InvalidKey(format!("a key set may have at most {JWKS_KEYS_MAX} keys, not {}", set.keys.len())));
         }
         let mut read = Self { keys: Vec::new(), left_out: Vec::new() };
         for (place, value) in set.keys.into_iter().enumerate() {
-            let jwk = serde_json::from_value::<Jwk>(value).map_err(|_| InvalidKey::new("it has no form of a key"));
+            let jwk = serde_json::from_value::<Jwk>(value).map_err(|_| InvalidKey::new("the key is malformed"));
             if jwk.as_ref().is_ok_and(|jwk| jwk.d.is_some()) {
-                return Err(InvalidKey(format!("key {} of the set is a private one: it belongs nowhere", place + 1)));
+                return Err(InvalidKey(format!("key {} of the set is a private key and must not be published", place + 1)));
             }
             match jwk.and_then(Jwk::key) {
                 Ok(key) if key.id.is_some() && read.keys.iter().any(|known| known.id == key.id) => {
-                    read.left_out.push(format!("key {}: its id is another key's, too", place + 1));
+                    read.left_out.push(format!("key {}: duplicate key id", place + 1));
                 }
                 Ok(key) => read.keys.push(key),
                 Err(error) => read.left_out.push(format!("key {}: {error}", place + 1)),
@@ -76,7 +76,7 @@ impl Jwk {
             return Err(InvalidKey::new("it is not for checking signatures"));
         }
         let fits = |algorithm: &str| match self.alg.as_deref() {
-            Some(other) if other != algorithm => Err(InvalidKey(format!("of such keys only {algorithm} is taken"))),
+            Some(other) if other != algorithm => Err(InvalidKey(format!("only {algorithm} is supported for this key type"))),
             _ => Ok(()),
         };
         match (self.kty.as_str(), self.crv.as_deref()) {
@@ -89,17 +89,17 @@ impl Jwk {
                 Key::from_p256(self.kid, &bytes(self.x)?, &bytes(self.y)?)
             }
             ("OKP", Some("Ed25519")) => {
-                // RFC 9864 gave EdDSA by this curve a name of its own.
+                // RFC 9864 introduced a separate name for EdDSA on this curve.
                 fits(if self.alg.as_deref() == Some("Ed25519") { "Ed25519" } else { "EdDSA" })?;
                 Key::from_ed25519(self.kid, &bytes(self.x)?)
             }
-            ("oct", _) => Err(InvalidKey::new("a secret is no public key")),
-            _ => Err(InvalidKey::new("RSA, P-256 and Ed25519 keys are taken")),
+            ("oct", _) => Err(InvalidKey::new("a secret is not a public key")),
+            _ => Err(InvalidKey::new("only RSA, P-256 and Ed25519 keys are supported")),
         }
     }
 }
 
 fn bytes(text: Option<String>) -> Result<Vec<u8>, InvalidKey> {
-    let text = text.ok_or_else(|| InvalidKey::new("a part of it is missing"))?;
-    URL_SAFE_NO_PAD.decode(text).map_err(|_| InvalidKey::new("a part of it is not base64url"))
+    let text = text.ok_or_else(|| InvalidKey::new("a key parameter is missing"))?;
+    URL_SAFE_NO_PAD.decode(text).map_err(|_| InvalidKey::new("a key parameter is not base64url"))
 }

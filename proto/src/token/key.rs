@@ -1,9 +1,9 @@
-//! A key by which tokens are checked. Its algorithm is its own: what a token says only chooses among keys.
+//! Verification keys. Each has a fixed algorithm, which a token cannot override.
 
 use super::{SECRET_LEN_MIN, signer::install};
 use jsonwebtoken::{Algorithm, DecodingKey, crypto};
 
-/// Fewest and most bits of an RSA key.
+/// Minimum and maximum size of an RSA key.
 const RSA_BITS: (usize, usize) = (2048, 8192);
 /// Longest key id, in bytes.
 const ID_LEN_MAX: usize = 256;
@@ -16,19 +16,19 @@ const POINT_LEN: usize = 32;
 pub struct InvalidKey(pub(super) String);
 
 impl InvalidKey {
-    /// Why.
+    /// Creates an error with this message.
     pub fn new(text: impl Into<String>) -> Self {
         Self(text.into())
     }
 }
 
-/// A key by which tokens are checked.
+/// A key for verifying tokens.
 #[derive(Clone)]
 pub struct Key {
-    /// Its id, which tokens name it by.
+    /// The `kid`.
     pub(super) id: Option<String>,
     pub(super) algorithm: Algorithm,
-    /// Itself, of an Ed25519 key.
+    /// The raw public key, for Ed25519.
     ed25519: Option<Vec<u8>>,
     decoding: DecodingKey,
 }
@@ -37,11 +37,11 @@ impl Key {
     /// The cluster's secret (HS256), of at least [`SECRET_LEN_MIN`] bytes.
     ///
     /// # Errors
-    /// Where it is shorter.
+    /// Fails if it is shorter.
     pub fn from_secret(secret: &str) -> Result<Self, InvalidKey> {
         if secret.len() < SECRET_LEN_MIN {
             return Err(InvalidKey(format!(
-                "the secret has {} bytes and needs at least {SECRET_LEN_MIN}: 'openssl rand -hex 32' makes a good one",
+                "the secret has {} bytes and needs at least {SECRET_LEN_MIN}: 'openssl rand -hex 32' generates a good one",
                 secret.len()
             )));
         }
@@ -51,7 +51,7 @@ impl Key {
     /// An Ed25519 key (EdDSA).
     pub(super) fn from_ed25519(id: Option<String>, public: &[u8]) -> Result<Self, InvalidKey> {
         if public.len() != POINT_LEN {
-            return Err(InvalidKey(format!("an Ed25519 key has {POINT_LEN} bytes, not {}", public.len())));
+            return Err(InvalidKey(format!("an Ed25519 key must have {POINT_LEN} bytes, not {}", public.len())));
         }
         let key = Self::new(checked(id)?, Algorithm::EdDSA, DecodingKey::from_ed_der(public));
         Ok(Self { ed25519: Some(public.to_vec()), ..key })
@@ -60,7 +60,7 @@ impl Key {
     /// A P-256 key (ES256).
     pub(super) fn from_p256(id: Option<String>, x: &[u8], y: &[u8]) -> Result<Self, InvalidKey> {
         if x.len() != POINT_LEN || y.len() != POINT_LEN {
-            return Err(InvalidKey(format!("the coordinates of a P-256 key have {POINT_LEN} bytes each")));
+            return Err(InvalidKey(format!("the coordinates of a P-256 key must have {POINT_LEN} bytes each")));
         }
         let point = [&[4], x, y].concat();
         Ok(Self::new(checked(id)?, Algorithm::ES256, DecodingKey::from_ec_der(&point)))
@@ -72,10 +72,10 @@ impl Key {
         let modulus = modulus.get(first..).unwrap_or_default();
         let bits = modulus.first().map_or(0, |&byte| modulus.len() * 8 - byte.leading_zeros() as usize);
         if !(RSA_BITS.0..=RSA_BITS.1).contains(&bits) {
-            return Err(InvalidKey(format!("an RSA key has {} to {} bits here, not {bits}", RSA_BITS.0, RSA_BITS.1)));
+            return Err(InvalidKey(format!("an RSA key must have {} to {} bits, not {bits}", RSA_BITS.0, RSA_BITS.1)));
         }
         if exponent.last().is_none_or(|last| last % 2 == 0) || exponent == [1] || exponent.len() > 8 {
-            return Err(InvalidKey::new("the exponent of an RSA key is odd and more than 1"));
+            return Err(InvalidKey::new("the exponent of an RSA key must be odd, greater than 1 and at most 8 bytes long"));
         }
         Ok(Self::new(checked(id)?, Algorithm::RS256, DecodingKey::from_rsa_raw_components(modulus, exponent)))
     }
@@ -85,12 +85,12 @@ impl Key {
         Self { id, algorithm, ed25519: None, decoding }
     }
 
-    /// The public key itself, of an Ed25519 key.
+    /// Returns the raw public key, for Ed25519.
     pub fn ed25519(&self) -> Option<&[u8]> {
         self.ed25519.as_deref()
     }
 
-    /// Whether `signature`, as it stands in the token, is this key's under `message`.
+    /// Verifies a base64url `signature` over `message`.
     pub(super) fn has_signed(&self, message: &str, signature: &str) -> bool {
         crypto::verify(signature, message.as_bytes(), &self.decoding, self.algorithm).unwrap_or(false)
     }
@@ -98,7 +98,7 @@ impl Key {
 
 fn checked(id: Option<String>) -> Result<Option<String>, InvalidKey> {
     match id {
-        Some(id) if id.len() > ID_LEN_MAX => Err(InvalidKey(format!("a key id has at most {ID_LEN_MAX} bytes"))),
+        Some(id) if id.len() > ID_LEN_MAX => Err(InvalidKey(format!("a key id may have at most {ID_LEN_MAX} bytes"))),
         id => Ok(id),
     }
 }

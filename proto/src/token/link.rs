@@ -1,5 +1,5 @@
-//! Tokens in links that are sent by e-mail. They are no access tokens: they name an audience, which no access token of the
-//! cluster's own does, and [`KeyRing::check`](super::KeyRing::check) refuses them for it.
+//! Tokens for links in e-mails. Unlike the cluster's access tokens, they have an audience, so
+//! [`KeyRing::check`](super::KeyRing::check) rejects them.
 
 use serde::{Deserialize, Serialize};
 
@@ -14,7 +14,7 @@ pub enum Purpose {
     PasswordReset,
 }
 
-/// What the token in a link says.
+/// The claims of a link token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Link {
     /// What it is for.
@@ -22,7 +22,7 @@ pub struct Link {
     pub purpose: Purpose,
     /// The address that registers, or the user whose password is reset.
     pub sub: String,
-    /// Identifies the password that is reset: the link ends when that is changed.
+    /// Identifies the current password hash, so that the link stops working once the password changes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proof: Option<String>,
     /// Issued at, seconds since 1970.

@@ -1,8 +1,13 @@
-//! Tokens: JSON Web Tokens, signed by the cluster's secret (HS256), by its key (EdDSA) or by an identity provider (RS256,
+//! JSON Web Tokens, signed with the cluster's secret (HS256), with its key (EdDSA) or by an identity provider (RS256,
 //! ES256, EdDSA).
 //!
-//! All is decided here and nothing is fetched: [`KeyRing`] tells what a token proves, [`Checker`] remembers it,
-//! [`Bearer::may`] says what its bearer may do. The time is handed in. A cluster without secret and keys checks nothing and listens on loopback only.
+//! This module makes all decisions and does no I/O; callers pass in the time. [`KeyRing`] verifies a token, [`Checker`]
+//! caches the result, and [`Bearer::may`] authorises a request. Each key has one fixed algorithm. A token's issuer, key
+//! id and algorithm only select among the keys, which prevents algorithm confusion.
+//!
+//! Tile URLs carry their token in the query, so such a token covers only one material and expires within minutes.
+//!
+//! A cluster without a secret or key checks no tokens and listens only on loopback.
 
 mod bearer;
 mod checker;
@@ -38,43 +43,43 @@ use serde::{Deserialize, Serialize};
 
 /// Shortest secret accepted, in bytes.
 pub const SECRET_LEN_MIN: usize = 16;
-/// Longest token looked at, in bytes: identity providers list up to some hundred groups and roles in one.
+/// Longest token accepted, in bytes. Identity providers may list hundreds of groups and roles.
 pub const TOKEN_LEN_MAX: usize = 32 << 10;
-/// Seconds by which clocks may differ.
+/// Tolerated clock skew, in seconds.
 pub const LEEWAY_S: u64 = 30;
-/// The same where a node registers and in its heartbeats, whose answers tell it the time.
+/// Tolerated clock skew for registration and heartbeats, from which a node learns the correct time.
 pub const SERVER_LEEWAY_S: u64 = 86_400;
-/// How long a user's access token lives, in seconds.
+/// Lifetime of a user's access token, in seconds.
 pub const ACCESS_TOKEN_S: u64 = 900;
-/// How long a token for one material lives unless its asker says so, in seconds.
+/// Default lifetime of a material token, in seconds.
 pub const MATERIAL_TOKEN_S: u64 = 300;
-/// How long it may live at most, in seconds: whoever is shut out has it no longer than that.
+/// Maximum lifetime of a material token, in seconds. A disabled user loses access when it expires.
 pub const MATERIAL_TOKEN_S_MAX: u64 = 900;
-/// Largest set of keys read, in bytes.
+/// Maximum size of a key set, in bytes.
 pub const JWKS_LEN_MAX: usize = 256 << 10;
-/// Most keys taken from one set.
+/// Maximum keys in a key set.
 pub const JWKS_KEYS_MAX: usize = 64;
 
 /// `POST /v1/materials/{id}/tokens`: a token that reads this material and nothing else.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreateToken {
-    /// How long it is to live: 1 to 900 seconds, 300 if left out.
+    /// Lifetime in seconds, 1 to 900. Defaults to 300.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = MATERIAL_TOKEN_S_MAX))]
     pub expires_in_s: Option<u64>,
 }
 
-/// A token that was made.
+/// A newly issued token.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MadeToken {
     /// The token.
     pub token: String,
-    /// When it ends.
+    /// When it expires.
     pub expires_at: Timestamp,
 }
 
-/// The clock in whole seconds, as tokens tell the time.
+/// Returns the current Unix time in seconds.
 pub fn now_s() -> u64 {
     u64::try_from(Timestamp::now().as_millis() / 1000).unwrap_or(0)
 }

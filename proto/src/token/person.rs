@@ -1,4 +1,6 @@
-//! People of identity providers who have an account: which one it is, and what their tokens tell of them.
+//! Maps users of identity providers to accounts.
+//!
+//! The account id is derived from issuer and subject, so nodes know the owner of an upload without the cluster state.
 
 use crate::{
     UserId,
@@ -6,30 +8,28 @@ use crate::{
 };
 use serde_json::{Map, Value};
 
-/// Longest subject of which an account is made, in bytes (OpenID Connect Core, 2).
+/// Longest subject that can have an account, in bytes (OpenID Connect Core, 2).
 const SUBJECT_LEN_MAX: usize = 255;
 
-/// A person whom an identity provider vouches for, with an account in this cluster.
-///
-/// The account's id follows from issuer and subject, so that each server knows it without the cluster state.
+/// A user of an identity provider who has an account in this cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Person {
     /// The account.
     pub user: UserId,
-    /// The provider, as the configuration names it, without a slash at the end.
+    /// The provider's issuer as configured, without a trailing slash.
     pub issuer: String,
     /// The provider's name for the person (`sub`), which never changes.
     pub subject: String,
     /// The user name that the token suggests.
     pub name: String,
-    /// The name for display.
+    /// Display name.
     pub display_name: Option<String>,
     /// The e-mail address, unless the provider says that it was not verified.
     pub email: Option<String>,
 }
 
 impl Person {
-    /// The person that these claims of an issuer are about; none where they name nobody.
+    /// Extracts the person from an issuer's claims. Returns `None` without a valid subject.
     pub(super) fn of(issuer: &str, claims: &Map<String, Value>) -> Option<Self> {
         let text = |claim: &str| claims.get(claim).and_then(Value::as_str).unwrap_or_default();
         let subject = text("sub").to_owned();
@@ -53,14 +53,14 @@ impl Person {
     }
 }
 
-/// An id that nobody can choose: 128 bits of a hash. Ids of other users are short decimal numbers.
+/// Derives the id from 128 bits of a hash, so it cannot be chosen. Local users have short decimal ids.
 fn user_of(issuer: &str, subject: &str) -> Option<UserId> {
     let mut hasher = blake3::Hasher::new_derive_key("microtome 2026 account of an identity provider's user");
     hasher.update(&(issuer.len() as u64).to_le_bytes()).update(issuer.as_bytes()).update(subject.as_bytes());
     format!("u-{}", &hasher.finalize().to_hex()[..32]).parse().ok()
 }
 
-/// A text as a name may be: without control characters, and without blanks at its ends.
+/// Removes control characters and surrounding whitespace, and truncates.
 fn plain(text: &str, chars_max: usize) -> String {
     let text: String = text.trim().chars().filter(|char| !char.is_control()).take(chars_max).collect();
     text.trim().to_owned()

@@ -1,41 +1,40 @@
-//! What an identity provider's tokens may claim here.
+//! Maps the claims of a token to a role.
 
 use super::{Bearer, Person, Refused, Role, Validity};
 use crate::{UserId, account::is_email, limits::NAME_LEN_MAX};
 use serde_json::{Map, Value};
 use std::sync::Arc;
 
-/// What to do about a token whose groups are left out.
+/// Error message for a token whose provider omitted the groups.
 const GROUPS_LEFT_OUT: &str = "its groups are left out because there are too many: have the identity provider send application \
                                roles, or only the groups that are assigned to this application";
 
 /// Claims that name a space: ours, and both spellings of goup's.
 const SPACE_CLAIMS: [&str; 3] = ["space", "goup_path", "goup-path"];
 
-/// What is expected of a provider's tokens, and who of its people may do what. None of them ever speaks for a server.
+/// Requirements and role mapping for a provider's tokens. They never get the role `server`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Policy {
-    /// The `iss` of its tokens; a slash at the end makes no difference.
+    /// The `iss` of its tokens. A trailing slash is ignored.
     pub issuer: String,
-    /// One of these must stand in `aud`.
+    /// `aud` must contain one of these.
     pub audiences: Vec<String>,
     /// Subjects (`sub`) that are administrators.
     pub administrators: Vec<String>,
-    /// The claim that tells what somebody is, by being, or having in its list, one of the roles below. Points lead into
-    /// objects: `realm_access.roles`.
+    /// The claim that holds a role or a list of roles. Dots select nested objects, as in `realm_access.roles`.
     pub role_claim: Option<String>,
-    /// What that claim says of administrators.
+    /// The role of administrators.
     pub administrator_role: Option<String>,
-    /// What it says of members, who have an account. They read in their space, too, and do not only send files there.
+    /// The role of members, who have an account and can read their space as well as upload to it.
     pub member_role: Option<String>,
-    /// Whether all of the provider's people are members.
+    /// Whether all of the provider's users are members.
     pub all_are_members: bool,
     /// Another claim that names the space.
     pub space_claim: Option<String>,
 }
 
 impl Policy {
-    /// Whom a token with these claims speaks for.
+    /// Maps a provider token's claims to a bearer.
     pub(super) fn bearer(&self, claims: &Map<String, Value>, validity: Validity) -> Result<Bearer, Refused> {
         let fits = |audience: &Value| audience.as_str().is_some_and(|one| self.audiences.iter().any(|own| own == one));
         let is_meant = match claims.get("aud") {
@@ -61,14 +60,14 @@ impl Policy {
                 return Err(Refused::NoRights("it names no space (goup_path, space), no member and no administrator"));
             }
         };
-        // Who only sends files has no account.
+        // Uploaders have no account.
         let person = person.filter(|_| role != Role::Uploader).map(Arc::new);
         let email = email(role, claims);
         Ok(Bearer { name, role, material: None, space, session: None, person, email, validity })
     }
 
-    /// Whether the provider has left out the claim with the roles, because it would be too long: it names another place for it
-    /// instead (OpenID Connect Core, 5.6.2), which is not asked.
+    /// Whether the provider replaced an oversized role claim with a reference (OpenID Connect Core, 5.6.2). Such
+    /// references are not followed.
     fn lacks_groups(&self, claims: &Map<String, Value>) -> bool {
         let Some(claim) = &self.role_claim else { return false };
         let is_elsewhere = claims.get("_claim_names").and_then(|names| names.get(claim)).is_some();
@@ -87,7 +86,7 @@ impl Policy {
     }
 }
 
-/// The claim of this name, or else what its points lead to.
+/// Looks up a claim by its exact name, or else as a dotted path.
 fn found<'a>(claims: &'a Map<String, Value>, path: &str) -> Option<&'a Value> {
     if let Some(value) = claims.get(path) {
         return Some(value);
@@ -97,13 +96,13 @@ fn found<'a>(claims: &'a Map<String, Value>, path: &str) -> Option<&'a Value> {
     parts.try_fold(first, |value, part| value.get(part))
 }
 
-/// Whom a token of the cluster's own keys speaks for.
+/// Maps the claims of a token signed by the cluster to a bearer.
 pub(super) fn own(
     claims: &Map<String, Value>,
     space_claim: Option<&str>,
     validity: Validity,
 ) -> Result<Bearer, Refused> {
-    // Whoever means somebody else by it has signed it for another purpose (RFC 7519, 4.1.3).
+    // A token with an audience was signed for another purpose (RFC 7519, 4.1.3).
     if claims.contains_key("aud") {
         return Err(Refused::Audience);
     }
@@ -116,28 +115,28 @@ pub(super) fn own(
         (None, None) => return Err(Refused::NoRights("it names neither a role nor a space (goup_path, space)")),
     };
     if matches!(role, Role::Uploader | Role::Member) && space.is_none() {
-        return Err(Refused::NoRights("an uploader's or a member's token names a space (goup_path, space)"));
+        return Err(Refused::NoRights("an uploader's or a member's token must name a space (goup_path, space)"));
     }
     let session = match (role, claims.get("sid").and_then(Value::as_str)) {
-        (Role::User, Some(id)) => Some(id.parse().map_err(|_| Refused::NoRights("its session is none"))?),
-        (Role::User, None) => return Err(Refused::NoRights("a user's token names a session")),
+        (Role::User, Some(id)) => Some(id.parse().map_err(|_| Refused::NoRights("its session id is invalid"))?),
+        (Role::User, None) => return Err(Refused::NoRights("a user's token must name a session")),
         _ => None,
     };
     let name = name(claims);
-    // It is an id, and goes where names go.
+    // The subject is used as a user id later.
     if role == Role::User && name.parse::<UserId>().is_err() {
-        return Err(Refused::NoRights("a user's token names a user"));
+        return Err(Refused::NoRights("a user's token must name a user"));
     }
     let material = match (role, claims.get("material").and_then(Value::as_str)) {
-        (Role::Viewer, Some(id)) => Some(id.parse().map_err(|_| Refused::NoRights("its material is none"))?),
-        (Role::Viewer, None) => return Err(Refused::NoRights("a viewer's token names a material")),
+        (Role::Viewer, Some(id)) => Some(id.parse().map_err(|_| Refused::NoRights("its material id is invalid"))?),
+        (Role::Viewer, None) => return Err(Refused::NoRights("a viewer's token must name a material")),
         _ => None,
     };
     let email = email(role, claims);
     Ok(Bearer { name, role, material, space, session, person: None, email, validity })
 }
 
-/// The address of somebody who only sends files, unless the provider says that it has not been confirmed.
+/// Returns an uploader's e-mail address, unless the provider marks it as unverified.
 fn email(role: Role, claims: &Map<String, Value>) -> Option<String> {
     let is_confirmed = !matches!(claims.get("email_verified"), Some(Value::Bool(false)));
     let email = claims.get("email").and_then(Value::as_str).filter(|email| is_confirmed && is_email(email));
@@ -148,7 +147,7 @@ fn name(claims: &Map<String, Value>) -> String {
     claims.get("sub").and_then(Value::as_str).unwrap_or_default().to_owned()
 }
 
-/// The space that the claims name, by any of its names.
+/// Returns the space from any of the space claims.
 fn space(claims: &Map<String, Value>, other: Option<&str>) -> Result<Option<String>, Refused> {
     let mut space: Option<&String> = None;
     let known = SPACE_CLAIMS.into_iter().map(|claim| claims.get(claim));
@@ -156,13 +155,13 @@ fn space(claims: &Map<String, Value>, other: Option<&str>) -> Result<Option<Stri
         match value {
             Value::Null => {}
             Value::String(name) if !is_name(name) => {
-                return Err(Refused::NoRights("its space is no name of 1 to 255 bytes"));
+                return Err(Refused::NoRights("its space is not a name of 1 to 255 bytes"));
             }
             Value::String(name) if space.is_some_and(|known| known != name) => {
                 return Err(Refused::NoRights("its claims (space, goup_path) name different spaces"));
             }
             Value::String(name) => space = Some(name),
-            _ => return Err(Refused::NoRights("its space is no name of 1 to 255 bytes")),
+            _ => return Err(Refused::NoRights("its space is not a name of 1 to 255 bytes")),
         }
     }
     Ok(space.cloned())

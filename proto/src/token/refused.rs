@@ -1,66 +1,66 @@
-//! Why a token is not taken. The token itself, or a part of it, stands in none of the texts: they go to logs and askers.
+//! Reasons for rejecting a token. The messages go to logs and callers, so they never contain any part of the token.
 
 use super::{LEEWAY_S, TOKEN_LEN_MAX};
 use crate::{Code, Problem};
 
-/// Why a token is not taken.
+/// Why a token was rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refused {
-    /// Nothing of it was looked at.
+    /// It is too long to be parsed.
     #[error("the token is longer than {TOKEN_LEN_MAX} bytes")]
     TooLong,
-    /// It is no JSON Web Token, or says something in a form that it must not have.
+    /// It is not a well-formed JSON Web Token.
     #[error("the token is malformed: {0}")]
     Malformed(&'static str),
-    /// It names an algorithm that no key here has, `none` for example.
-    #[error("the token's algorithm is not taken: HS256, EdDSA, RS256 and ES256 are")]
+    /// Its algorithm is unsupported, for example `none`.
+    #[error("the token's algorithm is not supported: use HS256, EdDSA, RS256 or ES256")]
     Algorithm,
-    /// It names an issuer that is no provider's, and was not signed by the cluster itself.
+    /// Its issuer is not a configured provider, and the cluster did not sign it.
     #[error(
-        "the token was signed by a key that is not known here, and its issuer (iss) is none of the identity providers in the \
-         configuration"
+        "the token was signed by a key that is not known here, and its issuer (iss) is not a configured identity \
+         provider"
     )]
     UnknownIssuer,
-    /// No key fits its issuer, its key id and its algorithm.
+    /// No key matches its issuer, key id and algorithm.
     #[error("the token was signed by a key that is not known here")]
     UnknownKey {
-        /// Place of the provider that it names as its issuer; none for the cluster's own.
+        /// Index of the issuing provider, or `None` for the cluster.
         provider: Option<usize>,
     },
-    /// Its provider's keys have not been heard of since this server started.
+    /// The provider's keys have not been fetched since this server started.
     #[error("the keys of the token's issuer have not been fetched yet")]
     KeysNotThere {
-        /// The provider's place.
+        /// Index of the provider.
         provider: usize,
     },
-    /// The signature is not that key's.
+    /// The signature does not match.
     #[error("the token's signature is wrong")]
     Signature,
     /// It has expired.
     #[error("the token expired {0} s ago")]
     Expired(u64),
-    /// It has expired, and read one material: those who look at slides are told from those who have not logged in.
+    /// A material token has expired. Separate from `Expired`, so that viewers do not mistake it for an expired login.
     #[error("the token for this material expired {0} s ago")]
     MaterialExpired(u64),
-    /// It was taken back.
-    #[error("the token was taken back")]
+    /// It was revoked.
+    #[error("the token was revoked")]
     Revoked,
-    /// It is from the future, by more than clocks may differ.
+    /// It is not valid yet, even allowing for clock skew.
     #[error("the token is valid only {0} s from now, and clocks may differ by {LEEWAY_S} s")]
     Early(u64),
-    /// It is meant for somebody else.
+    /// It has a different audience.
     #[error("the token is meant for another audience")]
     Audience,
-    /// Its provider does not say for whom it is.
+    /// It comes from a provider and has no audience.
     #[error("the token names no audience (aud): have the identity provider add this cluster's to it")]
     NoAudience,
-    /// It is good, and gives no rights here.
+    /// It is valid, but grants no role.
     #[error("the token gives no rights here: {0}")]
     NoRights(&'static str),
 }
 
 impl Refused {
-    /// The code under which it travels.
+    /// Returns the API error code.
     pub const fn code(&self) -> Code {
         match self {
             Self::Expired(_) => Code::TokenExpired,

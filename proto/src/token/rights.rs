@@ -1,36 +1,35 @@
-//! What each role may do: the one table. What depends on the books is the coordinators' to say.
+//! The single table of permissions, by role, method and path. Coordinators decide the cases that depend on the cluster
+//! state. `/internal` requires the role `server`, which a provider's token never has.
 
 use super::{Bearer, Role};
 use crate::{Code, Problem};
 use http::Method;
 
-/// What a path is about, as far as rights go.
+/// Classifies a path for authorisation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Place<'a> {
-    /// What servers say to each other.
+    /// The API between servers.
     Internal,
-    /// `/v1/uploads`, `/v1/materials`: where uploads begin.
+    /// `/v1/uploads` and `/v1/materials`, which create uploads.
     Beginnings,
     /// `/v1/uploads/{id}`.
     Upload,
-    /// One material's pixels, what is known of it, or its file.
+    /// One material's pixels, metadata or file.
     Material(&'a str),
-    /// What lies in a space, and what is said of it.
+    /// A space's files and settings.
     Space,
     /// The nodes that an upload could go to.
     Candidates,
-    /// All else.
     Other,
 }
 
-/// Whether this may be carried out for somebody without a token where the books say so: reading what a space may show to
-/// everybody.
+/// Whether a request may be allowed without a token, depending on the space's visibility.
 pub fn may_be_for_all(method: &Method, path: &str) -> bool {
     let reads = matches!(*method, Method::GET | Method::HEAD);
     reads && matches!(Place::of(path), Place::Material(_) | Place::Space)
 }
 
-/// The material that a request reads by its path.
+/// Returns the id of the material that a request reads, if any.
 pub fn material_read<'a>(method: &Method, path: &'a str) -> Option<&'a str> {
     match Place::of(path) {
         Place::Material(id) if matches!(*method, Method::GET | Method::HEAD) => Some(id),
@@ -38,40 +37,40 @@ pub fn material_read<'a>(method: &Method, path: &'a str) -> Option<&'a str> {
     }
 }
 
-/// Whether a server may ask for this though its clock is wrong by up to [`SERVER_LEEWAY_S`](super::SERVER_LEEWAY_S): a node
-/// registers, and learns the time by its heartbeats. For all else its token counts no longer than others.
+/// Whether a request tolerates clock skew of up to [`SERVER_LEEWAY_S`](super::SERVER_LEEWAY_S). Only registration and
+/// heartbeats do, because a node learns the time from them.
 pub fn admits_wrong_clocks(method: &Method, path: &str) -> bool {
     let Some(node) = path.strip_prefix("/internal/v1/nodes").filter(|_| *method == Method::POST) else { return false };
     let beats = node.strip_prefix('/').and_then(|rest| rest.strip_suffix("/heartbeat"));
     node.is_empty() || beats.is_some_and(|id| !id.contains('/'))
 }
 
-/// Why a request is not its bearer's.
+/// Why a role does not permit a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Denied {
-    /// It is what servers say to each other.
+    /// The path is internal.
     #[error("only servers of the cluster may call this")]
     ServersOnly,
     /// The token is for another material.
     #[error("the token is for another material")]
     OtherMaterial,
     /// The token only reads a material.
-    #[error("the token reads one material and does nothing else")]
+    #[error("the token only allows reading one material")]
     ReadsOnly,
-    /// It is for those who administer the cluster.
+    /// Only cluster administrators are allowed.
     #[error("only administrators of the cluster may do this")]
     AdministratorsOnly,
     /// The token only uploads.
-    #[error("the token sends files and does nothing else")]
+    #[error("the token only allows uploads")]
     UploadsOnly,
 }
 
 /// A request that its bearer's role does not forbid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Allowed {
-    /// It may be carried out.
+    /// Allowed without a look at the cluster state.
     Whatever,
-    /// It may where the books say so: users' and members' rights stand there. Only a coordinator can tell.
+    /// Depends on the permissions in the cluster state, so a coordinator has to decide.
     ByBooks,
 }
 
@@ -82,28 +81,28 @@ impl From<Denied> for Problem {
 }
 
 impl Bearer {
-    /// Whether a request is within its bearer's rights. The path is as it stands in the request: what is escaped in it is
-    /// no material's name.
+    /// Checks a request against the bearer's role. `path` is not percent-decoded, so an escaped material id never
+    /// matches.
     ///
     /// # Errors
-    /// Why not.
+    /// Returns the reason for the denial.
     pub fn may(&self, method: &Method, path: &str) -> Result<Allowed, Denied> {
         let reads = matches!(*method, Method::GET | Method::HEAD);
         match (self.role, Place::of(path)) {
             (Role::Server, _) => Ok(Allowed::Whatever),
             (_, Place::Internal) => Err(Denied::ServersOnly),
             (Role::Administrator, _) => Ok(Allowed::Whatever),
-            // Whose an upload is the node that has it knows, as of uploaders'.
+            // The node that has the upload checks its owner.
             (Role::User | Role::Member, Place::Upload) => Ok(Allowed::Whatever),
             (Role::User | Role::Member, _) => Ok(Allowed::ByBooks),
             (Role::Uploader, Place::Beginnings) if *method == Method::POST => Ok(Allowed::Whatever),
-            // Whose it is the node that has it knows. POST may stand for the others.
+            // The node checks the owner. POST may carry a method override.
             (Role::Uploader, Place::Upload)
                 if matches!(*method, Method::HEAD | Method::PATCH | Method::DELETE | Method::POST) =>
             {
                 Ok(Allowed::Whatever)
             }
-            // To where it drops them off; whether it may there stands in the books.
+            // The cluster state decides whether it may upload to this space.
             (Role::Uploader, Place::Space) if *method == Method::PUT => Ok(Allowed::ByBooks),
             (Role::Uploader, Place::Candidates) if reads => Ok(Allowed::Whatever),
             (Role::Uploader, _) => Err(Denied::UploadsOnly),
@@ -216,12 +215,12 @@ mod tests {
         ] {
             assert!(may(Role::Viewer, request).is_err(), "{request}");
         }
-        // What the router would unescape is not compared in that form.
+        // Percent-encoded ids do not match, although the router would decode them.
         assert_eq!(may(Role::Viewer, "GET /tiles/m%2D1/0/0_0.jpg"), Err(Denied::OtherMaterial));
     }
 
     #[test]
-    fn an_uploader_sends_and_reads_nothing_back() {
+    fn an_uploader_can_upload_but_not_read() {
         for request in [
             "POST /v1/uploads",
             "POST /v1/materials",
@@ -243,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn an_uploader_drops_files_off_under_keys_and_asks_nothing_of_them() {
+    fn an_uploader_can_only_put_keys() {
         let may = |request: &str| {
             let (method, path) = request.split_once(' ').unwrap();
             bearer(Role::Uploader).may(&method.parse().unwrap(), path)
@@ -263,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_a_space_may_show_to_everybody_is_read_without_a_token() {
+    fn only_reads_of_materials_and_spaces_may_be_anonymous() {
         let may = |request: &str| {
             let (method, path) = request.split_once(' ').unwrap();
             may_be_for_all(&method.parse().unwrap(), path)
@@ -287,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn what_users_and_members_may_stands_in_the_books() {
+    fn permissions_of_users_and_members_depend_on_the_cluster_state() {
         for role in [Role::User, Role::Member] {
             let may = |request: &str| {
                 let (method, path) = request.split_once(' ').unwrap();
@@ -304,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn only_servers_call_what_servers_say_to_each_other() {
+    fn only_servers_may_call_the_internal_api() {
         let internal = "POST /internal/v1/uploads";
         assert_eq!(may(Role::Server, internal), Ok(()));
         for role in [Role::Administrator, Role::Uploader, Role::Viewer] {

@@ -1,4 +1,4 @@
-//! The keys by which tokens are checked, and the check.
+//! Verifies tokens against the keys of the cluster and its identity providers.
 
 use super::{Bearer, Key, Link, Policy, Purpose, Refused, TOKEN_LEN_MAX, Validity, policy};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use std::sync::Arc;
 
-/// Times beyond this many seconds since 1970 are nobody's.
+/// Largest Unix time accepted in a claim.
 const TIME_S_MAX: f64 = 9e15;
 
 /// All keys of a cluster.
@@ -15,7 +15,7 @@ const TIME_S_MAX: f64 = 9e15;
 pub struct KeyRing {
     own: Vec<Key>,
     providers: Vec<Issuer>,
-    /// Another claim that names the space, in tokens of the cluster's own.
+    /// An additional claim that names the space in the cluster's own tokens.
     space_claim: Option<String>,
 }
 
@@ -26,8 +26,8 @@ struct Issuer {
     keys: Option<Vec<Key>>,
 }
 
-/// What is read of a token's header. What is said twice is refused; keys that a token brings along (`jwk`, `jku`, `x5c`) are
-/// not looked at.
+/// The header fields that are used. Duplicates are rejected. Keys supplied by the token (`jwk`, `jku`, `x5c`) are
+/// ignored.
 #[derive(Deserialize)]
 struct Header {
     alg: String,
@@ -36,25 +36,25 @@ struct Header {
 }
 
 impl KeyRing {
-    /// The cluster's own keys, and the providers, whose keys are not known yet.
+    /// Creates a ring with the cluster's keys. The providers' keys are added later.
     pub fn new(own: Vec<Key>, providers: impl IntoIterator<Item = Policy>) -> Self {
         let unknown = |policy| Issuer { policy: Arc::new(policy), keys: None };
         Self { own, providers: providers.into_iter().map(unknown).collect(), space_claim: None }
     }
 
-    /// The same where tokens of the cluster's own may name their space by this claim, too.
+    /// Sets an additional claim that names the space in the cluster's own tokens.
     #[must_use]
     pub fn with_space_claim(self, space_claim: Option<String>) -> Self {
         Self { space_claim, ..self }
     }
 
-    /// The same with these keys of its own.
+    /// Returns a copy with the cluster's keys replaced.
     #[must_use]
     pub fn with_own(&self, own: Vec<Key>) -> Self {
         Self { own, ..self.clone() }
     }
 
-    /// The same with these keys of the provider at `place`.
+    /// Returns a copy with the keys of the provider at `index` replaced.
     #[must_use]
     pub fn with_provider(&self, place: usize, keys: Vec<Key>) -> Self {
         let mut ring = self.clone();
@@ -64,10 +64,10 @@ impl KeyRing {
         ring
     }
 
-    /// What a token proves at the time `now_s` (seconds since 1970).
+    /// Verifies a token at the Unix time `now_s`.
     ///
     /// # Errors
-    /// [`Refused`]: why it is not taken.
+    /// Returns the reason for rejecting it.
     pub fn check(&self, token: &str, now_s: u64) -> Result<Bearer, Refused> {
         let (claims, provider) = self.verify(token)?;
         let validity = validity(&claims)?;
@@ -75,7 +75,7 @@ impl KeyRing {
             None => policy::own(&claims, self.space_claim.as_deref(), validity),
             Some(issuer) => issuer.policy.bearer(&claims, validity),
         };
-        // Whether it is still valid is what its bearer wants to know first.
+        // Report expiry in preference to other errors.
         match &bearer {
             Ok(bearer) => bearer.holds(now_s)?,
             Err(_) => validity.holds(now_s)?,
@@ -83,10 +83,10 @@ impl KeyRing {
         bearer
     }
 
-    /// What the token of a link proves, which the cluster itself has sent for this purpose.
+    /// Verifies that the cluster issued a link token for `purpose`.
     ///
     /// # Errors
-    /// As [`KeyRing::check`]; [`Refused::Audience`] where it is for something else.
+    /// As [`KeyRing::check`], and [`TokenError::Audience`] if the purpose differs.
     pub fn check_link(&self, token: &str, purpose: Purpose, now_s: u64) -> Result<Link, Refused> {
         let (claims, provider) = self.verify(token)?;
         let link = serde_json::from_value::<Link>(Value::Object(claims)).ok();
@@ -95,16 +95,16 @@ impl KeyRing {
         Ok(link)
     }
 
-    /// The claims of a token whose signature is right, and the provider that has signed it; none for the cluster itself.
+    /// Verifies the signature. Returns the claims and the provider, or `None` if the cluster signed the token.
     fn verify(&self, token: &str) -> Result<(Map<String, Value>, Option<&Issuer>), Refused> {
         if token.len() > TOKEN_LEN_MAX {
             return Err(Refused::TooLong);
         }
-        let (message, signature) = token.rsplit_once('.').ok_or(Refused::Malformed("it has not three parts"))?;
-        let (header, payload) = message.split_once('.').ok_or(Refused::Malformed("it has not three parts"))?;
+        let (message, signature) = token.rsplit_once('.').ok_or(Refused::Malformed("it does not have three parts"))?;
+        let (header, payload) = message.split_once('.').ok_or(Refused::Malformed("it does not have three parts"))?;
         let header: Header = read(header).ok_or(Refused::Malformed("its header cannot be read"))?;
         if header.crit.is_some() {
-            return Err(Refused::Malformed("its header wants what is not known here"));
+            return Err(Refused::Malformed("its header has unsupported critical extensions"));
         }
         let algorithm = match header.alg.as_str() {
             "HS256" => Algorithm::HS256,
@@ -133,20 +133,20 @@ impl KeyRing {
         Ok((claims, issuer))
     }
 
-    /// The provider that the claims name as their issuer. All other tokens are the cluster's own, or nobody's.
+    /// Finds the provider named as the issuer. All other tokens are checked against the cluster's keys.
     fn provider(&self, claims: &Map<String, Value>) -> Option<(usize, &Issuer)> {
         let named = claims.get("iss")?.as_str()?;
         let plain = |issuer: &str| issuer.strip_suffix('/').unwrap_or(issuer).to_owned();
         let find = |fits: &dyn Fn(&str) -> bool| {
             self.providers.iter().enumerate().find(|(_, issuer)| fits(&issuer.policy.issuer))
         };
-        // Providers write their name with a slash at its end in one place and without it in another.
+        // Providers are inconsistent about the trailing slash.
         find(&|own| own == named).or_else(|| find(&|own| plain(own) == plain(named)))
     }
 }
 
-/// The keys that may have signed: those of this algorithm with the id that is named. A token that names none is taken where
-/// there is no choice; the cluster's secrets have no ids, and are few.
+/// Returns the keys that match the algorithm and key id. A token without a key id needs an unambiguous key, except for
+/// the cluster's few secrets, which have no ids.
 fn candidates<'a>(keys: &'a [Key], algorithm: Algorithm, id: Option<&str>) -> Vec<&'a Key> {
     let of_kind = || keys.iter().filter(|key| key.algorithm == algorithm);
     match id {
@@ -156,21 +156,20 @@ fn candidates<'a>(keys: &'a [Key], algorithm: Algorithm, id: Option<&str>) -> Ve
     }
 }
 
-/// From when until when a token is valid.
 fn validity(claims: &Map<String, Value>) -> Result<Validity, Refused> {
     let time = |name: &str| match claims.get(name) {
         None => Ok(None),
         Some(value) => match value.as_f64() {
-            // Fractions of seconds are allowed, and matter to nobody.
+            // Fractional seconds are allowed and ignored.
             Some(seconds) if (0.0..TIME_S_MAX).contains(&seconds) => Ok(Some(seconds as u64)),
-            _ => Err(Refused::Malformed("a time in it is no number of seconds")),
+            _ => Err(Refused::Malformed("a time claim is not a number of seconds")),
         },
     };
-    let until_s = time("exp")?.ok_or(Refused::Malformed("it does not say when it expires"))?;
+    let until_s = time("exp")?.ok_or(Refused::Malformed("it has no expiry time (exp)"))?;
     Ok(Validity { from_s: time("iat")?.max(time("nbf")?).unwrap_or(0), until_s })
 }
 
-/// A part of a token: JSON in base64url without padding.
+/// Decodes a token segment: JSON in base64url without padding.
 fn read<T: for<'de> Deserialize<'de>>(part: &str) -> Option<T> {
     serde_json::from_slice(&URL_SAFE_NO_PAD.decode(part).ok()?).ok()
 }

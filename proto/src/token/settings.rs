@@ -1,15 +1,15 @@
-//! By what a server checks tokens, as it is configured.
+//! Authentication settings.
 
 use super::{InvalidKey, Key, KeyRing, Policy, Signer};
 use http::Uri;
 use std::{fmt, net::IpAddr, path::PathBuf};
 
-/// A text that is shown to nobody.
+/// A string that is redacted in debug output.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(String);
 
 impl Secret {
-    /// Keeps it.
+    /// Wraps a string.
     pub fn new(text: impl Into<String>) -> Self {
         Self(text.into())
     }
@@ -26,16 +26,16 @@ impl fmt::Debug for Secret {
     }
 }
 
-/// By what a server checks tokens: the same on every server. With nothing set, nothing is checked.
+/// Authentication settings, the same on every server. By default, tokens are not checked.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Settings {
     /// The cluster's secret (HS256).
     pub secret: Option<Secret>,
-    /// Another secret that is taken: the one before or the one to come.
+    /// A second accepted secret, for rotation.
     pub previous_secret: Option<Secret>,
-    /// The cluster's key, which then signs in the secret's place: Ed25519, PKCS#8 in PEM.
+    /// An Ed25519 key (PKCS#8 in PEM). If set, it signs tokens instead of the secret.
     pub signing_key: Option<Secret>,
-    /// A JWKS with more keys of the cluster's own, read again when it changes.
+    /// A JWKS file with further cluster keys, reloaded on change.
     pub verifying_keys: Option<PathBuf>,
     /// Identity providers.
     pub providers: Vec<Provider>,
@@ -46,7 +46,7 @@ pub struct Settings {
 /// An identity provider.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Provider {
-    /// What its tokens must be and may claim.
+    /// Requirements and role mapping for its tokens.
     pub policy: Policy,
     /// Where its keys are.
     pub keys: KeysAt,
@@ -55,17 +55,17 @@ pub struct Provider {
 /// Where a provider's keys are.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum KeysAt {
-    /// Fetched now and then: `https`, or `http` on loopback.
+    /// Fetched periodically over `https`, or `http` on loopback.
     Url(String),
-    /// Read again when it changes.
+    /// Reloaded on change.
     File(PathBuf),
 }
 
 impl KeysAt {
-    /// Keys that are fetched: over TLS, or from this very machine, since whoever changes them on their way is everybody.
+    /// Parses a key URL. It must use TLS or loopback, because an attacker who alters the keys can impersonate anyone.
     ///
     /// # Errors
-    /// Where it is no such address.
+    /// Fails for any other URL.
     pub fn url(text: &str) -> Result<Uri, InvalidKey> {
         let uri = text.parse::<Uri>().ok().filter(|uri| uri.authority().is_some_and(|own| !own.as_str().contains('@')));
         let host = uri.as_ref().and_then(Uri::host).unwrap_or_default();
@@ -75,14 +75,14 @@ impl KeysAt {
             Some(uri) if uri.scheme_str() == Some("https") => Ok(uri),
             Some(uri) if uri.scheme_str() == Some("http") && is_here => Ok(uri),
             _ => Err(InvalidKey(format!(
-                "'{text}' is no address of keys: write https://HOST/PATH (http on loopback only)"
+                "'{text}' is not a valid key URL: use https://HOST/PATH (http on loopback only)"
             ))),
         }
     }
 }
 
 impl Settings {
-    /// A secret and nothing else.
+    /// Creates settings with only a secret.
     pub fn of_secret(secret: &str) -> Self {
         Self { secret: Some(Secret::new(secret)), ..Self::default() }
     }
@@ -92,10 +92,10 @@ impl Settings {
         self.secret.is_some() || self.signing_key.is_some()
     }
 
-    /// What signs the cluster's own tokens, where they are checked.
+    /// Returns the signer of the cluster's tokens, if authentication is on.
     ///
     /// # Errors
-    /// Where the key or the secret cannot be used.
+    /// Fails if the key or secret is invalid.
     pub fn signer(&self) -> Result<Option<Signer>, InvalidKey> {
         match (&self.signing_key, &self.secret) {
             (Some(key), _) => Signer::from_pem(key.as_str()).map(Some),
@@ -104,10 +104,10 @@ impl Settings {
         }
     }
 
-    /// The cluster's own keys, but those of [`Settings::verifying_keys`].
+    /// Returns the cluster's keys, except those in [`Settings::verifying_keys`].
     ///
     /// # Errors
-    /// Where one cannot be used.
+    /// Fails if one is invalid.
     pub fn own_keys(&self) -> Result<Vec<Key>, InvalidKey> {
         let mut keys = Vec::new();
         for secret in self.secret.iter().chain(&self.previous_secret) {
@@ -119,7 +119,7 @@ impl Settings {
         Ok(keys)
     }
 
-    /// All that is known before a file is read or a provider asked.
+    /// Returns a ring with the keys that are available without I/O.
     ///
     /// # Errors
     /// As [`Settings::check`].
@@ -129,10 +129,10 @@ impl Settings {
         Ok(ring.with_space_claim(self.space_claim.clone()))
     }
 
-    /// Refuses what cannot work.
+    /// Validates the settings.
     ///
     /// # Errors
-    /// What, and a way out.
+    /// Returns the problem and its fix.
     pub fn check(&self) -> Result<(), InvalidKey> {
         self.own_keys()?;
         for provider in &self.providers {
@@ -143,7 +143,7 @@ impl Settings {
         let more = self.previous_secret.is_some() || self.verifying_keys.is_some() || !self.providers.is_empty();
         if more && !self.is_on() {
             return Err(InvalidKey::new(
-                "servers have to sign what they ask of each other: set 'secret' or 'signing_key_file' under [auth], too",
+                "servers have to sign their requests to each other: set 'secret' or 'signing_key_file' under [auth], too",
             ));
         }
         Ok(())

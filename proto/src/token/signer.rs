@@ -20,24 +20,24 @@ use serde_json::{Value, json};
 const PEM_BEGIN: &str = "-----BEGIN PRIVATE KEY-----";
 const PEM_END: &str = "-----END PRIVATE KEY-----";
 
-/// What a token of the cluster's own says.
+/// The claims of a token issued by the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Claims {
     /// The bearer's name, for the log.
     pub sub: String,
-    /// Who it speaks for.
+    /// The role.
     pub role: Role,
     /// Issued at, seconds since 1970.
     pub iat: u64,
     /// Not valid after, seconds since 1970.
     pub exp: u64,
-    /// The only material that it reads, of a viewer.
+    /// For a viewer, the material that it may read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub material: Option<MaterialId>,
-    /// The space that it writes to, of an uploader or a member.
+    /// For an uploader or member, the space that it writes to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub space: Option<String>,
-    /// The login that it comes from, of a user.
+    /// For a user, the session.
     #[serde(rename = "sid", skip_serializing_if = "Option::is_none")]
     pub session: Option<SessionId>,
 }
@@ -50,7 +50,7 @@ impl Claims {
     }
 }
 
-/// Signs the cluster's own tokens: by its secret, or by its key where it has one.
+/// Signs the cluster's tokens with its signing key, or else its secret.
 #[derive(Clone)]
 pub struct Signer {
     encoding: EncodingKey,
@@ -59,26 +59,27 @@ pub struct Signer {
 }
 
 impl Signer {
-    /// By the cluster's secret (HS256).
+    /// Creates an HS256 signer.
     ///
     /// # Errors
-    /// Where it is too short.
+    /// Fails if the secret is too short.
     pub fn from_secret(secret: &str) -> Result<Self, InvalidKey> {
         let key = Key::from_secret(secret)?;
         let encoding = EncodingKey::from_secret(secret.as_bytes());
         Ok(Self { encoding, header: Header::new(Algorithm::HS256), key })
     }
 
-    /// By an Ed25519 key (EdDSA): PKCS#8 in PEM, as `openssl genpkey -algorithm ed25519` writes it. Its id is its thumbprint
-    /// (RFC 7638).
+    /// Creates an EdDSA signer from PKCS#8 in PEM, as written by `openssl genpkey -algorithm ed25519`. The key id is
+    /// the thumbprint (RFC 7638).
     ///
     /// # Errors
-    /// Where it is no such key.
+    /// Fails if it is not an Ed25519 key in that format.
     pub fn from_pem(pem: &str) -> Result<Self, InvalidKey> {
         install();
         let wrong = || {
             InvalidKey::new(
-                "it is no Ed25519 key as PKCS#8 in PEM: 'openssl genpkey -algorithm ed25519' makes one (BEGIN PRIVATE KEY)",
+                "not an Ed25519 key in PKCS#8 PEM format (BEGIN PRIVATE KEY): generate one with 'openssl genpkey \
+                 -algorithm ed25519'",
             )
         };
         let body = pem.split_once(PEM_BEGIN).and_then(|(_, rest)| rest.split_once(PEM_END)).ok_or_else(wrong)?.0;
@@ -92,10 +93,10 @@ impl Signer {
         Ok(Self { encoding: EncodingKey::from_ed_der(&der), header, key })
     }
 
-    /// Signs.
+    /// Signs an access token.
     ///
     /// # Errors
-    /// Where the claims cannot be signed.
+    /// Fails if the claims cannot be signed.
     pub fn sign(&self, claims: &Claims) -> Result<String, InvalidKey> {
         self.encode(claims)
     }
@@ -113,12 +114,12 @@ impl Signer {
             .map_err(|error| InvalidKey(format!("the token cannot be signed: {error}")))
     }
 
-    /// The key by which these tokens are checked.
+    /// Returns the matching verification key.
     pub fn key(&self) -> Key {
         self.key.clone()
     }
 
-    /// The public key for others, as a JWKS; none of a secret.
+    /// Returns the public key as a JWKS, or `None` for a secret.
     pub fn jwks(&self) -> Option<Value> {
         let x = URL_SAFE_NO_PAD.encode(self.key.ed25519()?);
         let kid = &self.key.id;
@@ -136,7 +137,7 @@ fn thumbprint(public: &[u8]) -> Option<String> {
     jwk.thumbprint(ThumbprintHash::SHA256).ok()
 }
 
-/// The library wants to be told whose arithmetic it uses.
+/// Selects the cryptography backend of `jsonwebtoken`.
 pub(super) fn install() {
     let _ = aws_lc::DEFAULT_PROVIDER.install_default();
 }

@@ -1,4 +1,4 @@
-//! The header `Upload-Concat`: an upload that is a part of a file, or a file that is put together from such parts.
+//! Parses `Upload-Concat`, which marks an upload as a part or as the concatenation of parts.
 
 use crate::{
     MaterialId,
@@ -6,46 +6,46 @@ use crate::{
 };
 use std::{collections::BTreeSet, str::FromStr};
 
-/// What the header says of a part.
+/// Header value for a part.
 pub const PARTIAL: &str = "partial";
-/// What the header begins with where the parts' addresses follow.
+/// Prefix of the list of part URLs.
 const FINAL: &str = "final;";
-/// The path that an upload's address has before its id.
+/// Path before the id in an upload URL.
 const PATH: &str = "/v1/uploads";
 
-/// Whether a value of the header is a file's that is put together.
+/// Whether a header value describes a concatenation.
 pub fn is_final(text: &str) -> bool {
     text.trim_start().starts_with(FINAL)
 }
 
-/// What the header says.
+/// A parsed `Upload-Concat` header.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Concat {
     /// A part.
     Partial,
-    /// A file, and its parts in order: 1 to [`CONCAT_PARTS_MAX`], none twice.
+    /// A concatenation of 1 to [`CONCAT_PARTS_MAX`] distinct parts, in order.
     Final(Vec<MaterialId>),
 }
 
-/// The header breaks the protocol's form, or a limit.
+/// The header is malformed or exceeds a limit.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidConcat {
     /// It is longer than [`UPLOAD_CONCAT_LEN_MAX`].
     #[error("Upload-Concat is longer than {most} bytes", most = UPLOAD_CONCAT_LEN_MAX)]
     TooLong,
-    /// It is neither of the two.
-    #[error("Upload-Concat is neither 'partial' nor 'final;' with the addresses of the parts behind it")]
+    /// It is neither `partial` nor `final`.
+    #[error("Upload-Concat is neither 'partial' nor 'final;' followed by the URLs of the parts")]
     Kind,
     /// No part is named.
     #[error("Upload-Concat is 'final;' and names no part")]
     Empty,
-    /// More than [`CONCAT_PARTS_MAX`] are.
+    /// It names more than [`CONCAT_PARTS_MAX`] parts.
     #[error("Upload-Concat names {0} parts: at most {most} are allowed", most = CONCAT_PARTS_MAX)]
     TooMany(usize),
-    /// One is no upload's address.
-    #[error("'{0}' in Upload-Concat is no address of an upload: write it as 'Location' gave it")]
+    /// An entry is not an upload URL.
+    #[error("'{0}' in Upload-Concat is not an upload URL: use the value of the 'Location' header")]
     Address(String),
-    /// One is named twice.
+    /// A part is named twice.
     #[error("Upload-Concat names {0} twice")]
     Twice(MaterialId),
 }
@@ -77,8 +77,7 @@ impl FromStr for Concat {
     }
 }
 
-/// The upload at an address, absolute or relative. By which server's name it is reached means nothing: ids are the
-/// cluster's.
+/// Extracts the id from an absolute or relative upload URL. The host is ignored, because ids are cluster-wide.
 fn part(address: &str) -> Result<MaterialId, InvalidConcat> {
     let path = address.split(['?', '#']).next().unwrap_or_default();
     let id = path.rsplit_once('/').filter(|(before, _)| before.ends_with(PATH)).and_then(|(_, id)| id.parse().ok());
@@ -100,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn what_breaks_the_form_or_a_limit_is_refused() {
+    fn malformed_and_oversized_headers_are_rejected() {
         let read = |text: &str| text.parse::<Concat>().unwrap_err();
         for text in ["", "Partial", "final", "partial;x"] {
             assert_eq!(read(text), InvalidConcat::Kind, "{text}");

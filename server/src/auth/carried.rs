@@ -1,15 +1,14 @@
-//! Where a request carries its token: `Authorization: Bearer …`, `?token=…`, or the cookie `microtome_token`.
+//! Extracts a request's token from `Authorization: Bearer …`, `?token=…` or the cookie `microtome_token`.
 //!
-//! A token in a query is for pictures and links, whose asker can set no header. It stays out of logs: what is logged of a
-//! request is its path.
+//! Query tokens are for images and links, which cannot set a header. To keep them secret, errors, logs and metrics
+//! contain only the path, never the query. Redirects keep the query, because they lead to servers of the cluster.
 
 use axum::http::{HeaderMap, Method, Uri, header};
 use microtome_proto::tus;
 
-/// The cookie with a token.
 const COOKIE: &str = "microtome_token";
 
-/// The request's token, where it has one: the header's before the query's before the cookie's.
+/// Returns the token from the header, the query or the cookie, in that order.
 pub(super) fn token<'a>(method: &Method, uri: &'a Uri, headers: &'a HeaderMap) -> Option<&'a str> {
     bearer(headers).or_else(|| in_query(uri)).or_else(|| cookie(method, headers)).filter(|token| !token.is_empty())
 }
@@ -20,18 +19,17 @@ fn bearer(headers: &HeaderMap) -> Option<&str> {
     scheme.eq_ignore_ascii_case("bearer").then_some(token.trim())
 }
 
-/// The token in the query, where there is one.
 pub(super) fn in_query(uri: &Uri) -> Option<&str> {
     uri.query()?.split('&').find_map(|pair| pair.strip_prefix("token="))
 }
 
-/// What a POST says that it stands for: where networks let nothing else through, tus has a header for it.
+/// Returns the method from a POST's `X-HTTP-Method-Override`, which tus defines for restrictive networks.
 pub(super) fn stands_for(method: &Method, headers: &HeaderMap) -> Option<Method> {
     let other = headers.get(tus::METHOD_OVERRIDE).filter(|_| *method == Method::POST)?;
     Method::from_bytes(&other.as_bytes().to_ascii_uppercase()).ok()
 }
 
-/// Browsers send a cookie along with whatever any page asks for: with it, only what changes nothing may be asked.
+/// Accepts the cookie only for reads, because browsers also attach it to cross-site requests.
 fn cookie<'a>(method: &Method, headers: &'a HeaderMap) -> Option<&'a str> {
     if !matches!(*method, Method::GET | Method::HEAD) {
         return None;
@@ -64,7 +62,7 @@ mod tests {
     }
 
     #[test]
-    fn a_post_may_stand_for_another_method() {
+    fn only_a_post_can_override_its_method() {
         let named = |name: &'static str| {
             HeaderMap::from_iter([(HeaderName::from_static(tus::METHOD_OVERRIDE), HeaderValue::from_static(name))])
         };
@@ -75,7 +73,7 @@ mod tests {
 
     /// Any page can have a browser send a form to another site, cookies and all.
     #[test]
-    fn a_cookie_changes_nothing() {
+    fn a_cookie_is_ignored_for_writes() {
         for method in [Method::POST, Method::PUT, Method::PATCH, Method::DELETE] {
             assert_eq!(found(&method, "/x", &[(header::COOKIE, "microtome_token=g.h.i")]), None, "{method}");
         }

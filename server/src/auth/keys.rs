@@ -1,7 +1,7 @@
-//! The keys as they are now: the cluster's own, those in files, and those of identity providers, which this server fetches
-//! itself. No other server is asked when a token is checked.
+//! Keeps the verification keys up to date from the configuration, files and identity providers. Each server fetches
+//! them itself, so checking a token needs no other server of the cluster.
 //!
-//! Where a provider or a file cannot be read, the last keys that were known stay.
+//! If a provider or file cannot be read, its last keys remain in use.
 
 use super::revoked::Revoked;
 use crate::outside;
@@ -18,17 +18,15 @@ use std::{
 };
 use tokio::time::Instant;
 
-/// How often keys are looked at.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Pace {
-    /// A provider's that answers.
+    /// Interval for a healthy provider.
     pub(super) every: Duration,
-    /// A provider's that does not answer, and one's whose token names a key that is not known: whoever makes up names of keys
-    /// has nothing fetched more often.
+    /// Interval after a failure or an unknown key id. Stops forged key ids from flooding the provider.
     pub(super) again_after: Duration,
-    /// How long a provider may take.
+    /// Timeout for one fetch.
     pub(super) within: Duration,
-    /// Files.
+    /// Interval for files.
     pub(super) files_every: Duration,
 }
 
@@ -43,31 +41,30 @@ impl Default for Pace {
     }
 }
 
-/// The keys as they are now.
+/// The current keys and their sources.
 pub(super) struct Keys {
     checker: RwLock<Arc<Checker>>,
-    /// The cluster's own that stand in the configuration itself.
+    /// The cluster's keys from the configuration.
     configured: Vec<Key>,
-    /// A file with more of them.
+    /// A file with further cluster keys.
     file: Option<Source<PathBuf>>,
     providers: Vec<Source<Provider>>,
     pace: Pace,
     revoked: Revoked,
 }
 
-/// Something that keys are read from.
+/// A file or provider.
 struct Source<T> {
     from: T,
-    /// What it said last.
     said: Mutex<Said>,
-    /// When it was last asked for a key that was not known. Whoever holds this is asking.
+    /// Time of the last fetch for an unknown key. Locked during such a fetch.
     asked: Arc<tokio::sync::Mutex<Option<Instant>>>,
 }
 
 #[derive(Default)]
 struct Said {
     bytes: Vec<u8>,
-    /// Whether its failure was told: once is enough.
+    /// Whether the last read failed. A failure is logged only once.
     fails: bool,
 }
 
@@ -76,8 +73,8 @@ impl<T> Source<T> {
         Self { from, said: Mutex::default(), asked: Arc::default() }
     }
 
-    /// Puts the keys that were read in their place, where they are others than before. What is remembered as said last is what
-    /// stands there, also where two ask at the same time.
+    /// Passes the keys to `put` if they have changed. Holds the lock meanwhile, so that the recorded bytes match the
+    /// installed keys even with concurrent updates.
     fn take(&self, read: Result<Vec<u8>, String>, whose: &str, put: impl FnOnce(Vec<Key>)) -> Result<(), InvalidKey> {
         let mut said = self.said.lock().unwrap_or_else(PoisonError::into_inner);
         let read = read.and_then(|bytes| match bytes == said.bytes && !bytes.is_empty() {
@@ -92,15 +89,15 @@ impl<T> Source<T> {
                 let Some((bytes, set)) = news else { return Ok(()) };
                 said.bytes = bytes;
                 for why in &set.left_out {
-                    tracing::warn!(whose, why, "a key is left out");
+                    tracing::warn!(whose, why, "skipped a key");
                 }
-                tracing::info!(whose, keys = set.keys.len(), "keys for tokens were read");
+                tracing::info!(whose, keys = set.keys.len(), "loaded token verification keys");
                 put(set.keys);
                 Ok(())
             }
             Err(error) => {
                 if !mem::replace(&mut said.fails, true) {
-                    tracing::warn!(whose, error, "keys cannot be read: those known last stay");
+                    tracing::warn!(whose, error, "cannot read the keys, keeping the previous ones");
                 }
                 Err(InvalidKey::new(error))
             }
@@ -132,10 +129,10 @@ impl Keys {
         self.checker.read().unwrap_or_else(PoisonError::into_inner).remembered(token, now_s)
     }
 
-    /// Checks a token and returns its bearer. If it names an unknown key, its provider is asked once more before the token is
-    /// refused: the first token that is signed by a new key must be accepted.
+    /// Verifies a token and returns its bearer. An unknown key triggers a fetch from the provider, so that the first
+    /// token signed with a new key is accepted.
     ///
-    /// `leeway_s` is the clock difference in seconds that is allowed for the tokens of servers. For all others it is
+    /// `leeway_s` is the clock skew allowed for server tokens. Others get
     /// [`LEEWAY_S`](microtome_proto::token::LEEWAY_S).
     pub(super) async fn prove(self: &Arc<Self>, token: &str, leeway_s: u64) -> Result<Arc<Bearer>, Refused> {
         let bearer = match self.check(token) {
@@ -151,7 +148,7 @@ impl Keys {
         Ok(bearer)
     }
 
-    /// What was proven before was not taken back then, nor since: see [`Keys::revoke`].
+    /// Cached tokens need no revocation check, because [`VerifyingKeys::revoke`] clears the cache.
     fn check(&self, token: &str) -> Result<Arc<Bearer>, Refused> {
         let (checker, now_s) = (self.now(), now_s());
         if let Some(bearer) = checker.remembered(token, now_s) {
@@ -166,7 +163,7 @@ impl Keys {
         checker.check(token, now_s)
     }
 
-    /// From now on these count no more. What was proven goes after they are known: whoever proves anew meets them.
+    /// Updates the revoked set and then clears the cache. In this order, every new verification sees the new set.
     pub(super) fn revoke(&self, version: u64, tokens: Vec<String>) {
         if self.revoked.replace(version, tokens) {
             self.change(|checker| Checker::new(checker.ring().clone()));
@@ -177,7 +174,7 @@ impl Keys {
         self.revoked.version()
     }
 
-    /// Asks a provider for its keys, unless that was done a moment ago. Whoever comes meanwhile waits for the same answer.
+    /// Fetches a provider's keys unless that was done recently. Concurrent callers wait for the same fetch.
     async fn ask_again(self: &Arc<Self>, place: usize) {
         let Some(source) = self.providers.get(place) else { return };
         let mut asked = Arc::clone(&source.asked).lock_owned().await;
@@ -186,7 +183,7 @@ impl Keys {
         }
         *asked = Some(Instant::now());
         let keys = Arc::clone(self);
-        // It goes on where its asker does not wait: what was learnt is for the others.
+        // Spawned, so that the fetch completes for the other callers even if this one is cancelled.
         let asking = tokio::spawn(async move {
             let _ = keys.ask(place).await;
             drop(asked);
@@ -194,7 +191,7 @@ impl Keys {
         let _ = asking.await;
     }
 
-    /// Keeps all up to date.
+    /// Refreshes all sources periodically.
     pub(super) async fn follow(&self) {
         let files = async {
             loop {
@@ -241,7 +238,7 @@ impl Keys {
         })
     }
 
-    /// How many files and providers cannot be read just now.
+    /// Returns the number of sources that cannot be read.
     #[cfg(test)]
     pub(super) fn failing(&self) -> usize {
         let own = self.file.iter().map(|source| &source.said);
@@ -258,7 +255,7 @@ impl Keys {
         Arc::clone(&self.checker.read().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// With the keys goes all that was proven by them.
+    /// Replaces the checker, which discards its cache.
     fn change(&self, change: impl FnOnce(&Checker) -> Checker) {
         let mut checker = self.checker.write().unwrap_or_else(PoisonError::into_inner);
         *checker = Arc::new(change(&checker));
@@ -269,7 +266,7 @@ fn read_file(path: &Path) -> Result<Vec<u8>, String> {
     let failed = |error: io::Error| format!("cannot read {}: {error}", path.display());
     let file = fs::metadata(path).map_err(failed)?;
     if !file.is_file() || file.len() > JWKS_LEN_MAX as u64 {
-        return Err(format!("{} is no file of at most {JWKS_LEN_MAX} bytes", path.display()));
+        return Err(format!("{} is not a file of at most {JWKS_LEN_MAX} bytes", path.display()));
     }
     fs::read(path).map_err(failed)
 }

@@ -1,4 +1,4 @@
-//! The check in front of routes.
+//! Authentication middleware.
 
 use super::Auth;
 use axum::{
@@ -14,7 +14,8 @@ use microtome_proto::{
 };
 use std::sync::Arc;
 
-/// Who asks, for handlers to take from a request's extensions: nobody in particular where tokens are not checked.
+/// Request extension that identifies the caller. It has no bearer if tokens are not checked or the request is
+/// anonymous.
 #[derive(Debug, Clone)]
 pub struct Asker {
     pub(super) bearer: Option<Arc<Bearer>>,
@@ -22,41 +23,41 @@ pub struct Asker {
 }
 
 impl Asker {
-    /// Who asks, as the check in front of the routes has found out.
+    /// Returns the caller that the middleware has set.
     ///
     /// # Errors
-    /// `internal` where none stood there: nobody is taken for somebody who may.
+    /// `internal` if the route lacks the middleware, so that it fails closed.
     pub fn of(extensions: &Extensions) -> Result<&Self, Problem> {
-        extensions.get().ok_or_else(|| Problem::new(Code::Internal, "the request came past the token check"))
+        extensions.get().ok_or_else(|| Problem::new(Code::Internal, "the request bypassed the token check"))
     }
 
-    /// Who asks where tokens are not checked.
+    /// The caller when tokens are not checked.
     pub(super) const fn everybody() -> Self {
         Self { bearer: None, by_books: false }
     }
 
-    /// Somebody without a token, who may what the books allow to everybody.
+    /// A caller without a token, limited to anonymous access.
     pub(super) const fn nobody() -> Self {
         Self { bearer: None, by_books: true }
     }
 
-    /// Who it is, where tokens are checked.
+    /// Returns the verified token, if any.
     pub fn bearer(&self) -> Option<&Bearer> {
         self.bearer.as_deref()
     }
 
-    /// The same, of whom the books have said so.
+    /// Returns a copy marked as having passed the permission check.
     #[must_use]
     pub fn allowed(&self) -> Self {
         Self { by_books: false, ..self.clone() }
     }
 
-    /// Whether the request may be carried out only where the books say so.
+    /// Whether the request still has to be checked against the permissions in the cluster state.
     pub const fn is_by_books(&self) -> bool {
         self.by_books
     }
 
-    /// The name for what is made in the asker's name: the id of an account, where a member has one.
+    /// Returns the name to record for the caller. For a member with an account, this is the account id.
     pub fn name(&self) -> &str {
         match self.bearer() {
             Some(Bearer { role: Role::Member, person: Some(person), .. }) => person.user.as_str(),
@@ -65,17 +66,17 @@ impl Asker {
         }
     }
 
-    /// Whose the uploads are that it makes; nobody's in particular where tokens are not checked, or an administrator asks.
+    /// Returns the owner of the caller's uploads. `None` for administrators and if tokens are not checked.
     pub fn owner(&self) -> Option<Owner> {
         self.bearer().and_then(Bearer::owner)
     }
 
-    /// Whether an upload is its own. Administrators go on with everybody's.
+    /// Whether the caller may access an upload of `owner`. Administrators may access all.
     pub fn owns(&self, owner: Option<&Owner>) -> bool {
         self.owner().is_none_or(|own| owner == Some(&own))
     }
 
-    /// Only a server of the cluster may go on.
+    /// Requires the caller to be a server of the cluster.
     ///
     /// # Errors
     /// `forbidden`.
@@ -87,17 +88,17 @@ impl Asker {
     }
 }
 
-/// Middleware for what users call.
+/// Middleware for the public API.
 pub async fn user(State(auth): State<Auth>, request: Request, next: Next) -> Response {
     guarded(&auth, Role::Administrator, request, next).await
 }
 
-/// Middleware for what servers say to each other.
+/// Middleware for the internal API.
 pub async fn server(State(auth): State<Auth>, request: Request, next: Next) -> Response {
     guarded(&auth, Role::Server, request, next).await
 }
 
-/// Middleware, behind [`user`], for what needs no look at the books: administrators', or nobody's.
+/// Middleware for routes that are only for administrators. Must run after [`user`].
 pub async fn administrators(request: Request, next: Next) -> Response {
     match Asker::of(request.extensions()) {
         Ok(asker) if asker.is_by_books() => Problem::from(Denied::AdministratorsOnly).into_response(),
@@ -107,7 +108,7 @@ pub async fn administrators(request: Request, next: Next) -> Response {
 }
 
 async fn guarded(auth: &Auth, role: Role, mut request: Request, next: Next) -> Response {
-    // A browser asks before it sends a token: preflight requests carry none.
+    // Preflight requests carry no token.
     if request.method() == Method::OPTIONS {
         return next.run(request).await;
     }

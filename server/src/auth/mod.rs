@@ -1,9 +1,15 @@
-//! The token check.
+//! Authenticates requests and issues tokens.
 //!
-//! A cluster with a secret or a key checks a token on every request but health's; one without checks nothing, and its
-//! servers listen on loopback only (see [`Auth::check_address`]). Each server checks by itself: it has the cluster's keys
-//! from its configuration and an identity provider's from the provider ([`keys`]). What a bearer may do stands in one table,
+//! A cluster with a secret or key checks a token on every request, except for health checks, the web pages, the API
+//! description, login and `OPTIONS`, which browsers send without one. A cluster with neither checks nothing and may
+//! listen only on loopback ([`Auth::check_address`]).
+//!
+//! Each server verifies tokens locally ([`keys`]), so a tile request involves no other server. The fast path accepts
+//! only cached tokens and leaves signature checks to the router. Permissions by role are in
 //! [`Bearer::may`](microtome_proto::token::Bearer::may).
+//!
+//! Nodes have no cluster state, and clients drop their `Authorization` header on a redirect. A redirect to a node
+//! therefore carries a short-lived token for the material ([`Auth::add_redirect_token`]).
 
 mod carried;
 mod keys;
@@ -34,37 +40,36 @@ use std::{
 };
 use tokio_util::sync::CancellationToken;
 
-/// How long a token lives that a server makes for its own calls, in seconds.
+/// Lifetime of a server's own token, in seconds.
 const SERVER_TOKEN_S: u64 = 300;
-/// For how long one is sent along before the next is made, in seconds: who gets it has proven it before.
+/// Seconds for which a server reuses its token, so that receivers find it in their cache.
 const SERVER_TOKEN_USED_S: u64 = 60;
 
-/// Checks tokens, or nothing where the cluster has no secret and no key. Clones share all.
+/// Checks tokens if the cluster has a secret or key. Clones share state.
 #[derive(Clone, Default)]
 pub struct Auth(Option<Arc<Checked>>, Tokenless);
 
-/// What becomes of requests without a token.
+/// How to treat requests without a token.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 enum Tokenless {
-    /// They are refused.
     #[default]
     Refused,
-    /// Those that the books may allow to everybody are asked about there.
+    /// Let the cluster state decide on requests that may be anonymous.
     Asked,
 }
 
 struct Checked {
     keys: Arc<Keys>,
     signer: Signer,
-    /// The last token for own calls, for whom, and when it was made.
+    /// Subject, issue time and text of the last server token.
     own: Mutex<Option<(String, u64, String)>>,
 }
 
 impl Auth {
-    /// From the configuration. Files with keys are read.
+    /// Creates the checker from the configuration and reads the key files.
     ///
     /// # Errors
-    /// Where a key or a file cannot be used.
+    /// Fails if a key or file is invalid.
     pub fn new(settings: &Settings) -> Result<Self, InvalidKey> {
         Self::paced(settings, Pace::default())
     }
@@ -77,8 +82,8 @@ impl Auth {
         Ok(Self(Some(Arc::new(checked)), Tokenless::default()))
     }
 
-    /// The same for a server that has the books: what they may allow to everybody needs no token, see
-    /// [`may_be_for_all`].
+    /// Lets requests without a token through to the permission check if [`may_be_anonymous`]. Only for servers that
+    /// have the cluster state.
     #[must_use]
     pub fn asking_the_books(self) -> Self {
         Self(self.0, Tokenless::Asked)
@@ -89,41 +94,40 @@ impl Auth {
         self.0.is_some()
     }
 
-    /// Whoever logs in, or is given a token, needs servers that check them.
+    /// Requires authentication to be on, as logins and new tokens do.
     ///
     /// # Errors
-    /// `conflict` where tokens are not checked.
+    /// `conflict` if tokens are not checked.
     pub fn must_be_on(&self) -> Result<(), Problem> {
         self.checked().map(|_| ())
     }
 
-    /// Keeps the keys of providers and those in files as they are there, until `stop` is cancelled.
+    /// Refreshes the keys from providers and files until `stop` is cancelled.
     pub async fn keep_up(self, stop: CancellationToken) {
         if let Some(checked) = &self.0 {
             stop.run_until_cancelled(checked.keys.follow()).await;
         }
     }
 
-    /// Without a secret only loopback may be listened on.
+    /// Checks the listen address. Without a secret, only loopback is allowed.
     ///
     /// # Errors
-    /// A sentence with a way out.
+    /// Returns the problem and its fix.
     pub fn check_address(&self, address: IpAddr) -> Result<(), String> {
         if self.is_on() {
             return Ok(());
         }
         if address.is_loopback() {
-            tracing::warn!("no secret is set: whoever reaches {address} may read and delete everything");
+            tracing::warn!("no secret is set: anyone who can reach {address} may read and delete everything");
             return Ok(());
         }
         Err(format!(
-            "without a secret everybody who reaches {address} could read and delete everything: \
-             set 'secret' under [auth] in cluster.toml (the same on every server), or listen on 127.0.0.1"
+            "without a secret, anyone who can reach {address} could read and delete everything: set 'secret' under \
+             [auth] in cluster.toml (the same on every server), or listen on 127.0.0.1"
         ))
     }
 
-    /// Checks a request as the router would, by what was proven before alone: nothing is computed or waited for. `false`
-    /// says nothing of the request.
+    /// Authorises a request using only cached tokens, without blocking. `false` means that the router has to decide.
     pub fn at_hand(&self, method: &Method, uri: &Uri, headers: &HeaderMap) -> bool {
         let Some(checked) = &self.0 else {
             return check_origin(Role::Administrator, method, headers).is_ok();
@@ -133,11 +137,11 @@ impl Auth {
         checked.keys.remembered(token, now_s()).is_some_and(whatever)
     }
 
-    /// Checks a request for `role`: [`Role::Server`] for what servers say to each other, [`Role::Administrator`] for all
-    /// else, of which each bearer may do its part.
+    /// Authenticates and authorises a request. `role` is [`Role::Server`] for the internal API. For the public API it
+    /// is [`Role::Administrator`], and the bearer's own role decides.
     ///
     /// # Errors
-    /// Why it is refused.
+    /// Returns the reason for the rejection.
     pub async fn check(&self, role: Role, method: &Method, uri: &Uri, headers: &HeaderMap) -> Result<Asker, Problem> {
         let Some(checked) = &self.0 else {
             return check_origin(role, method, headers).map(|()| Asker::everybody());
@@ -151,7 +155,7 @@ impl Auth {
         };
         let leeway_s = if admits_wrong_clocks(method, uri.path()) { SERVER_LEEWAY_S } else { LEEWAY_S };
         let asker = Self::judge(role, checked.keys.prove(token, leeway_s).await?, method, uri, headers)?;
-        // Whoever was sent on by a coordinator has got a token for the material in the query, and some send theirs, too.
+        // Some redirected clients send their own token along with the material token in the query. Prefer the latter.
         if asker.is_by_books()
             && let Some(given) = in_query(uri)
             && let Ok(bearer) = checked.keys.prove(given, LEEWAY_S).await
@@ -162,7 +166,7 @@ impl Auth {
         Ok(asker)
     }
 
-    /// What the bearer of a token may ask.
+    /// Checks the bearer's role against the request.
     fn judge(
         role: Role,
         bearer: Arc<Bearer>,
@@ -175,13 +179,13 @@ impl Auth {
         }
         let mut allowed = bearer.may(method, uri.path())?;
         if let Some(meant) = stands_for(method, headers) {
-            // What it stands for is what it will be.
+            // The overriding method is the one that takes effect.
             allowed = bearer.may(&meant, uri.path())?;
         }
         Ok(Asker { bearer: Some(bearer), by_books: allowed == Allowed::ByBooks })
     }
 
-    /// A token for a server's own call, where tokens are checked.
+    /// Returns a token for requests to other servers, if tokens are checked.
     pub fn server_token(&self, subject: &str) -> Option<String> {
         let checked = self.0.as_ref()?;
         let now = now_s();
@@ -197,70 +201,70 @@ impl Auth {
         Some(token)
     }
 
-    /// A token that speaks for a user as long as this session is there, and for `seconds` at most.
+    /// Issues a user token that is valid while the session lasts, for at most `seconds`.
     ///
     /// # Errors
-    /// `conflict` where tokens are not checked.
+    /// `conflict` if tokens are not checked.
     pub fn user_token(&self, user: &UserId, session: &SessionId, seconds: u64) -> Result<String, Problem> {
         let mut claims = Claims::new(user.as_str(), Role::User, now_s(), seconds);
         claims.session = Some(session.clone());
         self.checked()?.signer.sign(&claims).map_err(|error| Problem::new(Code::Internal, error.to_string()))
     }
 
-    /// The token of a link that is sent by e-mail.
+    /// Issues the token for an e-mail link.
     ///
     /// # Errors
-    /// `conflict` where tokens are not checked.
+    /// `conflict` if tokens are not checked.
     pub fn link_token(&self, link: &Link) -> Result<String, Problem> {
         self.checked()?.signer.sign_link(link).map_err(|error| Problem::new(Code::Internal, error.to_string()))
     }
 
-    /// What the token of such a link says, where it is valid and for this purpose.
+    /// Verifies a link token for `purpose`.
     ///
     /// # Errors
-    /// `conflict` where tokens are not checked; otherwise why it is not taken.
+    /// `conflict` if tokens are not checked, or the reason for rejecting the token.
     pub fn check_link(&self, token: &str, purpose: Purpose) -> Result<Link, Problem> {
         Ok(self.checked()?.keys.check_link(token, purpose)?)
     }
 
-    /// Who a token speaks for.
+    /// Verifies a token and returns its bearer.
     ///
     /// # Errors
-    /// `conflict` where tokens are not checked; otherwise why it is not taken.
+    /// `conflict` if tokens are not checked, or the reason for rejecting the token.
     pub async fn bearer(&self, token: &str) -> Result<Arc<Bearer>, Problem> {
         Ok(self.checked()?.keys.prove(token, LEEWAY_S).await?)
     }
 
-    /// From now on the tokens with these [`token_hash`]es count no more, and no others: the set of this version.
+    /// Replaces the set of revoked [`token_hash`]es and session ids, if `version` is newer.
     pub fn revoke(&self, version: u64, tokens: Vec<String>) {
         if let Some(checked) = &self.0 {
             checked.keys.revoke(version, tokens);
         }
     }
 
-    /// The version of the tokens taken back that is known here; 0 where none is.
+    /// Returns the version of the revoked set, or 0 if there is none.
     pub fn revoked_version(&self) -> u64 {
         self.0.as_ref().map_or(0, |checked| checked.keys.revoked_version())
     }
 
     fn checked(&self) -> Result<&Checked, Problem> {
         self.0.as_deref().ok_or_else(|| {
-            let detail = "this cluster has neither a secret nor a key: it checks no tokens, and makes none. Without them \
-                          everybody on this machine may do everything; with 'secret' under [auth] in cluster.toml people log in";
+            let detail = "this cluster has neither a secret nor a key, so it does not check or issue tokens and every user of \
+                 this machine has full access: set 'secret' under [auth] in cluster.toml to enable logins";
             Problem::new(Code::Conflict, detail)
         })
     }
 
-    /// A token that reads one material for `seconds`, in the name of whoever asked for it.
+    /// Issues a token in the caller's name that can read one material for `seconds`.
     ///
     /// # Errors
-    /// `conflict` where tokens are not checked.
+    /// `conflict` if tokens are not checked.
     pub fn material_token(&self, asker: &Asker, material: &MaterialId, seconds: u64) -> Result<MadeToken, Problem> {
         self.checked()?.viewer(asker.name(), material, now_s().saturating_add(seconds))
     }
 
-    /// The material whose reader needs a token for it at the server that they are redirected to: HTTP clients drop
-    /// `Authorization` when host or port change. A token in the query stays there, so that the address stays the same.
+    /// Returns the material for which a redirect needs a token, if any. HTTP clients drop `Authorization` when the host
+    /// or port changes. A sufficient token in the query is kept, so that the URL stays stable.
     pub fn material_needing_token(
         &self,
         asker: &Asker,
@@ -274,18 +278,17 @@ impl Auth {
         material_read(method, uri.path())?.parse().ok()
     }
 
-    /// Readers that are sent on to another server get a token for the material alone: a node knows nothing of rights, and who
-    /// follows a redirect leaves their own token behind. It stands in place of one that came in the query, which would be
-    /// found first.
+    /// Adds a material token to the `Location` of a redirect. It replaces any token in the query, which would otherwise
+    /// take precedence.
     ///
     /// # Errors
-    /// `conflict` where tokens are not checked.
+    /// `conflict` if tokens are not checked.
     pub fn hand_on(&self, asker: &Asker, material: &MaterialId, response: &mut Response) -> Result<(), Problem> {
         let Some(location) = response.headers().get(header::LOCATION).and_then(|value| value.to_str().ok()) else {
             return Ok(());
         };
-        // It ends with the token that it stands for, also where that one is taken only because clocks differ: otherwise a
-        // token for a material could be renewed for ever.
+        // Never outlive the caller's token, even one that is valid only through the leeway. Otherwise a material token
+        // could be renewed for ever.
         let until_s = asker.bearer().map_or(u64::MAX, |bearer| bearer.validity.until_s);
         let until_s = until_s.min(now_s().saturating_add(MATERIAL_TOKEN_S));
         let made = self.checked()?.viewer(asker.name(), material, until_s)?;
@@ -294,12 +297,12 @@ impl Auth {
         let own = format!("token={}", made.token);
         let query = others.chain([own.as_str()]).collect::<Vec<_>>().join("&");
         let location = HeaderValue::try_from(format!("{path}?{query}"));
-        let location = location.map_err(|_| Problem::new(Code::BadRequest, "the path cannot be sent on"))?;
+        let location = location.map_err(|_| Problem::new(Code::BadRequest, "the path cannot be used in a redirect"))?;
         response.headers_mut().insert(header::LOCATION, location);
         Ok(())
     }
 
-    /// A token for somebody outside whom a server asks to look at it; none where tokens are not checked.
+    /// Issues a material token for an external upload check, if tokens are checked.
     pub fn token_for_check(&self, material: &MaterialId, seconds: u64) -> Option<String> {
         let checked = self.0.as_ref()?;
         checked.viewer("check", material, now_s().saturating_add(seconds)).ok().map(|made| made.token)
@@ -316,20 +319,20 @@ impl Checked {
     }
 }
 
-/// Without a secret, being on this machine is all that protects the cluster, and a browser on it runs anybody's pages:
-/// those of other origins may look, as with any image server, and change nothing.
+/// Protects a cluster without a secret from cross-site requests. A local browser runs arbitrary pages, so other origins
+/// may read, as with any image server, but not write.
 fn check_origin(role: Role, method: &Method, headers: &HeaderMap) -> Result<(), Problem> {
     let looks = matches!(*method, Method::GET | Method::HEAD) && role == Role::Administrator;
     match headers.get(header::ORIGIN) {
         Some(origin) if !looks && !is_loopback(origin) => Err(Problem::new(
             Code::Forbidden,
-            "a page of another origin may change nothing in a cluster that has no secret",
+            "a page from another origin cannot modify a cluster that has no secret",
         )),
         _ => Ok(()),
     }
 }
 
-/// Whether a page that has this origin came from this very machine.
+/// Whether an origin is on this machine.
 fn is_loopback(origin: &HeaderValue) -> bool {
     let host = origin.to_str().ok().and_then(|origin| origin.parse::<Uri>().ok());
     let host = host.as_ref().and_then(Uri::host).unwrap_or_default();

@@ -1,5 +1,10 @@
-//! Tokens that were taken back. They are looked at where a token is proven anew: with each change all that was proven before
-//! is forgotten, and what is remembered after it was not taken back.
+//! The set of revoked tokens and sessions.
+//!
+//! The cluster state holds the set, with a version and a size limit. A node reports its version in each heartbeat and
+//! receives the whole set if it differs. Sessions are included because nodes cannot look them up.
+//!
+//! Each change clears the token cache. The set is therefore consulted only on a cache miss and adds no cost to the fast
+//! path.
 
 use microtome_proto::{SessionId, token::Bearer};
 use std::{
@@ -7,13 +12,13 @@ use std::{
     sync::{Arc, PoisonError, RwLock},
 };
 
-/// BLAKE3 of what a token signs, in hexadecimal. Its signature is left out: of some kinds there is more than one that fits.
+/// Returns the hexadecimal BLAKE3 of a token's header and payload. The signature is excluded, because every ES256
+/// signature has a second valid form.
 pub fn token_hash(token: &str) -> String {
     let signed = token.rsplit_once('.').map_or(token, |(signed, _)| signed);
     blake3::hash(signed.as_bytes()).to_hex().to_string()
 }
 
-/// What this server knows to be taken back.
 #[derive(Default)]
 pub(super) struct Revoked(RwLock<Arc<Known>>);
 
@@ -29,7 +34,7 @@ impl Revoked {
         self.known().version
     }
 
-    /// Whether it changes anything: what is older, and came later, does not.
+    /// Replaces the set if `version` is newer. Returns whether it did.
     pub(super) fn replace(&self, version: u64, tokens: Vec<String>) -> bool {
         let mut known = self.0.write().unwrap_or_else(PoisonError::into_inner);
         if version <= known.version {
@@ -45,7 +50,7 @@ impl Revoked {
         !known.tokens.is_empty() && known.tokens.contains(&token_hash(token))
     }
 
-    /// Whether any is taken back by its session.
+    /// Whether the set contains any session ids.
     pub(super) fn has_sessions(&self) -> bool {
         self.known().has_sessions
     }

@@ -1,4 +1,5 @@
-//! One port for both: the first byte of a connection tells TLS from HTTP.
+//! Accepts TLS and plain HTTP on one port by peeking at a connection's first byte. Both then take the same path. The
+//! handshake and encryption run on the connection thread.
 
 use super::{TlsError, provider, shown::Shown};
 use crate::linger::Lingering;
@@ -7,14 +8,13 @@ use std::{io, sync::Arc};
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, server::TlsStream};
 
-/// The first byte of a TLS handshake: no method of HTTP begins with it.
+/// First byte of a TLS handshake. No HTTP method starts with it.
 const HANDSHAKE: u8 = 0x16;
 
-/// Answers TLS with the certificate as it is at the time.
+/// Accepts TLS connections with the current certificate.
 #[derive(Clone)]
 pub struct Acceptor(TlsAcceptor);
 
-/// What a connection turned out to be.
 pub(crate) enum Opened {
     Plain(Lingering),
     Encrypted(Box<TlsStream<Lingering>>),
@@ -29,7 +29,7 @@ impl Acceptor {
         Ok(Self(TlsAcceptor::from(Arc::new(config))))
     }
 
-    /// Waits for the first byte, and for the handshake where it is one.
+    /// Waits for the first byte and, for TLS, completes the handshake.
     pub(crate) async fn open(&self, stream: TcpStream) -> io::Result<Opened> {
         let mut first = [0];
         let is_handshake = stream.peek(&mut first).await? == 1 && first == [HANDSHAKE];

@@ -1,7 +1,12 @@
-//! The cluster's own authority: it follows from the secret, so that all servers have the same one and none asks another.
+//! The cluster's certificate authority, derived from its secret.
 //!
-//! Whoever knows the secret may do everything anyway: that a certificate was made with it proves a server of this cluster,
-//! whatever it is called and wherever it is.
+//! BLAKE3 derives a P-256 key (browsers do not support Ed25519). The name follows from that key, and the dates are
+//! fixed. All servers thus get the same authority without communicating, even if started alone, and none stores the key
+//! on disk.
+//!
+//! The authorities of `secret`, `previous_secret` and `signing_key_file` are all trusted, so rotating one takes the
+//! same steps as for tokens. The secret already grants full access, so a certificate issued with it proves a server of
+//! this cluster regardless of its host name.
 
 use super::{TlsError, provider, witness};
 use microtome_proto::token::{Secret, Settings};
@@ -18,30 +23,29 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-/// What tells this use of the secret from others.
+/// Key derivation context, which separates this use of the secret from others.
 const CONTEXT: &str = "microtome 2026-11-27 certificate authority";
-/// Numbers drawn until one is a key: all but one in 2^32 are.
+/// Attempts to derive a valid scalar. Each fails with a probability of 2^-32.
 const DRAWS_MAX: usize = 8;
-/// A P-256 key as PKCS#8, up to its 32 bytes.
+/// PKCS#8 encoding of a P-256 key, without the final 32 key bytes.
 const PKCS8_BEGIN: [u8; 35] = [
     0x30, 0x41, 0x02, 0x01, 0x00, 0x30, 0x13, 0x06, 0x07, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x02, 0x01, 0x06, 0x08, 0x2a,
     0x86, 0x48, 0xce, 0x3d, 0x03, 0x01, 0x07, 0x04, 0x27, 0x30, 0x25, 0x02, 0x01, 0x01, 0x04, 0x20,
 ];
-/// A server's certificate is made anew long before this is over.
+/// Validity of a server certificate. It is renewed long before.
 const LIFE: Duration = Duration::from_secs(14 * 86_400);
-/// Servers' clocks may be behind by this.
+/// Certificates are backdated by this much to allow for clock skew.
 const BEFORE: Duration = Duration::from_secs(86_400);
 
-/// An authority that makes certificates.
 pub(super) struct Authority {
     issuer: CertifiedIssuer<'static, KeyPair>,
-    /// The signing key's word for it, where it is that key's.
+    /// For the authority of a signing key, its certificate signed by that key.
     witness: Option<CertificateDer<'static>>,
 }
 
 impl Authority {
-    /// Those that are believed; the first one makes certificates. It is the secret's as long as there is one: all servers
-    /// have it, also while they get to know a key.
+    /// Returns the trusted authorities. The first one issues certificates. The secret's comes first, because all
+    /// servers have it even while a signing key is being rolled out.
     pub(super) fn all(settings: &Settings) -> Result<Vec<Self>, TlsError> {
         let of_secret = |secret: &Secret| Self::derived(secret.as_str().as_bytes(), None);
         let of_key = |key: &Secret| {
@@ -54,8 +58,8 @@ impl Authority {
     }
 
     fn derived(source: &[u8], signing_key: Option<&PrivatePkcs8KeyDer<'_>>) -> Result<Self, TlsError> {
-        let key = key(source).ok_or_else(|| TlsError("no key follows from the secret: choose another".to_owned()))?;
-        // Two clusters' authorities are told apart by people and by browsers.
+        let key = key(source).ok_or_else(|| TlsError("cannot derive a key from the secret: choose another secret".to_owned()))?;
+        // Lets people and browsers distinguish the authorities of different clusters.
         let mark = blake3::hash(key.public_key_raw()).to_hex();
         let mut params = CertificateParams::default();
         params.distinguished_name.remove(DnType::CommonName);
@@ -80,7 +84,7 @@ impl Authority {
 
     /// A new key and its certificate for a server that is reached at `hosts`.
     pub(super) fn issue(&self, hosts: &[String], now: SystemTime) -> Result<CertifiedKey, TlsError> {
-        let failed = |error: &dyn std::fmt::Display| TlsError(format!("no certificate can be made: {error}"));
+        let failed = |error: &dyn std::fmt::Display| TlsError(format!("cannot issue a certificate: {error}"));
         let mut params = CertificateParams::new(hosts).map_err(|error| failed(&error))?;
         params.distinguished_name.remove(DnType::CommonName);
         params.distinguished_name.push(DnType::CommonName, "Microtome server");
@@ -106,7 +110,7 @@ fn key(source: &[u8]) -> Option<KeyPair> {
     })
 }
 
-/// What of these can stand in a certificate, each once: the hosts of URLs and of addresses listened on.
+/// Extracts the distinct, valid host names from URLs and listen addresses.
 pub(super) fn hosts(named: impl IntoIterator<Item = impl AsRef<str>>) -> Vec<String> {
     let mut all = Vec::new();
     for text in named {
@@ -132,20 +136,20 @@ mod tests {
                        -----END PRIVATE KEY-----\n";
 
     #[test]
-    fn the_same_secret_makes_the_same_authority_and_another_one_another() {
+    fn the_authority_is_determined_by_the_secret() {
         let of = |secret: &str| {
             let authority = Authority::all(&Settings::of_secret(secret)).unwrap().remove(0);
             (authority.issuer.key().public_key_raw().to_vec(), authority.issuer.key().serialize_der())
         };
         assert_eq!(of("a secret of some length"), of("a secret of some length"));
         assert_ne!(of("a secret of some length"), of("a secret of some lengtH"));
-        // It must stay so: servers of two versions have to believe one another.
+        // The derivation must never change, or servers of different versions would not trust each other.
         let mark = blake3::hash(&of("a secret of some length").0).to_hex();
         assert_eq!(&mark[..8], "0d9f3443");
     }
 
     #[test]
-    fn the_secret_makes_certificates_and_the_key_where_there_is_none() {
+    fn the_secret_takes_precedence_over_the_signing_key() {
         let key = Settings { signing_key: Some(Secret::new(KEY)), ..Settings::default() };
         let secret = Settings::of_secret("a secret of some length");
         let both = Settings { previous_secret: Some(Secret::new("another secret of some length")), ..secret.clone() };

@@ -14,12 +14,12 @@ pub(super) fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
     let failed = |error: io::Error| TlsError(format!("cannot read {}: {error}", path.display()));
     let file = fs::metadata(path).map_err(failed)?;
     if !file.is_file() || file.len() > FILE_LEN_MAX {
-        return Err(TlsError(format!("{} is no file of at most {FILE_LEN_MAX} bytes", path.display())));
+        return Err(TlsError(format!("{} is not a file of at most {FILE_LEN_MAX} bytes", path.display())));
     }
     fs::read(path).map_err(failed)
 }
 
-/// All certificates in a file, of which there is one at least.
+/// Reads all certificates in a file. Fails if there are none.
 pub(super) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let bytes = read(path)?;
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&bytes).collect();
@@ -30,7 +30,7 @@ pub(super) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, 
     Ok(all)
 }
 
-/// Those of a file as authorities.
+/// Reads a file of root certificates.
 pub(super) fn roots(path: &Path) -> Result<RootCertStore, TlsError> {
     let mut roots = RootCertStore::empty();
     for certificate in certificates(path)? {
@@ -39,12 +39,12 @@ pub(super) fn roots(path: &Path) -> Result<RootCertStore, TlsError> {
     Ok(roots)
 }
 
-/// The machine's (or those in the file that `SSL_CERT_FILE` names).
+/// Loads the machine's root certificates, or those in `SSL_CERT_FILE`.
 pub(crate) fn machine_roots() -> Result<RootCertStore, TlsError> {
     let mut roots = RootCertStore::empty();
     if roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs).0 == 0 {
         return Err(TlsError(
-            "this machine has no certificates of authorities (SSL_CERT_FILE names a file of them)".to_owned(),
+            "this machine has no root certificates: install them, or set SSL_CERT_FILE".to_owned(),
         ));
     }
     Ok(roots)

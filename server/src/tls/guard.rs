@@ -1,4 +1,7 @@
-//! What servers say to each other has to be encrypted.
+//! Requires TLS for the internal API.
+//!
+//! The token of an unencrypted request has already been exposed. Rejecting the request reveals the server whose
+//! configuration is out of date.
 
 use super::Tls;
 use crate::{Peer, Proxied, Scheme};
@@ -9,16 +12,16 @@ use axum::{
 };
 use microtome_proto::{Code, Problem, tls::BetweenServers};
 
-/// Middleware: refuses what came plain from another machine, before its token is looked at.
+/// Middleware that rejects unencrypted requests from other machines, before the token check.
 pub(crate) async fn encrypted(State(tls): State<Tls>, request: Request, next: Next) -> Response {
-    // Behind a proxy it is the proxy's own connection that can be read.
+    // Behind a proxy, check the connection from the proxy.
     let proxied = request.extensions().get::<Proxied>();
     let scheme = proxied.map_or_else(|| Scheme::of(request.extensions()), |proxied| proxied.scheme);
     let peer = proxied.map(|proxied| &proxied.peer).or_else(|| request.extensions().get::<Peer>());
     let from = peer.map(|peer| peer.0.to_canonical());
     match from {
         Some(from) if tls.between == BetweenServers::On && scheme == Scheme::Http && !from.is_loopback() => {
-            let detail = format!("{from} called without encryption, and could be heard by everybody on the way");
+            let detail = format!("{from} sent this request without encryption, so it could be read in transit");
             Problem::new(Code::EncryptionNeeded, detail).into_response()
         }
         _ => next.run(request).await,

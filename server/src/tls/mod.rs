@@ -1,8 +1,12 @@
-//! Encryption: which certificate a server shows, whom it believes, and what has to be encrypted.
+//! TLS: a server's certificate, the certificates that it trusts, and which requests must be encrypted.
 //!
-//! A server with a certificate answers plain HTTP and TLS on one port ([`accept`]). Without a word of configuration a cluster
-//! with a secret has certificates: its authority follows from the secret ([`authority`]). It knows nothing of requests; that
-//! a caller is a server its token says ([`crate::auth`]).
+//! A server with a certificate accepts plain HTTP and TLS on one port ([`accept`]). A cluster with a secret needs no
+//! TLS configuration, because its certificate authority is derived from the secret ([`authority`]).
+//!
+//! Tokens identify callers ([`crate::auth`]); TLS keeps them from being read in transit. There is no negotiation that
+//! an attacker could downgrade. With `between_servers = "on"`, the default with a secret, servers convert every cluster
+//! URL to `https` on the same port and never fall back. The cluster state, heartbeats and configuration keep the URLs
+//! as written. `prefer` and `off` are explicit settings for upgrades, which a server never chooses automatically.
 
 mod accept;
 mod authority;
@@ -32,12 +36,12 @@ use std::{borrow::Cow, sync::Arc, time::Duration};
 use tokio_util::sync::CancellationToken;
 use trust::Trust;
 
-/// How often files are looked at.
+/// Interval for reloading certificate files.
 const FILES_EVERY: Duration = Duration::from_secs(5);
-/// Names of every server: whoever asks it from its own machine.
+/// Host names included in every certificate, for local clients.
 const HERE: [&str; 3] = ["localhost", "127.0.0.1", "[::1]"];
 
-/// Something cannot be used; the text says what, and why.
+/// An invalid certificate, key or TLS setting.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct TlsError(String);
@@ -52,10 +56,10 @@ pub struct Tls {
 }
 
 impl Tls {
-    /// For a server that is reached at `named` (URLs, addresses). Files are read.
+    /// Sets up TLS for a server that is reached at `addresses` (URLs or socket addresses). Reads the configured files.
     ///
     /// # Errors
-    /// Where a key or a file cannot be used.
+    /// Fails if a key or file is invalid.
     pub fn open<'a>(
         settings: &Settings,
         auth: &token::Settings,
@@ -85,32 +89,32 @@ impl Tls {
         Ok(Self { shown, acceptor, trust: Arc::new(trust), between })
     }
 
-    /// What answers TLS, where there is a certificate.
+    /// Returns the TLS acceptor, if there is a certificate.
     pub fn acceptor(&self) -> Option<Acceptor> {
         self.acceptor.clone()
     }
 
-    /// How this server calls others.
+    /// Returns the configuration for requests to other servers.
     ///
     /// # Errors
-    /// Where the library and its cryptography do not fit together.
+    /// Fails if the cryptography provider does not support the default TLS versions.
     pub fn client_config(&self) -> Result<ClientConfig, TlsError> {
         let config = ClientConfig::builder_with_provider(Arc::new(provider())).with_safe_default_protocol_versions();
         let config = config.map_err(|error| TlsError(error.to_string()))?.dangerous();
         Ok(config.with_custom_certificate_verifier(Arc::clone(&self.trust) as _).with_no_client_auth())
     }
 
-    /// Whether calls to other servers go over TLS, also where their addresses are plain.
+    /// Whether requests to other servers use TLS even for `http` URLs.
     pub fn encrypts(&self) -> bool {
         self.between.encrypts()
     }
 
-    /// Where another server is called whose address is `url`.
+    /// Returns the URL to use for a request to another server.
     pub fn call<'u>(&self, url: &'u str) -> Cow<'u, str> {
         if self.encrypts() { lifted(url) } else { Cow::Borrowed(url) }
     }
 
-    /// Keeps certificates and authorities as they are in files, until `stop` is cancelled.
+    /// Reloads the certificate and authority files until `stop` is cancelled.
     pub async fn keep_up(self, stop: CancellationToken) {
         let follow = async {
             let mut failed = None;
@@ -119,9 +123,9 @@ impl Tls {
                 let own = self.clone();
                 let read = tokio::task::spawn_blocking(move || own.read_again()).await;
                 let failure = read.ok().and_then(Result::err);
-                // Once is enough.
+                // Log each error only once.
                 if let Some(error) = failure.as_ref().filter(|_| failure != failed) {
-                    tracing::warn!(%error, "certificates cannot be read: those before stay");
+                    tracing::warn!(%error, "cannot read the certificates, keeping the previous ones");
                 }
                 failed = failure;
             }
@@ -133,24 +137,24 @@ impl Tls {
         let shown = self.shown.as_ref().map_or(Ok(false), |shown| shown.read_again());
         self.trust.read_again()?;
         if shown? {
-            tracing::info!("another certificate is shown from now on");
+            tracing::info!("loaded a new server certificate");
         }
         Ok(())
     }
 }
 
-/// None: plain HTTP, and nobody is believed.
+/// Plain HTTP, with no trusted authorities.
 impl Default for Tls {
     fn default() -> Self {
         Self { shown: None, acceptor: None, trust: Arc::new(Trust::nobody()), between: BetweenServers::Off }
     }
 }
 
-/// The certificate of a cluster's own authority in PEM, by which browsers and others believe its servers; none where it
-/// has neither a secret nor a key.
+/// Returns the certificate of the cluster's authority in PEM, for browsers and other clients. `None` without a secret
+/// or key.
 ///
 /// # Errors
-/// Where the key cannot be used.
+/// Fails if the key is invalid.
 pub fn authority_pem(auth: &token::Settings) -> Result<Option<String>, TlsError> {
     Ok(Authority::all(auth)?.first().map(Authority::pem))
 }

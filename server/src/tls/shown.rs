@@ -1,5 +1,7 @@
-//! The certificate that a server shows: one of the cluster's own authority, made anew each day, or an operator's, which is
-//! read again when it changes. Connections that are open stay as they are.
+//! Provides the server's certificate.
+//!
+//! A certificate from the cluster's authority is valid for 14 days and is renewed by the first handshake after one day.
+//! An operator's certificate is reloaded when its files change. Open connections are not affected.
 
 use super::{TlsError, authority::Authority, files, provider};
 use microtome_proto::tls::CertificateFiles;
@@ -14,12 +16,12 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-/// How long a certificate of the cluster's own is shown.
+/// Age at which an issued certificate is renewed.
 const SHOWN_FOR: Duration = Duration::from_secs(86_400);
-/// How far the clock may have been put back since one was made.
+/// A certificate is also renewed if the clock goes back by more than this.
 const BACK_MAX: Duration = Duration::from_secs(3600);
 
-/// The certificate as it is now.
+/// The current certificate and its source.
 pub(super) struct Shown {
     from: From,
     now: RwLock<(Arc<CertifiedKey>, SystemTime)>,
@@ -54,7 +56,7 @@ impl Shown {
         Ok(Self { from, now: RwLock::new((first, now)) })
     }
 
-    /// Reads the operator's files again; whether another certificate is shown now.
+    /// Reloads the operator's files. Returns whether the certificate has changed.
     pub(super) fn read_again(&self) -> Result<bool, TlsError> {
         let From::Files(_) = &self.from else { return Ok(false) };
         let now = SystemTime::now();
@@ -76,7 +78,7 @@ impl Shown {
                 next
             }
             Err(error) => {
-                tracing::warn!(%error, "the certificate stays the one before");
+                tracing::warn!(%error, "cannot renew the certificate, keeping the previous one");
                 shown
             }
         }
@@ -98,7 +100,7 @@ impl ResolvesServerCert for Shown {
 
 impl fmt::Debug for Shown {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Shown").finish_non_exhaustive()
+        f.debug_struct("CertificateResolver").finish_non_exhaustive()
     }
 }
 
@@ -106,8 +108,8 @@ fn read(from: &CertificateFiles) -> Result<CertifiedKey, TlsError> {
     let chain: Vec<CertificateDer<'static>> = files::certificates(&from.certificate)?;
     let named = |path: &std::path::Path, error: &dyn fmt::Display| TlsError(format!("{}: {error}", path.display()));
     let key = PrivateKeyDer::from_pem_slice(&files::read(&from.key)?)
-        .map_err(|error| named(&from.key, &format!("it is no private key in PEM: {error}")))?;
-    // Also where the key is another certificate's.
+        .map_err(|error| named(&from.key, &format!("not a private key in PEM format: {error}")))?;
+    // This also fails if the key does not match the certificate.
     CertifiedKey::from_der(chain, key, &provider()).map_err(|error| named(&from.key, &error))
 }
 
@@ -117,7 +119,7 @@ mod tests {
     use microtome_proto::token::Settings;
 
     #[test]
-    fn a_certificate_is_made_anew_each_day_and_when_the_clock_was_put_back() {
+    fn a_certificate_is_renewed_daily_and_when_the_clock_goes_back() {
         let authority = Authority::all(&Settings::of_secret("a secret of some length")).unwrap().remove(0);
         let shown = Shown::by_authority(authority, vec!["localhost".to_owned()]).unwrap();
         let (first, begin) = shown.now.read().unwrap().clone();
@@ -130,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn an_operators_is_read_again_and_a_broken_one_changes_nothing() {
+    fn certificate_files_are_reloaded_and_invalid_ones_are_ignored() {
         let folder = tempfile::tempdir().unwrap();
         let (certificate, key) = (folder.path().join("c.pem"), folder.path().join("k.pem"));
         let put = || {

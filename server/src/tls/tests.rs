@@ -1,4 +1,4 @@
-//! Handshakes with a server, and what is refused.
+//! Tests TLS handshakes and the encryption requirement.
 
 use super::*;
 use crate::{Peer, Proxies, Scheme, listen, serve};
@@ -36,7 +36,7 @@ async fn answer(mut stream: impl AsyncRead + AsyncWrite + Unpin) -> String {
     answer.split_once("\r\n\r\n").unwrap().1.to_owned()
 }
 
-/// What `caller` gets to hear at `address`, where it believes the server.
+/// Returns the response from `address`, or an error if `caller` does not trust the server.
 async fn ask(caller: &Tls, address: SocketAddr, name: &str) -> Result<String, String> {
     let connector = TlsConnector::from(Arc::new(caller.client_config().unwrap()));
     let stream = TcpStream::connect(address).await.unwrap();
@@ -46,16 +46,16 @@ async fn ask(caller: &Tls, address: SocketAddr, name: &str) -> Result<String, St
 }
 
 #[tokio::test]
-async fn one_port_answers_both_and_tells_them_apart() {
+async fn one_port_serves_http_and_https() {
     let tls = of(&AuthSettings::of_secret(SECRET));
     let address = served(&tls).await;
     assert_eq!(answer(TcpStream::connect(address).await.unwrap()).await, "http");
     assert_eq!(ask(&tls, address, "127.0.0.1").await.unwrap(), "https");
 }
 
-/// It goes on through a change of the secret, in three steps.
+/// Covers all three steps of a secret rotation.
 #[tokio::test]
-async fn servers_with_a_secret_in_common_believe_one_another() {
+async fn servers_that_share_a_secret_trust_each_other() {
     let with = |secret: &str, previous: Option<&str>| {
         of(&AuthSettings { previous_secret: previous.map(Secret::new), ..AuthSettings::of_secret(secret) })
     };
@@ -64,7 +64,7 @@ async fn servers_with_a_secret_in_common_believe_one_another() {
     for pair in steps.windows(2) {
         for (caller, server) in [(&pair[0], &pair[1]), (&pair[1], &pair[0])] {
             let address = served(server).await;
-            // Whatever it is called: it is the cluster's.
+            // The host name does not matter for a cluster certificate.
             assert_eq!(ask(caller, address, "forwarded.example").await.unwrap(), "https");
         }
     }
@@ -72,9 +72,9 @@ async fn servers_with_a_secret_in_common_believe_one_another() {
     assert!(stranger.contains("UnknownIssuer"), "{stranger}");
 }
 
-/// It goes on through a change of the signing key as well: its public half is known everywhere before it signs.
+/// Covers a key rotation, in which the public key is distributed first.
 #[tokio::test]
-async fn a_signing_key_is_believed_by_those_who_know_its_public_half() {
+async fn a_signing_key_is_trusted_through_its_public_key() {
     let folder = tempfile::tempdir().unwrap();
     let pem = || Secret::new(rcgen::KeyPair::generate_for(&rcgen::PKCS_ED25519).unwrap().serialize_pem());
     let with = |key: &Secret, known: Option<(&str, &Secret)>| {
@@ -99,13 +99,13 @@ async fn a_signing_key_is_believed_by_those_who_know_its_public_half() {
         }
     }
     assert!(ask(&steps[0], served(&steps[2]).await, "here").await.is_err());
-    // Read again, as the set is for tokens.
+    // The key set is reloaded, as for tokens.
     fs::write(folder.path().join("new.json"), "{\"keys\":[]}").unwrap();
     steps[1].read_again().unwrap();
     assert!(ask(&steps[1], served(&steps[2]).await, "here").await.is_err());
 }
 
-/// An authority, and a certificate by it for `host`.
+/// Creates an authority and a certificate for `host`.
 fn made_by(folder: &Path, host: &str) -> (CertificateFiles, std::path::PathBuf) {
     let mut params = rcgen::CertificateParams::default();
     params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
@@ -123,7 +123,7 @@ fn made_by(folder: &Path, host: &str) -> (CertificateFiles, std::path::PathBuf) 
 }
 
 #[tokio::test]
-async fn an_operators_certificate_is_believed_for_the_host_that_it_names() {
+async fn an_operators_certificate_is_trusted_only_for_its_host() {
     let folder = tempfile::tempdir().unwrap();
     let (files, ca) = made_by(folder.path(), "node.example");
     let auth = AuthSettings::of_secret(SECRET);
@@ -134,10 +134,10 @@ async fn an_operators_certificate_is_believed_for_the_host_that_it_names() {
     let error = ask(&own, address, "other.example").await.unwrap_err();
     assert!(error.contains("not valid for name"), "{error}");
     assert!(ask(&of(&auth), address, "node.example").await.unwrap_err().contains("UnknownIssuer"));
-    // And who has one believes those who have none yet.
+    // Cluster certificates are still trusted.
     assert_eq!(ask(&own, served(&of(&auth)).await, "other.example").await.unwrap(), "https");
 
-    // Another authority, without a start.
+    // Replace the authority without a restart.
     made_by(folder.path(), "node.example");
     own.read_again().unwrap();
     assert_eq!(ask(&own, address, "node.example").await.unwrap(), "https");
@@ -147,7 +147,7 @@ async fn an_operators_certificate_is_believed_for_the_host_that_it_names() {
 }
 
 #[tokio::test]
-async fn what_is_no_handshake_and_what_is_no_http_is_closed() {
+async fn an_invalid_handshake_closes_the_connection() {
     let address = served(&of(&AuthSettings::of_secret(SECRET))).await;
     let mut stream = TcpStream::connect(address).await.unwrap();
     stream.write_all(b"\x16GET / HTTP/1.1\r\n\r\n").await.unwrap();
@@ -157,7 +157,7 @@ async fn what_is_no_handshake_and_what_is_no_http_is_closed() {
 }
 
 #[tokio::test]
-async fn without_a_secret_there_is_no_certificate_and_nothing_is_lifted() {
+async fn without_a_secret_there_is_no_tls() {
     let none = of(&AuthSettings::default());
     assert!(none.acceptor().is_none() && !none.encrypts());
     assert_eq!(none.call("http://a:1/x"), "http://a:1/x");
@@ -166,9 +166,8 @@ async fn without_a_secret_there_is_no_certificate_and_nothing_is_lifted() {
     assert!(Tls::open(&on, &AuthSettings::default(), []).is_err());
 }
 
-/// Of what servers say to each other, from another machine and from this one.
 #[tokio::test]
-async fn what_comes_plain_from_elsewhere_is_refused_where_servers_encrypt() {
+async fn unencrypted_remote_requests_are_rejected_when_tls_is_on() {
     use hyper::service::Service as _;
     let verdict = async |between: BetweenServers, from: &str, scheme: Scheme| {
         let settings = Settings { between_servers: Some(between), ..Settings::default() };

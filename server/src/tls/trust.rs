@@ -1,7 +1,8 @@
-//! Whom a server believes that it calls another one.
+//! Verifies the certificates of other servers.
 //!
-//! A certificate of the cluster's own authority is enough, whatever host it names: only servers of the cluster have the
-//! secret that makes them, and addresses may be forwarded. Other authorities certify strangers as well, so the host counts.
+//! A certificate from the cluster's authority is accepted for any host. Only the cluster's servers can issue one, and
+//! nodes may be reached through forwarded ports or names that they do not know. Other authorities (`ca_file` or the
+//! machine's) also certify strangers, so for them the host must match.
 
 use super::{TlsError, files, provider, witness};
 use rustls::{
@@ -21,27 +22,27 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// How often it is told that somebody is not believed.
+/// Minimum interval between warnings about untrusted certificates.
 const TOLD_EVERY: Duration = Duration::from_secs(60);
 
-/// The authorities as they are now.
+/// The currently trusted authorities.
 #[derive(Debug)]
 pub(super) struct Trust {
-    /// The cluster's own that do not change, and all of them.
+    /// The cluster's authorities from the configuration. `own` adds those from `keys`.
     fixed: RootCertStore,
     own: RwLock<Arc<RootCertStore>>,
-    /// A set of keys of the cluster's own, whose word for an authority is enough.
+    /// JWKS file of cluster keys. An authority cross-signed by one of them is trusted.
     keys: Option<PathBuf>,
     others: RwLock<Option<Arc<WebPkiServerVerifier>>>,
     file: Option<PathBuf>,
     algorithms: WebPkiSupportedAlgorithms,
-    /// When it was last told that somebody is not believed.
+    /// Time of the last warning.
     told: Mutex<Option<Instant>>,
 }
 
 impl Trust {
-    /// The cluster's own and those that its `keys` vouch for, and those in a file, or the machine's where there is none and
-    /// they are wanted.
+    /// Trusts `fixed`, authorities cross-signed by `keys`, and those in `file`. Without a file, trusts the machine's
+    /// roots if `machine` is set.
     pub(super) fn new(
         fixed: RootCertStore,
         keys: Option<&Path>,
@@ -58,7 +59,7 @@ impl Trust {
         Ok(Self { fixed, own, keys, others: RwLock::new(others), file, ..Self::nobody() })
     }
 
-    /// Nobody is believed.
+    /// Trusts no certificates.
     pub(super) fn nobody() -> Self {
         let none = Arc::new(RootCertStore::empty());
         Self {
@@ -72,13 +73,13 @@ impl Trust {
         }
     }
 
-    /// Callers repeat their calls: a line now and then tells why none comes through.
+    /// Logs a rate-limited warning, because callers keep retrying.
     fn tell(&self, name: &ServerName<'_>, error: &Error) {
         let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
         if told.is_none_or(|at| at.elapsed() >= TOLD_EVERY) {
             *told = Some(Instant::now());
             let server = name.to_str();
-            tracing::warn!(%server, %error, "a server's certificate is not believed: all need the same secret, or 'ca_file'");
+            tracing::warn!(%server, %error, "a server's certificate is not trusted: all servers need the same secret, or 'ca_file'");
         }
     }
 
@@ -96,14 +97,13 @@ impl Trust {
         let others = self.others.read().unwrap_or_else(PoisonError::into_inner).clone();
         match (own, others) {
             (Ok(()), _) => Ok(ServerCertVerified::assertion()),
-            // It is the cluster's and cannot be used: others have nothing to say to it.
+            // The cluster issued it, but it is invalid, so do not try other authorities.
             (Err(error), Some(_)) if error != CertificateError::UnknownIssuer.into() => Err(error),
             (Err(_), Some(others)) => others.verify_server_cert(certificate, between, name, ocsp, now),
             (Err(error), None) => Err(error),
         }
     }
 
-    /// Reads the files again.
     pub(super) fn read_again(&self) -> Result<(), TlsError> {
         if self.keys.is_some() {
             let own = with_keys(&self.fixed, self.keys.as_deref())?;

@@ -1,7 +1,8 @@
-//! A signing key's word for its authority: a certificate of the authority that the key has signed.
+//! Cross-signs the authority derived from a signing key with that key itself.
 //!
-//! Servers believe the keys of the cluster's own that are in files, which are public: so a server that has the next key already
-//! is believed by those that only know of it, as its tokens are.
+//! Servers send this certificate in their chain and verify it against the public keys in `verifying_keys_file`. During
+//! key rotation, a server with the new key is thus trusted by servers that know only its public half, just like its
+//! tokens.
 
 use super::TlsError;
 use microtome_proto::token::Jwks;
@@ -9,15 +10,15 @@ use rcgen::{CertificateParams, DnType, Issuer, KeyPair, PKCS_ED25519};
 use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer, TrustAnchor};
 use std::path::Path;
 
-/// What stands before an Ed25519 key in a certificate: its algorithm, and a string of bits that is the key.
+/// DER prefix of an Ed25519 public key: the algorithm identifier and the bit string header.
 const ED25519: [u8; 10] = [0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x03, 0x21, 0x00];
-/// What a common name is, in a certificate.
+/// DER encoding of the common name OID.
 const COMMON_NAME: [u8; 5] = [0x06, 0x03, 0x55, 0x04, 0x03];
 const UTF8: u8 = 0x0c;
 const SEQUENCE: u8 = 0x30;
 const SET: u8 = 0x31;
 
-/// The certificate of an authority by an Ed25519 key, PKCS#8.
+/// Signs an authority's certificate with an Ed25519 key in PKCS#8.
 pub(super) fn certificate(
     authority: &CertificateParams,
     public: &KeyPair,
@@ -32,7 +33,7 @@ pub(super) fn certificate(
     Ok(signed.der().clone())
 }
 
-/// The Ed25519 keys in a set, each as one whose word is believed.
+/// Returns a trust anchor for each Ed25519 key in a JWKS.
 pub(super) fn anchors(path: &Path, set: &[u8]) -> Result<Vec<TrustAnchor<'static>>, TlsError> {
     let set = Jwks::read(set).map_err(|error| TlsError(format!("{}: {error}", path.display())))?;
     Ok(set.keys.iter().filter_map(|key| key.ed25519().map(anchor)).collect())
@@ -46,12 +47,12 @@ fn anchor(public: &[u8]) -> TrustAnchor<'static> {
     TrustAnchor { subject: subject.into(), subject_public_key_info: key.into(), name_constraints: None }
 }
 
-/// By which certificates say who has signed them.
+/// Returns the issuer name for a key.
 fn name(public: &[u8]) -> String {
     format!("Microtome key {}", &blake3::hash(public).to_hex()[..16])
 }
 
-/// A few bytes with their length and what they are.
+/// Encodes a DER value of fewer than 128 bytes.
 fn tagged(tag: u8, bytes: &[u8]) -> Vec<u8> {
     [&[tag, bytes.len() as u8][..], bytes].concat()
 }

@@ -1,4 +1,4 @@
-//! What a program may take, and what its switch says: looked at whenever it waits, and 100 times a second where it computes.
+//! Enforces limits and control requests whenever a module waits, and 100 times per second while it computes.
 
 use super::Answer;
 use crate::{Ended, Limit, control::Want};
@@ -15,22 +15,21 @@ use std::{
 use tokio::{sync::watch::Receiver, time::sleep};
 use wasmtime::{Engine, ResourceLimiter};
 
-/// How long a program computes before it is looked at.
+/// Interval between checks of a running module.
 const EPOCH: Duration = Duration::from_millis(10);
 
-/// What holds a program.
 pub(super) struct Bounds<'a> {
     pub(super) resources: Resources,
     pub(super) wanted: Receiver<Want>,
-    /// Who has started it, and may lose interest.
+    /// Closed when the caller stops waiting.
     pub(super) answer: &'a mut Answer,
 }
 
 impl Bounds<'_> {
-    /// Waits for a program's end on its own thread, and halts it meanwhile where that is wanted.
+    /// Drives `program` on the current thread, pausing it on request.
     ///
     /// # Errors
-    /// Where it is ended, as this says.
+    /// Returns the reason if it was stopped or exceeded a limit.
     pub(super) async fn hold<T>(mut self, program: impl Future<Output = T>) -> Result<T, Ended> {
         let mut program = pin!(program);
         let (may_run, may_compute) =
@@ -66,7 +65,7 @@ fn computed() -> Duration {
     Duration::new(time.tv_sec.unsigned_abs(), u32::try_from(time.tv_nsec).unwrap_or_default())
 }
 
-/// Has an engine's count go on for as long as this lives.
+/// Advances an engine's epoch until dropped.
 pub(super) struct Epochs {
     _lives: mpsc::Sender<()>,
 }
@@ -84,7 +83,7 @@ impl Epochs {
     }
 }
 
-/// A program's memory and tables, in bytes.
+/// Limits the total bytes of a module's memory and tables.
 pub(super) struct Memory {
     taken: usize,
     most: usize,
@@ -97,7 +96,7 @@ impl Memory {
 
     /// Whether it may grow from one size to another.
     fn grow(&mut self, from: usize, to: usize, at_most: Option<usize>, size: usize) -> wasmtime::Result<bool> {
-        // It does not come to that: the module itself has set a bound.
+        // The growth fails anyway, because it exceeds the module's own maximum.
         if at_most.is_some_and(|most| to > most) {
             return Ok(false);
         }

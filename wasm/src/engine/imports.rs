@@ -4,7 +4,7 @@ use super::Inside;
 use crate::Region;
 use wasmtime::{Caller, Extern, Linker, Result, format_err};
 
-/// Most bytes of what a program says that it does.
+/// Maximum length of a progress label, in bytes.
 const LABEL_LEN_MAX: usize = 1 << 10;
 
 pub(super) fn add_to(linker: &mut Linker<Inside>) -> Result<()> {
@@ -41,14 +41,14 @@ fn region(
 ) -> Result<i32> {
     let (memory, inside) = memory(&mut caller)?;
     let len = u64::from(width).saturating_mul(height.into()).saturating_mul(3);
-    // Before anything is cut: what does not fit into the program's memory is none of the node's either.
+    // Check the bounds first, so that the node never allocates more than fits into the module's memory.
     let out = within(memory, out, len)?;
     match inside.pixels.region(at(input), Region { level: at(level), x, y, width, height }) {
         Ok(pixels) if pixels.len() == out.len() => {
             out.copy_from_slice(&pixels);
             Ok(0)
         }
-        Ok(pixels) => Err(format_err!("a region of {width} × {height} pixels came as {} bytes", pixels.len())),
+        Ok(pixels) => Err(format_err!("a region of {width} × {height} pixels has an unexpected size of {} bytes", pixels.len())),
         Err(refused) => Ok(refused as i32),
     }
 }
@@ -57,7 +57,6 @@ fn progress(mut caller: Caller<'_, Inside>, fraction: f64, label: u32, label_len
     let (memory, inside) = memory(&mut caller)?;
     let label = within(memory, label, label_len.into())?;
     let label = String::from_utf8_lossy(label.get(..LABEL_LEN_MAX).unwrap_or(label));
-    // What is no number is no progress.
     let fraction = if fraction.is_nan() { 0.0 } else { fraction.clamp(0.0, 1.0) };
     inside.pixels.progress(fraction, &label);
     Ok(())
@@ -69,12 +68,12 @@ fn at(number: u32) -> usize {
 
 fn memory<'a>(caller: &'a mut Caller<'_, Inside>) -> Result<(&'a mut [u8], &'a mut Inside)> {
     let memory = caller.get_export("memory").and_then(Extern::into_memory);
-    Ok(memory.ok_or_else(|| format_err!("the module's 'memory' is none"))?.data_and_store_mut(caller))
+    Ok(memory.ok_or_else(|| format_err!("the module's export 'memory' is not a memory"))?.data_and_store_mut(caller))
 }
 
-/// A stretch of a program's memory.
+/// Returns a bounds-checked slice of a module's memory.
 fn within(memory: &mut [u8], from: u32, len: u64) -> Result<&mut [u8]> {
     let stretch = usize::try_from(len).ok().and_then(|len| Some(at(from)..at(from).checked_add(len)?));
     let found = stretch.and_then(|stretch| memory.get_mut(stretch));
-    found.ok_or_else(|| format_err!("it gave 'microtome' {len} bytes at {from}, which is not all in its memory"))
+    found.ok_or_else(|| format_err!("it passed 'microtome' a buffer of {len} bytes at {from}, which is outside its memory"))
 }

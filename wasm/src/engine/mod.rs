@@ -1,10 +1,9 @@
-//! wasmtime, and what it is told of each program.
+//! Runs modules with wasmtime.
 //!
-//! A program has a thread of its own, and is a future there: so it can be halted, stopped and timed also where it sleeps. What
-//! computes is brought back by epochs: 100 times a second the engine's count goes on, and compiled code looks at it at every
-//! loop and call. Then its time and its switch are looked at ([`Bounds`]). Fuel, which counts instructions, would end a
-//! program at the same instruction each time. But users are promised seconds, which instructions are none of, and looking at
-//! a count is cheaper than keeping one.
+//! Each module runs as a future on a dedicated thread, so it can be paused, stopped and timed even while it sleeps.
+//! Running code is interrupted by epochs: a counter advances 100 times per second, and compiled code checks it at every
+//! loop and call. [`Supervisor`] then checks the limits and the control handle. Fuel would be deterministic, but the
+//! limits are in seconds rather than instructions, and checking a counter is cheaper than maintaining one.
 
 mod bounds;
 mod imports;
@@ -31,20 +30,19 @@ use wasmtime_wasi::{
     p1::{WasiP1Ctx, add_to_linker_async},
 };
 
-/// Calls that are told of a program that trapped, the innermost first: what it has said itself is to be seen beside them.
+/// Innermost stack frames shown for a trap. Kept short so that the program's own output stays visible.
 const CALLS_TOLD: usize = 10;
 
-/// Carries modules out. Clones are the same engine.
+/// Runs modules. Clones share the same engine.
 #[derive(Debug, Clone)]
 pub struct Engine {
     wasmtime: wasmtime::Engine,
     modules: Arc<Modules>,
 }
 
-/// To whoever waits for a program's end.
 type Answer = oneshot::Sender<Result<Ended, Error>>;
 
-/// What belongs to a program while it runs.
+/// Host state of a running module.
 struct Inside {
     wasi: WasiP1Ctx,
     memory: Memory,
@@ -52,35 +50,36 @@ struct Inside {
 }
 
 impl Engine {
-    /// Makes one, for all programs.
+    /// Creates an engine, to be shared by all modules.
     ///
     /// # Errors
-    /// Where this machine's processor cannot be compiled for.
+    /// Fails if wasmtime does not support this processor.
     pub fn new() -> Result<Self, String> {
         let mut config = Config::new();
-        // What is imported has 32-bit pointers into one memory.
+        // The imports assume 32-bit pointers into a single memory.
         config.epoch_interruption(true).wasm_memory64(false).wasm_multi_memory(false);
         config.wasm_backtrace_max_frames(NonZeroUsize::new(CALLS_TOLD));
         let wasmtime = wasmtime::Engine::new(&config)
-            .map_err(|error| format!("this machine does not carry out WebAssembly: {error:#}"))?;
+            .map_err(|error| format!("this machine cannot run WebAssembly: {error:#}"))?;
         Ok(Self { wasmtime, modules: Arc::default() })
     }
 
-    /// Carries a program out. Where it is not the one of last time it is compiled first, which takes seconds if it is large,
-    /// and cannot be stopped. When this returns nothing of the program runs any more; when it is dropped, the program ends
-    /// within moments.
+    /// Runs a module to completion. Dropping the future stops it shortly afterwards.
+    ///
+    /// The module is compiled first unless it was also the last one to run. For a large module this takes seconds and
+    /// cannot be interrupted.
     ///
     /// # Errors
-    /// Where it could not be started, or the machine fails.
+    /// Fails if the module cannot be started, or on an I/O error.
     pub async fn carry_out(&self, task: Task, control: &Control) -> Result<Ended, Error> {
         let (engine, wanted) = (self.clone(), control.heard());
         let (mut answer, answered) = oneshot::channel();
         thread::Builder::new().name("wasm".to_owned()).spawn(move || {
             let ended = carry_out(&engine, task, wanted, &mut answer);
-            // Nobody may be waiting any more.
+            // The caller may be gone.
             let _ = answer.send(ended);
         })?;
-        answered.await.unwrap_or_else(|_| Err(io::Error::other("the engine gave up").into()))
+        answered.await.unwrap_or_else(|_| Err(io::Error::other("the WebAssembly thread exited unexpectedly").into()))
     }
 }
 
@@ -100,7 +99,7 @@ fn carry_out(engine: &Engine, task: Task, wanted: Receiver<Want>, answer: &mut A
     store.set_epoch_deadline(1);
     store.epoch_deadline_async_yield_and_update(1);
     let _epochs = Epochs::begin(engine)?;
-    // Not the node's own: that may end before the program.
+    // A separate runtime, because the node's may shut down first.
     let runtime = runtime::Builder::new_current_thread().enable_time().build()?;
     Ok(match runtime.block_on(bounds.hold(run(&program, &mut store))) {
         Ok(over) => how(over, &mut stderr),
@@ -113,7 +112,7 @@ async fn run(program: &InstancePre<Inside>, store: &mut Store<Inside>) -> wasmti
     instance.get_typed_func::<(), ()>(&mut *store, "_start")?.call_async(store, ()).await
 }
 
-/// How a program ended that was left to itself.
+/// Maps the result of `_start` to an outcome.
 fn how(over: wasmtime::Result<()>, stderr: &mut File) -> Ended {
     let Err(error) = over else { return Ended::Code(0) };
     if let Some(I32Exit(code)) = error.downcast_ref() {
@@ -122,10 +121,10 @@ fn how(over: wasmtime::Result<()>, stderr: &mut File) -> Ended {
     if let Some(limit) = error.downcast_ref::<Limit>() {
         return Ended::Limit(*limit);
     }
-    // Where it was, and then why. Nobody may be reading any more.
+    // Write the backtrace, then the cause. The reader may be gone.
     for cause in error.chain() {
         let _ = match cause.downcast_ref() {
-            Some(ResourceTableError::Full) => writeln!(stderr, "it had more files open than it may"),
+            Some(ResourceTableError::Full) => writeln!(stderr, "it opened too many files"),
             _ => writeln!(stderr, "{cause}"),
         };
     }

@@ -1,7 +1,6 @@
-//! Modules as this machine's code.
+//! Compiles modules and caches the last one.
 //!
-//! The last one is kept: a pipeline goes from slide to slide, and compiling a module of 26 MB takes longer than many
-//! programs run.
+//! A pipeline usually runs on many slides in a row, and compiling a 26 MB module takes longer than many runs.
 
 use crate::Error;
 use parking_lot::Mutex;
@@ -12,7 +11,7 @@ use std::{
 };
 use wasmtime::{Engine, Module};
 
-/// Largest module, in bytes. A whole Python has 26 MB; compiling takes time and memory of the node itself.
+/// Largest module, in bytes. Compilation uses the node's time and memory. A full Python interpreter is 26 MB.
 const LEN_MAX: u64 = 64 << 20;
 
 #[derive(Debug, Default)]
@@ -20,7 +19,7 @@ pub(super) struct Modules {
     last: Mutex<Option<(File, Module)>>,
 }
 
-/// A file as it is: whoever changes it changes this.
+/// Identifies a version of a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct File {
     device: u64,
@@ -36,19 +35,19 @@ impl From<&Metadata> for File {
 }
 
 impl Modules {
-    /// A program, compiled by an engine that is always the same.
+    /// Returns the compiled module. `engine` must be the same in every call.
     pub(super) fn compiled(&self, engine: &Engine, path: &Path) -> Result<Module, Error> {
         let file = File::from(&fs::metadata(path)?);
         if let Some((_, module)) = self.last.lock().as_ref().filter(|(last, _)| *last == file) {
             return Ok(module.clone());
         }
         if file.len > LEN_MAX {
-            return Err(Error::Program(format!("the module has {} bytes: at most {LEN_MAX}", file.len)));
+            return Err(Error::Program(format!("the module has {} bytes, but at most {LEN_MAX} are allowed", file.len)));
         }
         let module = Module::new(engine, fs::read(path)?).map_err(|error| Error::Program(format!("{error:#}")))?;
         for name in ["_start", "memory"] {
             if module.get_export(name).is_none() {
-                let why = format!("the module exports no '{name}': it must be a program (a WASI command), no library");
+                let why = format!("the module exports no '{name}': it must be a program (a WASI command), not a library");
                 return Err(Error::Program(why));
             }
         }
@@ -81,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_is_too_large_is_not_even_read() {
+    fn an_oversized_module_is_rejected_without_reading_it() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("main.wasm");
         fs::File::create(&path).unwrap().set_len(LEN_MAX + 1).unwrap();

@@ -1,4 +1,4 @@
-//! What a program sees of this machine.
+//! Builds a module's WASI context.
 
 use crate::{Place, Task};
 use std::{
@@ -11,7 +11,7 @@ use wasmtime_wasi::{FsPerms, WasiCtxBuilder, WasiView as _, cli::OutputFile, p1:
 /// Streams that every program has.
 const STREAMS: usize = 3;
 
-/// WASI with a task's places, words and outputs, and nothing else: no input, no network.
+/// Grants the task's mounts, arguments, environment and output streams. There is no stdin and no network.
 pub(super) fn of(task: Task) -> io::Result<WasiP1Ctx> {
     let mut wasi = WasiCtxBuilder::new();
     wasi.args(&task.arguments).envs(&task.environment);
@@ -26,7 +26,8 @@ pub(super) fn of(task: Task) -> io::Result<WasiP1Ctx> {
     Ok(wasi)
 }
 
-/// WASI knows folders alone. So single files are linked into some of the engine's own, where folders show by name, too.
+/// Returns the folders to preopen. WASI cannot preopen files, so these are linked into scratch folders, along with
+/// placeholders for mounted subfolders.
 fn folders(places: &[Place], own: &Path) -> io::Result<BTreeMap<String, (PathBuf, FsPerms)>> {
     let links = own.join("links");
     match fs::remove_dir_all(&links) {
@@ -35,7 +36,7 @@ fn folders(places: &[Place], own: &Path) -> io::Result<BTreeMap<String, (PathBuf
     }
     let mut folders = BTreeMap::new();
     for Place { here, inside, writable } in places {
-        // A link would lead out of what the program may see.
+        // WASI would not follow a symlink out of the folder.
         let here = fs::canonicalize(here)?;
         let link = links.join(inside.trim_start_matches('/'));
         if let Some((above, _)) = inside.rsplit_once('/').filter(|(above, _)| !above.is_empty()) {

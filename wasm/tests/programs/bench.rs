@@ -1,4 +1,4 @@
-//! A place to try modules on: what they get, and what they said.
+//! Test harness that runs modules and captures their output.
 
 use microtome_proto::pipeline::Resources;
 use microtome_wasm::{Control, Ended, Engine, Error, Pixels, Place, Refused, Region, Task};
@@ -11,10 +11,9 @@ use std::{
 };
 use tempfile::TempDir;
 
-/// Whoever waits longer than this has found a failure.
 const LONG: Duration = Duration::from_secs(60);
 
-/// The folders that a program is given, in the order of their numbers: the first one has 3.
+/// The preopened folders, in descriptor order from 3.
 pub(crate) const FOLDERS: [&str; 6] = ["/databases", "/databases/genes", "/inputs", "/outputs", "/pipeline", "/tmp"];
 pub(crate) const INPUTS: i32 = 5;
 pub(crate) const OUTPUTS: i32 = 6;
@@ -24,7 +23,6 @@ pub(crate) struct Bench {
     pub(crate) slide: Arc<Slide>,
 }
 
-/// What came of a program.
 #[derive(Debug)]
 pub(crate) struct Came {
     pub(crate) ended: Ended,
@@ -32,7 +30,7 @@ pub(crate) struct Came {
     pub(crate) stderr: String,
 }
 
-/// A slide of 1000 × 1000 pixels, and what was said of it.
+/// A slide of 1000 × 1000 pixels that records progress reports.
 #[derive(Debug, Default)]
 pub(crate) struct Slide {
     pub(crate) told: Mutex<Vec<(f64, String)>>,
@@ -115,7 +113,6 @@ impl Bench {
         }
     }
 
-    /// Carries a task out to its end.
     pub(crate) async fn carry_out(&self, task: Task, control: &Control) -> Result<Came, Error> {
         static ENGINE: LazyLock<Engine> = LazyLock::new(|| Engine::new().unwrap());
         let ended = ENGINE.carry_out(task, control).await?;
@@ -123,12 +120,12 @@ impl Bench {
         Ok(Came { ended, stdout: said("stdout"), stderr: said("stderr") })
     }
 
-    /// The usual, with nobody at the switch.
+    /// Runs the default task.
     pub(crate) async fn run(&self, functions: &str) -> Came {
         self.with(functions, |_| {}).await
     }
 
-    /// The same, with a task that is changed.
+    /// Runs the default task as modified by `change`.
     pub(crate) async fn with(&self, functions: &str, change: impl FnOnce(&mut Task)) -> Came {
         let mut task = self.task(functions);
         change(&mut task);
@@ -136,11 +133,11 @@ impl Bench {
     }
 }
 
-/// Of what nobody tells: asked again and again.
+/// Polls until `condition` holds.
 pub(crate) async fn until(what: &str, mut is_so: impl FnMut() -> bool) {
     let start = Instant::now();
     while !is_so() {
-        assert!(start.elapsed() < LONG, "in vain: {what}");
+        assert!(start.elapsed() < LONG, "timed out waiting until {what}");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }

@@ -1,4 +1,4 @@
-//! Programs that look for what is not theirs.
+//! Tests that modules cannot escape the sandbox.
 
 use crate::bench::{Bench, FOLDERS, INPUTS, OUTPUTS};
 use microtome_wasm::{Ended, Place};
@@ -13,7 +13,7 @@ enum To {
 }
 
 impl Bench {
-    /// Opens a file as a program does, and says why not: 0, where it could.
+    /// Opens a file from a module and returns the errno, or 0 on success.
     async fn open(&self, folder: i32, path: &str, to: To) -> i32 {
         let (how, rights) = match to {
             To::Read => (0, 2),
@@ -34,7 +34,7 @@ impl Bench {
 }
 
 #[tokio::test]
-async fn they_find_what_they_are_given_and_nothing_else() {
+async fn a_module_sees_only_what_it_is_given() {
     let bench = Bench::new();
     let program = r#"
     (data (i32.const 64) "\n")
@@ -91,14 +91,14 @@ async fn no_path_leads_out() {
 }
 
 #[tokio::test]
-async fn what_is_to_be_read_stays_as_it_is() {
+async fn read_only_mounts_cannot_be_modified() {
     let bench = Bench::new();
     for folder in 3..9 {
         let may_write = FOLDERS[folder as usize - 3] == "/outputs" || FOLDERS[folder as usize - 3] == "/tmp";
         assert_eq!(bench.open(folder, "new", To::Make).await == 0, may_write, "{folder}");
     }
     assert_ne!(bench.open(INPUTS, "slide.svs", To::Empty).await, 0);
-    // Each of these would change an input, or make it somebody's who may.
+    // Each call would modify an input or move it to a writable folder.
     let program = r#"
     (data (i32.const 64) "slide.svs")
     (func $refused (param $errno i32) (if (i32.eqz (local.get $errno)) (then (call $exit (i32.const 1)))))
@@ -125,7 +125,7 @@ async fn what_is_to_be_read_stays_as_it_is() {
 }
 
 #[tokio::test]
-async fn files_of_other_disks_are_there_too() {
+async fn files_on_other_file_systems_are_copied() {
     let bench = Bench::new();
     let program = r#"
     (data (i32.const 64) "version")

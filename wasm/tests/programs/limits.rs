@@ -1,4 +1,4 @@
-//! Programs that take more than they may, or do what none can do.
+//! Tests resource limits and traps.
 
 use crate::bench::Bench;
 use microtome_proto::pipeline::Resources;
@@ -19,7 +19,7 @@ const ASLEEP: &str = r#"
   (call $must (call $poll_oneoff (i32.const 64) (i32.const 128) (i32.const 1) (i32.const 0))))
 "#;
 #[tokio::test]
-async fn one_that_does_not_end() {
+async fn an_endless_loop_hits_the_cpu_and_time_limits() {
     let bench = Bench::new();
     let came = bench.with(ENDLESS, |task| task.resources.cpu_s = 1).await;
     assert_eq!(came.ended, Ended::Limit(Limit::Cpu));
@@ -28,27 +28,27 @@ async fn one_that_does_not_end() {
 }
 
 #[tokio::test]
-async fn one_that_sleeps() {
+async fn a_sleeping_module_hits_the_time_limit() {
     let bench = Bench::new();
     let came = bench.with(ASLEEP, |task| task.resources = Resources { time_s: 1, cpu_s: 1, ..task.resources }).await;
     assert_eq!(came.ended, Ended::Limit(Limit::Time), "{came:?}");
 }
 
 #[tokio::test]
-async fn those_that_take_all_memory() {
+async fn the_memory_limit_is_enforced() {
     let bench = Bench::new();
     for program in [
         r#"(func (export "_start") (loop $again (drop (memory.grow (i32.const 16))) (br $again)))"#,
         r#"(func (export "_start") (drop (memory.grow (i32.const 60000))))"#,
         r#"(table $all 0 funcref)
         (func (export "_start") (drop (table.grow $all (ref.null func) (i32.const 3000000))))"#,
-        // It begins with too much.
+        // The initial size is too large.
         r#"(table $all 3000000 funcref) (func (export "_start"))"#,
     ] {
         let came = bench.run(program).await;
         assert_eq!(came.ended, Ended::Limit(Limit::Memory), "{program}: {came:?}");
     }
-    // It has set its own bound, and is told that it has reached it.
+    // Exceeding the module's own maximum only fails the instruction.
     let program = r#"(table $all 0 9 funcref)
         (func (export "_start")
           (call $exit (i32.eq (i32.const -1) (table.grow $all (ref.null func) (i32.const 3000000)))))"#;
@@ -56,7 +56,7 @@ async fn those_that_take_all_memory() {
 }
 
 #[tokio::test]
-async fn those_that_do_what_none_can_do() {
+async fn traps_are_reported_with_their_cause() {
     let bench = Bench::new();
     for (program, why) in [
         (r#"(func (export "_start") unreachable)"#, "unreachable"),
@@ -72,7 +72,7 @@ async fn those_that_do_what_none_can_do() {
 }
 
 #[tokio::test]
-async fn those_that_point_out_of_their_memory() {
+async fn out_of_bounds_pointers_trap() {
     let bench = Bench::new();
     let region = |width: i32, height: i32, out: i32| {
         format!(
@@ -85,24 +85,24 @@ async fn those_that_point_out_of_their_memory() {
         "(call $slide (i32.const 0) (i32.const 64) (i32.const -1))",
         &region(1, 1, 131_070),
         &region(1, 1, -1),
-        // More than there are numbers for.
+        // The size overflows.
         &region(-1, -1, 64),
         "(i32.const 0) (call $progress (f64.const 0) (i32.const -8) (i32.const 16))",
     ] {
         let came = bench.run(&format!("(func (export \"_start\") {asked} drop)")).await;
-        assert!(came.ended == Ended::Trapped && came.stderr.contains("not all in its memory"), "{asked}: {came:?}");
+        assert!(came.ended == Ended::Trapped && came.stderr.contains("outside its memory"), "{asked}: {came:?}");
     }
     assert!(bench.slide.told.lock().is_empty());
 }
 
 #[tokio::test]
-async fn one_that_fails_says_how() {
+async fn the_exit_code_is_reported() {
     let came = Bench::new().run(r#"(func (export "_start") (call $exit (i32.const 3)))"#).await;
     assert_eq!((came.ended, &*came.stderr), (Ended::Code(3), ""));
 }
 
 #[tokio::test]
-async fn one_that_says_100_mb() {
+async fn a_module_can_write_100_mb_of_output() {
     let (mut said, stdout) = io::pipe().unwrap();
     let counted = thread::spawn(move || {
         let (mut count, mut piece) = (0, vec![0; 64 << 10]);
@@ -123,12 +123,12 @@ async fn one_that_says_100_mb() {
 }
 
 #[tokio::test]
-async fn one_that_opens_too_many_files() {
+async fn the_open_file_limit_is_enforced() {
     let program = r#"
     (data (i32.const 64) "slide.svs")
     (func (export "_start")
       (loop $again (drop (call $open (i32.const 5) (i32.const 64) (i32.const 9) (i32.const 0) (i64.const 2))) (br $again)))
     "#;
     let came = Bench::new().run(program).await;
-    assert!(came.ended == Ended::Trapped && came.stderr.contains("more files open"), "{came:?}");
+    assert!(came.ended == Ended::Trapped && came.stderr.contains("too many files"), "{came:?}");
 }

@@ -1,5 +1,4 @@
-//! Modules that behave badly, and one that does not. They are written here as text, with what all of them need in
-//! `prelude.wat`.
+//! Runs well-behaved and hostile modules. They are written in the text format and share `prelude.wat`.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 mod bench;

@@ -34,7 +34,7 @@ const MEAN: &str = r#"
 "#;
 
 #[tokio::test]
-async fn one_that_writes_the_mean_colour_of_a_region() {
+async fn a_module_computes_the_mean_colour_of_a_region() {
     let bench = Bench::new();
     let came = bench.run(MEAN).await;
     assert_eq!((came.ended, &*came.stderr), (Ended::Code(0), ""));
@@ -46,7 +46,7 @@ async fn one_that_writes_the_mean_colour_of_a_region() {
 }
 
 #[tokio::test]
-async fn a_slide_is_described_where_there_is_room_for_it() {
+async fn slide_metadata_is_written_only_if_it_fits() {
     let bench = Bench::new();
     let program = r#"
     (func (export "_start") (local $len i32)
@@ -60,7 +60,7 @@ async fn a_slide_is_described_where_there_is_room_for_it() {
 }
 
 #[tokio::test]
-async fn what_is_not_there_has_a_code() {
+async fn missing_inputs_and_levels_return_error_codes() {
     let bench = Bench::new();
     let region = |input: i32, level: i32| {
         format!(
@@ -80,7 +80,7 @@ async fn what_is_not_there_has_a_code() {
 }
 
 #[tokio::test]
-async fn progress_is_a_fraction_whatever_was_said() {
+async fn progress_is_clamped() {
     let bench = Bench::new();
     let said = ["nan", "-1", "7"]
         .map(|number| format!("(call $progress (f64.const {number}) (i32.const 64) (i32.const 2000))"));

@@ -1,4 +1,4 @@
-;; What the tests' programs have in common. Bytes 0 to 63 of the memory are for the functions below.
+;; Shared by all test modules. Bytes 0 to 63 of the memory are for the functions below.
 (import "wasi_snapshot_preview1" "args_get" (func $args_get (param i32 i32) (result i32)))
 (import "wasi_snapshot_preview1" "args_sizes_get" (func $args_sizes_get (param i32 i32) (result i32)))
 (import "wasi_snapshot_preview1" "environ_get" (func $environ_get (param i32 i32) (result i32)))
@@ -22,17 +22,17 @@
 (import "microtome" "region" (func $region (param i32 i32 i64 i64 i32 i32 i32) (result i32)))
 (import "microtome" "progress" (func $progress (param f64 i32 i32)))
 
-;; Ends the program where something did not succeed, with the system's number for why.
+;; Exits with the errno if a call has failed.
 (func $must (param $errno i32)
   (if (local.get $errno) (then (call $exit (local.get $errno)))))
 
-;; Writes a stretch of the memory to a file.
+;; Writes a range of memory to a file.
 (func $write (param $file i32) (param $from i32) (param $len i32)
   (i32.store (i32.const 0) (local.get $from))
   (i32.store (i32.const 4) (local.get $len))
   (call $must (call $fd_write (local.get $file) (i32.const 0) (i32.const 1) (i32.const 8))))
 
-;; Opens what is called so below a folder, and follows links: 0 as it is, 1 made where it is not there, 8 emptied. Rights: 2
+;; Opens a path below a folder, following symlinks. Flags: 0 to open, 1 to create, 8 to truncate. Rights: 2
 ;; to read, 64 to write.
 (func $open (param $folder i32) (param $name i32) (param $len i32) (param $how i32) (param $rights i64) (result i32)
   (call $must (call $path_open (local.get $folder) (i32.const 1) (local.get $name) (local.get $len)

@@ -1,10 +1,10 @@
-//! Modules that cannot be started: their authors are told why.
+//! Tests the errors for modules that cannot be started.
 
 use crate::bench::Bench;
 use microtome_wasm::{Control, Error};
 
 #[tokio::test]
-async fn those_that_are_no_programs() {
+async fn invalid_modules_are_rejected_with_a_reason() {
     let bench = Bench::new();
     for (module, why) in [
         ("", "magic"),

@@ -1,4 +1,4 @@
-//! Programs that are halted and stopped.
+//! Tests pausing and stopping.
 
 use crate::bench::{Bench, until};
 use microtome_wasm::{Control, Ended};
@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// Says again and again that it is there, until there is a file.
+/// Reports progress in a loop until a file appears.
 const BUSY: &str = r#"
 (data (i32.const 64) "enough")
 (func (export "_start")
@@ -19,7 +19,7 @@ const BUSY: &str = r#"
 "#;
 
 #[tokio::test]
-async fn halted_it_does_nothing_and_needs_no_time() {
+async fn a_pause_does_not_count_towards_the_time_limit() {
     let bench = Bench::new();
     let control = Control::default();
     let mut task = bench.task(BUSY);
@@ -29,8 +29,8 @@ async fn halted_it_does_nothing_and_needs_no_time() {
         until("it begins", || said() > 0).await;
         control.pause();
         let (mut before, mut since) = (said(), Instant::now());
-        // Longer than it may run.
-        until("it is halted", || {
+        // Longer than the time limit.
+        until("it is paused", || {
             if said() != before {
                 (before, since) = (said(), Instant::now());
             }
@@ -45,13 +45,13 @@ async fn halted_it_does_nothing_and_needs_no_time() {
 }
 
 #[tokio::test]
-async fn stopped_it_ends_for_good() {
+async fn a_stop_is_final() {
     let bench = Bench::new();
     let control = Control::default();
     let turning = async {
         until("it begins", || !bench.slide.told.lock().is_empty()).await;
         control.pause();
-        // Also while it is halted.
+        // Stopping also works while paused.
         control.stop();
         control.resume();
     };
@@ -63,7 +63,7 @@ async fn stopped_it_ends_for_good() {
 }
 
 #[tokio::test]
-async fn nothing_goes_on_when_nobody_waits_for_it() {
+async fn dropping_the_future_stops_the_module() {
     let (bench, control) = (Bench::new(), Control::default());
     tokio::select! {
         came = bench.carry_out(bench.task(BUSY), &control) => panic!("{came:?}"),

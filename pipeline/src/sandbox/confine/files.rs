@@ -1,5 +1,4 @@
-//! Landlock: what of the files that a program sees it may touch. A second wall behind the namespaces, and the only one where
-//! there are none.
+//! Restricts file access with Landlock. This backs up the namespaces, and is the only barrier without them.
 
 use landlock::{
     ABI, Access, AccessFs, AccessNet, Ruleset, RulesetAttr as _, RulesetCreatedAttr as _, RulesetError, RulesetStatus,
@@ -7,19 +6,19 @@ use landlock::{
 };
 use std::path::PathBuf;
 
-/// What was tried: Linux 6.12. Older systems do what they can of it.
+/// The tested ABI (Linux 6.12). Older kernels enforce a subset.
 const TRIED: ABI = ABI::V6;
 
-/// Restricts this thread and all that it starts. Says what this machine cannot do. Where a program has a network interface of its
-/// own, its ports are its own, too.
+/// Restricts this thread and its descendants. Returns a warning if enforcement is incomplete. TCP is allowed only with
+/// a private loopback.
 pub(super) fn restrict(read: &[PathBuf], write: &[PathBuf], has_loopback: bool) -> Option<String> {
     match restricted(read, write, has_loopback) {
         Ok(RulesetStatus::FullyEnforced) => None,
         Ok(RulesetStatus::PartiallyEnforced) => {
-            Some("this system's Landlock is older than Linux 6.12: it bounds less of what programs do".to_owned())
+            Some("this system's Landlock is older than Linux 6.12 and enforces fewer restrictions".to_owned())
         }
         Ok(RulesetStatus::NotEnforced) => {
-            Some("this system has no Landlock: nothing but its namespaces keeps a program from files".to_owned())
+            Some("this system has no Landlock: only namespaces restrict a program's file access".to_owned())
         }
         Err(error) => Some(format!("Landlock cannot be used: {error}")),
     }

@@ -1,5 +1,5 @@
-//! What the system itself holds each process to. The node watches all of them together: these are for what is faster than
-//! its looks, and a little wider, so that it is the node that ends a program and says why.
+//! Per-process rlimits, a backstop for programs that outrun the watchdog. They are slightly above the real limits, so
+//! that normally the node terminates the program and can report why.
 
 use microtome_proto::pipeline::Resources;
 use rustix::{
@@ -8,23 +8,23 @@ use rustix::{
     system::uname,
 };
 
-/// Processes and threads beyond those that a program may have: the launcher's, and some for the node to see.
+/// Extra processes and threads allowed, for the launcher and so that the watchdog can see the excess.
 pub(in crate::sandbox) const SPARE_PROCESSES: u64 = 500;
-/// MiB of a file beyond what a program may write.
+/// Extra file size allowed beyond the disk limit, in MiB.
 pub(in crate::sandbox) const SPARE_DISK_MB: u64 = 1024;
 
-/// Sets the limits of this process and all that it starts. Says what this machine cannot do.
+/// Sets the limits for this process and its descendants. Returns a warning if one cannot be enforced.
 pub(super) fn set(resources: &Resources, is_first: bool) -> Result<Option<String>, Errno> {
     lower(Resource::Core, 0)?;
     lower(Resource::Nofile, resources.files.into())?;
     lower(Resource::Fsize, resources.disk_mb.saturating_add(SPARE_DISK_MB).saturating_mul(1 << 20))?;
     lower(Resource::Cpu, resources.cpu_s.saturating_add(1))?;
-    // Otherwise all processes of the node's user on this machine count.
+    // Otherwise the limit would count all processes of the node's user.
     if is_first && counts_by_namespace(&uname().release().to_string_lossy()) {
         lower(Resource::Nproc, u64::from(resources.processes) + SPARE_PROCESSES)?;
         return Ok(None);
     }
-    Ok(Some("the number of a program's processes is watched, but not bounded by the system".to_owned()))
+    Ok(Some("the number of a program's processes is monitored, but not limited by the kernel".to_owned()))
 }
 
 /// A limit is never raised.

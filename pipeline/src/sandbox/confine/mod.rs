@@ -1,8 +1,8 @@
-//! The launcher: what stands between a sandbox and its program, inside.
+//! The launcher, which starts and confines a program from inside the sandbox.
 //!
-//! It is a process of its own because a program can only be confined by who starts it, from within. It stays as the
-//! parent of all that the program starts, says how the program ended, and ends everything when the program or the node has
-//! gone. The program is confined, the launcher is not: it does nothing that the program could ask it for.
+//! It is a separate process because the restrictions must be inherited from the parent. It remains the ancestor of all
+//! the program's processes, reports the exit status, and kills them all when the program or the node exits. The
+//! launcher is not confined, but it takes no commands from the program.
 
 mod files;
 mod limits;
@@ -31,16 +31,16 @@ use std::{
     thread,
 };
 
-/// The hidden command of a program that can be a launcher: it calls [`confine`], and has no other arguments.
+/// Name of the hidden command that calls [`confine`].
 pub const CONFINE: &str = "confine";
 
-/// Bytes of orders: commands, variables, and some paths for each input.
+/// Maximum size of a launch request, which holds the command, the environment and a few paths per input.
 const ORDERS_LEN_MAX: u64 = 64 << 20;
-/// How much a program stands back behind the node, which serves readers meanwhile.
+/// Programs run at a lower priority than the node, which keeps serving reads.
 const NICE: i32 = 5;
 
-/// Confines a program and carries it out, as whoever has started this process says on its standard input. To be called
-/// before the process has other threads. It returns only where that fails.
+/// Confines and runs the program that the parent process describes on standard input. Call this before starting any
+/// threads. Returns only on failure.
 pub fn confine() -> io::Error {
     if let Some(words) = relay::further_words() {
         return relay::carry_out(words);
@@ -54,7 +54,7 @@ pub fn confine() -> io::Error {
 fn serve() -> io::Result<()> {
     let mut node = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     let mut heard = BufReader::new(node.try_clone()?);
-    // In a namespace of its own it is the first, and all others end with it.
+    // As init of a PID namespace, this process takes all others with it when it exits.
     let is_first = getpid().is_init();
     if !is_first {
         setsid()?;
@@ -73,7 +73,7 @@ fn serve() -> io::Result<()> {
         Ok(listening) => drop(thread::spawn(|| relay::serve(listening))),
         Err(error) => return say(&mut node, &Said::Failed(format!("its loopback cannot be used: {error}"))),
     }
-    // What confines a thread holds for what it starts.
+    // Confine only a helper thread. The program inherits its restrictions.
     let started = thread::scope(|scope| scope.spawn(|| start(&orders, is_first)).join());
     let program = match started.unwrap_or_else(|_| Err("its launcher failed".to_owned())) {
         Ok((program, missing)) => {
@@ -83,7 +83,7 @@ fn serve() -> io::Result<()> {
         Err(why) => return say(&mut node, &Said::Failed(why)),
     };
     thread::spawn(move || {
-        // Nothing more is said: this ends with the node, or when it has enough.
+        // The node sends nothing more. EOF means that it has exited or wants the program stopped.
         let _ = io::copy(&mut heard, &mut io::sink());
         if is_first {
             process::exit(1);
@@ -99,7 +99,7 @@ fn serve() -> io::Result<()> {
                     Some(signal) => Said::Signal(signal),
                     None => Said::Code(status.exit_status().unwrap_or_default()),
                 };
-                // Who has gone needs no answer.
+                // The node may be gone.
                 let _ = say(&mut node, &said);
                 break;
             }
@@ -113,16 +113,16 @@ fn serve() -> io::Result<()> {
     Ok(())
 }
 
-/// Starts the program, confined. Returns its process, and what of it this machine cannot do.
+/// Starts the confined program. Returns its pid and the restrictions that this machine cannot enforce.
 fn start(orders: &Orders, is_first: bool) -> Result<(i32, Vec<String>), String> {
     let (program, arguments) = orders.command.split_first().ok_or("there is no program")?;
     env::set_current_dir(&orders.folder).map_err(|error| format!("{}: {error}", orders.folder.display()))?;
     let mut missing = Vec::new();
-    // Where memory runs out, the system is to take it from the program.
+    // Make the OOM killer prefer the program.
     if let Err(error) = fs::write("/proc/self/oom_score_adj", "1000") {
-        missing.push(format!("programs are not the first to go where memory runs out: {error}"));
+        missing.push(format!("cannot make the out-of-memory killer prefer programs: {error}"));
     }
-    // So that the program cannot look into this process.
+    // Prevent the program from inspecting this process.
     set_dumpable_behavior(DumpableBehavior::NotDumpable).map_err(|error| error.to_string())?;
     let _ = nice(NICE);
     missing.extend(
@@ -131,7 +131,7 @@ fn start(orders: &Orders, is_first: bool) -> Result<(i32, Vec<String>), String> 
     missing.extend(files::restrict(&orders.read, &orders.write, orders.has_loopback));
     syscalls::restrict(orders.has_loopback)
         .map_err(|error| format!("its system calls cannot be restricted: {error}"))?;
-    // What this process was born with is the node's, or that of whoever started it.
+    // Do not leak descriptors inherited from the node.
     set_fds_cloexec(3, &[]);
     let child = Command::new(program)
         .args(arguments)
@@ -140,7 +140,7 @@ fn start(orders: &Orders, is_first: bool) -> Result<(i32, Vec<String>), String> 
         .stdin(Stdio::null())
         .spawn()
         .map_err(|error| match error.kind() {
-            io::ErrorKind::NotFound => format!("'{program}' is not there"),
+            io::ErrorKind::NotFound => format!("'{program}' was not found"),
             _ => format!("'{program}' cannot be started: {error}"),
         })?;
     Ok((child.id().cast_signed(), missing))
@@ -152,12 +152,12 @@ fn say(node: &mut UnixStream, said: &Said) -> io::Result<()> {
     node.write_all(&line)
 }
 
-/// This process, as it numbers itself.
+/// Returns this process's pid in its own namespace.
 fn own() -> i32 {
     getpid().as_raw_nonzero().get()
 }
 
-/// Ends all that the program has started, where no namespace does that.
+/// Kills all descendants. Needed when there is no PID namespace.
 fn end_all() {
     loop {
         Family::of(own(), false, u64::MAX).counted().iter().for_each(|pid| send(*pid, Signal::KILL));

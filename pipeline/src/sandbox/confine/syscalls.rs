@@ -1,10 +1,10 @@
-//! seccomp: system calls that no analysis needs, and that most ways out of a sandbox begin with.
+//! A seccomp filter for system calls that analyses do not need and that sandbox escapes commonly use.
 
 use seccompiler::{BpfMap, apply_filter, compile_from_json, sock_filter};
 use serde_json::{Value, json};
 use std::{env::consts::ARCH, io};
 
-/// Refused as not permitted.
+/// These fail with `EPERM`.
 const DENIED: &[&str] = &[
     // Mounts and namespaces.
     "mount",
@@ -27,7 +27,7 @@ const DENIED: &[&str] = &[
     "process_madvise",
     "pidfd_getfd",
     "kcmp",
-    // The kernel's inner parts.
+    // Kernel internals.
     "bpf",
     "perf_event_open",
     "userfaultfd",
@@ -43,7 +43,7 @@ const DENIED: &[&str] = &[
     "lookup_dcookie",
     "open_by_handle_at",
     "fanotify_init",
-    // The machine.
+    // System administration.
     "reboot",
     "swapon",
     "swapoff",
@@ -56,23 +56,23 @@ const DENIED: &[&str] = &[
     "nfsservctl",
 ];
 
-/// Said not to be there, so that programs do without: `clone3` hides its flags from filters.
+/// These fail with `ENOSYS`, so that programs fall back to other calls. Filters cannot inspect the flags of `clone3`.
 const ABSENT: &[&str] = &["clone3", "io_uring_setup", "io_uring_enter", "io_uring_register"];
 
-/// Flags of `clone` that make namespaces (linux/sched.h).
+/// Flags of `clone` that create namespaces (linux/sched.h).
 const NEW_NAMESPACES: &[u64] =
     &[0x0002_0000, 0x0200_0000, 0x0400_0000, 0x0800_0000, 0x1000_0000, 0x2000_0000, 0x4000_0000];
-/// `AF_UNIX`: programs speak to one another.
+/// `AF_UNIX`, always allowed.
 const UNIX_SOCKETS: u64 = 1;
-/// `AF_INET` and `AF_INET6`: only where they have a network interface of their own, which leads nowhere.
+/// `AF_INET` and `AF_INET6`, allowed only with a private loopback.
 const IP_SOCKETS: [u64; 2] = [2, 10];
-/// `TIOCSTI` and `TIOCLINUX`, which type on a terminal for somebody else.
+/// `TIOCSTI` and `TIOCLINUX`, which inject terminal input.
 const TYPING: &[u64] = &[0x5412, 0x541c];
 
 const NOT_PERMITTED: u32 = 1;
 const NOT_THERE: u32 = 38;
 
-/// Restricts this thread and all that it starts.
+/// Restricts this thread and its descendants.
 pub(super) fn restrict(has_loopback: bool) -> io::Result<()> {
     let filters = filters(has_loopback).map_err(io::Error::other)?;
     for filter in filters.values() {
@@ -99,8 +99,8 @@ fn filters(has_loopback: bool) -> seccompiler::Result<BpfMap> {
     compile_from_json(all.to_string().as_bytes(), ARCH.try_into()?)
 }
 
-/// Calls of the x32 form have the same architecture and other numbers, from 2³⁰ on, so the filters above let them through:
-/// load the number; below, allow; otherwise it is not there.
+/// Blocks x32 calls, which would bypass the filters above: they have the same architecture but numbers from 2³⁰. The
+/// program loads the number, allows it if it is lower, and otherwise returns `ENOSYS`.
 const OF_X32: [sock_filter; 4] = [
     sock_filter { code: 0x20, jt: 0, jf: 0, k: 0 },
     sock_filter { code: 0x35, jt: 1, jf: 0, k: 0x4000_0000 },
@@ -108,7 +108,7 @@ const OF_X32: [sock_filter; 4] = [
     sock_filter { code: 0x06, jt: 0, jf: 0, k: 0x0005_0000 | NOT_THERE },
 ];
 
-/// The same for containers, as a profile that their runtime reads: `usual` is its own, which allows what it names.
+/// Applies the same restrictions to `base`, the container runtime's default allowlist profile.
 pub(in crate::sandbox) fn profile(mut usual: Value) -> Option<Value> {
     let rules = usual.get_mut("syscalls")?.as_array_mut()?;
     for rule in rules.iter_mut() {
@@ -133,12 +133,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_filters_are_understood() {
+    fn the_filters_compile() {
         assert!([false, true].into_iter().all(|has_loopback| filters(has_loopback).unwrap().len() == 2));
     }
 
     #[test]
-    fn a_containers_profile_loses_what_is_denied() {
+    fn denied_calls_are_removed_from_the_container_profile() {
         let rule = |names: Value, action: &str| json!({"names": names, "action": action, "args": []});
         let usual = json!({"defaultAction": "SCMP_ACT_ERRNO", "syscalls": [
             rule(json!(["read", "mount", "clone", "clone3"]), "SCMP_ACT_ALLOW"),

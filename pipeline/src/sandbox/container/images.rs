@@ -1,6 +1,6 @@
-//! Images of packages, loaded when their first program is carried out and kept until the package goes.
+//! Loads a package's image on first use and keeps it until the package is removed.
 //!
-//! An image is found again by a tag that names the archive's file on this disk, never by a name that the archive brings.
+//! Images are tagged with the identity of the archive file on this disk. Names inside the archive are never used.
 
 use super::{super::SandboxError, podman::Podman};
 use crate::tree::Used;
@@ -14,15 +14,14 @@ use std::{
 };
 use tokio::task::spawn_blocking;
 
-/// Our own names for images.
 const OURS: &str = "localhost/microtome-pipeline";
-/// What an image may come to. Podman itself unpacks whatever a layer holds.
+/// Maximum unpacked size of an image. Podman has no such limit.
 const IMAGE_MAX: u64 = 50 << 30;
-/// Between two looks at an image that is loaded, at least.
+/// Minimum interval between size checks while loading.
 const REST: Duration = Duration::from_secs(1);
 
 impl Podman {
-    /// The name of an archive's image, which is loaded where it is not there.
+    /// Returns the name of an archive's image, loading it first if necessary.
     pub(super) async fn image(&self, archive: &Path) -> Result<String, SandboxError> {
         let name = name(archive)?;
         let _one_at_a_time = self.loading.lock().await;
@@ -32,7 +31,7 @@ impl Podman {
         let id = self.load(archive).await?;
         let machine = |why: String| SandboxError::from(io::Error::other(why));
         self.ask(&["tag", &id, &name]).await?.map_err(machine)?;
-        // The archive's own names could be those of something else.
+        // Remove the archive's tags, which could impersonate another image.
         let names =
             self.ask(&["image", "inspect", "--format", "{{join .RepoTags \" \"}}", &id]).await?.map_err(machine)?;
         let others: Vec<&str> = names.split(' ').filter(|name| !name.is_empty() && !name.starts_with(OURS)).collect();
@@ -43,7 +42,7 @@ impl Podman {
         Ok(name)
     }
 
-    /// Removes an archive's image, where nothing else uses it. To be asked while the archive is still there.
+    /// Deletes an archive's image unless something else uses it. The archive must still exist.
     pub(in crate::sandbox) async fn forget(&self, archive: &Path) -> io::Result<()> {
         let name = name(archive)?;
         let _one_at_a_time = self.loading.lock().await;
@@ -69,7 +68,7 @@ impl Podman {
             let (since, layers, before) = (Instant::now(), self.layers.clone(), before.clone());
             let bytes = spawn_blocking(move || size_of_new(&layers, &before)).await.map_err(io::Error::other)?;
             if bytes > IMAGE_MAX {
-                let why = format!("its image comes to more than {} GiB", IMAGE_MAX >> 30);
+                let why = format!("its image unpacks to more than {} GiB", IMAGE_MAX >> 30);
                 return Err(SandboxError::Program(why));
             }
             rest = REST.max(since.elapsed() * 10);
@@ -83,7 +82,7 @@ impl Podman {
     }
 }
 
-/// A name that no other file has had on this disk.
+/// Returns an image name that is unique to this archive file.
 fn name(archive: &Path) -> io::Result<String> {
     let about = fs::metadata(archive)?;
     let (inode, seconds, nanoseconds) = (about.ino(), about.mtime(), about.mtime_nsec());
@@ -104,7 +103,7 @@ fn inside(folders: &[PathBuf]) -> HashSet<PathBuf> {
 fn size_of_new(layers: &[PathBuf], before: &HashSet<PathBuf>) -> u64 {
     let mut used = Used::default();
     for new in inside(layers).difference(before).filter(|path| path.is_dir()) {
-        // One that vanishes meanwhile is none.
+        // Ignore layers that are deleted meanwhile.
         let _ = used.add(new);
     }
     used.bytes

@@ -1,7 +1,7 @@
-//! Programs with a root file system of their own: images of packages, run by podman.
+//! The container backend, which runs a package's image with podman.
 //!
-//! A container sees what other programs see, at the same places, and is bounded by the same limits. What podman can do
-//! depends on its runtime and the system's control groups, so that is tried out ([`podman`]).
+//! Containers get the same layout and limits as other programs. Podman's capabilities depend on its runtime and on
+//! cgroups, so they are probed ([`podman`]).
 
 mod images;
 mod podman;
@@ -30,15 +30,15 @@ use std::{
 };
 use tokio::{process::Child, time::timeout};
 
-/// Codes of programs that ended by a signal: its number and 128, as shells have it.
+/// Exit codes that mean 128 plus a signal number, as in shells.
 const SIGNALLED: RangeInclusive<i32> = 129..=192;
-/// Podman lowers its own limit to this, and can give no more.
+/// Podman lowers its own rlimit to this value and cannot grant more.
 const PROCESSES_MAX: u64 = 32_768;
 
-/// Podman removes a container whose program has ended within this time, or is ended itself.
+/// Time for podman to remove a killed container before podman is killed too.
 const REMOVED_WITHIN: Duration = Duration::from_secs(60);
 
-/// Containers so far: each has a name.
+/// Counter for unique container names.
 static STARTED: AtomicU64 = AtomicU64::new(0);
 
 impl Podman {
@@ -64,7 +64,7 @@ impl Podman {
             run.args(self.relay_mounts());
         }
         run.args(mounts(&places)?).arg("--env-file").arg(places.own_file("environment", &environment(task)?)?);
-        // Podman takes these from its own variables.
+        // An env file cannot hold multi-line values, so pass these through podman's environment.
         for (name, value) in task.environment.iter().filter(|(_, value)| value.contains('\n')) {
             run.arg(format!("--env={name}")).env(name, value);
         }
@@ -73,7 +73,7 @@ impl Podman {
             run.args(relay::command(&ports, self.has_loader()));
         }
         run.args(task.command);
-        // It removes the container, whoever waits for that.
+        // Podman must survive to remove the container even if this future is dropped.
         run.kill_on_drop(false).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
 
         let mut running = Running { podman: self.clone(), name, pid_file, run: run.spawn()?, has_ended: false };
@@ -104,11 +104,11 @@ impl Podman {
         Ok(judged(ended, &places, task.resources.disk_mb).await?)
     }
 
-    /// What holds for every container. Control groups are a little wider than the limits, so that it is the node that ends
-    /// a program and says why.
+    /// Returns the isolation and limit options. The cgroup limits are slightly above the real ones, so that the node
+    /// terminates the program and can report why.
     pub(super) fn bounds(&self, resources: &Resources) -> Vec<OsString> {
         let Resources { cpu_s, memory_mb, processes, files, disk_mb, .. } = *resources;
-        // Without groups this bounds all containers of the node's user together, and root's not at all.
+        // Without cgroups, this limit is shared by all containers of the node's user and does not apply to root.
         let together = if self.has_groups { PROCESSES_MAX } else { u64::from(processes) * 8 + 200 };
         let most = getrlimit(Resource::Nproc).maximum.unwrap_or(PROCESSES_MAX).min(PROCESSES_MAX).min(together);
         let files = getrlimit(Resource::Nofile).maximum.map_or(files.into(), |most| most.min(files.into()));
@@ -118,9 +118,9 @@ impl Podman {
             "--read-only-tmpfs=false",
             "--cap-drop=all",
             "--security-opt=no-new-privileges",
-            // Files of the node have no label for containers.
+            // The node's files have no SELinux label for containers.
             "--security-opt=label=disable",
-            // Who the node is to the system, without any of its rights.
+            // Maps to the node's user, without any capabilities.
             "--user=0:0",
             "--hostname=pipeline",
             "--log-driver=passthrough",
@@ -148,49 +148,49 @@ impl Podman {
     }
 }
 
-/// Files and folders, as podman wants them.
+/// Returns the `--mount` options.
 fn mounts(places: &Places) -> Result<Vec<OsString>, SandboxError> {
     let read = places.read.iter().map(|place| (place, ",ro"));
     let write = places.write.iter().map(|place| (place, ""));
     let mount = |(place, how): (&Place, &str)| {
         let here = place.here.to_str().filter(|here| !here.contains([',', '"', '\n']));
         let here = here.ok_or_else(|| {
-            SandboxError::Program(format!("podman takes no path with a comma or quotes: {}", place.here.display()))
+            SandboxError::Program(format!("podman cannot mount a path with a comma or quotes: {}", place.here.display()))
         })?;
         Ok(format!("--mount=type=bind,src={here},dst={}{how}", place.inside).into())
     };
     read.chain(write).map(mount).collect()
 }
 
-/// A program's variables that have one line: on a command line everybody could read them.
+/// Returns an env file with the single-line variables. On the command line, any user could read them.
 fn environment(task: &Task<'_>) -> Result<String, SandboxError> {
     let mut lines = "HOME=/tmp\nTMPDIR=/tmp\n".to_owned();
     for (name, value) in task.environment.iter().filter(|(_, value)| !value.contains('\n')) {
         if name.contains('\n') {
-            return Err(SandboxError::Program(format!("no variable can be called '{}'", name.escape_debug())));
+            return Err(SandboxError::Program(format!("invalid environment variable name '{}'", name.escape_debug())));
         }
         lines.extend([name, "=", value, "\n"]);
     }
     Ok(lines)
 }
 
-/// A container, and the podman that waits for its end and removes it. Nothing runs any more when this has gone.
+/// A container and the podman process that waits for it and removes it. Dropping this kills the container.
 struct Running {
     podman: Podman,
     name: String,
-    /// It is there when the program is.
+    /// Exists once the program has started.
     pid_file: PathBuf,
     run: Child,
     has_ended: bool,
 }
 
 impl Running {
-    /// Ends the program at once, and waits until it is removed.
+    /// Kills the program and waits until the container is removed.
     async fn end(mut self) -> io::Result<()> {
         if self.kill() && timeout(REMOVED_WITHIN, self.run.wait()).await.is_ok() {
             self.has_ended = true;
         }
-        // Otherwise podman was about to start it, or cannot be relied on.
+        // Podman was still starting the container, or is stuck.
         if !self.has_ended {
             self.run.kill().await?;
             let removed = self.podman.ask(&["rm", "--force", "--ignore", "--time", "0", &self.name]).await?;
@@ -200,11 +200,11 @@ impl Running {
         Ok(())
     }
 
-    /// Ends the program's first process, and all others with it. False, where there is none yet.
+    /// Kills the container's init, and with it all other processes. Returns false if it has not started yet.
     fn kill(&self) -> bool {
         let pid = fs::read_to_string(&self.pid_file).ok().and_then(|pid| pid.trim().parse().ok());
         let kill = |pid| pidfd_send_signal(pidfd_open(pid, PidfdFlags::empty())?, Signal::KILL);
-        // One that has ended meanwhile is as good.
+        // A process that has already exited counts as killed.
         pid.and_then(Pid::from_raw).map(kill).is_some()
     }
 }
@@ -212,7 +212,7 @@ impl Running {
 impl Drop for Running {
     fn drop(&mut self) {
         if !self.has_ended && !self.kill() {
-            // It may have ended.
+            // It may have exited already.
             let _ = self.run.start_kill();
             let (podman, name) = (self.podman.clone(), self.name.clone());
             thread::spawn(move || podman.remove_now(&name));

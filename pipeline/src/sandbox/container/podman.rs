@@ -1,4 +1,4 @@
-//! The podman of this machine, and how it has to be asked so that it works.
+//! Finds podman options that work on this machine, and runs podman commands.
 
 use super::super::{
     Settings,
@@ -21,44 +21,44 @@ use std::{
 };
 use tokio::{process::Command, sync::Mutex, time::timeout};
 
-/// What runtimes and system want, by trial: crun refuses some control groups that runc takes, and some need them made
+/// Options to try, in order. crun rejects some cgroup setups that runc accepts, and some systems need cgroups managed
 /// without systemd.
 const WAYS: &[&[&str]] =
     &[&[], &["--cgroup-manager=cgroupfs"], &["--runtime=runc"], &["--runtime=runc", "--cgroup-manager=cgroupfs"]];
-/// Where podman's usual restriction of system calls is.
+/// Locations of podman's default seccomp profile.
 const PROFILES: &[&str] = &["/etc/containers/seccomp.json", "/usr/share/containers/seccomp.json"];
-/// Time for the loader to tell what the launcher is linked with.
+/// Timeout for listing the launcher's shared libraries.
 const TOLD_WITHIN: Duration = Duration::from_secs(10);
-/// What a container that is tried out has of this machine.
+/// Host folders mounted into the probe container.
 const SYSTEM: &[&str] = &["/usr", "/lib", "/lib64"];
 
-/// Asks podman, with a store of our own. Clones are the same.
+/// Runs podman with a private image store. Clones share the store.
 #[derive(Debug, Clone)]
 pub(in crate::sandbox) struct Podman {
     program: PathBuf,
-    /// Words before each command.
+    /// Options placed before each command.
     general: Vec<OsString>,
     /// Whether containers can have control groups with limits.
     pub(super) has_groups: bool,
-    /// What restricts their system calls; podman's own, where it has none to read.
+    /// The seccomp profile. `None` selects the built-in one, if no default profile was readable.
     pub(super) profile: Option<PathBuf>,
-    /// Where images are unpacked, by one of podman's two ways.
+    /// Layer folders of the overlay and vfs storage drivers.
     pub(super) layers: [PathBuf; 2],
     /// One image is loaded at a time.
     pub(super) loading: Arc<Mutex<()>>,
-    /// This program and its libraries, and where containers see them: for their loopback.
+    /// Host and container paths of this binary and its libraries, for the loopback relay.
     relay: Vec<(PathBuf, String)>,
 }
 
 impl Podman {
-    /// Tries out what podman can do here, and ends what a node that was killed has left running.
+    /// Probes podman and removes containers left over from a crashed node.
     ///
     /// # Errors
-    /// Why it can do nothing, and the way out.
+    /// Returns the cause and the fix if podman is unusable.
     pub(in crate::sandbox) async fn examine(settings: &Settings) -> Result<Self, String> {
         let program = find(&settings.podman).ok_or("containers need podman: install the package 'podman'")?;
         let folder = settings.folder.join("containers");
-        let prepared = prepare(&folder).map_err(|error| format!("containers cannot be kept: {error}"));
+        let prepared = prepare(&folder).map_err(|error| format!("cannot prepare the container store: {error}"));
         let (short, profile) = prepared?;
         let relay = relay(&settings.launcher).await;
         let store = folder.join("store");
@@ -95,29 +95,29 @@ impl Podman {
         run.arg("--rootfs").arg(folder.join("empty")).arg("/usr/bin/true");
         let output = run.output().await.map_err(|error| error.to_string())?;
         let said = last_line(&output.stderr);
-        // Groups that it cannot make are no failure to it: it ignores the limits, and says so each time.
+        // If podman cannot create cgroups, it prints a warning, ignores the limits and still succeeds.
         match output.status.success() && (said.is_empty() || !self.has_groups) {
             true => Ok(()),
             false => Err(said),
         }
     }
 
-    /// Whether containers have ports that lead to their sockets.
+    /// Whether containers get forwarded loopback ports.
     pub(in crate::sandbox) fn has_relay(&self) -> bool {
         !self.relay.is_empty()
     }
 
-    /// Whether the launcher needs libraries.
+    /// Whether the launcher is dynamically linked.
     pub(super) fn has_loader(&self) -> bool {
         self.relay.iter().any(|(_, inside)| inside == LOADER)
     }
 
-    /// What serves those ports, as podman wants it.
+    /// Returns the `--mount` options for the relay.
     pub(super) fn relay_mounts(&self) -> impl Iterator<Item = String> {
         self.relay.iter().map(|(here, inside)| format!("--mount=type=bind,src={},dst={inside},ro", here.display()))
     }
 
-    /// Podman, to be told what to do. It is not told of this process's own variables: the cluster's secret may be among them.
+    /// Returns a podman command without the `MICROTOME_*` variables, which may hold the cluster secret.
     pub(super) fn command(&self) -> Command {
         let mut command = Command::new(&self.program);
         command.args(&self.general).kill_on_drop(true).stdin(Stdio::null());
@@ -127,7 +127,7 @@ impl Podman {
         command
     }
 
-    /// What it answers, or why it does not.
+    /// Runs podman and returns its output or its error message.
     pub(super) async fn ask(&self, words: &[&str]) -> io::Result<Result<String, String>> {
         let mut command = self.command();
         command.args(words);
@@ -146,8 +146,8 @@ impl Podman {
     }
 }
 
-/// The launcher and what it is linked with, which the system's loader tells where it is asked by this variable (ld.so(8)). A program
-/// that needs no libraries tells nothing. Empty, where podman could not mount it.
+/// Returns the mounts for the launcher and its shared libraries, as listed by `LD_TRACE_LOADED_OBJECTS` (ld.so(8)). A
+/// static binary lists none. The result is empty if podman cannot mount one of the paths.
 async fn relay(launcher: &Path) -> Vec<(PathBuf, String)> {
     let mut ask = Command::new(launcher);
     ask.arg("--version").env("LD_TRACE_LOADED_OBJECTS", "1").stdin(Stdio::null()).kill_on_drop(true);
@@ -174,15 +174,14 @@ async fn answer(mut command: Command) -> io::Result<Result<String, String>> {
     Ok(if output.status.success() { Ok(said) } else { Err(last_line(&output.stderr)) })
 }
 
-/// It says what the matter is.
+/// Returns the last line, which holds podman's error message.
 fn last_line(said: &[u8]) -> String {
     String::from_utf8_lossy(said).trim().lines().last().unwrap_or_default().to_owned()
 }
 
-/// Makes the folders that podman needs. Returns that for what holds until the machine's next start, and the restriction of
-/// system calls.
+/// Creates podman's folders. Returns the run root, whose contents last until reboot, and the seccomp profile.
 fn prepare(folder: &Path) -> io::Result<(PathBuf, Option<PathBuf>)> {
-    // Containers that are tried out stand on an empty one: podman makes folders in it.
+    // Root file system of the probe container. Podman creates mount points in it.
     fs::create_dir_all(folder.join("empty"))?;
     let folder = fs::canonicalize(folder)?;
     let usual = PROFILES.iter().find_map(|path| fs::read(path).ok());
@@ -190,7 +189,7 @@ fn prepare(folder: &Path) -> io::Result<(PathBuf, Option<PathBuf>)> {
     let path = folder.join("seccomp.json");
     let profile = profile.map(|profile| fs::write(&path, profile.to_string()).map(|()| path)).transpose()?;
 
-    // A store is bound to both folders for good: where one is another than before, it begins anew.
+    // A store is permanently tied to both paths, so recreate it if either has changed.
     let (store, bound) = (folder.join("store"), folder.join("bound"));
     let before: Option<(PathBuf, PathBuf)> = fs::read(&bound).ok().and_then(|text| serde_json::from_slice(&text).ok());
     let short = match before {
@@ -207,7 +206,7 @@ fn prepare(folder: &Path) -> io::Result<(PathBuf, Option<PathBuf>)> {
     Ok((short, profile))
 }
 
-/// Podman takes no more than 50 characters there.
+/// Returns a path for `--runroot`, which podman limits to 50 characters.
 fn short_place(folder: &Path) -> io::Result<PathBuf> {
     let about = fs::metadata(folder)?;
     let name = format!("microtome-{:x}-{:x}", about.dev(), about.ino());
@@ -218,7 +217,7 @@ fn short_place(folder: &Path) -> io::Result<PathBuf> {
     })
 }
 
-/// Has a folder that nobody else writes to.
+/// Ensures that a folder exists and that only this user can write to it.
 fn make_private(folder: &Path) -> io::Result<()> {
     match DirBuilder::new().mode(0o700).create(folder) {
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
@@ -227,6 +226,6 @@ fn make_private(folder: &Path) -> io::Result<()> {
     let about = fs::symlink_metadata(folder)?;
     match about.is_dir() && about.uid() == getuid().as_raw() && about.permissions().mode() & 0o022 == 0 {
         true => Ok(()),
-        false => Err(io::Error::other(format!("{} is somebody else's", folder.display()))),
+        false => Err(io::Error::other(format!("{} is not a private folder of this user", folder.display()))),
     }
 }

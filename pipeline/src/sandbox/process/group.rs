@@ -1,8 +1,7 @@
-//! A control group for a program's processes, which bounds their number.
+//! Limits a program's process count with a cgroup.
 //!
-//! Of every other user the system counts the processes by itself, and refuses more than were ordered; of root it does not.
-//! Thousands that start at once keep a machine from everything else, also from ending them. So a node that runs as root
-//! makes a group inside its own, where it can.
+//! `RLIMIT_NPROC` does not apply to root, and a fork bomb can starve the machine so badly that it cannot be killed. A
+//! node that runs as root therefore creates a child cgroup if it can.
 
 use parking_lot::Mutex;
 use rustix::process::getuid;
@@ -12,19 +11,18 @@ use std::{
     process,
 };
 
-/// Where control groups are, on all systems that have them.
 const GROUPS: &str = "/sys/fs/cgroup";
-/// Begins the names of our groups; the node's process follows, and a number.
+/// Prefix of our cgroup names. The node's pid and a counter follow.
 const OURS: &str = "microtome-";
 
-/// What is missing where there can be none.
-pub(super) const UNBOUNDED: &str = "this node runs as root and can make no control groups, so a program can start thousands \
-    of processes before it is ended";
+/// Warning shown if no cgroup can be created.
+pub(super) const UNBOUNDED: &str = "this node runs as root and cannot create control groups, so a program can start thousands of processes before \
+     it is terminated";
 
-/// Groups so far. One is made at a time: until its process is in it, it looks like one that was left.
+/// Counter for cgroup names. The lock serialises creation, because a new, empty cgroup looks stale.
 static MADE: Mutex<u64> = Mutex::new(0);
 
-/// It is removed with this, where its processes have ended, and otherwise with the next one.
+/// A cgroup. Removed on drop if it is empty, otherwise when the next one is created.
 pub(super) struct Group(PathBuf);
 
 impl Drop for Group {
@@ -33,16 +31,16 @@ impl Drop for Group {
     }
 }
 
-/// Whether the system refuses root processes only in groups, and this node is root.
+/// Whether the node runs as root, whose processes only a cgroup can limit.
 pub(super) fn is_needed() -> bool {
     getuid().is_root()
 }
 
 impl Group {
-    /// Puts a process and all that it will start into a group of its own.
+    /// Moves a process, and thus its future children, into a new cgroup.
     ///
     /// # Errors
-    /// Where there can be none: control groups are missing, read-only, or somebody else's.
+    /// Fails if cgroups are missing, read-only or owned by another user.
     pub(super) fn around(first: i32, processes: u64) -> io::Result<Self> {
         let own = fs::read_to_string("/proc/self/cgroup")?;
         let parent = parent(&own).ok_or(io::ErrorKind::NotFound)?;
@@ -56,7 +54,7 @@ impl Group {
         let group = Self(parent.join(format!("{OURS}{}-{made}", process::id())));
         fs::create_dir(&group.0)?;
         if is_of_version_2 {
-            // The node itself is in the group around it, which only leaves room for groups of this type.
+            // The parent cgroup contains the node, so it can only have threaded children.
             fs::write(group.0.join("cgroup.type"), "threaded")?;
         }
         fs::write(group.0.join("pids.max"), processes.to_string())?;
@@ -65,8 +63,8 @@ impl Group {
     }
 }
 
-/// The group that this process is in, of those that bound numbers of processes: version 1 has a tree for them, version 2 one
-/// tree for everything (cgroups(7), "/proc/PID/cgroup").
+/// Returns this process's cgroup for the `pids` controller. Version 1 has a separate hierarchy for it, version 2 a
+/// unified one (cgroups(7), "/proc/PID/cgroup").
 fn parent(own: &str) -> Option<PathBuf> {
     let groups = || own.lines().filter_map(|line| line.split_once(':')?.1.split_once(':'));
     let counted = groups().find(|(controllers, _)| controllers.split(',').any(|controller| controller == "pids"));
@@ -74,7 +72,7 @@ fn parent(own: &str) -> Option<PathBuf> {
     Some(Path::new(GROUPS).join(controllers).join(path.trim_start_matches('/')))
 }
 
-/// Removes groups whose node has gone, and those of this one that were busy when it let them go.
+/// Removes cgroups of nodes that have exited, and those of this node that were still busy when dropped.
 fn remove_left(parent: &Path) -> io::Result<()> {
     for entry in fs::read_dir(parent)? {
         let name = entry?.file_name();
@@ -82,7 +80,7 @@ fn remove_left(parent: &Path) -> io::Result<()> {
             name.to_str().and_then(|name| name.strip_prefix(OURS)?.split_once('-')).map(|(node, _)| node.to_owned());
         let may_go = |node: String| node == process::id().to_string() || !Path::new("/proc").join(node).exists();
         if node.is_some_and(may_go) {
-            // What has processes stays.
+            // Fails harmlessly if the cgroup still has processes.
             let _ = fs::remove_dir(parent.join(name));
         }
     }
@@ -94,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_group_that_counts_is_found_in_both_versions() {
+    fn the_pids_cgroup_is_found_in_both_versions() {
         let first = "9:name=systemd:/\n8:pids:/a\n4:memory:/b\n0::/c\n";
         assert_eq!(parent(first), Some("/sys/fs/cgroup/pids/a".into()));
         let second = "0::/system.slice/microtome.service\n";

@@ -1,9 +1,9 @@
-//! Programs for this machine's own system: in namespaces that bubblewrap makes, with nothing but `/usr` and what they are
-//! given. Where an operator allows it, and there can be no namespaces, they see this machine as it is.
+//! The process backend. Programs run in bubblewrap namespaces and see only `/usr` and their mounts. If namespaces are
+//! unavailable and the operator allows it, they run directly on the host.
 //!
-//! Inside, a launcher starts the program ([`confine`](super::confine)). It is told what to do by a socket, and ends
-//! everything when that is closed: so nothing outlives a node that is killed. (bubblewrap's own `--die-with-parent` goes by
-//! the thread that has started it, and those of a runtime come and go.)
+//! A launcher inside the sandbox starts the program ([`confine`](super::confine)). It kills everything when its control
+//! socket closes, so nothing outlives a killed node. bubblewrap's `--die-with-parent` would not work: it tracks the
+//! spawning thread, and runtime threads come and go.
 
 mod group;
 mod view;
@@ -34,22 +34,21 @@ use tokio::{
     process::Command,
 };
 
-/// What a machine needs for namespaces.
-const NAMESPACES: &str = "it needs user namespaces: 'sysctl' must have user.max_user_namespaces above 0 and, where there are \
-    these, kernel.unprivileged_userns_clone=1 and kernel.apparmor_restrict_unprivileged_userns=0; a container around the \
-    node must be allowed to make them";
+/// Hint shown when namespaces are unavailable.
+const NAMESPACES: &str = "it needs user namespaces: use 'sysctl' to set user.max_user_namespaces above 0 and, if they exist, \
+     kernel.unprivileged_userns_clone=1 and kernel.apparmor_restrict_unprivileged_userns=0; if the node runs in a \
+     container, allow the container to create namespaces";
 
 /// Starts programs.
 #[derive(Debug)]
 pub(super) struct Launcher {
     program: PathBuf,
-    /// None, where there are no namespaces.
+    /// `None` if namespaces are unavailable.
     bwrap: Option<PathBuf>,
     /// Further folders that programs may read.
     read: Vec<PathBuf>,
 }
 
-/// A program and what belongs to it.
 struct Start<'a> {
     places: &'a Places,
     command: &'a [String],
@@ -60,18 +59,18 @@ struct Start<'a> {
 }
 
 impl Launcher {
-    /// Tries out what this machine can do. Returns what it cannot, though programs are carried out, too.
+    /// Probes this backend. Also returns warnings about restrictions that cannot be enforced.
     ///
     /// # Errors
-    /// Why none are, and the way out.
+    /// Returns the cause and the fix if programs cannot run.
     pub(super) async fn examine(settings: &Settings) -> Result<(Self, Vec<String>), String> {
         let Some(program) = find(&settings.launcher) else {
-            return Err(format!("programs cannot be started: {} is not there", settings.launcher.display()));
+            return Err(format!("programs cannot be started: {} was not found", settings.launcher.display()));
         };
         let mut launcher = Self { program, bwrap: find(&settings.bwrap), read: settings.read.clone() };
         let tried = match &launcher.bwrap {
             Some(bwrap) => launcher.try_out(settings).await.map_err(|why| {
-                format!("{} cannot make a sandbox on this machine: {why}; {NAMESPACES}", bwrap.display())
+                format!("{} cannot create a sandbox on this machine: {why}; {NAMESPACES}", bwrap.display())
             }),
             None => Err("programs need bubblewrap: install the package 'bubblewrap'".to_owned()),
         };
@@ -79,14 +78,14 @@ impl Launcher {
             Err(why) if settings.unconfined => {
                 launcher.bwrap = None;
                 let mut notes = launcher.try_out(settings).await?;
-                notes.insert(0, format!("programs see this machine as it is, since that is allowed: {why}"));
+                notes.insert(0, format!("programs run unconfined, as the configuration allows: {why}"));
                 Ok((launcher, notes))
             }
             tried => tried.map(|notes| (launcher, notes)),
         }
     }
 
-    /// Has a program started that does nothing.
+    /// Runs `true` in the sandbox.
     async fn try_out(&self, settings: &Settings) -> Result<Vec<String>, String> {
         let folder = settings.folder.join("examination");
         let tried = async {
@@ -112,7 +111,6 @@ impl Launcher {
         }
     }
 
-    /// Whether programs see a system of their own.
     pub(super) fn has_namespaces(&self) -> bool {
         self.bwrap.is_some()
     }
@@ -129,7 +127,7 @@ impl Launcher {
         self.run(start, control).await.map(|(ended, _)| ended)
     }
 
-    /// Carries a program out, and says what of its bounds is missing.
+    /// Runs a program. Also returns the restrictions that were not enforced.
     async fn run(&self, start: Start<'_>, control: &Control) -> Result<(Ended, Vec<String>), SandboxError> {
         let (node, launcher) = net::UnixStream::pair()?;
         node.set_nonblocking(true)?;
@@ -144,11 +142,11 @@ impl Launcher {
         launch.arg(CONFINE).env_clear();
         launch.stdin(OwnedFd::from(launcher)).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = launch.spawn()?;
-        // It holds the launcher's end of the socket, which would stay open.
+        // The command holds the launcher's end of the socket, which would otherwise stay open.
         drop(launch);
         let outputs = Outputs::of(&mut child, &start.stdout, &start.stderr);
 
-        // It can be removed when its processes have ended.
+        // The cgroup can only be removed after its processes have exited.
         let mut group = None;
         let ended = self.converse(UnixStream::from_std(node)?, child.id(), &start, control, &mut group).await;
         child.wait().await?;
@@ -160,8 +158,8 @@ impl Launcher {
         }
     }
 
-    /// Has the launcher start the program, and waits for its end. None, where the launcher went before it said anything:
-    /// why is in the program's log. With this all that was started ends.
+    /// Sends the launch request and waits for the program to exit. All its processes are killed on return. Returns
+    /// `None` if the launcher exited early; the reason is then in the stderr log.
     async fn converse(
         &self,
         launcher: UnixStream,
@@ -173,7 +171,7 @@ impl Launcher {
         let mut launcher = BufReader::new(launcher);
         let Some(Said::Ready) = hear(&mut launcher).await? else { return Ok(None) };
         let Some(first) = self.first(started) else { return Ok(None) };
-        // Without namespaces the launcher alone would go: it ends the others when its socket is closed.
+        // Without namespaces, killing the launcher would orphan the others. It kills them when its socket closes.
         let _end = self.bwrap.as_ref().map(|_| End::of(first)).transpose()?;
         let processes = u64::from(start.resources.processes) + SPARE_PROCESSES;
         let unbounded = match group::is_needed().then(|| Group::around(first, processes)).transpose() {
@@ -210,7 +208,7 @@ impl Launcher {
         Ok(Some((ended, missing)))
     }
 
-    /// The launcher's process, as this machine numbers it: bubblewrap's only child.
+    /// Returns the launcher's host pid. With bubblewrap, it is the only child.
     fn first(&self, started: Option<u32>) -> Option<i32> {
         let started = started?.cast_signed();
         match &self.bwrap {
@@ -220,7 +218,7 @@ impl Launcher {
     }
 }
 
-/// Ends a namespace with its first process, whatever that is doing.
+/// Kills a namespace's init, and thus the whole namespace, when dropped.
 struct End(OwnedFd);
 
 impl End {
@@ -232,12 +230,12 @@ impl End {
 
 impl Drop for End {
     fn drop(&mut self) {
-        // It may have ended.
+        // It may have exited already.
         let _ = pidfd_send_signal(&self.0, Signal::KILL);
     }
 }
 
-/// What the launcher says next; nothing, where it has gone.
+/// Reads the next event. Returns `None` if the launcher has exited.
 async fn hear(launcher: &mut BufReader<UnixStream>) -> io::Result<Option<Said>> {
     let mut line = String::new();
     match launcher.read_line(&mut line).await? {

@@ -1,4 +1,4 @@
-//! What a program sees of this machine: in namespaces hardly anything, without them what Landlock leaves.
+//! Defines which host files a program can see, through bubblewrap mounts or, without namespaces, Landlock rules.
 
 use super::{super::places::Places, Orders, Start};
 use microtome_proto::pipeline::PACKAGE;
@@ -8,18 +8,19 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Where the launcher is, inside.
+/// Path of the launcher in the sandbox.
 const LAUNCHER: &str = "/run/microtome/launcher";
-/// Who programs are, inside.
+/// User and group id in the sandbox.
 const NOBODY: &str = "65534";
 /// The system's folders.
 const SYSTEM: &[&str] = &["/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32"];
-/// What programs need of its configuration: where libraries are, which of two programs is meant, what time it is.
+/// Host configuration that programs need: library cache, alternatives, time zone and fonts.
 const CONFIGURATION: &[&str] = &["/etc/ld.so.cache", "/etc/alternatives", "/etc/localtime", "/etc/fonts"];
 /// Variables that programs expect.
 const USUAL: &[(&str, &str)] = &[("PATH", "/usr/local/bin:/usr/bin:/bin"), ("LANG", "C.UTF-8"), ("USER", "nobody")];
 
-/// bubblewrap's options, up to the launcher. Its root is empty, and read-only when all is in its place.
+/// Returns bubblewrap's arguments, ending with the launcher. The root starts empty and is remounted read-only at the
+/// end.
 pub(super) fn namespaces(launcher: &Path, read: &[PathBuf], places: &Places) -> io::Result<Vec<OsString>> {
     let mut options = Vec::new();
     let mut add = |words: &[&dyn AsRef<OsStr>]| options.extend(words.iter().map(|word| word.as_ref().to_owned()));
@@ -32,7 +33,7 @@ pub(super) fn namespaces(launcher: &Path, read: &[PathBuf], places: &Places) -> 
             Err(_) => add(&[&"--ro-bind-try", folder, folder]),
         }
     }
-    // Of a node that runs as root a program is root to the kernel, too, which lets it set what is in /proc/sys.
+    // If the node runs as root, the kernel treats the program as root too and would let it write to /proc/sys.
     add(&[&"--proc", &"/proc", &"--ro-bind", &"/proc/sys", &"/proc/sys", &"--dev", &"/dev", &"--remount-ro", &"/dev"]);
     for path in CONFIGURATION {
         if let Ok(file) = fs::canonicalize(path) {
@@ -59,7 +60,7 @@ pub(super) fn namespaces(launcher: &Path, read: &[PathBuf], places: &Places) -> 
     Ok(options)
 }
 
-/// Orders for a launcher in namespaces: all that it sees may be read.
+/// Returns the request for a launcher in namespaces, where everything visible may be read.
 pub(super) fn orders_inside(start: &Start<'_>) -> Orders {
     let written = start.places.write.iter().map(|place| PathBuf::from(&place.inside));
     let home = [("HOME", "/tmp"), ("TMPDIR", "/tmp")];
@@ -75,8 +76,7 @@ pub(super) fn orders_inside(start: &Start<'_>) -> Orders {
     }
 }
 
-/// Orders for a launcher on this machine as it is. `MICROTOME_ROOT` is a folder in which the program finds all that it would
-/// find at `/`.
+/// Returns the request for a launcher without namespaces. `MICROTOME_ROOT` names the folder that stands in for `/`.
 pub(super) fn orders_here(start: &Start<'_>, read: &[PathBuf]) -> io::Result<Orders> {
     let places = start.places;
     let root = places.linked()?;
@@ -99,7 +99,7 @@ pub(super) fn orders_here(start: &Start<'_>, read: &[PathBuf]) -> io::Result<Ord
     })
 }
 
-/// What was asked for comes last, and holds.
+/// The task's variables come last and override the defaults.
 fn environment<'a>(own: impl Iterator<Item = (&'a str, &'a str)>, start: &Start<'_>) -> Vec<(String, String)> {
     let usual = USUAL.iter().copied().chain(own).map(|(name, value)| (name.to_owned(), value.to_owned()));
     usual.chain(start.environment.iter().cloned()).collect()

@@ -1,16 +1,16 @@
 """Measures how much of a slide is tissue, tile row by tile row.
 
-Started as it is, this looks at the whole slide, or at its share of the rows. Started as "main.py merge" it joins what the
-shares have made. Either way the result is the same.
+Without arguments, this processes the whole slide or, in a split run, one shard of its rows. "main.py merge" merges the
+outputs of the shards. The result is the same either way.
 """
 
 import sys
 
 import microtome
 
-# Pixels of a level that are looked at, at most: tissue needs no more.
+# Maximum pixels of the level to analyse. This is enough to detect tissue.
 PIXELS = 16_000_000
-# Pixels of a region side by side, at most.
+# Maximum width of a region, in pixels.
 WIDTH = 4096
 
 
@@ -22,7 +22,7 @@ def main():
         rows = measure(run)
     microtome.write("rows.json", rows)
 
-    # A share is no result.
+    # A shard has no result. The merge step writes it.
     if run.get("share") is None:
         pixels = sum(row["pixels"] for row in rows)
         tissue = sum(row["tissue"] for row in rows)
@@ -30,7 +30,7 @@ def main():
 
 
 def measure(run):
-    """The tissue of each tile row, from top to bottom; of those of this share, where there is one."""
+    """Returns the tissue in each tile row of the slide or shard, from top to bottom."""
     material = run["inputs"][0]["id"]
     background = run["parameters"].get("background", 220)
     is_tissue = bytes(green < background for green in range(256))
@@ -53,9 +53,9 @@ def measure(run):
         tissue = 0
         for left in range(0, width, WIDTH):
             wide = min(WIDTH, width - left)
-            # Where a region begins is said in pixels of the largest level.
+            # The origin of a region is given in pixels of the largest level.
             pixels = microtome.region(material, number, round(left * downsample), round(top * downsample), wide, high)
-            # Every third byte is green. This way no pixel costs a step of Python's.
+            # Every third byte is green. translate() avoids a Python loop over the pixels.
             tissue += pixels[1::3].translate(is_tissue).count(1)
         rows.append({"row": row, "pixels": width * high, "tissue": tissue})
         microtome.progress((row + 1 - first) / (end - first), f"row {row + 1} of {count}")

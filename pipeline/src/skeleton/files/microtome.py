@@ -1,6 +1,6 @@
-"""What a pipeline's program needs of its node: a run's description, pixels, progress, outputs.
+"""Helpers for pipeline programs: the run's description, pixels, progress and outputs.
 
-It is yours: copy it, change it, leave out what you do not need. Nothing but Python's standard library is used.
+You may copy and change this file freely. It uses only Python's standard library.
 """
 
 import http.client
@@ -10,34 +10,34 @@ import socket
 from pathlib import Path
 from urllib.parse import unquote, urlencode, urlsplit
 
-# Where a node gives programs no file system of their own, this folder has what is otherwise at "/".
+# If the node runs programs without a private file system, this folder replaces "/".
 ROOT = os.environ.get("MICROTOME_ROOT", "")
-# pipeline.toml may name other folders than these.
+# pipeline.toml can override these folders.
 INPUTS = Path(ROOT + os.environ.get("MICROTOME_INPUTS", "/inputs"))
 OUTPUTS = Path(ROOT + os.environ.get("MICROTOME_OUTPUTS", "/outputs"))
 
 
 def run():
-    """The run: its id, "parameters", "inputs" (id, name, path, size, media_type), "databases", "share", "parts"."""
+    """Returns the run: its id, "parameters", "inputs" (id, name, path, size, media_type), "databases", "share", "parts"."""
     return json.loads((INPUTS / "run.json").read_bytes())
 
 
 def slide(material):
-    """What is known of a slide: "width", "height", "mpp" and "levels", the largest one first."""
+    """Returns a slide's metadata: "width", "height", "mpp" and "levels", the largest one first."""
     return json.loads(_ask("GET", f"/v1/materials/{material}/slide"))
 
 
 def region(material, level, x, y, width, height):
-    """Pixels as bytes: red, green, blue, from left to right and from top to bottom.
+    """Returns RGB pixels as bytes, in row-major order.
 
-    x and y are pixels of the largest level, width and height are pixels of the level that is asked for.
+    x and y are pixels of the largest level, width and height are pixels of the requested level.
     """
     query = urlencode({"level": level, "x": x, "y": y, "w": width, "h": height, "format": "raw"})
     return _ask("GET", f"/regions/{material}?{query}")
 
 
 def progress(fraction, label, status=None):
-    """Tells users how far the run is, from 0 to 1, and what it does."""
+    """Reports the run's progress, from 0 to 1, and its current activity."""
     told = {"progress": fraction, "label": label}
     if status is not None:
         told["status"] = status
@@ -52,13 +52,13 @@ def write(name, value):
 
 
 def of_part(part, name):
-    """What one part of a run has made, read as JSON: an entry of "parts", and the output's name."""
+    """Reads a shard's JSON output. part is an entry of "parts", and name is the output's name."""
     found = next(made for made in part if Path(made["name"]).stem == name)
     return json.loads(Path(f"{ROOT}{found['path']}").read_bytes())
 
 
 class _Local(http.client.HTTPConnection):
-    """HTTP by the node's socket: there is no network."""
+    """An HTTP connection over the node's Unix socket."""
 
     def __init__(self, path):
         super().__init__("localhost")

@@ -1,8 +1,8 @@
-//! Attacks, each by its name.
+//! Known attacks on JSON Web Tokens.
 
 use super::{forge::*, *};
 
-/// What a ring with the keys of two providers and a secret says of a token.
+/// Returns the error from a ring with two providers and a secret.
 fn refused(token: &str) -> Refused {
     ring(Forge::shared(), Forge::other()).check(token, NOW).unwrap_err()
 }
@@ -12,7 +12,7 @@ fn header(value: &Value) -> String {
 }
 
 #[test]
-fn no_algorithm_is_no_signature() {
+fn unsigned_tokens_are_rejected() {
     let forge = Forge::shared();
     for none in ["none", "None", "NONE", "nOnE", ""] {
         let message =
@@ -33,9 +33,9 @@ fn no_algorithm_is_no_signature() {
     assert_eq!(refused(&empty), Refused::Signature);
 }
 
-/// The classic: a public key, which everybody has, is used as the secret of HS256.
+/// Algorithm confusion: a public key is used as the HS256 secret.
 #[test]
-fn a_public_key_is_no_secret() {
+fn a_public_key_cannot_be_used_as_a_secret() {
     let forge = Forge::shared();
     for kind in Kind::ALL {
         let jwk = forge.jwk(kind);
@@ -78,7 +78,7 @@ fn a_key_has_one_algorithm_whatever_the_token_says() {
 }
 
 #[test]
-fn a_provider_signs_for_itself_alone() {
+fn keys_are_valid_only_for_their_issuer() {
     let (forge, other) = (Forge::shared(), Forge::other());
     for kind in Kind::ALL {
         // The other's key under its own id, and under ours.
@@ -86,25 +86,25 @@ fn a_provider_signs_for_itself_alone() {
         assert_eq!(refused(&token), Refused::UnknownKey { provider: Some(0) }, "{kind:?}");
         let named = header(&json!({ "alg": kind.name(), "kid": forge.id(kind) }));
         assert_eq!(refused(&other.sign_as(kind, &named, &claims(&json!({})))), Refused::Signature, "{kind:?}");
-        // A provider's key signs nothing for the cluster itself, nor for a stranger.
+        // A provider's key is not valid for the cluster or an unknown issuer.
         for iss in [Value::Null, json!("microtome"), json!("https://evil.example"), json!([ISSUER]), json!("")] {
             let token = forge.sign(kind, &claims(&json!({ "iss": iss, "role": "server" })));
             let unknown = if iss.is_null() { Refused::UnknownKey { provider: None } } else { Refused::UnknownIssuer };
             assert_eq!(refused(&token), unknown, "{kind:?} {iss}");
         }
-        // Nearly its name is not its name.
+        // Similar issuer names do not match.
         for iss in [format!("{ISSUER}/x"), format!("{ISSUER}//"), ISSUER.to_uppercase(), format!(" {ISSUER}")] {
             let token = forge.sign(kind, &claims(&json!({ "iss": iss })));
             assert_eq!(refused(&token), Refused::UnknownIssuer, "{kind:?} {iss}");
         }
     }
-    // The cluster's secret signs nothing for a provider.
+    // The cluster's secret is not valid for a provider.
     let token = sign_with_secret(SECRET.as_bytes(), &header(&json!({ "alg": "HS256" })), &claims(&json!({})));
     assert_eq!(refused(&token), Refused::UnknownKey { provider: Some(0) });
 }
 
 #[test]
-fn a_provider_never_speaks_for_a_server() {
+fn a_provider_cannot_grant_the_server_role() {
     let forge = Forge::shared();
     let ring = ring(forge, Forge::other());
     let bearer = ring.check(&forge.sign(Kind::Es256, &claims(&json!({ "role": "server" }))), NOW).unwrap();
@@ -118,7 +118,7 @@ fn a_provider_never_speaks_for_a_server() {
 }
 
 #[test]
-fn another_audience_is_another_audience() {
+fn a_wrong_audience_is_rejected() {
     let forge = Forge::shared();
     let ring = ring(forge, Forge::other());
     let of = |aud: Value| ring.check(&forge.sign(Kind::EdDsa, &claims(&json!({ "aud": aud }))), NOW);
@@ -129,14 +129,14 @@ fn another_audience_is_another_audience() {
     }
     assert_eq!(of(Value::Null), Err(Refused::NoAudience));
     assert!(of(json!(["other", "microtome"])).is_ok());
-    // A token of the cluster's own secret that was made for somebody else.
+    // Signed with the cluster's secret, but for another audience.
     let own = json!({ "sub": "x", "role": "administrator", "iat": NOW, "exp": NOW + 60, "aud": "other" });
     let token = sign_with_secret(SECRET.as_bytes(), &header(&json!({ "alg": "HS256" })), &own);
     assert_eq!(ring.check(&token, NOW), Err(Refused::Audience));
 }
 
 #[test]
-fn the_past_and_the_future_have_a_leeway_and_no_more() {
+fn validity_is_checked_with_a_leeway() {
     let forge = Forge::shared();
     let ring = ring(forge, Forge::other());
     let of = |changes: Value| ring.check(&forge.sign(Kind::EdDsa, &claims(&changes)), NOW).map(|_| ());
@@ -156,7 +156,7 @@ fn the_past_and_the_future_have_a_leeway_and_no_more() {
 }
 
 #[test]
-fn a_huge_token_is_not_looked_at() {
+fn a_huge_token_is_not_parsed() {
     let forge = Forge::shared();
     let token = forge.sign(Kind::EdDsa, &claims(&json!({ "padding": "x".repeat(TOKEN_LEN_MAX) })));
     assert_eq!(refused(&token), Refused::TooLong);
@@ -166,7 +166,7 @@ fn a_huge_token_is_not_looked_at() {
 }
 
 #[test]
-fn a_header_that_says_a_thing_twice_or_nonsense_is_refused() {
+fn malformed_headers_and_duplicate_fields_are_rejected() {
     let forge = Forge::shared();
     let kid = forge.id(Kind::EdDsa);
     for header in [
@@ -191,14 +191,14 @@ fn a_header_that_says_a_thing_twice_or_nonsense_is_refused() {
     for garbage in ["", ".", "..", "...", "a.b", "a.b.c.d", "é.é.é", &good.replace('.', "_"), &format!("{good}.x")] {
         assert!(matches!(refused(garbage), Refused::Malformed(_)), "{garbage}");
     }
-    // A key that the token brings along is nobody's.
+    // A key embedded in the token is ignored.
     let named =
         header(&json!({ "alg": "EdDSA", "jwk": Forge::other().jwk(Kind::EdDsa), "jku": "https://evil.example" }));
     assert_eq!(refused(&Forge::other().sign_as(Kind::EdDsa, &named, &claims(&json!({})))), Refused::Signature);
 }
 
 #[test]
-fn a_changed_token_is_no_token() {
+fn a_modified_token_is_rejected() {
     let forge = Forge::shared();
     let ring = ring(forge, Forge::other());
     for kind in Kind::ALL {
@@ -214,7 +214,7 @@ fn a_changed_token_is_no_token() {
 }
 
 #[test]
-fn no_refusal_repeats_the_token() {
+fn errors_never_contain_the_token() {
     let forge = Forge::shared();
     let marked = "c2VjcmV0LW1hcms";
     for token in [

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn a_server_is_admitted_with_a_clock_that_is_hours_wrong_and_nobody_else_is() {
+fn only_server_tokens_tolerate_hours_of_clock_skew() {
     let signer = Signer::from_secret(SECRET).unwrap();
     let ring = KeyRing::new(vec![Key::from_secret(SECRET).unwrap()], []);
     let takes = |role, made_at| ring.check(&signer.sign(&Claims::new("x", role, made_at, 300)).unwrap(), NOW).is_ok();

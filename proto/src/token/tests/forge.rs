@@ -38,7 +38,7 @@ impl Kind {
     }
 }
 
-/// One key of each kind. Its id is the kind's name behind the forge's.
+/// One key of each kind, with the id `NAME-ALGORITHM`.
 pub struct Forge {
     name: &'static str,
     keys: [EncodingKey; 3],
@@ -60,12 +60,12 @@ impl Forge {
         Self { name, keys }
     }
 
-    /// The same keys for all tests of a process: RSA's take their time.
+    /// Keys shared by all tests, because RSA key generation is slow.
     pub fn shared() -> &'static Self {
         &SHARED
     }
 
-    /// Keys of somebody else.
+    /// Keys of a second provider.
     pub fn other() -> &'static Self {
         &OTHER
     }
@@ -87,12 +87,12 @@ impl Forge {
         json!({ "keys": Kind::ALL.map(|kind| self.jwk(kind)) })
     }
 
-    /// A token with these claims, as it should be.
+    /// Signs a well-formed token.
     pub fn sign(&self, kind: Kind, claims: &Value) -> String {
         self.sign_as(kind, &json!({ "typ": "JWT", "alg": kind.name(), "kid": self.id(kind) }).to_string(), claims)
     }
 
-    /// The same with another header.
+    /// Signs a token with a custom header.
     pub fn sign_as(&self, kind: Kind, header: &str, claims: &Value) -> String {
         let message = format!("{}.{}", encoded(header), encoded(&claims.to_string()));
         let signature = crypto::sign(message.as_bytes(), self.key(kind), kind.algorithm()).unwrap();
@@ -118,7 +118,7 @@ pub fn sign_with_secret(secret: &[u8], header: &str, claims: &Value) -> String {
     format!("{message}.{signature}")
 }
 
-/// A part of a token.
+/// Encodes a token segment.
 pub fn encoded(text: &str) -> String {
     URL_SAFE_NO_PAD.encode(text)
 }
@@ -129,7 +129,7 @@ fn ed25519() -> Vec<u8> {
     key.as_ref().to_vec()
 }
 
-/// A new RSA key: PKCS#1, which lies in the PKCS#8 of a key of this size behind 26 bytes that are always the same.
+/// Generates an RSA key as PKCS#1, by stripping the fixed 26-byte PKCS#8 header.
 fn rsa_2048() -> Vec<u8> {
     rsa::KeyPair::generate(rsa::KeySize::Rsa2048).unwrap().as_der().unwrap().as_ref()[26..].to_vec()
 }

@@ -1,4 +1,4 @@
-//! Which keys are taken, and their rotation.
+//! Key validation and rotation.
 
 use super::{forge::*, *};
 
@@ -12,7 +12,7 @@ fn changed(mut jwk: Value, name: &str, value: Value) -> Value {
 }
 
 #[test]
-fn keys_that_are_for_something_else_are_left_out() {
+fn unusable_keys_are_skipped() {
     let forge = Forge::shared();
     let rsa = forge.jwk(Kind::Rs256);
     let short = "x".repeat(172);
@@ -27,13 +27,13 @@ fn keys_that_are_for_something_else_are_left_out() {
         (changed(rsa.clone(), "n", json!("+/+/")), "base64url"),
         (changed(rsa.clone(), "e", json!("AQ")), "exponent"),
         (changed(rsa, "kid", json!("k".repeat(300))), "key id"),
-        (changed(forge.jwk(Kind::Es256), "crv", json!("P-384")), "are taken"),
+        (changed(forge.jwk(Kind::Es256), "crv", json!("P-384")), "are supported"),
         (changed(forge.jwk(Kind::Es256), "x", json!("AAAA")), "32 bytes"),
         (changed(forge.jwk(Kind::EdDsa), "x", json!("AAAA")), "32 bytes"),
-        (changed(forge.jwk(Kind::EdDsa), "crv", json!("X25519")), "are taken"),
-        (json!({ "kty": "oct", "k": "c2VjcmV0", "kid": "s" }), "no public key"),
-        (json!({ "kid": "x" }), "no form"),
-        (json!("nonsense"), "no form"),
+        (changed(forge.jwk(Kind::EdDsa), "crv", json!("X25519")), "are supported"),
+        (json!({ "kty": "oct", "k": "c2VjcmV0", "kid": "s" }), "not a public key"),
+        (json!({ "kid": "x" }), "malformed"),
+        (json!("nonsense"), "malformed"),
     ] {
         let set = read(&[jwk.clone(), forge.jwk(Kind::Es256)]);
         assert_eq!(set.keys.len(), 1, "{jwk}");
@@ -45,13 +45,13 @@ fn keys_that_are_for_something_else_are_left_out() {
 }
 
 #[test]
-fn what_is_no_set_of_keys_is_refused_as_a_whole() {
+fn an_invalid_key_set_is_rejected() {
     let private = changed(Forge::shared().jwk(Kind::EdDsa), "d", json!("secret"));
     let many = vec![Forge::shared().jwk(Kind::EdDsa); JWKS_KEYS_MAX + 1];
     for (text, why) in [
-        ("<html>".to_owned(), "no JWKS"),
-        ("{}".to_owned(), "no JWKS"),
-        ("{\"keys\":{}}".to_owned(), "no JWKS"),
+        ("<html>".to_owned(), "not a JWKS"),
+        ("{}".to_owned(), "not a JWKS"),
+        ("{\"keys\":{}}".to_owned(), "not a JWKS"),
         (json!({ "keys": [private] }).to_string(), "private"),
         (json!({ "keys": many }).to_string(), "at most"),
         (format!("{{\"keys\":[]}}{}", " ".repeat(JWKS_LEN_MAX)), "at most"),
@@ -62,7 +62,7 @@ fn what_is_no_set_of_keys_is_refused_as_a_whole() {
 }
 
 #[test]
-fn a_token_without_a_key_id_is_taken_only_where_there_is_no_choice() {
+fn a_token_without_a_key_id_needs_an_unambiguous_key() {
     let (forge, other) = (Forge::shared(), Forge::other());
     let named = json!({ "alg": "ES256" }).to_string();
     let token = forge.sign_as(Kind::Es256, &named, &claims(&json!({})));
@@ -75,7 +75,7 @@ fn a_token_without_a_key_id_is_taken_only_where_there_is_no_choice() {
 }
 
 #[test]
-fn a_provider_that_was_never_heard_of_is_another_thing_than_a_wrong_key() {
+fn unfetched_keys_are_distinguished_from_an_unknown_key() {
     let forge = Forge::shared();
     let unheard = KeyRing::new(vec![Key::from_secret(SECRET).unwrap()], [policy(ISSUER)]);
     let token = forge.sign(Kind::Es256, &claims(&json!({})));
@@ -85,7 +85,7 @@ fn a_provider_that_was_never_heard_of_is_another_thing_than_a_wrong_key() {
     assert_eq!(empty.check(&token, NOW), Err(Refused::UnknownKey { provider: Some(0) }));
 }
 
-/// First all take both secrets, then all sign with the new one, then nobody takes the old one any more.
+/// All servers first accept both secrets, then sign with the new one, then drop the old one.
 #[test]
 fn a_secret_is_rotated_without_a_gap() {
     let [old, new] = ["the secret before this", "the secret after that"];
@@ -97,7 +97,7 @@ fn a_secret_is_rotated_without_a_gap() {
     let sign = |settings: &Settings| {
         settings.signer().unwrap().unwrap().sign(&Claims::new("node n-1", Role::Server, NOW, 60)).unwrap()
     };
-    // Servers are restarted one after another: neighbours in time understand each other.
+    // In a rolling restart, adjacent stages must accept each other's tokens.
     for pair in stages.windows(2) {
         for (one, other) in [(&pair[0], &pair[1]), (&pair[1], &pair[0])] {
             assert_eq!(other.ring().unwrap().check(&sign(one), NOW).unwrap().role, Role::Server);
@@ -107,7 +107,7 @@ fn a_secret_is_rotated_without_a_gap() {
 }
 
 #[test]
-fn the_clusters_own_key_signs_in_the_secrets_place_and_is_rotated_by_its_id() {
+fn the_signing_key_replaces_the_secret_and_can_be_rotated() {
     let (before, after) = (Forge::ed25519_pem(), Forge::ed25519_pem());
     let settings = |pem: &str| Settings { signing_key: Some(Secret::new(pem)), ..Settings::of_secret(SECRET) };
     let signer = |pem: &str| settings(pem).signer().unwrap().unwrap();
@@ -120,14 +120,14 @@ fn the_clusters_own_key_signs_in_the_secrets_place_and_is_rotated_by_its_id() {
     assert_eq!(ring.check(&sign(&old), NOW).unwrap().role, Role::Server);
     let unknown = ring.check(&sign(&new), NOW).unwrap_err();
     assert!(unknown == Refused::UnknownKey { provider: None } && !unknown.to_string().contains("issuer"), "{unknown}");
-    // What was signed by the secret is still taken.
+    // Tokens signed with the secret are still accepted.
     assert!(ring.check(&sign(&Signer::from_secret(SECRET).unwrap()), NOW).is_ok());
     let both = ring.with_own(settings(&before).own_keys().unwrap().into_iter().chain(public(&new)).collect());
     assert!(both.check(&sign(&old), NOW).is_ok() && both.check(&sign(&new), NOW).is_ok());
     assert!(Signer::from_secret(SECRET).unwrap().jwks().is_none());
 }
 
-/// The key of RFC 8037, appendix A, which tells its public half and its thumbprint, too.
+/// Test vector from RFC 8037, appendix A.
 #[test]
 fn a_keys_id_is_its_thumbprint() {
     let pem = "-----BEGIN PRIVATE KEY-----\nMC4CAQAwBQYDK2VwBCIEIJ1hsZ3v/VpguoRK9JLsLMREScVpezJpGXA7rAMcrn9g\n-----END PRIVATE KEY-----\n";
@@ -137,7 +137,7 @@ fn a_keys_id_is_its_thumbprint() {
 }
 
 #[test]
-fn settings_that_cannot_work_are_refused_with_a_way_out() {
+fn invalid_settings_are_rejected_with_a_remedy() {
     let refusal = |settings: Settings| settings.check().unwrap_err().to_string();
     assert!(refusal(Settings::of_secret("short")).contains("openssl rand"));
     assert!(refusal(Settings { signing_key: Some(Secret::new("no key")), ..Settings::default() }).contains("genpkey"));

@@ -1,4 +1,4 @@
-//! Attacks by name, and what must go on working.
+//! Tests token verification with valid tokens and known attacks.
 
 mod attacks;
 mod clocks;
@@ -47,7 +47,7 @@ fn claims(changes: &Value) -> Value {
 }
 
 #[test]
-fn tokens_of_all_kinds_are_taken() {
+fn tokens_of_all_algorithms_are_accepted() {
     let (forge, other) = (Forge::shared(), Forge::other());
     let ring = ring(forge, other);
     for kind in [Kind::Rs256, Kind::Es256, Kind::EdDsa] {

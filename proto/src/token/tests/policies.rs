@@ -1,4 +1,4 @@
-//! Who may do what, by the claims.
+//! Mapping of claims to roles.
 
 use super::{forge::*, *};
 
@@ -17,7 +17,7 @@ fn own(changes: &Value) -> Result<Bearer, Refused> {
 }
 
 #[test]
-fn a_space_makes_an_uploader_by_either_of_its_names() {
+fn any_space_claim_grants_the_uploader_role() {
     for name in ["space", "goup_path", "goup-path"] {
         for bearer in [of(policy(ISSUER), &json!({ "sub": "bob", name: "lab/a" })), own(&json!({ name: "lab/a" }))] {
             let bearer = bearer.unwrap();
@@ -51,7 +51,7 @@ fn the_operator_names_another_claim_for_the_space() {
 }
 
 #[test]
-fn whoever_is_nobody_here_is_told_so() {
+fn a_token_without_a_role_is_rejected_with_a_hint() {
     for refused in
         [of(policy(ISSUER), &json!({ "sub": "bob" })), of(policy(ISSUER), &json!({ "sub": null })), own(&json!({}))]
     {
@@ -61,7 +61,7 @@ fn whoever_is_nobody_here_is_told_so() {
     }
 }
 
-/// A policy by which a claim tells what somebody is.
+/// A policy that reads roles from `claim`.
 fn by_claim(claim: &str) -> Policy {
     Policy {
         administrators: Vec::new(),
@@ -87,14 +87,14 @@ fn administrators_are_those_whom_the_configuration_names() {
     for value in [json!({ "groups": ["other"] }), json!({ "groups": { "microtome-admin": true } }), json!({})] {
         assert_eq!(role(by_claim("groups"), &value), None, "{value}");
     }
-    // The same person is none where only the claim counts.
+    // This policy lists no administrators by subject.
     assert_eq!(role(by_claim("groups"), &json!({ "sub": "ada" })), None);
     let bearer = of(policy(ISSUER), &json!({ "goup_path": "lab" })).unwrap();
     assert_eq!((bearer.role, bearer.space.as_deref()), (Role::Administrator, Some("lab")));
 }
 
 #[test]
-fn who_reads_in_a_space_is_told_by_the_providers_role() {
+fn the_role_claim_distinguishes_members_from_uploaders() {
     let role = |value: &Value| of(by_claim("groups"), value).map(|bearer| bearer.role);
     assert_eq!(role(&json!({ "goup_path": "lab", "groups": ["microtome-member"] })), Ok(Role::Member));
     assert_eq!(role(&json!({ "goup_path": "lab", "groups": ["other"] })), Ok(Role::Uploader));
@@ -119,7 +119,7 @@ fn members_and_administrators_have_an_account_by_issuer_and_subject_and_uploader
     let person = bob.person.clone().unwrap();
     assert_eq!((person.name.as_str(), person.subject.as_str()), ("bob", "bob"));
     assert_eq!((person.display_name.as_deref(), person.email.as_deref()), (Some("Bob Ross"), Some("bob@lab.example")));
-    // It is the same one whatever else changes, and another's is another one.
+    // The account depends only on issuer and subject.
     let account = |changes: &Value| member(changes).person.unwrap().user.clone();
     assert_eq!(account(&json!({ "name": "Robert", "goup_path": "lab" })), person.user);
     assert_ne!(account(&json!({ "sub": "Bob" })), person.user);
@@ -127,7 +127,7 @@ fn members_and_administrators_have_an_account_by_issuer_and_subject_and_uploader
     let elsewhere = KeyRing::new(Vec::new(), [elsewhere]).with_provider(0, keys(Forge::shared()));
     let theirs = Forge::shared().sign(Kind::EdDsa, &claims(&json!({ "iss": OTHER, "sub": "bob" })));
     assert_ne!(elsewhere.check(&theirs, NOW).unwrap().person.unwrap().user, person.user);
-    // An upload is the account's where the token names no space, and as before where it does.
+    // The account owns an upload only if the token names no space.
     let owner = |bearer: &Bearer| bearer.owner().map(|owner| (owner.space, owner.name)).unwrap();
     assert_eq!(owner(&bob), (String::new(), person.user.to_string()));
     assert_eq!(owner(&member(&json!({ "goup_path": "lab" }))), ("lab".to_owned(), "bob".to_owned()));
@@ -145,9 +145,9 @@ fn a_token_in_a_link_serves_its_purpose_and_nothing_else() {
     let token = signer.sign_link(&link).unwrap();
     assert_eq!(ring.check_link(&token, Purpose::PasswordReset, NOW), Ok(link));
     assert_eq!(ring.check_link(&token, Purpose::Registration, NOW), Err(Refused::Audience));
-    assert_eq!(ring.check(&token, NOW), Err(Refused::Audience), "it is no access token");
+    assert_eq!(ring.check(&token, NOW), Err(Refused::Audience), "a link token is not an access token");
     assert!(matches!(ring.check_link(&token, Purpose::PasswordReset, NOW + 3_700), Err(Refused::Expired(_))));
-    // Neither is an access token a link, nor what a provider signs.
+    // Access tokens and provider tokens are not link tokens.
     let access = signer.sign(&Claims::new("u-7", Role::Administrator, NOW, 60)).unwrap();
     assert_eq!(ring.check_link(&access, Purpose::PasswordReset, NOW), Err(Refused::Audience));
     let theirs = claims(&json!({ "aud": "microtome-password-reset", "sub": "u-7" }));
@@ -156,7 +156,7 @@ fn a_token_in_a_link_serves_its_purpose_and_nothing_else() {
 }
 
 #[test]
-fn the_clusters_own_tokens_are_what_they_say() {
+fn cluster_tokens_carry_their_role() {
     let role = |changes: &Value| own(changes).map(|bearer| bearer.role);
     assert_eq!(role(&json!({ "role": "server" })), Ok(Role::Server));
     assert_eq!(role(&json!({ "role": "administrator" })), Ok(Role::Administrator));
@@ -182,16 +182,16 @@ fn the_clusters_own_tokens_are_what_they_say() {
 
 /// Auth0 and Entra ID (version 1) end their names with a slash.
 #[test]
-fn an_issuer_may_be_written_with_a_slash_at_its_end_or_without() {
+fn a_trailing_slash_in_the_issuer_is_ignored() {
     let with_slash = format!("{ISSUER}/");
     assert!(of(policy(ISSUER), &json!({ "iss": with_slash })).is_ok());
     assert!(of(policy(&with_slash), &json!({})).is_ok());
     assert!(of(policy(&with_slash), &json!({ "iss": with_slash })).is_ok());
 }
 
-/// Entra ID names at most 200 groups, and then none.
+/// Entra ID omits the groups if there are more than 200.
 #[test]
-fn somebody_whose_groups_are_left_out_is_told_why_they_have_no_rights() {
+fn omitted_groups_are_explained_in_the_error() {
     let elsewhere = json!({ "sub": "bob", "_claim_names": { "groups": "src1" }, "_claim_sources": { "src1": {} } });
     for claims in [elsewhere, json!({ "sub": "bob", "hasgroups": true })] {
         let refused = of(by_claim("groups"), &claims).unwrap_err().to_string();

@@ -1,4 +1,4 @@
-//! The check as servers do it.
+//! Tests request authentication.
 
 #[path = "../../../../proto/src/token/tests/forge.rs"]
 mod forge;
@@ -22,7 +22,7 @@ async fn code(auth: &Auth, token: &str) -> Option<Code> {
 }
 
 #[tokio::test]
-async fn a_secret_wants_tokens_of_those_who_may() {
+async fn a_secret_makes_tokens_mandatory() {
     let auth = Auth::new(&Settings::of_secret(SECRET)).unwrap();
     let server = auth.server_token("node").unwrap();
     let refused =
@@ -35,7 +35,7 @@ async fn a_secret_wants_tokens_of_those_who_may() {
     let person = Signer::from_secret(SECRET).unwrap().sign(&claims).unwrap();
     assert_eq!(refused("GET /v1/cluster", Some(&person)).await, None);
     assert_eq!(refused("POST /internal/v1/uploads", Some(&person)).await, Some(Code::Forbidden));
-    // Whatever the path is called: what servers say to each other is theirs.
+    // Internal routes need a server token regardless of their path.
     let uri = Uri::from_static("/other");
     let headers = HeaderMap::from_iter([(header::AUTHORIZATION, format!("Bearer {person}").parse().unwrap())]);
     assert!(auth.check(Role::Server, &Method::GET, &uri, &headers).await.is_err());
@@ -44,7 +44,7 @@ async fn a_secret_wants_tokens_of_those_who_may() {
 }
 
 #[tokio::test]
-async fn a_token_for_a_material_reads_it_and_is_known_at_hand_once_it_was_proven() {
+async fn a_material_token_passes_the_fast_path_once_verified() {
     let auth = Auth::new(&Settings::of_secret(SECRET)).unwrap();
     let asker = ask(&auth, "POST /v1/materials/m-1/tokens", auth.server_token("page").as_deref()).await.unwrap();
     let made = auth.material_token(&asker, &"m-1".parse().unwrap(), 300).unwrap();
@@ -67,10 +67,10 @@ async fn a_token_for_a_material_reads_it_and_is_known_at_hand_once_it_was_proven
 
 /// Otherwise a reader could extend their access for ever by asking again with each new token.
 #[tokio::test]
-async fn a_token_for_a_redirect_ends_with_the_token_of_who_asked() {
+async fn a_redirect_token_does_not_outlive_the_callers_token() {
     let auth = Auth::new(&Settings::of_secret(SECRET)).unwrap();
     let material: MaterialId = "m-1".parse().unwrap();
-    // The last one has ended, and clocks may differ.
+    // The last token has expired but is within the leeway.
     for (left_s, wanted_s) in [(3600, MATERIAL_TOKEN_S.cast_signed()), (100, 100), (-20, -20)] {
         let now = now_s();
         let until_s = now.saturating_add_signed(left_s);
@@ -89,9 +89,9 @@ async fn a_token_for_a_redirect_ends_with_the_token_of_who_asked() {
     }
 }
 
-/// A token that somebody had copied from a log opened everything for a day.
+/// Otherwise a leaked server token would grant full access for a day.
 #[tokio::test]
-async fn a_server_with_a_wrong_clock_registers_and_beats_and_may_do_nothing_else() {
+async fn a_server_with_a_wrong_clock_can_only_register_and_send_heartbeats() {
     let auth = Auth::new(&Settings::of_secret(SECRET)).unwrap();
     let an_hour_off = |now_s| Signer::from_secret(SECRET).unwrap().sign(&Claims::new("node", Role::Server, now_s, 300));
     for token in [an_hour_off(now_s() - 3600).unwrap(), an_hour_off(now_s() + 3600).unwrap()] {
@@ -112,9 +112,9 @@ async fn a_server_with_a_wrong_clock_registers_and_beats_and_may_do_nothing_else
     }
 }
 
-/// Coordinators have the books; nodes know nothing of what is for all.
+/// Only coordinators know which spaces allow anonymous access.
 #[tokio::test]
-async fn without_a_token_only_who_has_the_books_is_asked_and_only_to_read() {
+async fn anonymous_requests_are_limited_to_reads_on_coordinators() {
     let closed = Auth::new(&Settings::of_secret(SECRET)).unwrap();
     let asking = closed.clone().asking_the_books();
     let asker = ask(&asking, "GET /v1/materials/m-1/file", None).await.unwrap();
@@ -123,7 +123,7 @@ async fn without_a_token_only_who_has_the_books_is_asked_and_only_to_read() {
         assert_eq!(ask(&asking, request, None).await.unwrap_err().code, Code::Unauthorized, "{request}");
     }
     let wrong = ask(&asking, "GET /v1/materials/m-1/file", Some("x.y.z")).await.unwrap_err();
-    assert_eq!(wrong.code, Code::Unauthorized, "a wrong token is none");
+    assert_eq!(wrong.code, Code::Unauthorized, "an invalid token is not treated as anonymous");
     assert_eq!(ask(&closed, "GET /v1/materials/m-1/file", None).await.unwrap_err().code, Code::Unauthorized);
     let uri = Uri::from_static("/v1/materials/m-1/file");
     assert!(!asking.at_hand(&Method::GET, &uri, &HeaderMap::new()));
@@ -168,7 +168,7 @@ fn an_open_server_stays_on_loopback() {
 }
 
 #[tokio::test]
-async fn a_token_that_was_taken_back_counts_no_more_also_where_it_was_proven_before() {
+async fn a_revoked_token_is_rejected_even_if_it_was_cached() {
     let auth = Auth::new(&Settings::of_secret(SECRET)).unwrap();
     let signer = Signer::from_secret(SECRET).unwrap();
     let token = |name: &str| signer.sign(&Claims::new(name, Role::Administrator, now_s(), 60)).unwrap();
@@ -185,7 +185,7 @@ async fn a_token_that_was_taken_back_counts_no_more_also_where_it_was_proven_bef
         assert_eq!(check(&taken_back).await, (Err(Code::TokenRevoked), false));
         assert_eq!(check(&other).await, (Ok(()), true));
     }
-    // What was made for a session goes with it.
+    // Revoking a session revokes its tokens.
     let mut claims = Claims::new("u-7", Role::User, now_s(), 60);
     claims.session = Some("s-1".parse().unwrap());
     let user = signer.sign(&claims).unwrap();
@@ -198,7 +198,7 @@ async fn a_token_that_was_taken_back_counts_no_more_also_where_it_was_proven_bef
     // The same claims under another signature are the same token.
     let (signed, _) = taken_back.rsplit_once('.').unwrap();
     assert_eq!(check(&format!("{signed}.AAAA")).await.0, Err(Code::TokenRevoked));
-    // What an older leader says comes too late.
+    // An older version is ignored.
     auth.revoke(0, Vec::new());
     assert_eq!(check(&taken_back).await.0, Err(Code::TokenRevoked));
     auth.revoke(3, Vec::new());

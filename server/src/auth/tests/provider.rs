@@ -1,4 +1,4 @@
-//! An identity provider that behaves or does not.
+//! A mock identity provider.
 
 use super::forge::Forge;
 use axum::{
@@ -15,7 +15,7 @@ use std::sync::{
 };
 use tokio_util::sync::CancellationToken;
 
-/// What the provider does when it is asked for its keys.
+/// How the provider responds to a request for its keys.
 #[derive(Clone)]
 pub(super) enum Does {
     Tells(Value),
@@ -25,7 +25,6 @@ pub(super) enum Does {
     Hangs,
 }
 
-/// A provider.
 pub(super) struct Fake {
     pub(super) url: String,
     does: Arc<Mutex<Does>>,

@@ -1,4 +1,4 @@
-//! Keys of identity providers: fetched, kept, rotated, and not had.
+//! Tests fetching, caching and rotation of provider keys.
 
 use super::{
     forge::{Forge, Kind},
@@ -31,12 +31,12 @@ fn settings(keys: KeysAt) -> Settings {
     Settings { providers: vec![Provider { policy, keys }], ..Settings::of_secret(SECRET) }
 }
 
-/// Nothing happens by itself, and a missing key is asked for each time.
+/// No periodic refresh. Every unknown key triggers a fetch.
 fn eager() -> Pace {
     Pace { every: HOUR, again_after: Duration::ZERO, within: Duration::from_secs(10), files_every: HOUR }
 }
 
-/// As in service: a missing key is not asked for twice.
+/// As in production, fetches for unknown keys are rate-limited.
 fn calm() -> Pace {
     Pace { again_after: HOUR, ..eager() }
 }
@@ -56,9 +56,8 @@ async fn a_providers_keys_are_fetched_when_the_first_token_comes() {
     assert_eq!(fake.asked(), 1);
 }
 
-/// Whoever makes up key ids must not have the provider asked for each of them.
 #[tokio::test]
-async fn keys_that_were_made_up_are_no_storm() {
+async fn forged_key_ids_do_not_flood_the_provider() {
     let fake = Fake::start(Does::Tells(Forge::shared().jwks())).await;
     let auth = auth(&fake, calm());
     assert_eq!(code(&auth, &token_of(Forge::shared(), Kind::EdDsa)).await, None);
@@ -69,7 +68,7 @@ async fn keys_that_were_made_up_are_no_storm() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn all_who_come_at_once_wait_for_one_answer() {
+async fn concurrent_requests_share_one_fetch() {
     let fake = Fake::start(Does::Tells(Forge::shared().jwks())).await;
     let auth = auth(&fake, calm());
     let token = token_of(Forge::shared(), Kind::EdDsa);
@@ -92,13 +91,13 @@ async fn a_provider_rotates_its_keys_without_a_gap() {
     assert_eq!(code(&auth, &before).await, None);
     let both = [old.jwk(Kind::Es256), new.jwk(Kind::Es256)];
     fake.now(Does::Tells(json!({ "keys": both })));
-    // The first token by the new key is not refused, and those by the old one go on.
+    // The first token with the new key is accepted, and old tokens still work.
     assert_eq!(code(&auth, &after).await, None);
     assert_eq!(code(&auth, &before).await, None);
     fake.now(Does::Tells(new.jwks()));
     let stop = CancellationToken::new();
     let following = tokio::spawn(auth.clone().keep_up(stop.clone()));
-    // What was proven by a key that is gone is not remembered.
+    // Tokens of a removed key leave the cache.
     while code(&auth, &before).await.is_none() {
         tokio::task::yield_now().await;
     }
@@ -137,12 +136,12 @@ async fn the_last_keys_stay_while_their_provider_misbehaves() {
 }
 
 #[tokio::test]
-async fn a_provider_that_was_away_from_the_start_is_told_as_that_and_taken_when_it_comes() {
+async fn an_unavailable_provider_gives_not_ready_until_it_recovers() {
     let fake = Fake::start(Does::Says(StatusCode::BAD_GATEWAY, "")).await;
     let auth = auth(&fake, eager());
     let token = token_of(Forge::shared(), Kind::Es256);
     assert_eq!(code(&auth, &token).await, Some(Code::NotReady));
-    // Nobody else has to wait for that.
+    // The cluster's own tokens are not affected.
     assert_eq!(code(&auth, &auth.server_token("node").unwrap()).await, None);
     fake.now(Does::Tells(Forge::shared().jwks()));
     assert_eq!(code(&auth, &token).await, None);
@@ -171,7 +170,7 @@ async fn files_with_keys_are_read_again_when_they_change() {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     }
-    // One that breaks changes nothing.
+    // Broken files leave the keys unchanged.
     fs::write(&own, "{").unwrap();
     fs::remove_file(&providers).unwrap();
     while auth.0.as_ref().unwrap().keys.failing() < 2 {
