@@ -70,7 +70,7 @@ test("a user registers through an e-mailed link", async () => {
   await click(page, "Create an account");
   await screenshot(page, "20-create-account");
   await send(page, { "E-mail address": "ada@elsewhere.example" });
-  await page.getByRole("alert").filter({ hasText: "only addresses of these domains register here" }).waitFor();
+  await page.getByRole("alert").filter({ hasText: "only addresses in these domains can register here" }).waitFor();
   await send(page, { "E-mail address": "ada@lab.example" });
   await page.getByRole("heading", { name: "Check your e-mail" }).waitFor();
   const link = await mailbox.nextLink();
@@ -106,7 +106,7 @@ test("a password reset link works once", async () => {
   await isLoggedIn(page, "ada");
   await screenshot(page, "25-phone");
   await reset();
-  await page.getByRole("alert").filter({ hasText: "ask for another one" }).waitFor();
+  await page.getByRole("alert").filter({ hasText: "request a new one" }).waitFor();
   await screenshot(page, "26-used");
   await page.context().close();
 });

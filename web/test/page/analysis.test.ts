@@ -220,7 +220,7 @@ test("a schedule is created, disabled and deleted", async () => {
   const cron = sheet.getByLabel("When, in UTC *");
   await cron.fill("61 * * * *");
   await sheet.getByText("Create schedule").click();
-  await sheet.locator(".fault", { hasText: "not understood as cron has it" }).waitFor();
+  await sheet.locator(".fault", { hasText: "invalid cron expression" }).waitFor();
   await cron.fill("30 2 * * *");
   await sheet.getByText("Create schedule").click();
   const card = page.locator(".cards .row", { hasText: "nightly" });
