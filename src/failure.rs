@@ -47,25 +47,27 @@ pub(crate) struct Interrupted(pub(crate) String);
 /// Some or all items of a multi-item command failed.
 #[derive(Debug, thiserror::Error)]
 #[error("{text}")]
-pub(crate) struct NotAllDone {
+pub(crate) struct ItemsFailed {
     pub(crate) text: String,
     pub(crate) status: ExitStatus,
 }
 
 /// Counts the outcomes of a multi-item command. Failures are reported immediately and do not stop the command.
 #[derive(Debug, Default)]
-pub(crate) struct Tally {
+pub(crate) struct OutcomeCounter {
     done: usize,
     failed: Vec<String>,
     statuses: Vec<ExitStatus>,
 }
 
-impl Tally {
+impl OutcomeCounter {
     /// Records one outcome. Returns an error if the command was interrupted or its output was closed.
     pub(crate) fn count(&mut self, name: &str, outcome: anyhow::Result<()>) -> anyhow::Result<()> {
         match outcome {
             Ok(()) => self.done += 1,
-            Err(error) if error.chain().any(|cause| cause.is::<Interrupted>() || cause.is::<terminal::Closed>()) => {
+            Err(error)
+                if error.chain().any(|cause| cause.is::<Interrupted>() || cause.is::<terminal::OutputClosed>()) =>
+            {
                 return Err(error);
             }
             Err(error) => {
@@ -82,7 +84,7 @@ impl Tally {
     }
 
     /// Whether the last failure was an unreachable cluster, in which case the next item would fail too.
-    pub(crate) fn is_cut_off(&self) -> bool {
+    pub(crate) fn is_cluster_unreachable(&self) -> bool {
         self.statuses.last() == Some(&ExitStatus::Unreachable)
     }
 
@@ -101,22 +103,22 @@ impl Tally {
             0 => ExitStatus::Failed,
             _ => ExitStatus::PartlyDone,
         };
-        Err(NotAllDone { text, status }.into())
+        Err(ItemsFailed { text, status }.into())
     }
 }
 
 /// A JSON error: the fields of `application/problem+json` plus two more.
 #[derive(Debug, Serialize)]
-struct Report<'a> {
+struct ErrorReport<'a> {
     #[serde(flatten)]
-    problem: Members<'a>,
+    problem: ProblemFields<'a>,
     /// The full human-readable error.
     message: &'a str,
     exit_status: u8,
 }
 
 #[derive(Debug, Serialize)]
-struct Members<'a> {
+struct ProblemFields<'a> {
     #[serde(rename = "type")]
     kind: &'a str,
     title: &'a str,
@@ -133,7 +135,7 @@ impl ExitStatus {
     }
 
     fn of_cause(cause: &(dyn std::error::Error + 'static)) -> Option<Self> {
-        if let Some(several) = cause.downcast_ref::<NotAllDone>() {
+        if let Some(several) = cause.downcast_ref::<ItemsFailed>() {
             return Some(several.status);
         }
         if cause.is::<NotFound>() {
@@ -164,17 +166,14 @@ impl ExitStatus {
     }
 
     /// Returns the closest HTTP status, a code, a title and a remedy for errors that did not come from a server.
-    const fn members(self) -> (u16, &'static str, &'static str, &'static str) {
+    const fn problem_fields(self) -> (u16, &'static str, &'static str, &'static str) {
         match self {
             Self::Failed => {
                 (500, "failed", "The command failed", "Fix the problem described in 'detail' and try again.")
             }
-            Self::WrongUsage => (
-                400,
-                "wrong_usage",
-                "Invalid usage or configuration",
-                "Run 'microtome help COMMAND' for usage.",
-            ),
+            Self::WrongUsage => {
+                (400, "wrong_usage", "Invalid usage or configuration", "Run 'microtome help COMMAND' for usage.")
+            }
             Self::NotFound => {
                 (404, "not_found", "Not found", "Check the name. See 'detail' for how to list valid names.")
             }
@@ -239,9 +238,9 @@ pub(crate) fn report_usage(error: &clap::Error) -> ExitStatus {
 }
 
 fn print(exit_status: ExitStatus, message: &str, problem: Option<&Problem>) {
-    let (status, code, title, way_out) = exit_status.members();
-    let own = Members { kind: "about:blank", title, status, code, detail: message, way_out };
-    let problem = problem.map_or(own, |problem| Members {
+    let (status, code, title, way_out) = exit_status.problem_fields();
+    let fallback = ProblemFields { kind: "about:blank", title, status, code, detail: message, way_out };
+    let problem = problem.map_or(fallback, |problem| ProblemFields {
         kind: &problem.kind,
         title: &problem.title,
         status: problem.status,
@@ -249,7 +248,7 @@ fn print(exit_status: ExitStatus, message: &str, problem: Option<&Problem>) {
         detail: &problem.detail,
         way_out: &problem.way_out,
     });
-    terminal::error_record(&Report { problem, message, exit_status: exit_status as u8 });
+    terminal::error_record(&ErrorReport { problem, message, exit_status: exit_status as u8 });
 }
 
 #[cfg(test)]
@@ -278,7 +277,7 @@ mod tests {
             (refused(Code::NoSpace), ExitStatus::Refused),
             (refused(Code::NoLeader), ExitStatus::Unreachable),
             (unreachable.into(), ExitStatus::Unreachable),
-            (NotAllDone { text: "x".to_owned(), status: ExitStatus::PartlyDone }.into(), ExitStatus::PartlyDone),
+            (ItemsFailed { text: "x".to_owned(), status: ExitStatus::PartlyDone }.into(), ExitStatus::PartlyDone),
         ] {
             assert_eq!(ExitStatus::of(&error.context("while doing something")), status);
         }
@@ -298,7 +297,7 @@ mod tests {
     fn outcomes_of_several_items_are_summarised() {
         let failure = || Err(refused(Code::NotFound));
         let sum = |outcomes: Vec<anyhow::Result<()>>| {
-            let (mut tally, total) = (Tally::default(), outcomes.len() + 1);
+            let (mut tally, total) = (OutcomeCounter::default(), outcomes.len() + 1);
             for (i, outcome) in outcomes.into_iter().enumerate() {
                 tally.count(&format!("m-{i}"), outcome).unwrap();
             }
@@ -309,7 +308,7 @@ mod tests {
         assert_eq!(sum(vec![Ok(()), failure(), failure()]), (ExitStatus::PartlyDone, text));
         assert_eq!(sum(vec![failure(), failure()]).0, ExitStatus::NotFound);
         assert_eq!(sum(vec![failure(), Err(anyhow::anyhow!("x"))]).0, ExitStatus::Failed);
-        let closed = Tally::default().count("x", Err(Interrupted("x".to_owned()).into()));
+        let closed = OutcomeCounter::default().count("x", Err(Interrupted("x".to_owned()).into()));
         assert!(closed.is_err());
     }
 }

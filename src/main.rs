@@ -16,7 +16,7 @@ fn main() -> ExitCode {
     if std::env::args_os().nth(1).is_some_and(|command| command == microtome_pipeline::CONFINE) {
         return failed(&anyhow::Error::new(microtome_pipeline::confine()).context("cannot confine a program"));
     }
-    let program = match commands::Program::try_parse() {
+    let program = match commands::Cli::try_parse() {
         Ok(program) => program,
         Err(error) if error.use_stderr() && std::env::args_os().any(|argument| argument == "--json") => {
             return failure::report_usage(&error).into();
@@ -41,7 +41,7 @@ fn main() -> ExitCode {
 
 fn failed(error: &anyhow::Error) -> ExitCode {
     // A closed pipe, as with `| head`, is not a failure.
-    if error.chain().any(|cause| cause.is::<terminal::Closed>()) {
+    if error.chain().any(|cause| cause.is::<terminal::OutputClosed>()) {
         return ExitCode::SUCCESS;
     }
     failure::report(error).into()

@@ -9,7 +9,7 @@ use std::{
 };
 
 /// How often a plain line is written.
-const LINE_EVERY: Duration = Duration::from_secs(5);
+const LINE_INTERVAL: Duration = Duration::from_secs(5);
 /// Steps of a bar that shows a fraction.
 const STEPS: u64 = 1000;
 
@@ -40,13 +40,13 @@ impl Progress {
     }
 
     fn new(name: &str, total: u64, template: &str, bytes: bool) -> Self {
-        let people = io::stderr().is_terminal() && !terminal::is_json();
-        let target = if people { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() };
+        let is_interactive = io::stderr().is_terminal() && !terminal::is_json();
+        let target = if is_interactive { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() };
         let bar = ProgressBar::with_draw_target(Some(total), target).with_prefix(name.to_owned());
         if let Ok(style) = ProgressStyle::with_template(template) {
             bar.set_style(style.progress_chars("━╸─"));
         }
-        let written = (!people).then(|| Mutex::new(Instant::now()));
+        let written = (!is_interactive).then(|| Mutex::new(Instant::now()));
         Self { bar, name: name.to_owned(), bytes, written }
     }
 
@@ -68,9 +68,9 @@ impl Progress {
     }
 
     /// Sets the completed fraction (0 to 1) and the message.
-    pub(crate) fn set_fraction(&self, done: f64, what: &str) {
-        if self.bar.message() != what {
-            self.bar.set_message(what.to_owned());
+    pub(crate) fn set_fraction(&self, done: f64, message: &str) {
+        if self.bar.message() != message {
+            self.bar.set_message(message.to_owned());
         }
         self.bar.set_position((done.clamp(0.0, 1.0) * STEPS as f64) as u64);
         self.line();
@@ -84,7 +84,7 @@ impl Progress {
     fn line(&self) {
         let Some(written) = &self.written else { return };
         let mut written = written.lock().unwrap_or_else(PoisonError::into_inner);
-        if written.elapsed() < LINE_EVERY {
+        if written.elapsed() < LINE_INTERVAL {
             return;
         }
         *written = Instant::now();
@@ -111,13 +111,13 @@ impl Drop for Progress {
 }
 
 /// Combined progress of many files, several of which are transferred concurrently.
-pub(crate) struct Total {
+pub(crate) struct TotalProgress {
     progress: Progress,
-    sums: Mutex<Sums>,
+    sums: Mutex<ProgressCounters>,
 }
 
 #[derive(Debug, Default)]
-struct Sums {
+struct ProgressCounters {
     /// Whether the totals are known in advance.
     is_known: bool,
     files: u64,
@@ -130,13 +130,13 @@ struct Sums {
 
 /// One file's part of the combined progress. Clones share their state.
 #[derive(Clone)]
-pub(crate) struct Share {
-    total: Arc<Total>,
+pub(crate) struct FileProgress {
+    total: Arc<TotalProgress>,
     /// File size and completed bytes.
     bytes: Arc<Mutex<(u64, u64)>>,
 }
 
-impl Total {
+impl TotalProgress {
     pub(crate) fn new(name: &str) -> Self {
         Self { progress: Progress::new(name, 0, FILES, true), sums: Mutex::default() }
     }
@@ -149,14 +149,14 @@ impl Total {
     }
 
     /// Starts tracking a file of the given size.
-    pub(crate) fn begin(self: &Arc<Self>, bytes: u64) -> Share {
+    pub(crate) fn start_file(self: &Arc<Self>, bytes: u64) -> FileProgress {
         self.change(|sums| {
             if !sums.is_known {
                 sums.files += 1;
                 sums.bytes += bytes;
             }
         });
-        Share { total: Arc::clone(self), bytes: Arc::new(Mutex::new((bytes, 0))) }
+        FileProgress { total: Arc::clone(self), bytes: Arc::new(Mutex::new((bytes, 0))) }
     }
 
     /// Number of files known so far.
@@ -170,11 +170,11 @@ impl Total {
     }
 
     /// Hides the bar while `print` runs.
-    pub(crate) fn suspend<T>(&self, act: impl FnOnce() -> T) -> T {
-        self.progress.bar.suspend(act)
+    pub(crate) fn suspend<T>(&self, print: impl FnOnce() -> T) -> T {
+        self.progress.bar.suspend(print)
     }
 
-    fn change(&self, change: impl FnOnce(&mut Sums)) {
+    fn change(&self, change: impl FnOnce(&mut ProgressCounters)) {
         let mut sums = self.sums.lock().unwrap_or_else(PoisonError::into_inner);
         change(&mut sums);
         self.progress.bar.set_length(sums.bytes);
@@ -183,13 +183,13 @@ impl Total {
     }
 }
 
-impl Sums {
+impl ProgressCounters {
     fn describe(&self) -> String {
         format!("{} of {} files", self.files_done, self.files)
     }
 }
 
-impl Share {
+impl FileProgress {
     /// Sets the number of completed bytes.
     pub(crate) fn set(&self, done: u64) {
         self.update(|bytes| bytes.1 = done.min(bytes.0), false);
@@ -230,15 +230,15 @@ mod tests {
 
     #[test]
     fn many_files_have_one_progress() {
-        let total = Arc::new(Total::new("scans"));
+        let total = Arc::new(TotalProgress::new("scans"));
         total.expect(3, 60);
-        let (one, other) = (total.begin(10), total.begin(20));
+        let (one, other) = (total.start_file(10), total.start_file(20));
         one.set(7);
         other.set(20);
         assert_eq!((total.progress.bar.position(), total.progress.percent()), (27, 45));
         other.skip();
         one.finish();
-        total.begin(30).resize(40);
+        total.start_file(30).resize(40);
         assert_eq!((total.progress.bar.position(), total.progress.bar.length()), (10, Some(50)));
         assert_eq!(total.describe(), "2 of 3 files");
     }

@@ -16,7 +16,7 @@ static JSON: AtomicBool = AtomicBool::new(false);
 /// The reader closed standard output.
 #[derive(Debug, thiserror::Error)]
 #[error("standard output was closed")]
-pub(crate) struct Closed;
+pub(crate) struct OutputClosed;
 
 /// Standard output.
 #[derive(Debug, Clone, Copy)]
@@ -52,9 +52,13 @@ impl Terminal {
                 column.set_cell_alignment(CellAlignment::Right);
             }
         }
-        let people = io::stdout().is_terminal();
-        table.set_content_arrangement(if people { ContentArrangement::Dynamic } else { ContentArrangement::Disabled });
-        if !people || env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty()) {
+        let is_interactive = io::stdout().is_terminal();
+        table.set_content_arrangement(if is_interactive {
+            ContentArrangement::Dynamic
+        } else {
+            ContentArrangement::Disabled
+        });
+        if !is_interactive || env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty()) {
             table.force_no_tty();
         }
         let lines: Vec<_> = table.lines().map(|line| line.trim_end().to_owned()).collect();
@@ -72,7 +76,7 @@ impl Terminal {
 /// Converts an error from writing to standard output. A broken pipe becomes [`OutputClosed`].
 pub(crate) fn output_failed(error: io::Error) -> anyhow::Error {
     if error.kind() == io::ErrorKind::BrokenPipe {
-        return Closed.into();
+        return OutputClosed.into();
     }
     anyhow::Error::new(error).context("cannot write to standard output")
 }

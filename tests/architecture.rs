@@ -1,5 +1,5 @@
 //! ARCHITECTURE.md's map, kept true: which of our crates may use which, and what the pure ones must never touch.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs)]
+#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 use serde_json::Value;
 use std::{

@@ -27,8 +27,8 @@ fn main() -> io::Result<()> {
     }
     let files = match build(&sources, &out.join("console")) {
         Ok(files) => files,
-        Err(why) => {
-            println!("cargo:warning=the program is built without its web console: {why}");
+        Err(reason) => {
+            println!("cargo:warning=the program is built without its web console: {reason}");
             // Retry on the next build, because the cause may be outside the sources.
             println!("cargo:rerun-if-changed=always-missing");
             sources.join(WITHOUT_NPM)
@@ -44,18 +44,18 @@ fn build(sources: &Path, work: &Path) -> Result<PathBuf, String> {
     install(work)?;
     let output = npm(work, &["run", "build"])?;
     if !output.status.success() {
-        return Err(format!("'npm run build' in {} failed: {}", sources.display(), gist(&output)));
+        return Err(format!("'npm run build' in {} failed: {}", sources.display(), error_summary(&output)));
     }
     let files = work.join("dist");
     if !files.join("index.html").exists() {
-        return Err(format!("'npm run build' in {} produced no page: {}", sources.display(), gist(&output)));
+        return Err(format!("'npm run build' in {} produced no page: {}", sources.display(), error_summary(&output)));
     }
     Ok(files)
 }
 
 fn install(work: &Path) -> Result<(), String> {
-    let wanted = fs::read(work.join("package-lock.json")).map_err(|error| format!("package-lock.json: {error}"))?;
-    if fs::read(work.join(INSTALLED)).is_ok_and(|installed| installed == wanted) {
+    let lock_file = fs::read(work.join("package-lock.json")).map_err(|error| format!("package-lock.json: {error}"))?;
+    if fs::read(work.join(INSTALLED)).is_ok_and(|installed| installed == lock_file) {
         return Ok(());
     }
     let output = npm(work, &["ci", "--omit=dev", "--fetch-retries=2", "--fetch-retry-mintimeout=1000"])?;
@@ -65,10 +65,10 @@ fn install(work: &Path) -> Result<(), String> {
                 format!("npm cannot reach its registry ({code}): check the network or npm's proxy, then build again")
             }
             Some("EBADENGINE") => "Node.js is too old: install 20.19, 22.12 or newer, then build again".to_owned(),
-            _ => format!("'npm ci' failed: {}", gist(&output)),
+            _ => format!("'npm ci' failed: {}", error_summary(&output)),
         });
     }
-    fs::write(work.join(INSTALLED), wanted).map_err(|error| error.to_string())
+    fs::write(work.join(INSTALLED), lock_file).map_err(|error| error.to_string())
 }
 
 fn npm(folder: &Path, arguments: &[&str]) -> Result<Output, String> {
@@ -87,10 +87,10 @@ fn error_code(output: &Output) -> Option<String> {
 }
 
 /// Returns the first error line of the output, or else its last line.
-fn gist(output: &Output) -> String {
-    let said = [&output.stderr, &output.stdout].map(|bytes| String::from_utf8_lossy(bytes).into_owned()).concat();
-    let telling = |line: &&str| line.to_lowercase().contains("error") && !line.contains("complete log");
-    let line = said.lines().find(telling).or_else(|| said.lines().rfind(|line| !line.trim().is_empty()));
+fn error_summary(output: &Output) -> String {
+    let text = [&output.stderr, &output.stdout].map(|bytes| String::from_utf8_lossy(bytes).into_owned()).concat();
+    let is_error = |line: &&str| line.to_lowercase().contains("error") && !line.contains("complete log");
+    let line = text.lines().find(is_error).or_else(|| text.lines().rfind(|line| !line.trim().is_empty()));
     line.map_or_else(|| output.status.to_string(), |line| line.trim().chars().take(300).collect())
 }
 

@@ -7,7 +7,7 @@
 //! would process in parallel are processed one after the other.
 #![allow(clippy::print_stdout)]
 
-use microtome_analysis::{Analysis, Part, Share};
+use microtome_analysis::{Analysis, PartialResult, SlideShard};
 use microtome_slide::{FileSource, Slide};
 use std::{error::Error, ops::ControlFlow, path::Path, sync::Arc, time::Instant};
 
@@ -20,22 +20,22 @@ fn main() -> Result<(), Box<dyn Error>> {
         [name, path, folder, "--shares", count] => (name, path, folder, count.parse()?),
         _ => return Err(USAGE.into()),
     };
-    let analysis = Analysis::named(name).ok_or(USAGE)?;
+    let analysis = Analysis::from_name(name).ok_or(USAGE)?;
     let slide = Slide::open(Arc::new(FileSource::open(path)?))?;
     std::fs::create_dir_all(folder)?;
 
     let start = Instant::now();
     let mut parts = Vec::new();
     for index in 0..count {
-        let part = analysis.measure(&slide, Share { index, count }, &mut |_| ControlFlow::Continue(()))?;
+        let part = analysis.measure(&slide, SlideShard { index, count }, &mut |_| ControlFlow::Continue(()))?;
         let bytes = part.to_bytes();
         println!("shard {index} of {count}: {:.2} s so far, {} kB", start.elapsed().as_secs_f64(), bytes.len() / 1000);
-        parts.push(Part::from_bytes(&bytes)?);
+        parts.push(PartialResult::from_bytes(&bytes)?);
     }
     let measured = start.elapsed().as_secs_f64();
-    let made = analysis.conclude(&slide, parts, Path::new(folder))?;
+    let output = analysis.merge(&slide, parts, Path::new(folder))?;
     let pixels: u64 = slide.levels().iter().take(1).map(|level| level.width * level.height).sum();
-    println!("{:#}", made.result);
+    println!("{:#}", output.result);
     println!(
         "{:.0} million pixels in {measured:.2} s, {:.0} million a second; merged in {:.2} s",
         pixels as f64 / 1e6,

@@ -3,7 +3,7 @@
 
 use crate::{
     AnalysisError,
-    pack::{Unpack, damaged, put},
+    varint::{VarintReader, damaged, put},
     view::pixel_um,
 };
 use microtome_slide::Slide;
@@ -14,23 +14,23 @@ const CELL_UM: f64 = 32.0;
 /// Maximum number of cells per side. Larger slides get larger cells.
 const SIDE_MAX: u64 = 1024;
 /// Side, in cells, of the square that one table row covers: about a quarter of a millimetre.
-pub(crate) const LINE_CELLS: u32 = 8;
+pub(crate) const REGION_CELLS: u32 = 8;
 /// Largest count accepted from a block, so that sums cannot overflow.
 const COUNT_MAX: u64 = 1 << 44;
 
 /// Cells start at the slide's top left corner. The last ones may extend beyond its edges.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Grid {
+pub(crate) struct CellGrid {
     /// Side of a cell in pixels of level 0: a power of two.
     pub(crate) side: u64,
     pub(crate) columns: u32,
     pub(crate) rows: u32,
 }
 
-impl Grid {
+impl CellGrid {
     /// Creates the grid that all analyses share, so that their table rows cover the same regions.
     pub(crate) fn new(slide: &Slide) -> Self {
-        let (width, height) = crate::part::size(slide);
+        let (width, height) = crate::partial_result::size(slide);
         let (mut side, mut um) = (1, pixel_um(slide) * std::f64::consts::SQRT_2);
         while um < CELL_UM || width.max(height).div_ceil(side) > SIDE_MAX {
             side *= 2;
@@ -46,18 +46,18 @@ impl Grid {
 
 /// `N` counts for each cell of a rectangle of the grid.
 #[derive(Debug, Clone)]
-pub(crate) struct Counts<const N: usize> {
-    grid: Grid,
+pub(crate) struct CellCounts<const N: usize> {
+    grid: CellGrid,
     columns: Range<u32>,
     rows: Range<u32>,
     cells: Vec<[u64; N]>,
 }
 
-impl<const N: usize> Counts<N> {
+impl<const N: usize> CellCounts<N> {
     /// Creates zeroed counts for the cells that overlap a level-0 rectangle.
-    pub(crate) fn over(grid: Grid, x: Range<u64>, y: Range<u64>) -> Self {
-        let cells = |pixels: Range<u64>, most: u32| {
-            let cell = |at: u64| u32::try_from(at).unwrap_or(u32::MAX).min(most);
+    pub(crate) fn over(grid: CellGrid, x: Range<u64>, y: Range<u64>) -> Self {
+        let cells = |pixels: Range<u64>, limit: u32| {
+            let cell = |at: u64| u32::try_from(at).unwrap_or(u32::MAX).min(limit);
             cell(pixels.start / grid.side)..cell(pixels.end.div_ceil(grid.side))
         };
         let (columns, rows) = (cells(x, grid.columns), cells(y, grid.rows));
@@ -66,7 +66,7 @@ impl<const N: usize> Counts<N> {
     }
 
     /// Creates zeroed counts for the whole grid.
-    pub(crate) fn whole(grid: Grid) -> Self {
+    pub(crate) fn whole(grid: CellGrid) -> Self {
         Self { grid, columns: 0..grid.columns, rows: 0..grid.rows, cells: vec![[0; N]; grid.len()] }
     }
 
@@ -92,15 +92,15 @@ impl<const N: usize> Counts<N> {
     }
 
     /// Sums over the cells of a table row.
-    pub(crate) fn line(&self, line: &Line) -> [u64; N] {
-        line.cells().fold([0; N], |sums, (column, row)| sum(sums, self.cell(column, row)))
+    pub(crate) fn region(&self, region: &TableRegion) -> [u64; N] {
+        region.cells().fold([0; N], |sums, (column, row)| sum(sums, self.cell(column, row)))
     }
 
     /// Sums the serialised counts of all blocks.
-    pub(crate) fn joined<'a>(grid: Grid, found: impl Iterator<Item = &'a [u8]>) -> Result<Self, AnalysisError> {
+    pub(crate) fn merged<'a>(grid: CellGrid, encoded: impl Iterator<Item = &'a [u8]>) -> Result<Self, AnalysisError> {
         let mut counts = Self::whole(grid);
-        for found in found {
-            counts.add(Unpack(found))?;
+        for encoded in encoded {
+            counts.add(VarintReader(encoded))?;
         }
         Ok(counts)
     }
@@ -126,26 +126,26 @@ impl<const N: usize> Counts<N> {
     }
 
     /// Adds the output of [`to_bytes`](Self::to_bytes). `self` must cover the whole grid.
-    fn add(&mut self, mut found: Unpack<'_>) -> Result<(), AnalysisError> {
-        if found.is_done() {
+    fn add(&mut self, mut encoded: VarintReader<'_>) -> Result<(), AnalysisError> {
+        if encoded.is_done() {
             return Ok(());
         }
-        let mut range = |most: u32| {
-            let start = found.short(most)?;
-            let end = found.short(most)?;
+        let mut range = |limit: u32| {
+            let start = encoded.number_u32(limit)?;
+            let end = encoded.number_u32(limit)?;
             if start < end { Ok(start..end) } else { Err(damaged()) }
         };
         let (columns, rows) = (range(self.grid.columns)?, range(self.grid.rows)?);
-        let (width, most) = (columns.len(), columns.len() * rows.len());
+        let (width, limit) = (columns.len(), columns.len() * rows.len());
         let mut next = 0;
-        while !found.is_done() {
-            let at = next + found.number((most - next) as u64)? as usize;
-            if at >= most {
+        while !encoded.is_done() {
+            let at = next + encoded.number((limit - next) as u64)? as usize;
+            if at >= limit {
                 return Err(damaged());
             }
             let (column, row) = (columns.start as usize + at % width, rows.start as usize + at / width);
             for sum in &mut self.cells[row * self.grid.columns as usize + column] {
-                *sum = sum.saturating_add(found.number(COUNT_MAX)?);
+                *sum = sum.saturating_add(encoded.number(COUNT_MAX)?);
             }
             next = at + 1;
         }
@@ -159,14 +159,14 @@ fn sum<const N: usize>(sums: [u64; N], more: &[u64; N]) -> [u64; N] {
 
 /// The region that one table row covers, in level-0 pixels.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Line {
+pub(crate) struct TableRegion {
     pub(crate) x: Range<u64>,
     pub(crate) y: Range<u64>,
     columns: Range<u32>,
     rows: Range<u32>,
 }
 
-impl Line {
+impl TableRegion {
     /// Area of the region, in pixels that are `scale` level-0 pixels wide.
     pub(crate) fn pixels(&self, scale: u64) -> f64 {
         ((self.x.end - self.x.start) * (self.y.end - self.y.start)) as f64 / (scale * scale) as f64
@@ -179,16 +179,17 @@ impl Line {
 }
 
 /// Returns the regions of a slide's table rows, in row-major order.
-pub(crate) fn lines(slide: &Slide) -> impl Iterator<Item = Line> {
-    let grid = Grid::new(slide);
-    let (width, height) = crate::part::size(slide);
-    let cut =
-        |cells: u32| (0..cells.div_ceil(LINE_CELLS)).map(move |i| i * LINE_CELLS..((i + 1) * LINE_CELLS).min(cells));
+pub(crate) fn table_regions(slide: &Slide) -> impl Iterator<Item = TableRegion> {
+    let grid = CellGrid::new(slide);
+    let (width, height) = crate::partial_result::size(slide);
+    let cut = |cells: u32| {
+        (0..cells.div_ceil(REGION_CELLS)).map(move |i| i * REGION_CELLS..((i + 1) * REGION_CELLS).min(cells))
+    };
     let pixels = move |cells: &Range<u32>, side: u64| {
         u64::from(cells.start) * grid.side..(u64::from(cells.end) * grid.side).min(side)
     };
     cut(grid.rows).flat_map(move |rows| {
-        cut(grid.columns).map(move |columns| Line {
+        cut(grid.columns).map(move |columns| TableRegion {
             x: pixels(&columns, width),
             y: pixels(&rows, height),
             columns,
@@ -201,25 +202,25 @@ pub(crate) fn lines(slide: &Slide) -> impl Iterator<Item = Line> {
 mod tests {
     use super::*;
 
-    const GRID: Grid = Grid { side: 64, columns: 20, rows: 10 };
+    const GRID: CellGrid = CellGrid { side: 64, columns: 20, rows: 10 };
 
     #[test]
     fn counts_add_up_in_cells_that_span_blocks() {
-        let mut left = Counts::<2>::over(GRID, 0..100, 0..300);
-        let mut right = Counts::<2>::over(GRID, 100..1280, 0..300);
+        let mut left = CellCounts::<2>::over(GRID, 0..100, 0..300);
+        let mut right = CellCounts::<2>::over(GRID, 100..1280, 0..300);
         left.at(99, 250)[0] += 3;
         right.at(100, 250)[0] += 4;
         right.at(1279, 299)[1] += 5;
-        let found = [left.to_bytes(), Counts::<2>::over(GRID, 0..9, 0..9).to_bytes(), right.to_bytes()];
-        assert!(found[0].len() < 10 && found[1].is_empty());
-        let all = Counts::<2>::joined(GRID, found.iter().map(Vec::as_slice)).unwrap();
+        let encoded = [left.to_bytes(), CellCounts::<2>::over(GRID, 0..9, 0..9).to_bytes(), right.to_bytes()];
+        assert!(encoded[0].len() < 10 && encoded[1].is_empty());
+        let all = CellCounts::<2>::merged(GRID, encoded.iter().map(Vec::as_slice)).unwrap();
         assert_eq!((*all.cell(1, 3), *all.cell(19, 4), all.sums()), ([7, 0], [0, 5], [7, 5]));
     }
 
     #[test]
     fn malformed_counts_are_rejected() {
-        let refused = |bytes: &[u8]| Counts::<1>::joined(GRID, [bytes].into_iter()).is_err();
-        assert!(!refused(&[0, 2, 0, 1, 1, 9]));
+        let is_rejected = |bytes: &[u8]| CellCounts::<1>::merged(GRID, [bytes].into_iter()).is_err();
+        assert!(!is_rejected(&[0, 2, 0, 1, 1, 9]));
         for bytes in [
             &[0][..],
             &[2, 2, 0, 1, 0, 9],
@@ -230,7 +231,7 @@ mod tests {
             &[0, 2, 0, 1, 1],
             &[0, 2, 0, 1, 0, 255, 255, 255, 255, 255, 255, 255, 255, 255, 1],
         ] {
-            assert!(refused(bytes), "{bytes:?}");
+            assert!(is_rejected(bytes), "{bytes:?}");
         }
     }
 }

@@ -10,7 +10,7 @@ const HAEMATOXYLIN: [f64; 3] = [0.650, 0.704, 0.286];
 const EOSIN: [f64; 3] = [0.072, 0.990, 0.105];
 /// The residual: their vector for diaminobenzidine. It keeps brown and yellow shades, which eosin also has, from being
 /// counted as haematoxylin.
-const REST: [f64; 3] = [0.268, 0.570, 0.776];
+const RESIDUAL: [f64; 3] = [0.268, 0.570, 0.776];
 
 /// Stain amounts are integer multiples of this optical density.
 pub(crate) const UNIT: f64 = 1.0 / 256.0;
@@ -26,17 +26,17 @@ pub(crate) struct Stains {
 
 impl Stains {
     pub(crate) fn new() -> Self {
-        let by = shares();
+        let weights = deconvolution_weights();
         let table = |channel: usize| {
             std::array::from_fn(|sample| {
-                [0, 1].map(|stain| (density(sample) * by[stain][channel] / UNIT).round() as i32)
+                [0, 1].map(|stain| (density(sample) * weights[stain][channel] / UNIT).round() as i32)
             })
         };
         Self { tables: [table(0), table(1), table(2)] }
     }
 
     /// Contribution of a red (0), green (1) or blue (2) sample to haematoxylin and eosin.
-    pub(crate) fn share(&self, channel: usize, sample: usize) -> [i32; 2] {
+    pub(crate) fn contribution(&self, channel: usize, sample: usize) -> [i32; 2] {
         self.tables[channel][sample]
     }
 
@@ -63,14 +63,14 @@ pub(crate) fn density(sample: usize) -> f64 {
 
 /// Returns the weight of each channel's density for haematoxylin and eosin. These are two columns of the inverse of the
 /// matrix whose rows are the three normalised stain vectors.
-fn shares() -> [[f64; 3]; 2] {
+fn deconvolution_weights() -> [[f64; 3]; 2] {
     let cross =
         |a: [f64; 3], b: [f64; 3]| [a[1] * b[2] - a[2] * b[1], a[2] * b[0] - a[0] * b[2], a[0] * b[1] - a[1] * b[0]];
     let dot = |a: [f64; 3], b: [f64; 3]| a[0] * b[0] + a[1] * b[1] + a[2] * b[2];
     let unit = |a: [f64; 3]| a.map(|part| part / dot(a, a).sqrt());
-    let (haematoxylin, eosin, rest) = (unit(HAEMATOXYLIN), unit(EOSIN), unit(REST));
+    let (haematoxylin, eosin, residual) = (unit(HAEMATOXYLIN), unit(EOSIN), unit(RESIDUAL));
     let column = |a: [f64; 3], of: [f64; 3]| a.map(|part| part / dot(a, of));
-    [column(cross(eosin, rest), haematoxylin), column(cross(rest, haematoxylin), eosin)]
+    [column(cross(eosin, residual), haematoxylin), column(cross(residual, haematoxylin), eosin)]
 }
 
 #[cfg(test)]

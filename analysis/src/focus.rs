@@ -6,12 +6,12 @@
 //! strength of the stain cancel out.
 
 use crate::{
-    Analysis, AnalysisError, Made, Part, Share,
-    cells::{Counts, Grid, lines},
-    output::{Class, Outputs, Strength, overlay, rounded, table},
-    part::size,
-    survey::{self, Look, Survey, mm2},
-    view::{Block, View},
+    Analysis, AnalysisError, AnalysisOutput, PartialResult, SlideShard,
+    cells::{CellCounts, CellGrid, table_regions},
+    output::{ClassOpacity, LegendClass, RenderedOutputs, overlay, rounded, table},
+    partial_result::size,
+    survey::{self, BlockCounter, Survey, mm2},
+    view::{ScaledSlide, TileBlock},
 };
 use fearless_simd::{Level, dispatch};
 use microtome_slide::{Slide, SlideError};
@@ -43,16 +43,16 @@ const COUNTS: usize = 4;
 /// See [`Analysis::measure`].
 pub(crate) fn measure(
     slide: &Slide,
-    share: Share,
+    shard: SlideShard,
     step: &mut dyn FnMut(f64) -> ControlFlow<()>,
-) -> Result<Part, AnalysisError> {
-    survey::measure(Analysis::Focus, slide, View::new(slide, PIXEL_UM), share, step, |_| Differences)
+) -> Result<PartialResult, AnalysisError> {
+    survey::measure(Analysis::Focus, slide, ScaledSlide::new(slide, PIXEL_UM), shard, step, |_| FocusCounter)
 }
 
-struct Differences;
+struct FocusCounter;
 
-impl Look<COUNTS> for Differences {
-    fn look(&mut self, survey: &Survey<'_>, block: &Block) -> Result<Counts<COUNTS>, SlideError> {
+impl BlockCounter<COUNTS> for FocusCounter {
+    fn count_block(&mut self, survey: &Survey<'_>, block: &TileBlock) -> Result<CellCounts<COUNTS>, SlideError> {
         let view = &survey.view;
         let down = view.pixels(block.row..block.row + 1, view.height);
         let mut counts = survey.counts(view.pixels(block.columns.clone(), view.width), down.clone());
@@ -98,8 +98,8 @@ fn differences(rows: &[u8], stride: usize, from: usize, len: usize) -> [u32; 2] 
 /// Returns about 0 for a blurred cell, 1 or more for a sharp one, and `None` if the cell is not measurable.
 fn sharpness(cell: &[u64; COUNTS], pixels: u64) -> Option<f64> {
     let [tissue, near, far, samples] = cell.map(|count| count as f64);
-    let tells = tissue >= TISSUE_MIN * pixels as f64 && samples > 0.0 && far >= CONTRAST_MIN * samples;
-    tells.then(|| near / far * (FAR * FAR) as f64 - 1.0)
+    let is_measurable = tissue >= TISSUE_MIN * pixels as f64 && samples > 0.0 && far >= CONTRAST_MIN * samples;
+    is_measurable.then(|| near / far * (FAR * FAR) as f64 - 1.0)
 }
 
 fn median(mut values: Vec<f64>) -> Option<f64> {
@@ -108,57 +108,57 @@ fn median(mut values: Vec<f64>) -> Option<f64> {
 }
 
 /// See [`Analysis::merge`].
-pub(crate) fn conclude(slide: &Slide, parts: Vec<Part>, folder: &Path) -> Result<Made, AnalysisError> {
-    let view = View::new(slide, PIXEL_UM);
-    let counts = survey::join::<COUNTS>(Analysis::Focus, slide, &view, parts)?;
-    let grid = Grid::new(slide);
+pub(crate) fn merge(slide: &Slide, parts: Vec<PartialResult>, folder: &Path) -> Result<AnalysisOutput, AnalysisError> {
+    let view = ScaledSlide::new(slide, PIXEL_UM);
+    let counts = survey::merge_counts::<COUNTS>(Analysis::Focus, slide, &view, parts)?;
+    let grid = CellGrid::new(slide);
     let pixels = (grid.side / view.scale).pow(2);
     let single: Vec<Option<f64>> = counts.cells().iter().map(|cell| sharpness(cell, pixels)).collect();
     let at = |column: u32, row: u32| single[row as usize * grid.columns as usize + column as usize];
     // A 3 × 3 median, so that a fold, hair or speck of dust does not decide a cell's class.
     let around = |column: u32, row: u32| {
-        let near = |at: u32, most: u32| at.saturating_sub(1)..(at + 2).min(most);
+        let near = |at: u32, limit: u32| at.saturating_sub(1)..(at + 2).min(limit);
         at(column, row)?;
         median(near(row, grid.rows).flat_map(|y| near(column, grid.columns).filter_map(move |x| at(x, y))).collect())
     };
 
     let classes = [
-        Class::new(0x0030ff, Strength::Full, "blurred"),
-        Class::new(0x00c0e0, Strength::Full, "slightly blurred"),
-        Class::new(0xb0e000, Strength::Faint, "sharp"),
+        LegendClass::new(0x0030ff, ClassOpacity::Full, "blurred"),
+        LegendClass::new(0x00c0e0, ClassOpacity::Full, "slightly blurred"),
+        LegendClass::new(0xb0e000, ClassOpacity::Faint, "sharp"),
     ];
     let class = |sharpness: f64| match sharpness {
         ..0.4 => 0,
         ..BLURRED_BELOW => 1,
         _ => 2,
     };
-    let (picture, shape) = overlay(grid, &classes, |column, row| around(column, row).map(class))?;
-    let table = table(["tissue", "sharpness"], lines(slide), |line| {
-        let tissue = counts.line(line)[TISSUE] as f64 / line.pixels(view.scale);
-        [Some(tissue.min(1.0)), median(line.cells().filter_map(|(column, row)| at(column, row)).collect())]
+    let (image, shape) = overlay(grid, &classes, |column, row| around(column, row).map(class))?;
+    let table = table(["tissue", "sharpness"], table_regions(slide), |region| {
+        let tissue = counts.region(region)[TISSUE] as f64 / region.pixels(view.scale);
+        [Some(tissue.min(1.0)), median(region.cells().filter_map(|(column, row)| at(column, row)).collect())]
     });
 
     // Fractions are relative to the measurable tissue.
-    let (mut told, mut blurred) = (0, 0);
+    let (mut measured, mut blurred) = (0, 0);
     for (column, row) in (0..grid.rows).flat_map(|row| (0..grid.columns).map(move |column| (column, row))) {
         if let Some(sharpness) = around(column, row) {
             let tissue = counts.cell(column, row)[TISSUE];
-            told += tissue;
+            measured += tissue;
             blurred += if sharpness < BLURRED_BELOW { tissue } else { 0 };
         }
     }
-    let share = |part: u64| (told > 0).then(|| rounded(part as f64 / told as f64, 4));
+    let fraction = |part: u64| (measured > 0).then(|| rounded(part as f64 / measured as f64, 4));
     let (width, height) = size(slide);
     let result = json!({
-        "sharp": share(told - blurred),
-        "blurred": share(blurred),
+        "sharp": fraction(measured - blurred),
+        "blurred": fraction(blurred),
         "sharpness": median(single.iter().flatten().copied().collect()).map(|sharpness| rounded(sharpness, 3)),
         "blurred_below": BLURRED_BELOW,
-        "measured_mm2": mm2(slide, &view, told).map(|mm2| rounded(mm2, 4)),
+        "measured_mm2": mm2(slide, &view, measured).map(|mm2| rounded(mm2, 4)),
         "width": width,
         "height": height,
         "overlay": shape,
         "legend": classes,
     });
-    Ok(Outputs { analysis: Analysis::Focus, result, picture, table }.write(folder)?)
+    Ok(RenderedOutputs { analysis: Analysis::Focus, result, image, table }.write(folder)?)
 }

@@ -13,24 +13,24 @@
 
 mod cells;
 mod density;
-#[cfg(test)]
-mod drawn;
 mod focus;
 mod nuclei;
 mod output;
-mod pack;
-mod part;
+mod partial_result;
+mod sharding;
 mod stain;
 mod survey;
 #[cfg(test)]
+mod test_slides;
+#[cfg(test)]
 mod tests;
 mod tissue;
+mod varint;
 mod view;
-mod work;
 
-pub use output::{Made, MadeFile};
-pub use part::Part;
-pub use work::Share;
+pub use output::{AnalysisFile, AnalysisOutput};
+pub use partial_result::PartialResult;
+pub use sharding::SlideShard;
 
 use microtome_slide::{Slide, SlideError};
 use std::{io, ops::ControlFlow, path::Path};
@@ -70,7 +70,7 @@ impl Analysis {
     pub const ALL: &[Self] = &[Self::Tissue, Self::Stain, Self::Focus, Self::Nuclei];
 
     /// Looks up an analysis by name.
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|analysis| analysis.name() == name)
     }
 
@@ -102,14 +102,14 @@ impl Analysis {
     pub fn measure(
         self,
         slide: &Slide,
-        share: Share,
+        shard: SlideShard,
         step: &mut dyn FnMut(f64) -> ControlFlow<()>,
-    ) -> Result<Part, AnalysisError> {
+    ) -> Result<PartialResult, AnalysisError> {
         match self {
-            Self::Tissue => tissue::measure(slide, share, step),
-            Self::Stain => stain::measure(slide, share, step),
-            Self::Focus => focus::measure(slide, share, step),
-            Self::Nuclei => nuclei::measure(slide, share, step),
+            Self::Tissue => tissue::measure(slide, shard, step),
+            Self::Stain => stain::measure(slide, shard, step),
+            Self::Focus => focus::measure(slide, shard, step),
+            Self::Nuclei => nuclei::measure(slide, shard, step),
         }
     }
 
@@ -118,12 +118,17 @@ impl Analysis {
     ///
     /// # Errors
     /// `Parts` if a partial result is missing, duplicated or mismatched, `Write` if the files cannot be written.
-    pub fn conclude(self, slide: &Slide, parts: Vec<Part>, folder: &Path) -> Result<Made, AnalysisError> {
+    pub fn merge(
+        self,
+        slide: &Slide,
+        parts: Vec<PartialResult>,
+        folder: &Path,
+    ) -> Result<AnalysisOutput, AnalysisError> {
         match self {
-            Self::Tissue => tissue::conclude(slide, parts, folder),
-            Self::Stain => stain::conclude(slide, parts, folder),
-            Self::Focus => focus::conclude(slide, parts, folder),
-            Self::Nuclei => nuclei::conclude(slide, parts, folder),
+            Self::Tissue => tissue::merge(slide, parts, folder),
+            Self::Stain => stain::merge(slide, parts, folder),
+            Self::Focus => focus::merge(slide, parts, folder),
+            Self::Nuclei => nuclei::merge(slide, parts, folder),
         }
     }
 }

@@ -1,13 +1,13 @@
 //! `stain`: how much haematoxylin and eosin there is, and where.
 
 use crate::{
-    Analysis, AnalysisError, Made, Part, Share,
-    cells::{Counts, Grid, lines},
+    Analysis, AnalysisError, AnalysisOutput, PartialResult, SlideShard,
+    cells::{CellCounts, CellGrid, table_regions},
     density::{Stains, UNIT},
-    output::{Class, Outputs, Strength, overlay, rounded, table},
-    part::size,
-    survey::{self, Look, Survey, mm2},
-    view::{Block, View},
+    output::{ClassOpacity, LegendClass, RenderedOutputs, overlay, rounded, table},
+    partial_result::size,
+    survey::{self, BlockCounter, Survey, mm2},
+    view::{ScaledSlide, TileBlock},
 };
 use microtome_slide::{Slide, SlideError};
 use serde_json::json;
@@ -30,17 +30,17 @@ const COUNTS: usize = 6;
 /// See [`Analysis::measure`].
 pub(crate) fn measure(
     slide: &Slide,
-    share: Share,
+    shard: SlideShard,
     step: &mut dyn FnMut(f64) -> ControlFlow<()>,
-) -> Result<Part, AnalysisError> {
-    let view = View::new(slide, PIXEL_UM);
-    survey::measure(Analysis::Stain, slide, view, share, step, |_| Amounts(Stains::new()))
+) -> Result<PartialResult, AnalysisError> {
+    let view = ScaledSlide::new(slide, PIXEL_UM);
+    survey::measure(Analysis::Stain, slide, view, shard, step, |_| StainCounter(Stains::new()))
 }
 
-struct Amounts(Stains);
+struct StainCounter(Stains);
 
-impl Look<COUNTS> for Amounts {
-    fn look(&mut self, survey: &Survey<'_>, block: &Block) -> Result<Counts<COUNTS>, SlideError> {
+impl BlockCounter<COUNTS> for StainCounter {
+    fn count_block(&mut self, survey: &Survey<'_>, block: &TileBlock) -> Result<CellCounts<COUNTS>, SlideError> {
         let view = &survey.view;
         let down = view.pixels(block.row..block.row + 1, view.height);
         let mut counts = survey.counts(view.pixels(block.columns.clone(), view.width), down.clone());
@@ -64,7 +64,7 @@ impl Look<COUNTS> for Amounts {
     }
 }
 
-impl Amounts {
+impl StainCounter {
     fn add(&self, pixel: [u8; 3], cell: &mut [u64; COUNTS]) {
         let amounts = self.0.of(pixel).map(|amount| u64::from(amount.max(0).cast_unsigned()));
         cell[TISSUE] += 1;
@@ -77,7 +77,7 @@ impl Amounts {
 }
 
 /// Returns the mean and the standard deviation of a stain's optical density.
-fn spread(counts: &[u64; COUNTS], stain: usize) -> (f64, f64) {
+fn mean_and_deviation(counts: &[u64; COUNTS], stain: usize) -> (f64, f64) {
     let pixels = counts[TISSUE].max(1) as f64;
     let mean = counts[SUM[stain]] as f64 / pixels;
     let variance = counts[SQUARES[stain]] as f64 / pixels - mean * mean;
@@ -85,54 +85,54 @@ fn spread(counts: &[u64; COUNTS], stain: usize) -> (f64, f64) {
 }
 
 /// See [`Analysis::merge`].
-pub(crate) fn conclude(slide: &Slide, parts: Vec<Part>, folder: &Path) -> Result<Made, AnalysisError> {
-    let view = View::new(slide, PIXEL_UM);
-    let counts = survey::join::<COUNTS>(Analysis::Stain, slide, &view, parts)?;
-    let grid = Grid::new(slide);
+pub(crate) fn merge(slide: &Slide, parts: Vec<PartialResult>, folder: &Path) -> Result<AnalysisOutput, AnalysisError> {
+    let view = ScaledSlide::new(slide, PIXEL_UM);
+    let counts = survey::merge_counts::<COUNTS>(Analysis::Stain, slide, &view, parts)?;
+    let grid = CellGrid::new(slide);
     let enough = |counts: &[u64; COUNTS], cells: u64| {
         let all = cells * (grid.side / view.scale).pow(2);
         counts[TISSUE] as f64 >= TISSUE_MIN * all as f64
     };
 
     let classes = [
-        Class::new(0xffb000, Strength::Full, "hardly any haematoxylin, below 0.1"),
-        Class::new(0xd8d800, Strength::Full, "0.1 to 0.2"),
-        Class::new(0x50c878, Strength::Full, "0.2 to 0.3"),
-        Class::new(0x0090c0, Strength::Full, "0.3 to 0.45"),
-        Class::new(0x0030a0, Strength::Full, "much haematoxylin, from 0.45"),
+        LegendClass::new(0xffb000, ClassOpacity::Full, "hardly any haematoxylin, below 0.1"),
+        LegendClass::new(0xd8d800, ClassOpacity::Full, "0.1 to 0.2"),
+        LegendClass::new(0x50c878, ClassOpacity::Full, "0.2 to 0.3"),
+        LegendClass::new(0x0090c0, ClassOpacity::Full, "0.3 to 0.45"),
+        LegendClass::new(0x0030a0, ClassOpacity::Full, "much haematoxylin, from 0.45"),
     ];
-    let (picture, shape) = overlay(grid, &classes, |column, row| {
+    let (image, shape) = overlay(grid, &classes, |column, row| {
         let cell = counts.cell(column, row);
-        let (mean, _) = spread(cell, 0);
+        let (mean, _) = mean_and_deviation(cell, 0);
         enough(cell, 1).then(|| [0.1, 0.2, 0.3, 0.45].iter().filter(|&&limit| mean >= limit).count())
     })?;
-    let table = table(["tissue", "haematoxylin", "eosin", "mainly_haematoxylin"], lines(slide), |line| {
-        let sums = counts.line(line);
+    let table = table(["tissue", "haematoxylin", "eosin", "mainly_haematoxylin"], table_regions(slide), |region| {
+        let sums = counts.region(region);
         let pixels = sums[TISSUE] as f64;
-        let told = enough(&sums, 1).then_some(());
+        let measurable = enough(&sums, 1).then_some(());
         [
-            Some((pixels / line.pixels(view.scale)).min(1.0)),
-            told.map(|()| spread(&sums, 0).0),
-            told.map(|()| spread(&sums, 1).0),
-            told.map(|()| sums[MAINLY_HAEMATOXYLIN] as f64 / pixels),
+            Some((pixels / region.pixels(view.scale)).min(1.0)),
+            measurable.map(|()| mean_and_deviation(&sums, 0).0),
+            measurable.map(|()| mean_and_deviation(&sums, 1).0),
+            measurable.map(|()| sums[MAINLY_HAEMATOXYLIN] as f64 / pixels),
         ]
     });
 
     let sums = counts.sums();
-    let share = sums[MAINLY_HAEMATOXYLIN] as f64 / sums[TISSUE].max(1) as f64;
-    let stain = |stain: usize, share: f64| {
-        let (mean, deviation) = spread(&sums, stain);
-        json!({ "mean": rounded(mean, 4), "deviation": rounded(deviation, 4), "share": rounded(share, 4) })
+    let fraction = sums[MAINLY_HAEMATOXYLIN] as f64 / sums[TISSUE].max(1) as f64;
+    let stain = |stain: usize, fraction: f64| {
+        let (mean, deviation) = mean_and_deviation(&sums, stain);
+        json!({ "mean": rounded(mean, 4), "deviation": rounded(deviation, 4), "share": rounded(fraction, 4) })
     };
     let (width, height) = size(slide);
     let result = json!({
-        "haematoxylin": stain(0, share),
-        "eosin": stain(1, if sums[TISSUE] > 0 { 1.0 - share } else { 0.0 }),
+        "haematoxylin": stain(0, fraction),
+        "eosin": stain(1, if sums[TISSUE] > 0 { 1.0 - fraction } else { 0.0 }),
         "tissue_mm2": mm2(slide, &view, sums[TISSUE]).map(|mm2| rounded(mm2, 4)),
         "width": width,
         "height": height,
         "overlay": shape,
         "legend": classes,
     });
-    Ok(Outputs { analysis: Analysis::Stain, result, picture, table }.write(folder)?)
+    Ok(RenderedOutputs { analysis: Analysis::Stain, result, image, table }.write(folder)?)
 }

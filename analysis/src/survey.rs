@@ -4,12 +4,12 @@
 //! full tissue detection, which reads the whole slide if it has no low-resolution level.
 
 use crate::{
-    Analysis, AnalysisError, Part, Share,
-    cells::{Counts, Grid},
-    part::Parts,
+    Analysis, AnalysisError, PartialResult, SlideShard,
+    cells::{CellCounts, CellGrid},
+    partial_result::PartialResults,
+    sharding,
     tissue::Tissue,
-    view::{Block, View},
-    work,
+    view::{ScaledSlide, TileBlock},
 };
 use microtome_slide::{Rgb, Slide, SlideError};
 use std::ops::{ControlFlow, Range};
@@ -19,61 +19,61 @@ const MARGIN: u32 = 32;
 /// Cost of a tile with tissue, relative to a tile of bare glass.
 const TISSUE_COST: u64 = 64;
 /// Fraction of the progress assigned to tissue detection.
-const SEARCH_SHARE: f64 = 0.1;
+const DETECTION_FRACTION: f64 = 0.1;
 
 /// A slide being analysed, with its tissue mask.
 #[derive(Debug)]
 pub(crate) struct Survey<'a> {
     slide: &'a Slide,
-    pub(crate) view: View,
-    pub(crate) grid: Grid,
+    pub(crate) view: ScaledSlide,
+    pub(crate) grid: CellGrid,
     tissue: Tissue,
     /// For each tile, row by row, whether there is tissue in it or near it.
     near_tissue: Vec<bool>,
 }
 
 /// The per-block step of an analysis.
-pub(crate) trait Look<const N: usize> {
+pub(crate) trait BlockCounter<const N: usize> {
     /// Returns the counts for a block, which is often, but not always, below the previous one.
-    fn look(&mut self, survey: &Survey<'_>, block: &Block) -> Result<Counts<N>, SlideError>;
+    fn count_block(&mut self, survey: &Survey<'_>, block: &TileBlock) -> Result<CellCounts<N>, SlideError>;
 }
 
 /// Measures one shard. Each thread calls `new_counter` to get its own [`BlockCounter`].
-pub(crate) fn measure<const N: usize, L: Look<N>>(
+pub(crate) fn measure<const N: usize, L: BlockCounter<N>>(
     analysis: Analysis,
     slide: &Slide,
-    view: View,
-    share: Share,
+    view: ScaledSlide,
+    shard: SlideShard,
     step: &mut dyn FnMut(f64) -> ControlFlow<()>,
-    begin: impl Fn(&View) -> L + Sync,
-) -> Result<Part, AnalysisError> {
-    share.check()?;
-    let tissue = Tissue::find(slide, &mut |done| step(SEARCH_SHARE * done))?;
+    new_counter: impl Fn(&ScaledSlide) -> L + Sync,
+) -> Result<PartialResult, AnalysisError> {
+    shard.check()?;
+    let tissue = Tissue::find(slide, &mut |done| step(DETECTION_FRACTION * done))?;
     let survey = Survey::new(slide, view, tissue);
     let blocks = survey.view.blocks();
     let costs: Vec<u64> = blocks.iter().map(|block| survey.cost(block)).collect();
-    let range = share.of(&costs);
-    let mut step = |done: f64| step(SEARCH_SHARE + (1.0 - SEARCH_SHARE) * done);
-    let found = work::each(range.clone(), &costs, &mut step, || {
-        let (mut look, survey, blocks) = (begin(&survey.view), &survey, &blocks);
-        move |block| Ok(look.look(survey, &blocks[block])?.to_bytes())
+    let range = shard.block_range(&costs);
+    let mut step = |done: f64| step(DETECTION_FRACTION + (1.0 - DETECTION_FRACTION) * done);
+    let results = sharding::map_blocks(range.clone(), &costs, &mut step, || {
+        let (mut counter, survey, blocks) = (new_counter(&survey.view), &survey, &blocks);
+        move |block| Ok(counter.count_block(survey, &blocks[block])?.to_bytes())
     })?;
-    Ok(Part::new(analysis, slide, blocks.len(), range.start, &found))
+    Ok(PartialResult::new(analysis, slide, blocks.len(), range.start, &results))
 }
 
 /// Sums the counts of all blocks.
-pub(crate) fn join<const N: usize>(
+pub(crate) fn merge_counts<const N: usize>(
     analysis: Analysis,
     slide: &Slide,
-    view: &View,
-    parts: Vec<Part>,
-) -> Result<Counts<N>, AnalysisError> {
-    let parts = Parts::new(analysis, slide, view.blocks().len(), parts)?;
-    Counts::joined(Grid::new(slide), parts.findings())
+    view: &ScaledSlide,
+    parts: Vec<PartialResult>,
+) -> Result<CellCounts<N>, AnalysisError> {
+    let parts = PartialResults::new(analysis, slide, view.blocks().len(), parts)?;
+    CellCounts::merged(CellGrid::new(slide), parts.findings())
 }
 
 impl<'a> Survey<'a> {
-    fn new(slide: &'a Slide, view: View, tissue: Tissue) -> Self {
+    fn new(slide: &'a Slide, view: ScaledSlide, tissue: Tissue) -> Self {
         let around = |tile: u32, side: u32| {
             let pixels = view.pixels(tile..tile + 1, side);
             u64::from(pixels.start.saturating_sub(MARGIN)) * view.scale..u64::from(pixels.end + MARGIN) * view.scale
@@ -81,10 +81,10 @@ impl<'a> Survey<'a> {
         let tiles = (0..view.rows).flat_map(|row| (0..view.columns).map(move |column| (column, row)));
         let near_tissue =
             tiles.map(|(column, row)| tissue.is_in(&around(column, view.width), &around(row, view.height))).collect();
-        Self { slide, grid: Grid::new(slide), view, tissue, near_tissue }
+        Self { slide, grid: CellGrid::new(slide), view, tissue, near_tissue }
     }
 
-    fn cost(&self, block: &Block) -> u64 {
+    fn cost(&self, block: &TileBlock) -> u64 {
         block.columns.clone().map(|column| if self.is_near_tissue(column, block.row) { TISSUE_COST } else { 1 }).sum()
     }
 
@@ -106,9 +106,9 @@ impl<'a> Survey<'a> {
     }
 
     /// Creates zeroed counts for the cells that overlap a rectangle of the view.
-    pub(crate) fn counts<const N: usize>(&self, x: Range<u32>, y: Range<u32>) -> Counts<N> {
+    pub(crate) fn counts<const N: usize>(&self, x: Range<u32>, y: Range<u32>) -> CellCounts<N> {
         let pixels = |side: Range<u32>| u64::from(side.start) * self.view.scale..u64::from(side.end) * self.view.scale;
-        Counts::over(self.grid, pixels(x), pixels(y))
+        CellCounts::over(self.grid, pixels(x), pixels(y))
     }
 
     /// Splits a horizontal range of view pixels at cell boundaries.
@@ -120,7 +120,13 @@ impl<'a> Survey<'a> {
 
     /// Adds the tissue pixels in a rectangle of the view to each cell's first counter, sampling one pixel per `step` ×
     /// `step` square.
-    pub(crate) fn count_tissue<const N: usize>(&self, counts: &mut Counts<N>, x: Range<u32>, y: Range<u32>, step: u32) {
+    pub(crate) fn count_tissue<const N: usize>(
+        &self,
+        counts: &mut CellCounts<N>,
+        x: Range<u32>,
+        y: Range<u32>,
+        step: u32,
+    ) {
         for y in (y.start.next_multiple_of(step)..y.end).step_by(step as usize) {
             for x in (x.start.next_multiple_of(step)..x.end).step_by(step as usize) {
                 if self.is_tissue(x, y) {
@@ -133,7 +139,7 @@ impl<'a> Survey<'a> {
 }
 
 /// Converts a number of view pixels to square millimetres, if the slide's pixel size is known.
-pub(crate) fn mm2(slide: &Slide, view: &View, pixels: u64) -> Option<f64> {
+pub(crate) fn mm2(slide: &Slide, view: &ScaledSlide, pixels: u64) -> Option<f64> {
     let side = view.scale as f64 / 1e3;
     slide.mpp().map(|(x, y)| pixels as f64 * side * x * side * y)
 }

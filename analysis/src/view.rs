@@ -1,6 +1,6 @@
 //! A slide scaled to an analysis's resolution and divided into tiles and blocks.
 
-use crate::part::size;
+use crate::partial_result::size;
 use microtome_slide::{
     Rgb, Slide, SlideError,
     iiif::{Plan, Request, Version},
@@ -14,7 +14,7 @@ const PIXEL_UM_RANGE: Range<f64> = 0.05..20.0;
 /// Minimum tile size, in pixels.
 const TILE_MIN: u32 = 128;
 /// Tile size used if the file's tiles are not square or are very large.
-const TILE_ELSE: u32 = 2048;
+const TILE_FALLBACK: u32 = 2048;
 /// Maximum side of a tile in level-0 pixels. All of these are decoded if the file has no smaller levels.
 const TILE_DECODED_MAX: u64 = 8192;
 /// Maximum number of halvings. A coarser view shows nothing useful.
@@ -24,10 +24,10 @@ const BLOCK_WIDTH: u32 = 8192;
 
 /// Width of a pixel of level 0 in µm.
 pub(crate) fn pixel_um(slide: &Slide) -> f64 {
-    let told = slide.mpp().map(|(x, y)| (x + y) / 2.0);
+    let declared = slide.mpp().map(|(x, y)| (x + y) / 2.0);
     let by_objective = slide.objective_power().map(|power| 10.0 / power);
-    let believed = |um: &f64| PIXEL_UM_RANGE.contains(um);
-    told.filter(believed).or(by_objective.filter(believed)).unwrap_or(PIXEL_UM_ASSUMED)
+    let is_plausible = |um: &f64| PIXEL_UM_RANGE.contains(um);
+    declared.filter(is_plausible).or(by_objective.filter(is_plausible)).unwrap_or(PIXEL_UM_ASSUMED)
 }
 
 /// A slide downsampled by the power of two that comes closest to a requested pixel size.
@@ -35,7 +35,7 @@ pub(crate) fn pixel_um(slide: &Slide) -> f64 {
 /// Tiles are aligned with the file's tiles if these are square, so none is decoded twice. Missing levels are rendered
 /// from the next finer one, using scaled JPEG decoding.
 #[derive(Debug)]
-pub(crate) struct View {
+pub(crate) struct ScaledSlide {
     /// Whether tiles are rendered at twice the resolution and then averaged 2 × 2.
     folded: bool,
     /// Width of a pixel in level-0 pixels: a power of two.
@@ -54,14 +54,14 @@ pub(crate) struct View {
 
 /// The unit of work: a row of tiles, or a part of one.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Block {
+pub(crate) struct TileBlock {
     /// Columns of tiles.
     pub(crate) columns: Range<u32>,
     /// The row of tiles.
     pub(crate) row: u32,
 }
 
-impl View {
+impl ScaledSlide {
     /// A view with pixels of about `um` µm.
     pub(crate) fn new(slide: &Slide, um: f64) -> Self {
         Self::halved(slide, halvings(slide, um), false)
@@ -72,17 +72,17 @@ impl View {
     pub(crate) fn from_finer(slide: &Slide, um: f64) -> Self {
         let times = halvings(slide, um);
         let scale = (1_u64 << times) as f64;
-        let mut own = slide.levels().iter().map(|level| level.downsample / scale);
-        Self::halved(slide, times, times > 0 && own.any(|scale| (0.75..1.05).contains(&scale)))
+        let mut stored = slide.levels().iter().map(|level| level.downsample / scale);
+        Self::halved(slide, times, times > 0 && stored.any(|scale| (0.75..1.05).contains(&scale)))
     }
 
     fn halved(slide: &Slide, times: u32, folded: bool) -> Self {
         let scale = 1 << times;
         let mut tile = match slide.levels().first().map(|level| (level.tile_width, level.tile_height)) {
-            Some((width, height)) if width == height && width <= TILE_ELSE && width.is_multiple_of(2) => {
+            Some((width, height)) if width == height && width <= TILE_FALLBACK && width.is_multiple_of(2) => {
                 width * TILE_MIN.div_ceil(width)
             }
-            _ => TILE_ELSE,
+            _ => TILE_FALLBACK,
         };
         while u64::from(tile) * scale > TILE_DECODED_MAX {
             tile /= 2;
@@ -103,12 +103,12 @@ impl View {
             (start, (u64::from(pixels.end) * self.scale).min(side) - start)
         };
         let ((x, width), (y, height)) = (region(&across, width), region(&down, height));
-        let drawn = if self.folded { self.scale / 2 } else { self.scale };
+        let render_scale = if self.folded { self.scale / 2 } else { self.scale };
         // The IIIF renderer handles arbitrary output sizes.
-        let size = format!("{},{}", width.div_ceil(drawn), height.div_ceil(drawn));
+        let size = format!("{},{}", width.div_ceil(render_scale), height.div_ceil(render_scale));
         let plan = Request::parse(Version::V3, &format!("{x},{y},{width},{height}"), &size, "0", "default.png")
             .and_then(|request| Plan::new(slide, &request))
-            .map_err(|refused| SlideError::Outside(refused.to_string()))?;
+            .map_err(|error| SlideError::Outside(error.to_string()))?;
         let tile = plan.draw(slide)?;
         if !self.folded {
             return Ok(tile);
@@ -124,10 +124,10 @@ impl View {
     }
 
     /// Returns all blocks in column-major order, so that the previous block is usually the one above.
-    pub(crate) fn blocks(&self) -> Vec<Block> {
+    pub(crate) fn blocks(&self) -> Vec<TileBlock> {
         let width = (BLOCK_WIDTH / self.tile).max(1);
         let lanes = (0..self.columns.div_ceil(width)).map(|lane| lane * width..((lane + 1) * width).min(self.columns));
-        lanes.flat_map(|columns| (0..self.rows).map(move |row| Block { columns: columns.clone(), row })).collect()
+        lanes.flat_map(|columns| (0..self.rows).map(move |row| TileBlock { columns: columns.clone(), row })).collect()
     }
 }
 
@@ -164,26 +164,26 @@ fn fold(from: &Rgb) -> Rgb {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::drawn;
+    use crate::test_slides;
 
     #[test]
     fn a_view_has_about_the_requested_pixel_size() {
         // A slide without a pixel size defaults to 0.5 µm.
-        let slide = drawn::slide(&[(1001, 700), (250, 175)], |x, _| [x as u8; 3]);
+        let slide = test_slides::slide(&[(1001, 700), (250, 175)], |x, _| [x as u8; 3]);
         for (um, scale, width, height) in [(0.4, 1, 1001, 700), (1.0, 2, 501, 350), (4.0, 8, 126, 88)] {
-            let view = View::new(&slide, um);
+            let view = ScaledSlide::new(&slide, um);
             assert_eq!((view.scale, view.width, view.height), (scale, width, height), "{um} µm");
         }
-        let coarse = View::new(&slide, 1e9);
+        let coarse = ScaledSlide::new(&slide, 1e9);
         assert_eq!((coarse.width, coarse.scale * u64::from(coarse.tile)), (4, TILE_DECODED_MAX));
     }
 
     #[test]
     fn from_finer_skips_the_stored_level() {
         let paint = |x: u32, y: u32| [(x * 3) as u8, (y * 5) as u8, 90];
-        let with = drawn::slide(&[(1000, 700), (500, 350)], paint);
-        let without = drawn::slide(&[(1000, 700)], paint);
-        let (folded, drawn) = (View::from_finer(&with, 1.0), View::from_finer(&without, 1.0));
+        let with = test_slides::slide(&[(1000, 700), (500, 350)], paint);
+        let without = test_slides::slide(&[(1000, 700)], paint);
+        let (folded, drawn) = (ScaledSlide::from_finer(&with, 1.0), ScaledSlide::from_finer(&without, 1.0));
         assert!(folded.folded && !drawn.folded);
         assert_eq!((folded.scale, folded.width, folded.height), (drawn.scale, drawn.width, drawn.height));
         let (one, other) = (folded.tile(&with, 0, 0).unwrap(), drawn.tile(&without, 0, 0).unwrap());
@@ -192,16 +192,16 @@ mod tests {
 
     #[test]
     fn the_last_pixel_of_an_odd_side_is_duplicated() {
-        let picture = Rgb { width: 3, height: 3, data: (0..9).flat_map(|pixel| [pixel * 4; 3]).collect() };
+        let source = Rgb { width: 3, height: 3, data: (0..9).flat_map(|pixel| [pixel * 4; 3]).collect() };
         // Rows 0 4 8, 12 16 20, 24 28 32.
-        let folded = fold(&picture);
+        let folded = fold(&source);
         assert_eq!((folded.width, folded.height), (2, 2));
         assert_eq!(folded.data, [[8; 3], [14; 3], [26; 3], [32; 3]].concat());
     }
 
     #[test]
     fn blocks_cover_each_tile_once() {
-        let view = View::new(&drawn::slide(&[(20_000, 300)], |_, _| [9; 3]), 0.5);
+        let view = ScaledSlide::new(&test_slides::slide(&[(20_000, 300)], |_, _| [9; 3]), 0.5);
         let blocks = view.blocks();
         let mut tiles: Vec<_> =
             blocks.iter().flat_map(|block| block.columns.clone().map(|column| (column, block.row))).collect();

@@ -13,24 +13,24 @@ use anyhow::{Context as _, ensure};
 use clap::Args;
 use serde::Serialize;
 
-use crate::Common;
-use crate::load::{self, Seen, Wanted};
+use crate::CommonArgs;
+use crate::load::{self, GetRequest, LoadStats};
 use crate::report::{self, note};
-use crate::roads::ask::{Ask, Asks, Form};
-use crate::servers::{Ours, Server as _};
-use crate::slides::{Asked, Files, Which};
+use crate::servers::{ImageServer as _, MicrotomeServer};
+use crate::serving::workload::{ImageSpec, ImageWorkload, RegionEncoding};
+use crate::slides::{InputSlide, SlideKind, SlidePaths};
 use crate::stats::Spread;
 
 /// Side in pixels of the raw regions that slow readers request (48 MB each).
 const SLOW_SIDE: u32 = 4000;
 /// Read size of a slow reader. With `SLOW_PAUSE` this gives 64 KB/s.
 const SLOW_BYTES: usize = 16 << 10;
-const SLOW_REST: Duration = Duration::from_millis(250);
-const SLOW_WAIT: Duration = Duration::from_secs(60);
+const SLOW_PAUSE: Duration = Duration::from_millis(250);
+const SLOW_READ_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time limit of the warm-up.
 const WARM_MAX: Duration = Duration::from_secs(60);
 /// Maximum number of distinct requests of each kind.
-const ADDRESSES: usize = 200_000;
+const REQUESTS_MAX: usize = 200_000;
 
 #[derive(Debug, Args)]
 pub(crate) struct Crowd {
@@ -50,36 +50,36 @@ pub(crate) struct Crowd {
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=600))]
     seconds: u64,
     #[command(flatten)]
-    common: Common,
+    common: CommonArgs,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-enum Scene {
+enum LoadMix {
     NativeAlone,
     Both,
     BothAndSlow,
 }
 
-const SCENES: [Scene; 3] = [Scene::NativeAlone, Scene::Both, Scene::BothAndSlow];
+const MIXES: [LoadMix; 3] = [LoadMix::NativeAlone, LoadMix::Both, LoadMix::BothAndSlow];
 
-impl Scene {
+impl LoadMix {
     fn describe(self, options: &Crowd) -> String {
         let Crowd { native, drawn, slow, .. } = options;
         match self {
-            Scene::NativeAlone => format!("{native} native"),
-            Scene::Both => format!("{native} native, {drawn} rendered"),
-            Scene::BothAndSlow => format!("{native} native, {drawn} rendered, {slow} slow readers"),
+            LoadMix::NativeAlone => format!("{native} native"),
+            LoadMix::Both => format!("{native} native, {drawn} rendered"),
+            LoadMix::BothAndSlow => format!("{native} native, {drawn} rendered, {slow} slow readers"),
         }
     }
 }
 
 #[derive(Debug, Serialize)]
 struct Measurement {
-    scene: Scene,
+    scene: LoadMix,
     round: u32,
-    native: Seen,
-    drawn: Option<Seen>,
+    native: LoadStats,
+    drawn: Option<LoadStats>,
     /// Peak resident memory of the node.
     peak_mb: f64,
 }
@@ -88,23 +88,23 @@ pub(crate) async fn run(options: &Crowd) -> anyhow::Result<()> {
     let program = options.common.program()?;
     let temporary = options.common.temporary()?;
     let folder = temporary.path();
-    let asked = Files::only(options.slide.clone()).aperio(folder)?;
-    let ours = Ours::start(&program, folder, std::slice::from_ref(&asked)).await?;
-    let crowd = Requests::of(&ours, &asked)?;
+    let slide = SlidePaths::only(options.slide.clone()).aperio(folder)?;
+    let ours = MicrotomeServer::start(&program, folder, std::slice::from_ref(&slide)).await?;
+    let crowd = Requests::of(&ours, &slide)?;
     crowd.warm().await?;
     let rounds = options.common.rounds;
     let mut measurements = Vec::new();
     for round in 0..rounds {
         note(&format!("round {} of {rounds}", round + 1));
-        for turn in 0..SCENES.len() {
-            let scene = SCENES[(turn + round as usize) % SCENES.len()];
+        for turn in 0..MIXES.len() {
+            let mix = MIXES[(turn + round as usize) % MIXES.len()];
             // Each measurement renders different tiles.
-            let part = crowd.drawn.len() / (rounds as usize * SCENES.len());
-            let from = part * (round as usize * SCENES.len() + turn);
-            measurements.push(crowd.measure(options, &ours, scene, round, from..from + part).await?);
+            let part = crowd.drawn.len() / (rounds as usize * MIXES.len());
+            let from = part * (round as usize * MIXES.len() + turn);
+            measurements.push(crowd.measure(options, &ours, mix, round, from..from + part).await?);
         }
     }
-    show(options, &asked, &measurements)
+    show(options, &slide, &measurements)
 }
 
 struct Requests {
@@ -115,22 +115,22 @@ struct Requests {
 }
 
 impl Requests {
-    fn of(ours: &Ours, asked: &Asked) -> anyhow::Result<Self> {
+    fn of(ours: &MicrotomeServer, slide: &InputSlide) -> anyhow::Result<Self> {
         let address = ours.address();
-        let requests = |asks: Asks| {
-            let list = asks.list(asked, ADDRESSES);
-            let request = |ask: &Ask| Some(ours.wanted(Which::Aperio, ask)?.request(address));
+        let requests = |workload: ImageWorkload| {
+            let list = workload.list(slide, REQUESTS_MAX);
+            let request = |image: &ImageSpec| Some(ours.request_for(SlideKind::Aperio, image)?.request(address));
             let list: Vec<_> = list.iter().filter_map(request).collect();
-            ensure!(!list.is_empty(), "the slide is too small for {asks:?}");
+            ensure!(!list.is_empty(), "the slide is too small for {workload:?}");
             Ok(list)
         };
-        let id = ours.material(Which::Aperio).context("no material")?;
-        let file = Wanted::from(format!("/v1/materials/{id}/file")).request(address);
-        let regions = requests(Asks::Region { level: 0, side: SLOW_SIDE, form: Form::Raw })?;
+        let id = ours.material(SlideKind::Aperio).context("no material")?;
+        let file = GetRequest::from(format!("/v1/materials/{id}/file")).request(address);
+        let regions = requests(ImageWorkload::Region { level: 0, side: SLOW_SIDE, encoding: RegionEncoding::Raw })?;
         Ok(Requests {
             address,
-            native: Arc::new(requests(Asks::Native)?),
-            drawn: Arc::new(requests(Asks::DeepZoom { tile_size: None, overlap: 0, below: 1 })?),
+            native: Arc::new(requests(ImageWorkload::Native)?),
+            drawn: Arc::new(requests(ImageWorkload::DeepZoom { tile_size: None, overlap: 0, below: 1 })?),
             slow: regions.into_iter().take(256).flat_map(|region| [region, file.clone()]).collect(),
         })
     }
@@ -146,15 +146,15 @@ impl Requests {
     async fn measure(
         &self,
         options: &Crowd,
-        ours: &Ours,
-        scene: Scene,
+        ours: &MicrotomeServer,
+        mix: LoadMix,
         round: u32,
         drawn: Range<usize>,
     ) -> anyhow::Result<Measurement> {
         let process = &ours.fleet.nodes[0].process;
-        process.forget_peak()?;
-        let slow = match scene {
-            Scene::BothAndSlow => Some(Slow::start(self.address, &self.slow, options.slow.into())?),
+        process.reset_peak()?;
+        let slow = match mix {
+            LoadMix::BothAndSlow => Some(SlowReaders::start(self.address, &self.slow, options.slow.into())?),
             _ => None,
         };
         let (address, duration) = (self.address, Duration::from_secs(options.seconds));
@@ -162,32 +162,32 @@ impl Requests {
             let requests = Arc::clone(requests);
             tokio::task::spawn_blocking(move || load::run(address, &requests, numbers, connections.into(), duration))
         };
-        let drawing = (scene != Scene::NativeAlone).then(|| load(&self.drawn, drawn, options.drawn));
+        let rendering = (mix != LoadMix::NativeAlone).then(|| load(&self.drawn, drawn, options.drawn));
         let native = load(&self.native, 0..usize::MAX, options.native).await??;
-        let drawn = match drawing {
-            Some(drawing) => Some(drawing.await??),
+        let drawn = match rendering {
+            Some(rendering) => Some(rendering.await??),
             None => None,
         };
         if let Some(slow) = slow {
             slow.stop()?;
         }
-        Ok(Measurement { scene, round, native, drawn, peak_mb: process.peak_bytes()? as f64 / 1e6 })
+        Ok(Measurement { scene: mix, round, native, drawn, peak_mb: process.peak_bytes()? as f64 / 1e6 })
     }
 }
 
-struct Slow {
+struct SlowReaders {
     stop: Arc<AtomicBool>,
     readers: Vec<JoinHandle<std::io::Result<()>>>,
 }
 
-impl Slow {
+impl SlowReaders {
     /// Returns once every reader has received data, so that rendering their responses is not measured.
     fn start(address: SocketAddr, requests: &[Vec<u8>], count: usize) -> anyhow::Result<Self> {
         let stop = Arc::new(AtomicBool::new(false));
         let mut streams = Vec::new();
         for request in requests.iter().take(count) {
             let mut stream = TcpStream::connect(address)?;
-            stream.set_read_timeout(Some(SLOW_WAIT))?;
+            stream.set_read_timeout(Some(SLOW_READ_TIMEOUT))?;
             stream.write_all(request)?;
             streams.push(stream);
         }
@@ -206,13 +206,13 @@ impl Slow {
                         if stream.read(&mut buffer)? == 0 {
                             return Err(std::io::Error::other("the server disconnected a slow reader"));
                         }
-                        std::thread::sleep(SLOW_REST);
+                        std::thread::sleep(SLOW_PAUSE);
                     }
                     Ok(())
                 })
             })
             .collect();
-        Ok(Slow { stop, readers })
+        Ok(SlowReaders { stop, readers })
     }
 
     /// Fails if a reader was disconnected early.
@@ -225,31 +225,31 @@ impl Slow {
     }
 }
 
-fn show(options: &Crowd, asked: &Asked, measurements: &[Measurement]) -> anyhow::Result<()> {
+fn show(options: &Crowd, slide: &InputSlide, measurements: &[Measurement]) -> anyhow::Result<()> {
     if options.common.json {
         return report::json(&measurements);
     }
-    report::line(&format!("Slide: {}. Median (min–max) of the rounds.\n", asked.describe()))?;
+    report::line(&format!("Slide: {}. Median (min–max) of the rounds.\n", slide.describe()))?;
     let mut rows = Vec::new();
-    for scene in SCENES {
-        let mine: Vec<_> = measurements.iter().filter(|measurement| measurement.scene == scene).collect();
-        let native: Vec<Seen> = mine.iter().map(|measurement| measurement.native).collect();
-        let drawn: Vec<Seen> = mine.iter().filter_map(|measurement| measurement.drawn).collect();
+    for mix in MIXES {
+        let mine: Vec<_> = measurements.iter().filter(|measurement| measurement.scene == mix).collect();
+        let native: Vec<LoadStats> = mine.iter().map(|measurement| measurement.native).collect();
+        let drawn: Vec<LoadStats> = mine.iter().filter_map(|measurement| measurement.drawn).collect();
         let peak = Spread::of(mine.iter().map(|measurement| measurement.peak_mb));
-        for (who, seen) in [("native", native), ("rendered", drawn)] {
-            if seen.is_empty() {
+        for (kind, stats) in [("native", native), ("rendered", drawn)] {
+            if stats.is_empty() {
                 continue;
             }
-            let spread = |figure: fn(&Seen) -> f64, digits| {
-                Spread::of(seen.iter().map(figure)).map_or_else(String::new, |spread| spread.show(digits))
+            let spread = |figure: fn(&LoadStats) -> f64, digits| {
+                Spread::of(stats.iter().map(figure)).map_or_else(String::new, |spread| spread.show(digits))
             };
             rows.push(vec![
-                scene.describe(options),
-                who.to_owned(),
-                spread(|seen| seen.requests as f64 / seen.seconds, 0),
-                spread(|seen| seen.p50_ms, 2),
-                spread(|seen| seen.p99_ms, 2),
-                spread(|seen| seen.max_ms, 1),
+                mix.describe(options),
+                kind.to_owned(),
+                spread(|stats| stats.requests as f64 / stats.seconds, 0),
+                spread(|stats| stats.p50_ms, 2),
+                spread(|stats| stats.p99_ms, 2),
+                spread(|stats| stats.max_ms, 1),
                 peak.map_or_else(String::new, |spread| spread.show(0)),
             ]);
         }

@@ -9,15 +9,15 @@ use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail};
-use microtome_client::Cluster;
+use microtome_client::Client;
 use microtome_proto::page::PageQuery;
 
 use crate::process::{Process, Usage};
 
-const JOINED_WITHIN: Duration = Duration::from_secs(30);
+const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
 /// A coordinator loads its whole state before it listens.
-const READY_WITHIN: Duration = Duration::from_secs(300);
-pub(crate) const ANYWHERE: &str = "127.0.0.1:0";
+const READY_TIMEOUT: Duration = Duration::from_secs(300);
+pub(crate) const EPHEMERAL_ADDRESS: &str = "127.0.0.1:0";
 /// Number of log lines included in errors, because logs are deleted with the temporary folder.
 const LAST_LINES: usize = 20;
 
@@ -39,7 +39,7 @@ pub(crate) struct Fleet {
     // Nodes are dropped first, so that they can notify the coordinator.
     pub(crate) nodes: Vec<Server>,
     coordinator: Server,
-    pub(crate) cluster: Cluster,
+    pub(crate) cluster: Client,
     program: PathBuf,
     folder: PathBuf,
 }
@@ -47,25 +47,26 @@ pub(crate) struct Fleet {
 impl Fleet {
     /// Starts a coordinator and `count` nodes, with their data and logs in `folder`, and waits until all have joined.
     pub(crate) async fn start(program: &Path, folder: &Path, count: usize) -> anyhow::Result<Self> {
-        let coordinator = start(program, "coordinator", ANYWHERE, folder, |command| command.arg("coordinator"))?;
+        let coordinator =
+            start(program, "coordinator", EPHEMERAL_ADDRESS, folder, |command| command.arg("coordinator"))?;
         let nodes = (1..=count)
             .map(|number| start_node(program, number, folder, &coordinator.url))
             .collect::<anyhow::Result<Vec<_>>>()?;
-        let cluster = Cluster::new(vec![coordinator.url.clone()], None);
+        let cluster = Client::new(vec![coordinator.url.clone()], None);
         let fleet = Fleet { nodes, coordinator, cluster, program: program.to_owned(), folder: folder.to_owned() };
         let started = Instant::now();
         loop {
             // A node is an upload candidate once it is registered, alive and has reported its free space.
-            let known = fleet.cluster.candidates(1).await.map_or(0, |page| page.items.len());
-            let named = fleet.cluster.nodes(&PageQuery::default()).await.map_or(0, |page| page.items.len());
-            if known.min(named) >= count {
+            let candidates = fleet.cluster.candidates(1).await.map_or(0, |page| page.items.len());
+            let registered = fleet.cluster.nodes(&PageQuery::default()).await.map_or(0, |page| page.items.len());
+            if candidates.min(registered) >= count {
                 return Ok(fleet);
             }
-            if started.elapsed() > JOINED_WITHIN {
+            if started.elapsed() > JOIN_TIMEOUT {
                 let nodes = (1..=count).map(|number| format!("node-{number}"));
                 let logs = std::iter::once("coordinator".to_owned()).chain(nodes);
-                let said: String = logs.map(|name| format!("\n{name}: {}", last_words(folder, &name))).collect();
-                bail!("only {known} of {count} nodes joined the cluster{said}");
+                let tails: String = logs.map(|name| format!("\n{name}: {}", log_tail(folder, &name))).collect();
+                bail!("only {candidates} of {count} nodes joined the cluster{tails}");
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
@@ -88,7 +89,7 @@ impl Fleet {
 
 pub(crate) fn start_node(program: &Path, number: usize, folder: &Path, coordinator: &str) -> anyhow::Result<Server> {
     let name = format!("node-{number}");
-    start(program, &name, ANYWHERE, folder, |command| {
+    start(program, &name, EPHEMERAL_ADDRESS, folder, |command| {
         command.args(["node", "--name", &name, "--coordinator", coordinator])
     })
 }
@@ -119,18 +120,18 @@ pub(crate) fn start(
         .stderr(file);
     let mut process = Process::spawn(name, &mut command)?;
     let output = process.child.stdout.take().context("no pipe from the server")?;
-    let (tell, told) = mpsc::channel();
+    let (sender, receiver) = mpsc::channel();
     std::thread::spawn(move || {
         let mut line = String::new();
         // The receiver is gone after a timeout.
-        let _ = tell.send(BufReader::new(output).read_line(&mut line).map(|_| line));
+        let _ = sender.send(BufReader::new(output).read_line(&mut line).map(|_| line));
     });
-    let line = match told.recv_timeout(READY_WITHIN) {
+    let line = match receiver.recv_timeout(READY_TIMEOUT) {
         Ok(line) => line.with_context(|| format!("cannot read the output of {name}"))?,
-        Err(_) => bail!("{name} did not become ready: {}", last_words(folder, name)),
+        Err(_) => bail!("{name} did not become ready: {}", log_tail(folder, name)),
     };
     let ready: serde_json::Value =
-        serde_json::from_str(&line).with_context(|| format!("{name} failed to start: {}", last_words(folder, name)))?;
+        serde_json::from_str(&line).with_context(|| format!("{name} failed to start: {}", log_tail(folder, name)))?;
     let url = ready["url"].as_str().with_context(|| format!("{name} did not print its URL: {line}"))?;
     Ok(Server { process, url: url.to_owned() })
 }
@@ -139,7 +140,7 @@ fn log_of(folder: &Path, name: &str) -> PathBuf {
     folder.join(format!("{name}.log"))
 }
 
-fn last_words(folder: &Path, name: &str) -> String {
+fn log_tail(folder: &Path, name: &str) -> String {
     let text = fs::read_to_string(log_of(folder, name)).unwrap_or_default();
     let lines: Vec<_> = text.lines().collect();
     lines[lines.len().saturating_sub(LAST_LINES)..].join("\n")

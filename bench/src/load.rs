@@ -14,13 +14,13 @@ use serde::Serialize;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-use crate::answer::{self, ANSWER_MAX, Framing};
+use crate::response::{self, Framing, RESPONSE_MAX};
 use crate::stats::percentile;
 
-const ANSWER_WITHIN: Duration = Duration::from_secs(60);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-pub(crate) struct Seen {
+pub(crate) struct LoadStats {
     pub(crate) requests: u64,
     pub(crate) bytes: u64,
     pub(crate) seconds: f64,
@@ -30,19 +30,19 @@ pub(crate) struct Seen {
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Wanted {
+pub(crate) struct GetRequest {
     pub(crate) path: String,
     /// Byte range, or `None` for the whole file.
     pub(crate) range: Option<Range<u64>>,
 }
 
-impl From<String> for Wanted {
+impl From<String> for GetRequest {
     fn from(path: String) -> Self {
-        Wanted { path, range: None }
+        GetRequest { path, range: None }
     }
 }
 
-impl Wanted {
+impl GetRequest {
     /// Encodes the request.
     pub(crate) fn request(&self, host: SocketAddr) -> Vec<u8> {
         let range = match &self.range {
@@ -62,48 +62,48 @@ pub(crate) fn run(
     numbers: Range<usize>,
     connections: usize,
     duration: Duration,
-) -> io::Result<Seen> {
-    answers(address, requests, numbers, connections, duration).map(|answers| Seen::of(&answers))
+) -> io::Result<LoadStats> {
+    samples(address, requests, numbers, connections, duration).map(|samples| LoadStats::of(&samples))
 }
 
 /// Like [`run`], but returns the timing of each response.
-pub(crate) fn answers(
+pub(crate) fn samples(
     address: SocketAddr,
     requests: &Arc<Vec<Vec<u8>>>,
     numbers: Range<usize>,
     connections: usize,
     duration: Duration,
-) -> io::Result<Answers> {
-    alone(async move {
+) -> io::Result<LoadSamples> {
+    block_on_local(async move {
         let mut open = Vec::new();
         for _ in 0..connections {
-            open.push(Asking { connection: Connection::open(address).await?, requests: Arc::clone(requests) });
+            open.push(HttpLoadClient { connection: Connection::open(address).await?, requests: Arc::clone(requests) });
         }
-        ask_all(open, numbers, duration).await
+        drive_clients(open, numbers, duration).await
     })
 }
 
 /// A client that sends one request at a time.
-pub(crate) trait Client: 'static {
+pub(crate) trait LoadClient: 'static {
     /// Sends request `number` and returns the response length.
-    async fn ask(&mut self, number: usize) -> io::Result<usize>;
+    async fn request(&mut self, number: usize) -> io::Result<usize>;
 }
 
-struct Asking {
+struct HttpLoadClient {
     connection: Connection,
     requests: Arc<Vec<Vec<u8>>>,
 }
 
-impl Client for Asking {
-    async fn ask(&mut self, number: usize) -> io::Result<usize> {
-        Ok(self.connection.ask(&self.requests[number % self.requests.len()]).await?.1)
+impl LoadClient for HttpLoadClient {
+    async fn request(&mut self, number: usize) -> io::Result<usize> {
+        Ok(self.connection.request(&self.requests[number % self.requests.len()]).await?.1)
     }
 }
 
 /// Raw timings of a load run.
 #[derive(Debug)]
-pub(crate) struct Answers {
-    pub(crate) began: Instant,
+pub(crate) struct LoadSamples {
+    pub(crate) started: Instant,
     /// Completion time since the start and latency of each response, in nanoseconds.
     pub(crate) times: Vec<(u64, u64)>,
     pub(crate) bytes: u64,
@@ -111,24 +111,24 @@ pub(crate) struct Answers {
 }
 
 /// Sends the numbered requests until all are sent or `duration` has elapsed. Must run in [`block_on_local`].
-pub(crate) async fn ask_all<C: Client>(
+pub(crate) async fn drive_clients<C: LoadClient>(
     clients: Vec<C>,
     numbers: Range<usize>,
     duration: Duration,
-) -> io::Result<Answers> {
+) -> io::Result<LoadSamples> {
     let next = Rc::new(std::cell::RefCell::new(numbers));
-    let began = Instant::now();
+    let started = Instant::now();
     let tasks: Vec<_> = clients
         .into_iter()
         .map(|mut client| {
             let next = Rc::clone(&next);
             tokio::task::spawn_local(async move {
                 let (mut times, mut bytes) = (Vec::new(), 0);
-                while began.elapsed() < duration {
+                while started.elapsed() < duration {
                     let Some(number) = next.borrow_mut().next() else { break };
-                    let asked = Instant::now();
-                    bytes += client.ask(number).await? as u64;
-                    times.push((began.elapsed().as_nanos() as u64, asked.elapsed().as_nanos() as u64));
+                    let sent_at = Instant::now();
+                    bytes += client.request(number).await? as u64;
+                    times.push((started.elapsed().as_nanos() as u64, sent_at.elapsed().as_nanos() as u64));
                 }
                 Ok::<_, io::Error>((times, bytes))
             })
@@ -140,18 +140,18 @@ pub(crate) async fn ask_all<C: Client>(
         times.extend(some);
         bytes += more;
     }
-    Ok(Answers { began, times, bytes, seconds: began.elapsed().as_secs_f64() })
+    Ok(LoadSamples { started, times, bytes, seconds: started.elapsed().as_secs_f64() })
 }
 
-impl Seen {
-    pub(crate) fn of(answers: &Answers) -> Seen {
-        let mut times: Vec<u64> = answers.times.iter().map(|(_, time)| *time).collect();
+impl LoadStats {
+    pub(crate) fn of(samples: &LoadSamples) -> LoadStats {
+        let mut times: Vec<u64> = samples.times.iter().map(|(_, time)| *time).collect();
         times.sort_unstable();
         let milliseconds = |share| percentile(&times, share) as f64 / 1e6;
-        Seen {
+        LoadStats {
             requests: times.len() as u64,
-            bytes: answers.bytes,
-            seconds: answers.seconds,
+            bytes: samples.bytes,
+            seconds: samples.seconds,
             p50_ms: milliseconds(0.5),
             p99_ms: milliseconds(0.99),
             max_ms: milliseconds(1.0),
@@ -163,13 +163,13 @@ impl Seen {
 ///
 /// Blocks the calling thread.
 pub(crate) fn once(address: SocketAddr, request: &[u8]) -> io::Result<Vec<u8>> {
-    alone(async move {
+    block_on_local(async move {
         let mut connection = Connection::open(address).await?;
-        let (head, _) = connection.ask(request).await?;
+        let (head, _) = connection.request(request).await?;
         Ok(match head.framing {
             Framing::Length(len) => connection.buffer[head.len..head.len + len].to_vec(),
             Framing::Chunked => {
-                let chunks = answer::chunks(&connection.buffer, head.len)?;
+                let chunks = response::chunks(&connection.buffer, head.len)?;
                 let pieces = chunks.map_or_else(Vec::new, |chunks| chunks.pieces);
                 pieces.into_iter().flat_map(|piece| connection.buffer[piece].iter().copied()).collect()
             }
@@ -178,7 +178,7 @@ pub(crate) fn once(address: SocketAddr, request: &[u8]) -> io::Result<Vec<u8>> {
 }
 
 /// Runs `work` on a single-threaded runtime.
-pub(crate) fn alone<T>(work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+pub(crate) fn block_on_local<T>(work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     tokio::task::LocalSet::new().block_on(&runtime, work)
 }
@@ -189,32 +189,32 @@ pub(crate) struct Connection {
     stream: TcpStream,
     buffer: Vec<u8>,
     /// The server sent `Connection: close`.
-    ended: bool,
+    closed: bool,
 }
 
 impl Connection {
     pub(crate) async fn open(address: SocketAddr) -> io::Result<Self> {
         let stream = connect(address).await?;
-        Ok(Connection { address, stream, buffer: vec![0; 64 * 1024], ended: false })
+        Ok(Connection { address, stream, buffer: vec![0; 64 * 1024], closed: false })
     }
 
     /// Sends a request and reads the response into the buffer. Returns the head and the body length.
-    pub(crate) async fn ask(&mut self, request: &[u8]) -> io::Result<(answer::Head, usize)> {
-        if self.ended {
+    pub(crate) async fn request(&mut self, request: &[u8]) -> io::Result<(response::ResponseHead, usize)> {
+        if self.closed {
             self.stream = connect(self.address).await?;
         }
-        let answered = tokio::time::timeout(ANSWER_WITHIN, self.exchange(request)).await;
-        let (head, body) = answered.map_err(|_| io::Error::other("request timed out"))??;
-        self.ended = head.last;
+        let result = tokio::time::timeout(RESPONSE_TIMEOUT, self.exchange(request)).await;
+        let (head, body) = result.map_err(|_| io::Error::other("request timed out"))??;
+        self.closed = head.closes;
         Ok((head, body))
     }
 
-    async fn exchange(&mut self, request: &[u8]) -> io::Result<(answer::Head, usize)> {
+    async fn exchange(&mut self, request: &[u8]) -> io::Result<(response::ResponseHead, usize)> {
         self.stream.write_all(request).await?;
         let mut filled = 0;
         let head = loop {
             filled += self.read(filled).await?;
-            if let Some(head) = answer::head(&self.buffer[..filled])? {
+            if let Some(head) = response::head(&self.buffer[..filled])? {
                 break head;
             }
         };
@@ -230,10 +230,10 @@ impl Connection {
                 Ok((head, body))
             }
             Framing::Chunked => loop {
-                if let Some(chunks) = answer::chunks(&self.buffer[..filled], head.len)? {
+                if let Some(chunks) = response::chunks(&self.buffer[..filled], head.len)? {
                     return Ok((head, chunks.pieces.iter().map(Range::len).sum()));
                 }
-                if filled == self.buffer.len() && filled < ANSWER_MAX {
+                if filled == self.buffer.len() && filled < RESPONSE_MAX {
                     self.buffer.resize(filled * 2, 0);
                 }
                 filled += self.read(filled).await?;
@@ -285,45 +285,45 @@ mod tests {
         address
     }
 
-    fn two(address: SocketAddr) -> Arc<Vec<Vec<u8>>> {
-        Arc::new(["/a", "/b"].map(|path| Wanted::from(path.to_owned()).request(address)).into())
+    fn two_requests(address: SocketAddr) -> Arc<Vec<Vec<u8>>> {
+        Arc::new(["/a", "/b"].map(|path| GetRequest::from(path.to_owned()).request(address)).into())
     }
 
     #[test]
     fn responses_and_bytes_are_counted() {
         let address = server("HTTP/1.1 200 OK\r\nContent-Length: 100000\r\n\r\n".into(), vec![7; 100_000]);
-        let seen = run(address, &two(address), 1..usize::MAX, 3, Duration::from_millis(300)).unwrap();
-        assert!(seen.requests >= 3);
-        assert_eq!(seen.bytes, seen.requests * 100_000);
-        assert!(seen.p50_ms > 0.0 && seen.p99_ms >= seen.p50_ms && seen.seconds >= 0.3);
+        let stats = run(address, &two_requests(address), 1..usize::MAX, 3, Duration::from_millis(300)).unwrap();
+        assert!(stats.requests >= 3);
+        assert_eq!(stats.bytes, stats.requests * 100_000);
+        assert!(stats.p50_ms > 0.0 && stats.p99_ms >= stats.p50_ms && stats.seconds >= 0.3);
     }
 
     #[test]
     fn a_finite_run_sends_each_request_once() {
         let address = server("HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\n".into(), vec![7]);
-        let seen = run(address, &two(address), 3..10, 2, Duration::from_secs(10)).unwrap();
-        assert_eq!((seen.requests, seen.bytes), (7, 7));
+        let stats = run(address, &two_requests(address), 3..10, 2, Duration::from_secs(10)).unwrap();
+        assert_eq!((stats.requests, stats.bytes), (7, 7));
     }
 
     #[test]
     fn reconnects_when_the_server_closes_the_connection() {
         let address =
             server("HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 3\r\n\r\n".into(), b"abc".to_vec());
-        assert_eq!(run(address, &two(address), 0..5, 1, Duration::from_secs(10)).unwrap().requests, 5);
+        assert_eq!(run(address, &two_requests(address), 0..5, 1, Duration::from_secs(10)).unwrap().requests, 5);
     }
 
     #[test]
     fn a_chunked_body_is_reassembled() {
         let body = b"3\r\nabc\r\n2\r\nde\r\n0\r\n\r\n".to_vec();
         let address = server("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n".into(), body);
-        assert_eq!(once(address, &two(address)[0]).unwrap(), b"abcde");
-        assert_eq!(run(address, &two(address), 0..4, 1, Duration::from_secs(10)).unwrap().bytes, 20);
+        assert_eq!(once(address, &two_requests(address)[0]).unwrap(), b"abcde");
+        assert_eq!(run(address, &two_requests(address), 0..4, 1, Duration::from_secs(10)).unwrap().bytes, 20);
     }
 
     #[test]
     fn range_header_is_inclusive() {
         let address = SocketAddr::from(([127, 0, 0, 1], 80));
-        let request = Wanted { path: "/x".into(), range: Some(10..20) }.request(address);
+        let request = GetRequest { path: "/x".into(), range: Some(10..20) }.request(address);
         assert_eq!(request, b"GET /x HTTP/1.1\r\nHost: 127.0.0.1:80\r\nRange: bytes=10-19\r\n\r\n");
     }
 }

@@ -11,9 +11,9 @@ use clap::Args;
 use microtome_proto::account::{LoggedIn, Login};
 use serde::Serialize;
 
-use crate::Common;
-use crate::fleet::{self, ANYWHERE};
-use crate::load::{self, Seen};
+use crate::CommonArgs;
+use crate::fleet::{self, EPHEMERAL_ADDRESS};
+use crate::load::{self, LoadStats};
 use crate::report::{self, note};
 use crate::stats::Spread;
 
@@ -21,7 +21,7 @@ const SECRET: &str = "a secret for one benchmark";
 const NAME: &str = "admin";
 const PASSWORD: &str = "correct horse battery staple";
 /// Time allowed for creating the first user.
-const READY_WITHIN: Duration = Duration::from_secs(30);
+const READY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The coordinator's Argon2 parameters: memory in KiB, passes and lanes.
 const PARAMETERS: (u32, u32, u32) = (19 * 1024, 2, 1);
 
@@ -35,12 +35,12 @@ pub(crate) struct Logins {
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=600))]
     seconds: u64,
     #[command(flatten)]
-    common: Common,
+    common: CommonArgs,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-enum What {
+enum MeasuredEndpoint {
     /// `POST /v1/login`.
     Login,
     /// `GET /v1/me` with an access token.
@@ -49,16 +49,16 @@ enum What {
     List,
 }
 
-const ALL: [What; 3] = [What::Login, What::Me, What::List];
+const ALL: [MeasuredEndpoint; 3] = [MeasuredEndpoint::Login, MeasuredEndpoint::Me, MeasuredEndpoint::List];
 
 #[derive(Debug, Serialize)]
 struct Measurement {
-    what: What,
+    what: MeasuredEndpoint,
     connections: u16,
     round: u32,
     per_s: f64,
     cpu_s_per_1000: f64,
-    seen: Seen,
+    seen: LoadStats,
 }
 
 #[derive(Debug, Serialize)]
@@ -72,7 +72,7 @@ pub(crate) async fn run(options: &Logins) -> anyhow::Result<()> {
     let (program, temporary) = (options.common.program()?, options.common.temporary()?);
     let password = temporary.path().join("password");
     fs::write(&password, PASSWORD)?;
-    let server = fleet::start(&program, "coordinator", ANYWHERE, temporary.path(), |command| {
+    let server = fleet::start(&program, "coordinator", EPHEMERAL_ADDRESS, temporary.path(), |command| {
         command.env("MICROTOME_AUTH_SECRET", SECRET).env("MICROTOME_AUTH_FIRST_PASSWORD_FILE", &password);
         command.arg("coordinator")
     })?;
@@ -88,18 +88,18 @@ pub(crate) async fn run(options: &Logins) -> anyhow::Result<()> {
                 // Sessions per user are limited, so measuring logins evicts the earlier session.
                 let token = ready(address, &login).await?;
                 let request = match what {
-                    What::Login => login.clone(),
-                    What::Me => get(address, "/v1/me", &token),
-                    What::List => get(address, "/v1/materials", &token),
+                    MeasuredEndpoint::Login => login.clone(),
+                    MeasuredEndpoint::Me => get(address, "/v1/me", &token),
+                    MeasuredEndpoint::List => get(address, "/v1/materials", &token),
                 };
                 let (requests, time) = (Arc::new(vec![request]), Duration::from_secs(options.seconds));
                 let before = server.process.usage()?;
-                let asked = move || load::run(address, &requests, 0..usize::MAX, usize::from(connections), time);
-                let seen = tokio::task::spawn_blocking(asked).await??;
+                let run_load = move || load::run(address, &requests, 0..usize::MAX, usize::from(connections), time);
+                let stats = tokio::task::spawn_blocking(run_load).await??;
                 let cpu_s = server.process.usage()?.cpu_s - before.cpu_s;
                 let (per_s, cpu_s_per_1000) =
-                    (seen.requests as f64 / seen.seconds, cpu_s / seen.requests.max(1) as f64 * 1000.0);
-                report.measurements.push(Measurement { what, connections, round, per_s, cpu_s_per_1000, seen });
+                    (stats.requests as f64 / stats.seconds, cpu_s / stats.requests.max(1) as f64 * 1000.0);
+                report.measurements.push(Measurement { what, connections, round, per_s, cpu_s_per_1000, seen: stats });
             }
         }
     }
@@ -127,10 +127,10 @@ async fn ready(address: SocketAddr, login: &[u8]) -> anyhow::Result<String> {
     let started = Instant::now();
     loop {
         let request = login.to_vec();
-        let answer = tokio::task::spawn_blocking(move || load::once(address, &request)).await?;
-        match answer.ok().and_then(|answer| serde_json::from_slice::<LoggedIn>(&answer).ok()) {
+        let response = tokio::task::spawn_blocking(move || load::once(address, &request)).await?;
+        match response.ok().and_then(|response| serde_json::from_slice::<LoggedIn>(&response).ok()) {
             Some(logged_in) => return Ok(logged_in.access_token.0),
-            None if started.elapsed() > READY_WITHIN => bail!("timed out waiting for the first login"),
+            None if started.elapsed() > READY_TIMEOUT => bail!("timed out waiting for the first login"),
             None => tokio::time::sleep(Duration::from_millis(500)).await,
         }
     }
@@ -164,9 +164,9 @@ fn show(report: &Report, is_json: bool) -> anyhow::Result<()> {
     connections.dedup();
     for what in ALL {
         let name = match what {
-            What::Login => "logins/s",
-            What::Me => "GET /v1/me, authenticated",
-            What::List => "GET /v1/materials, authenticated",
+            MeasuredEndpoint::Login => "logins/s",
+            MeasuredEndpoint::Me => "GET /v1/me, authenticated",
+            MeasuredEndpoint::List => "GET /v1/materials, authenticated",
         };
         for &connections in &connections {
             let of =

@@ -1,23 +1,23 @@
 //! Benchmarks. Each alternates between Microtome and a peer on the same machine, so the ratio is the result that
 //! matters. Everything runs on loopback, has a time limit and is cleaned up afterwards.
 
-mod answer;
-mod books;
 mod coordinators;
 mod crowd;
 mod fleet;
 #[path = "../../proto/src/token/tests/forge.rs"]
 mod forge;
 mod healing;
+mod large_state;
 mod load;
 mod logins;
 mod memory;
 mod opening;
 mod process;
 mod report;
-mod roads;
+mod response;
 mod runs;
 mod servers;
+mod serving;
 mod slides;
 mod stats;
 mod tokens;
@@ -33,7 +33,7 @@ use tokio::signal::unix::{SignalKind, signal};
 /// Benchmarks that compare Microtome with its peers.
 #[derive(Debug, Parser)]
 #[command(name = "microtome-bench", version)]
-struct Program {
+struct BenchCli {
     #[command(subcommand)]
     command: Command,
 }
@@ -41,7 +41,7 @@ struct Program {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Tile and region routes, compared with other image servers
-    Roads(roads::Roads),
+    Roads(serving::ServingArgs),
     /// Time to first tile and cost of an open slide, compared with openslide-python
     Opening(opening::Opening),
     /// Many concurrent viewers, with and without slow readers
@@ -62,7 +62,7 @@ enum Command {
 
 /// Options shared by the benchmarks.
 #[derive(Debug, Args)]
-struct Common {
+struct CommonArgs {
     /// The binary to measure [default: `microtome` next to this binary]
     #[arg(long, value_name = "FILE")]
     microtome: Option<PathBuf>,
@@ -77,12 +77,14 @@ struct Common {
     json: bool,
 }
 
-impl Common {
+impl CommonArgs {
     /// The program to measure.
     fn program(&self) -> anyhow::Result<PathBuf> {
         let program = match &self.microtome {
             Some(program) => program.clone(),
-            None => std::env::current_exe().context("cannot locate the current executable")?.with_file_name("microtome"),
+            None => {
+                std::env::current_exe().context("cannot locate the current executable")?.with_file_name("microtome")
+            }
         };
         if !program.is_file() {
             anyhow::bail!("{} not found: build it with 'cargo build --release'", program.display());
@@ -102,7 +104,7 @@ impl Common {
 }
 
 fn main() -> ExitCode {
-    let program = Program::parse();
+    let program = BenchCli::parse();
     let runtime = match tokio::runtime::Runtime::new() {
         Ok(runtime) => runtime,
         Err(error) => return failed(&anyhow::Error::new(error).context("cannot start the runtime")),
@@ -122,13 +124,13 @@ fn failed(error: &anyhow::Error) -> ExitCode {
     ExitCode::FAILURE
 }
 
-async fn run(program: Program) -> anyhow::Result<()> {
+async fn run(program: BenchCli) -> anyhow::Result<()> {
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     // Sent when the terminal is closed.
     let mut hangup = signal(SignalKind::hangup())?;
     let benchmark = async {
         match program.command {
-            Command::Roads(options) => Box::pin(roads::run(&options)).await,
+            Command::Roads(options) => Box::pin(serving::run(&options)).await,
             Command::Opening(options) => Box::pin(opening::run(&options)).await,
             Command::Crowd(options) => Box::pin(crowd::run(&options)).await,
             Command::Upload(options) => Box::pin(upload::run(&options)).await,
@@ -153,6 +155,6 @@ mod tests {
 
     #[test]
     fn the_command_line_is_well_formed() {
-        super::Program::command().debug_assert();
+        super::BenchCli::command().debug_assert();
     }
 }

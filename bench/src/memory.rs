@@ -5,7 +5,7 @@ use std::{fs, hint, thread};
 use anyhow::Context as _;
 
 /// Bytes left free for the system and other processes.
-const LEFT: usize = 1 << 30;
+const RESERVE: usize = 1 << 30;
 const THREADS: usize = 2;
 const PAGE: usize = 4096;
 
@@ -17,7 +17,7 @@ const PAGE: usize = 4096;
 /// # Errors
 /// Fails if the amount of free memory cannot be read.
 pub(crate) fn warm() -> anyhow::Result<()> {
-    let share = free()?.saturating_sub(LEFT) / THREADS;
+    let share = free()?.saturating_sub(RESERVE) / THREADS;
     thread::scope(|scope| {
         for _ in 0..THREADS {
             scope.spawn(|| {
@@ -32,8 +32,9 @@ pub(crate) fn warm() -> anyhow::Result<()> {
 
 /// Free memory in bytes, excluding the page cache.
 fn free() -> anyhow::Result<usize> {
-    let told = fs::read_to_string("/proc/meminfo")?;
-    let line = told.lines().find_map(|line| line.strip_prefix("MemFree:")).context("/proc/meminfo has no MemFree")?;
+    let meminfo = fs::read_to_string("/proc/meminfo")?;
+    let line =
+        meminfo.lines().find_map(|line| line.strip_prefix("MemFree:")).context("/proc/meminfo has no MemFree")?;
     let kib = line.trim().trim_end_matches("kB").trim().parse::<usize>()?;
     Ok(kib << 10)
 }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, bail};
 use rustix::process::{Pid, Signal, kill_process};
 
-const STOP_WITHIN: Duration = Duration::from_secs(5);
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A child process. On drop it gets SIGTERM, then SIGKILL.
 pub(crate) struct Process {
@@ -40,7 +40,7 @@ impl Process {
         status_bytes(&status, "VmHWM").with_context(|| format!("cannot read the peak memory of {}", self.name))
     }
 
-    pub(crate) fn forget_peak(&self) -> anyhow::Result<()> {
+    pub(crate) fn reset_peak(&self) -> anyhow::Result<()> {
         // See proc_pid_clear_refs(5).
         fs::write(format!("/proc/{}/clear_refs", self.child.id()), "5")
             .with_context(|| format!("cannot reset the peak memory of {}", self.name))
@@ -50,7 +50,8 @@ impl Process {
     pub(crate) fn read_bytes(&self) -> anyhow::Result<u64> {
         let io = fs::read_to_string(format!("/proc/{}/io", self.child.id()))?;
         let line = io.lines().find_map(|line| line.strip_prefix("rchar: "));
-        line.and_then(|line| line.parse().ok()).with_context(|| format!("cannot read the I/O counters of {}", self.name))
+        line.and_then(|line| line.parse().ok())
+            .with_context(|| format!("cannot read the I/O counters of {}", self.name))
     }
 }
 
@@ -61,9 +62,9 @@ impl Drop for Process {
             // The process may just have exited.
             let _ = kill_process(pid, Signal::TERM);
         }
-        let asked = Instant::now();
+        let signalled_at = Instant::now();
         while matches!(self.child.try_wait(), Ok(None)) {
-            if asked.elapsed() > STOP_WITHIN {
+            if signalled_at.elapsed() > STOP_TIMEOUT {
                 let _ = self.child.kill();
                 let _ = self.child.wait();
                 return;
@@ -175,8 +176,8 @@ mod tests {
     #[test]
     fn usage_includes_children() {
         let one = Process::spawn("sleep", Command::new("sh").args(["-c", "sleep 3 & wait"])).unwrap();
-        let alone = Usage::of(std::process::id()).unwrap();
-        assert!(alone.resident_bytes >= one.usage().unwrap().resident_bytes);
+        let total = Usage::of(std::process::id()).unwrap();
+        assert!(total.resident_bytes >= one.usage().unwrap().resident_bytes);
         drop(one);
         assert!(Usage::of(u32::MAX).is_err());
     }

@@ -17,7 +17,7 @@ const TILES_MAX: u64 = 16 << 20;
 
 /// The kind of slide that a scenario uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Which {
+pub(crate) enum SlideKind {
     /// An Aperio slide with JPEG tiles and widely spaced levels.
     Aperio,
     /// A TIFF with JPEG tiles and power-of-two levels, as iipsrv requires.
@@ -26,20 +26,20 @@ pub(crate) enum Which {
     Jpeg2000,
 }
 
-impl Which {
+impl SlideKind {
     /// The slide's name in the URLs of peers.
     pub(crate) fn name(self) -> &'static str {
         match self {
-            Which::Aperio => "aperio",
-            Which::Pyramid => "pyramid",
-            Which::Jpeg2000 => "jpeg2000",
+            SlideKind::Aperio => "aperio",
+            SlideKind::Pyramid => "pyramid",
+            SlideKind::Jpeg2000 => "jpeg2000",
         }
     }
 }
 
 /// Paths of the input slides.
 #[derive(Debug, Args)]
-pub(crate) struct Files {
+pub(crate) struct SlidePaths {
     /// An Aperio slide with JPEG tiles [default: a generated one of 24000×18000]
     #[arg(long, value_name = "FILE")]
     slide: Option<PathBuf>,
@@ -52,21 +52,21 @@ pub(crate) struct Files {
 }
 
 #[derive(Debug)]
-pub(crate) struct Asked {
-    pub(crate) which: Which,
+pub(crate) struct InputSlide {
+    pub(crate) kind: SlideKind,
     pub(crate) path: PathBuf,
     pub(crate) bytes: u64,
     pub(crate) slide: Slide,
 }
 
-impl Asked {
-    pub(crate) fn open(which: Which, path: &Path) -> anyhow::Result<Self> {
-        let cannot = || format!("cannot open {}", path.display());
+impl InputSlide {
+    pub(crate) fn open(kind: SlideKind, path: &Path) -> anyhow::Result<Self> {
+        let context = || format!("cannot open {}", path.display());
         // The servers have different working directories.
-        let path = path.canonicalize().with_context(cannot)?;
-        let source = FileSource::open(&path).with_context(cannot)?;
+        let path = path.canonicalize().with_context(context)?;
+        let source = FileSource::open(&path).with_context(context)?;
         let bytes = path.metadata()?.len();
-        Ok(Asked { which, slide: Slide::open(Arc::new(source)).with_context(cannot)?, path, bytes })
+        Ok(InputSlide { kind, slide: Slide::open(Arc::new(source)).with_context(context)?, path, bytes })
     }
 
     /// Returns a one-line summary.
@@ -87,14 +87,14 @@ impl Asked {
     }
 }
 
-impl Files {
+impl SlidePaths {
     /// Uses only the Aperio slide.
     pub(crate) fn only(slide: Option<PathBuf>) -> Self {
-        Files { slide, pyramid: None, jp2k: None }
+        SlidePaths { slide, pyramid: None, jp2k: None }
     }
 
     /// Opens the Aperio slide, or generates one in `folder` if none was given.
-    pub(crate) fn aperio(&self, folder: &Path) -> anyhow::Result<Asked> {
+    pub(crate) fn aperio(&self, folder: &Path) -> anyhow::Result<InputSlide> {
         let path = match &self.slide {
             Some(slide) => slide.clone(),
             None => {
@@ -105,20 +105,20 @@ impl Files {
                 path
             }
         };
-        Asked::open(Which::Aperio, &path)
+        InputSlide::open(SlideKind::Aperio, &path)
     }
 
     /// Opens all slides. Reports and skips missing or unreadable ones.
-    pub(crate) fn all(&self, folder: &Path) -> anyhow::Result<Vec<Asked>> {
+    pub(crate) fn all(&self, folder: &Path) -> anyhow::Result<Vec<InputSlide>> {
         let mut all = vec![self.aperio(folder)?];
-        for (which, path, how) in [
-            (Which::Pyramid, &self.pyramid, "--pyramid FILE, see bench/README.md for how to make one"),
-            (Which::Jpeg2000, &self.jp2k, "--jp2k FILE"),
+        for (kind, path, hint) in [
+            (SlideKind::Pyramid, &self.pyramid, "--pyramid FILE, see bench/README.md for how to make one"),
+            (SlideKind::Jpeg2000, &self.jp2k, "--jp2k FILE"),
         ] {
-            match path.as_ref().map(|path| Asked::open(which, path)) {
+            match path.as_ref().map(|path| InputSlide::open(kind, path)) {
                 Some(Ok(slide)) => all.push(slide),
                 Some(Err(error)) => note(&format!("skipped: {error:#}")),
-                None => note(&format!("no {} slide: skipping its scenarios ({how})", which.name())),
+                None => note(&format!("no {} slide: skipping its scenarios ({hint})", kind.name())),
             }
         }
         Ok(all)
@@ -190,13 +190,13 @@ impl Tiff {
             16 => 8,
             kind => bail!("the tag {tag} has the type {kind}"),
         };
-        let room = if self.big { 8 } else { 4 };
-        let count = self.number(entry + 4, room)?;
+        let field_len = if self.big { 8 } else { 4 };
+        let count = self.number(entry + 4, field_len)?;
         ensure!(count <= TILES_MAX, "the tag {tag} has {count} values");
-        let place = entry + 4 + room;
-        let place = if count * len <= room { place } else { self.number(place, room)? };
+        let offset = entry + 4 + field_len;
+        let offset = if count * len <= field_len { offset } else { self.number(offset, field_len)? };
         let mut bytes = vec![0; (count * len) as usize];
-        self.file.read_exact_at(&mut bytes, place)?;
+        self.file.read_exact_at(&mut bytes, offset)?;
         Ok(bytes.chunks_exact(len as usize).map(|bytes| self.value(bytes)).collect())
     }
 }
@@ -211,8 +211,8 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("slide.svs");
         synthetic::write(&path, &Options { width: 1000, height: 700, seed: 3 }, &mut |_| {}).unwrap();
-        let asked = Asked::open(Which::Aperio, &path).unwrap();
-        let top = &asked.slide.levels()[0];
+        let input = InputSlide::open(SlideKind::Aperio, &path).unwrap();
+        let top = &input.slide.levels()[0];
         let ranges = tile_ranges(&path).unwrap();
         assert_eq!(ranges.len() as u64, u64::from(top.columns) * u64::from(top.rows));
         let file = std::fs::read(&path).unwrap();
@@ -220,7 +220,7 @@ mod tests {
             let mut native = Vec::new();
             let (column, row) = (index as u32 % top.columns, index as u32 / top.columns);
             let source = FileSource::open(&path).unwrap();
-            assert!(asked.slide.native_tile(&source, 0, column, row, &mut native).unwrap());
+            assert!(input.slide.native_tile(&source, 0, column, row, &mut native).unwrap());
             // The tile, without its SOI, follows the tables.
             let tile = &file[range.start as usize + 2..range.end as usize];
             assert!(native.ends_with(tile), "{column}, {row}");

@@ -32,8 +32,8 @@ impl Spread {
 }
 
 /// Nearest-rank percentile, or 0 if `sorted` is empty.
-pub(crate) fn percentile(sorted: &[u64], share: f64) -> u64 {
-    let rank = (sorted.len() as f64 * share).ceil() as usize;
+pub(crate) fn percentile(sorted: &[u64], quantile: f64) -> u64 {
+    let rank = (sorted.len() as f64 * quantile).ceil() as usize;
     sorted.get(rank.saturating_sub(1)).copied().unwrap_or(0)
 }
 

@@ -41,9 +41,9 @@ struct Cost {
 
 /// Measures each algorithm in turn.
 pub(crate) fn run(options: &Tokens) -> anyhow::Result<()> {
-    let mut costs = vec![of_secret(options)?];
+    let mut costs = vec![measure_secret(options)?];
     for kind in Kind::ALL {
-        costs.push(of_provider(options, kind)?);
+        costs.push(measure_provider(options, kind)?);
     }
     if options.json {
         return report::json(&costs);
@@ -71,7 +71,7 @@ fn claims() -> Value {
     json!({ "iss": ISSUER, "aud": "microtome", "sub": "ada", "iat": now, "exp": now + 86_400, "scope": "openid email" })
 }
 
-fn of_secret(options: &Tokens) -> anyhow::Result<Cost> {
+fn measure_secret(options: &Tokens) -> anyhow::Result<Cost> {
     let mut claims = claims();
     claims["role"] = json!("administrator");
     claims.as_object_mut().map(|all| all.remove("aud"));
@@ -80,7 +80,7 @@ fn of_secret(options: &Tokens) -> anyhow::Result<Cost> {
     measure(options, ("HS256", Algorithm::HS256), &token, ring, &DecodingKey::from_secret(SECRET.as_bytes()))
 }
 
-fn of_provider(options: &Tokens, kind: Kind) -> anyhow::Result<Cost> {
+fn measure_provider(options: &Tokens, kind: Kind) -> anyhow::Result<Cost> {
     let forge = Forge::shared();
     let policy = Policy {
         issuer: ISSUER.to_owned(),
@@ -118,10 +118,10 @@ fn measure(
     };
     for _ in 0..options.rounds {
         let first = time(few, || checker.ring().check(black_box(token), now_s()).is_ok());
-        let remembered = time(options.checks, || checker.check(black_box(token), now_s()).is_ok());
+        let cached = time(options.checks, || checker.check(black_box(token), now_s()).is_ok());
         let library = time(few, || jsonwebtoken::decode::<Value>(black_box(token), decoding, &validation).is_ok());
         cost.first_ns = cost.first_ns.min(first);
-        cost.remembered_ns = cost.remembered_ns.min(remembered);
+        cost.remembered_ns = cost.remembered_ns.min(cached);
         cost.library_ns = cost.library_ns.min(library);
     }
     Ok(cost)
@@ -129,9 +129,9 @@ fn measure(
 
 /// Returns the mean nanoseconds per call.
 fn time(count: u32, mut check: impl FnMut() -> bool) -> f64 {
-    let begin = Instant::now();
+    let start = Instant::now();
     for _ in 0..count {
         black_box(check());
     }
-    begin.elapsed().as_nanos() as f64 / f64::from(count)
+    start.elapsed().as_nanos() as f64 / f64::from(count)
 }

@@ -1,6 +1,6 @@
 //! API methods for logins, users, teams and cases.
 
-use crate::{ClientError, Cluster, transport::Call};
+use crate::{Client, ClientError, transport::Call};
 use microtome_proto::{
     CaseId, InvitationId, SessionId, TeamId, UserId,
     account::{
@@ -15,14 +15,14 @@ use microtome_proto::{
 use reqwest::Method;
 use std::fmt::Write as _;
 
-impl Cluster {
+impl Client {
     /// `POST /v1/login`. Not retried, because failed attempts are rate-limited.
     ///
     /// # Errors
     /// Error codes include `wrong_login` and `too_many_requests`.
     pub async fn log_in(&self, name: &str, password: &str) -> Result<LoggedIn, ClientError> {
         let login = Login { name: name.to_owned(), password: Confidential(password.to_owned()) };
-        self.ask(&Call::post("/v1/login", &login)?.once()).await
+        self.send_json(&Call::post("/v1/login", &login)?.once()).await
     }
 
     /// `POST /v1/login/refresh`.
@@ -30,7 +30,7 @@ impl Cluster {
     /// # Errors
     /// `unauthorized` or `token_revoked` if the user must log in again.
     pub async fn refresh_login(&self, refresh_token: &Confidential) -> Result<LoggedIn, ClientError> {
-        self.ask(&Call::post("/v1/login/refresh", &Refresh { refresh_token: refresh_token.clone() })?).await
+        self.send_json(&Call::post("/v1/login/refresh", &Refresh { refresh_token: refresh_token.clone() })?).await
     }
 
     /// `POST /v1/logout`.
@@ -46,7 +46,7 @@ impl Cluster {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn me(&self) -> Result<Me, ClientError> {
-        self.ask(&Call::get("/v1/me")).await
+        self.send_json(&Call::get("/v1/me")).await
     }
 
     /// `PUT /v1/me/password`. Not retried, because failed attempts are rate-limited.
@@ -62,8 +62,8 @@ impl Cluster {
     ///
     /// # Errors
     /// `forbidden` if an invitation is required, `conflict` if the name is taken.
-    pub async fn register_account(&self, wanted: &Register) -> Result<(), ClientError> {
-        self.send(&Call::post("/v1/register", wanted)?.once()).await.map(|_| ())
+    pub async fn register_account(&self, request: &Register) -> Result<(), ClientError> {
+        self.send(&Call::post("/v1/register", request)?.once()).await.map(|_| ())
     }
 
     /// `POST /v1/register/mail`: requests a registration link by e-mail.
@@ -71,8 +71,8 @@ impl Cluster {
     /// # Errors
     /// `forbidden` if the address may not register.
     pub async fn register_by_mail(&self, email: &str) -> Result<(), ClientError> {
-        let wanted = RegisterByMail { email: email.to_owned() };
-        self.send(&Call::post("/v1/register/mail", &wanted)?.once()).await.map(|_| ())
+        let request = RegisterByMail { email: email.to_owned() };
+        self.send(&Call::post("/v1/register/mail", &request)?.once()).await.map(|_| ())
     }
 
     /// `POST /v1/login/forgotten`: sends a password reset link if the user exists.
@@ -80,8 +80,8 @@ impl Cluster {
     /// # Errors
     /// `conflict` if no e-mail can be sent.
     pub async fn forgot_password(&self, user: &str) -> Result<(), ClientError> {
-        let wanted = ForgottenPassword { user: user.to_owned() };
-        self.send(&Call::post("/v1/login/forgotten", &wanted)?.once()).await.map(|_| ())
+        let request = ForgottenPassword { user: user.to_owned() };
+        self.send(&Call::post("/v1/login/forgotten", &request)?.once()).await.map(|_| ())
     }
 
     /// `POST /v1/login/reset`: sets a new password using the token from a reset link.
@@ -89,9 +89,9 @@ impl Cluster {
     /// # Errors
     /// Error codes include `token_expired` and `token_revoked`.
     pub async fn reset_password(&self, token: &str, password: &str) -> Result<(), ClientError> {
-        let wanted =
+        let request =
             ResetPassword { token: Confidential(token.to_owned()), password: Confidential(password.to_owned()) };
-        self.send(&Call::post("/v1/login/reset", &wanted)?.once()).await.map(|_| ())
+        self.send(&Call::post("/v1/login/reset", &request)?.once()).await.map(|_| ())
     }
 
     /// `PATCH /v1/me`.
@@ -99,7 +99,7 @@ impl Cluster {
     /// # Errors
     /// Error codes include `wrong_login`.
     pub async fn patch_me(&self, patch: &PatchMe) -> Result<User, ClientError> {
-        self.ask(&Call::new(Method::PATCH, "/v1/me").json(patch)?.once()).await
+        self.send_json(&Call::new(Method::PATCH, "/v1/me").json(patch)?.once()).await
     }
 
     /// `GET /v1/people`: searches for users by a part of their name.
@@ -107,7 +107,7 @@ impl Cluster {
     /// # Errors
     /// `forbidden` if the caller does not administer a team.
     pub async fn find_people(&self, text: &str) -> Result<Page<FoundUser>, ClientError> {
-        self.ask(&Call::get("/v1/people").query("q", Some(text))).await
+        self.send_json(&Call::get("/v1/people").query("q", Some(text))).await
     }
 
     /// Fetches a page of `GET /v1/invitations`, for one team or all teams that the caller administers.
@@ -116,23 +116,23 @@ impl Cluster {
     /// Fails if no server is reachable.
     pub async fn invitations(&self, team: Option<&TeamId>, query: &PageQuery) -> Result<Page<Invitation>, ClientError> {
         let call = Call::get("/v1/invitations").query("team", team).query("limit", query.limit);
-        self.ask(&call.query("cursor", query.cursor.as_deref())).await
+        self.send_json(&call.query("cursor", query.cursor.as_deref())).await
     }
 
     /// `POST /v1/invitations`. Not retried, because each request creates an invitation.
     ///
     /// # Errors
     /// Error codes include `forbidden` and `conflict`.
-    pub async fn invite(&self, wanted: &CreateInvitation) -> Result<CreatedInvitation, ClientError> {
-        self.ask(&Call::post("/v1/invitations", wanted)?.once()).await
+    pub async fn invite(&self, request: &CreateInvitation) -> Result<CreatedInvitation, ClientError> {
+        self.send_json(&Call::post("/v1/invitations", request)?.once()).await
     }
 
     /// `DELETE /v1/invitations/{id}`.
     ///
     /// # Errors
     /// Error codes include `not_found`.
-    pub async fn take_back_invitation(&self, id: &InvitationId) -> Result<(), ClientError> {
-        self.remove(&Call::new(Method::DELETE, format!("/v1/invitations/{id}"))).await
+    pub async fn revoke_invitation(&self, id: &InvitationId) -> Result<(), ClientError> {
+        self.send_delete(&Call::new(Method::DELETE, format!("/v1/invitations/{id}"))).await
     }
 
     /// `POST /v1/invitations/accept`.
@@ -140,8 +140,8 @@ impl Cluster {
     /// # Errors
     /// `not_found` if the invitation is no longer valid.
     pub async fn accept_invitation(&self, token: &str) -> Result<Team, ClientError> {
-        let wanted = AcceptInvitation { token: Confidential(token.to_owned()) };
-        self.ask(&Call::post("/v1/invitations/accept", &wanted)?.once()).await
+        let request = AcceptInvitation { token: Confidential(token.to_owned()) };
+        self.send_json(&Call::post("/v1/invitations/accept", &request)?.once()).await
     }
 
     /// Fetches a page of the users who have been inactive for `unused_for_s` seconds.
@@ -150,7 +150,7 @@ impl Cluster {
     /// Fails if no server is reachable.
     pub async fn unused_users(&self, unused_for_s: u64, query: &PageQuery) -> Result<Page<User>, ClientError> {
         let call = Call::get("/v1/users").query("unused_for_s", Some(unused_for_s)).query("limit", query.limit);
-        self.ask(&call.query("cursor", query.cursor.as_deref())).await
+        self.send_json(&call.query("cursor", query.cursor.as_deref())).await
     }
 
     /// `DELETE /v1/users/{id}?materials=true`: disables the user, deletes their files, then deletes the user.
@@ -158,7 +158,7 @@ impl Cluster {
     /// # Errors
     /// Error codes include `not_found` and `conflict`.
     pub async fn delete_user_with_materials(&self, id: &UserId) -> Result<(), ClientError> {
-        self.remove(&Call::new(Method::DELETE, format!("/v1/users/{id}")).query("materials", Some(true))).await
+        self.send_delete(&Call::new(Method::DELETE, format!("/v1/users/{id}")).query("materials", Some(true))).await
     }
 
     /// Fetches a page of `GET /v1/users`.
@@ -173,8 +173,8 @@ impl Cluster {
     ///
     /// # Errors
     /// `conflict` if the name is taken.
-    pub async fn create_user(&self, wanted: &CreateUser) -> Result<User, ClientError> {
-        self.ask(&Call::post("/v1/users", wanted)?.keyed()).await
+    pub async fn create_user(&self, request: &CreateUser) -> Result<User, ClientError> {
+        self.send_json(&Call::post("/v1/users", request)?.idempotent()).await
     }
 
     /// `PATCH /v1/users/{id}`.
@@ -182,7 +182,7 @@ impl Cluster {
     /// # Errors
     /// Error codes include `not_found` and `conflict`.
     pub async fn patch_user(&self, id: &UserId, patch: &PatchUser) -> Result<User, ClientError> {
-        self.ask(&Call::new(Method::PATCH, format!("/v1/users/{id}")).json(patch)?).await
+        self.send_json(&Call::new(Method::PATCH, format!("/v1/users/{id}")).json(patch)?).await
     }
 
     /// `DELETE /v1/users/{id}`.
@@ -190,7 +190,7 @@ impl Cluster {
     /// # Errors
     /// Error codes include `not_found` and `conflict`.
     pub async fn delete_user(&self, id: &UserId) -> Result<(), ClientError> {
-        self.remove(&Call::new(Method::DELETE, format!("/v1/users/{id}"))).await
+        self.send_delete(&Call::new(Method::DELETE, format!("/v1/users/{id}"))).await
     }
 
     /// `POST /v1/users/{id}/tokens`: creates a token for a service account. The token cannot be retrieved later.
@@ -200,9 +200,9 @@ impl Cluster {
     pub async fn create_access_token(
         &self,
         id: &UserId,
-        wanted: &CreateAccessToken,
+        request: &CreateAccessToken,
     ) -> Result<CreatedAccessToken, ClientError> {
-        self.ask(&Call::post(format!("/v1/users/{id}/tokens"), wanted)?).await
+        self.send_json(&Call::post(format!("/v1/users/{id}/tokens"), request)?).await
     }
 
     /// Fetches a page of `GET /v1/users/{id}/sessions`.
@@ -218,7 +218,7 @@ impl Cluster {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn end_session(&self, id: &UserId, session: &SessionId) -> Result<(), ClientError> {
-        self.remove(&Call::new(Method::DELETE, format!("/v1/users/{id}/sessions/{session}"))).await
+        self.send_delete(&Call::new(Method::DELETE, format!("/v1/users/{id}/sessions/{session}"))).await
     }
 
     /// `POST /v1/tokens/revoke`.
@@ -244,15 +244,15 @@ impl Cluster {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn team(&self, id: &TeamId) -> Result<Team, ClientError> {
-        self.ask(&Call::get(format!("/v1/teams/{id}"))).await
+        self.send_json(&Call::get(format!("/v1/teams/{id}"))).await
     }
 
     /// `POST /v1/teams`.
     ///
     /// # Errors
     /// Error codes include `bad_request`.
-    pub async fn create_team(&self, wanted: &CreateTeam) -> Result<Team, ClientError> {
-        self.ask(&Call::post("/v1/teams", wanted)?.keyed()).await
+    pub async fn create_team(&self, request: &CreateTeam) -> Result<Team, ClientError> {
+        self.send_json(&Call::post("/v1/teams", request)?.idempotent()).await
     }
 
     /// `PATCH /v1/teams/{id}`.
@@ -260,7 +260,7 @@ impl Cluster {
     /// # Errors
     /// Error codes include `not_found` and `forbidden`.
     pub async fn patch_team(&self, id: &TeamId, patch: &PatchTeam) -> Result<Team, ClientError> {
-        self.ask(&Call::new(Method::PATCH, format!("/v1/teams/{id}")).json(patch)?).await
+        self.send_json(&Call::new(Method::PATCH, format!("/v1/teams/{id}")).json(patch)?).await
     }
 
     /// `DELETE /v1/teams/{id}`.
@@ -268,7 +268,7 @@ impl Cluster {
     /// # Errors
     /// `conflict` if it has cases.
     pub async fn delete_team(&self, id: &TeamId) -> Result<(), ClientError> {
-        self.remove(&Call::new(Method::DELETE, format!("/v1/teams/{id}"))).await
+        self.send_delete(&Call::new(Method::DELETE, format!("/v1/teams/{id}"))).await
     }
 
     /// `PUT /v1/teams/{id}/members/{user}`. `user` is an ID or a name.
@@ -276,7 +276,7 @@ impl Cluster {
     /// # Errors
     /// `conflict` if the team would have no administrator.
     pub async fn put_member(&self, team: &TeamId, user: &str, role: TeamRole) -> Result<Team, ClientError> {
-        self.ask(&Call::new(Method::PUT, member(team, user)).json(&PutMember { role })?).await
+        self.send_json(&Call::new(Method::PUT, member_path(team, user)).json(&PutMember { role })?).await
     }
 
     /// `DELETE /v1/teams/{id}/members/{user}`. `user` is an ID or a name.
@@ -284,7 +284,7 @@ impl Cluster {
     /// # Errors
     /// `conflict` if the team would have no administrator.
     pub async fn remove_member(&self, team: &TeamId, user: &str) -> Result<(), ClientError> {
-        self.remove(&Call::new(Method::DELETE, member(team, user))).await
+        self.send_delete(&Call::new(Method::DELETE, member_path(team, user))).await
     }
 
     /// Fetches a page of `GET /v1/cases`, for one team or all of the caller's teams.
@@ -293,7 +293,7 @@ impl Cluster {
     /// `not_found` if the caller is not a member of the team.
     pub async fn cases(&self, team: Option<&TeamId>, query: &PageQuery) -> Result<Page<Case>, ClientError> {
         let call = Call::get("/v1/cases").query("team", team).query("limit", query.limit);
-        self.ask(&call.query("cursor", query.cursor.as_deref())).await
+        self.send_json(&call.query("cursor", query.cursor.as_deref())).await
     }
 
     /// `GET /v1/cases/{id}`.
@@ -301,15 +301,15 @@ impl Cluster {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn case(&self, id: &CaseId) -> Result<Case, ClientError> {
-        self.ask(&Call::get(format!("/v1/cases/{id}"))).await
+        self.send_json(&Call::get(format!("/v1/cases/{id}"))).await
     }
 
     /// `POST /v1/cases`.
     ///
     /// # Errors
     /// `not_found` if the caller is not a member of the team.
-    pub async fn create_case(&self, wanted: &CreateCase) -> Result<Case, ClientError> {
-        self.ask(&Call::post("/v1/cases", wanted)?.keyed()).await
+    pub async fn create_case(&self, request: &CreateCase) -> Result<Case, ClientError> {
+        self.send_json(&Call::post("/v1/cases", request)?.idempotent()).await
     }
 
     /// `PATCH /v1/cases/{id}`.
@@ -317,7 +317,7 @@ impl Cluster {
     /// # Errors
     /// Error codes include `forbidden`.
     pub async fn patch_case(&self, id: &CaseId, patch: &PatchCase) -> Result<Case, ClientError> {
-        self.ask(&Call::new(Method::PATCH, format!("/v1/cases/{id}")).json(patch)?).await
+        self.send_json(&Call::new(Method::PATCH, format!("/v1/cases/{id}")).json(patch)?).await
     }
 
     /// `DELETE /v1/cases/{id}`, with all its materials.
@@ -325,7 +325,7 @@ impl Cluster {
     /// # Errors
     /// Error codes include `forbidden`.
     pub async fn delete_case(&self, id: &CaseId) -> Result<(), ClientError> {
-        self.remove(&Call::new(Method::DELETE, format!("/v1/cases/{id}"))).await
+        self.send_delete(&Call::new(Method::DELETE, format!("/v1/cases/{id}"))).await
     }
 
     /// Fetches a page of `GET /v1/cases/{id}/materials`.
@@ -345,7 +345,7 @@ impl Cluster {
     }
 }
 
-fn member(team: &TeamId, user: &str) -> String {
+fn member_path(team: &TeamId, user: &str) -> String {
     let mut path = format!("/v1/teams/{team}/members/");
     for byte in user.bytes() {
         match byte {

@@ -1,8 +1,8 @@
 //! Backups of the cluster state.
 
-use crate::{ByteStream, ClientError, Cluster, transport::Call};
+use crate::{ByteStream, Client, ClientError, transport::Call};
 
-impl Cluster {
+impl Client {
     /// `GET /v1/cluster/backup`: streams a backup file, which ends with a hash of its contents.
     ///
     /// # Errors

@@ -1,6 +1,6 @@
 //! Streaming response bodies.
 
-use crate::{ClientError, error::cause, transport::Answer};
+use crate::{ClientError, error::cause, transport::CallResponse};
 use bytes::Bytes;
 use reqwest::{
     Response, StatusCode,
@@ -9,7 +9,7 @@ use reqwest::{
 use std::time::Duration;
 
 /// Maximum wait for the next chunk.
-const SILENCE_MAX: Duration = Duration::from_secs(30);
+const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A response body that is read in chunks, with backpressure.
 #[derive(Debug)]
@@ -21,8 +21,8 @@ pub struct ByteStream {
 }
 
 impl ByteStream {
-    pub(crate) fn new(answer: Answer) -> Self {
-        Self { server: answer.server, status: answer.status, headers: answer.headers, response: answer.rest }
+    pub(crate) fn new(response: CallResponse) -> Self {
+        Self { server: response.server, status: response.status, headers: response.headers, response: response.stream }
     }
 
     /// Base URL of the server that sends it.
@@ -55,14 +55,14 @@ impl ByteStream {
     /// [`ClientError::Unreachable`] if the connection closes early or times out.
     pub async fn chunk(&mut self) -> Result<Option<Bytes>, ClientError> {
         let Some(response) = &mut self.response else { return Ok(None) };
-        let failed = match tokio::time::timeout(SILENCE_MAX, response.chunk()).await {
+        let failed = match tokio::time::timeout(READ_TIMEOUT, response.chunk()).await {
             Ok(Ok(Some(chunk))) => return Ok(Some(chunk)),
             Ok(Ok(None)) => {
                 self.response = None;
                 return Ok(None);
             }
             Ok(Err(error)) => cause(&error),
-            Err(_) => format!("no data received for {} s", SILENCE_MAX.as_secs()),
+            Err(_) => format!("no data received for {} s", READ_TIMEOUT.as_secs()),
         };
         self.response = None;
         Err(ClientError::Unreachable { servers: self.server.clone(), cause: failed })

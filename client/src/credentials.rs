@@ -3,7 +3,7 @@
 //! They are stored in a private JSON file that is replaced atomically. Refresh tokens are single-use, so the file stays
 //! locked from reading one until its successor is written.
 
-use crate::{ClientError, Cluster, journal::replace};
+use crate::{Client, ClientError, journal::replace};
 use microtome_proto::{
     Code, Timestamp,
     account::{Confidential, LoggedIn},
@@ -61,7 +61,7 @@ impl Credential {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Document {
+struct CredentialsFile {
     version: u32,
     logins: Vec<Credential>,
 }
@@ -116,7 +116,7 @@ impl Credentials {
     ///
     /// # Errors
     /// Fails if no server is reachable or the file cannot be read or written.
-    pub async fn fresh(&self, cluster: &Cluster, servers: &[String]) -> Result<Option<Credential>, ClientError> {
+    pub async fn fresh(&self, client: &Client, servers: &[String]) -> Result<Option<Credential>, ClientError> {
         match self.find(servers)? {
             None => return Ok(None),
             Some(login) if login.is_fresh() => return Ok(Some(login)),
@@ -130,9 +130,9 @@ impl Credentials {
         if login.is_fresh() {
             return Ok(Some(login));
         }
-        match cluster.refresh_login(&login.refresh_token).await {
-            Ok(answer) => {
-                let login = Credential::new(&login.servers, answer);
+        match client.refresh_login(&login.refresh_token).await {
+            Ok(response) => {
+                let login = Credential::new(&login.servers, response);
                 self.write(&login.servers, Some(&login))?;
                 Ok(Some(login))
             }
@@ -148,7 +148,7 @@ impl Credentials {
         let mut logins = self.read()?;
         logins.retain(|other| !other.is_at(servers));
         logins.extend(login.cloned());
-        let json = serde_json::to_vec_pretty(&Document { version: VERSION, logins }).map_err(io::Error::from);
+        let json = serde_json::to_vec_pretty(&CredentialsFile { version: VERSION, logins }).map_err(io::Error::from);
         json.and_then(|json| replace(&self.path, self.folder(), &json, MODE)).map_err(|error| self.failed(error))
     }
 
@@ -159,8 +159,9 @@ impl Credentials {
             Err(error) => return Err(self.failed(error)),
         };
         // Omit the parser's error, which could contain a token.
-        let unreadable = |why: String| self.failed(io::Error::other(format!("{why}; delete it and log in again")));
-        let document: Document =
+        let unreadable =
+            |reason: String| self.failed(io::Error::other(format!("{reason}; delete it and log in again")));
+        let document: CredentialsFile =
             serde_json::from_slice(&bytes).map_err(|_| unreadable("it is malformed".to_owned()))?;
         if document.version != VERSION {
             return Err(unreadable(format!("its version is {}, not {VERSION}", document.version)));

@@ -1,6 +1,9 @@
 //! Resumable downloads with failover between replicas, verified against the material's hash.
 
-use crate::{ByteStream, ClientError, Cluster, backoff::Backoff, calls::with_range, part::Part, transport::Call};
+use crate::{
+    ByteStream, Client, ClientError, backoff::Backoff, partial_download::PartialDownload, storage_api::with_range,
+    transport::Call,
+};
 use bytes::Bytes;
 use microtome_proto::{
     Code, Problem,
@@ -19,9 +22,9 @@ use tokio::{
 };
 
 /// Time for a replica to start responding before the next one is tried.
-const REPLICA_WITHIN: Duration = Duration::from_secs(5);
+const REPLICA_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of chunks queued for the disk.
-const PIECES_AHEAD: usize = 32;
+const CHUNKS_AHEAD: usize = 32;
 
 /// A file that was downloaded completely and synced to disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,7 +35,7 @@ pub struct Downloaded {
     pub resumed_from: u64,
 }
 
-impl Cluster {
+impl Client {
     /// Writes a material, or a range of it, to `writer` and returns the number of bytes. Fails over between replicas.
     /// Without a range, the hash is verified after the last byte.
     ///
@@ -44,19 +47,19 @@ impl Cluster {
         range: Option<Range<u64>>,
         writer: &mut (impl AsyncWrite + Unpin + Send),
     ) -> Result<u64, ClientError> {
-        has_arrived(material)?;
+        ensure_uploaded(material)?;
         let whole = range.is_none();
         let range = range.map_or(0..material.size, |range| range.start..range.end.min(material.size));
-        let mut pull = Pull::new(self, material, range.clone(), replicas(material), 0);
+        let mut reader = ReplicaReader::new(self, material, range.clone(), replicas(material), 0);
         let mut hasher = blake3::Hasher::new();
         let failed = |source| ClientError::Io { doing: "write the output".to_owned(), source };
-        while let Some(piece) = pull.next().await? {
-            hasher.update(&piece);
-            writer.write_all(&piece).await.map_err(failed)?;
+        while let Some(chunk) = reader.next().await? {
+            hasher.update(&chunk);
+            writer.write_all(&chunk).await.map_err(failed)?;
         }
         writer.flush().await.map_err(failed)?;
         if whole {
-            check(material, &hasher)?;
+            verify_hash(material, &hasher)?;
         }
         Ok(range.end.saturating_sub(range.start))
     }
@@ -73,10 +76,10 @@ impl Cluster {
         to: &Path,
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<Downloaded, ClientError> {
-        has_arrived(material)?;
+        ensure_uploaded(material)?;
         let part_path = part_path(to, material);
         let size = material.size;
-        let mut part = blocking(move || Part::open(part_path, size)).await?;
+        let mut part = blocking(move || PartialDownload::open(part_path, size)).await?;
         let resumed_from = part.offset;
         let replicas = replicas(material);
         // The first round may mix sources. After it, each replica and the cluster get one round before the material is
@@ -84,9 +87,9 @@ impl Cluster {
         let rounds = replicas.len() + 2;
         let mut round = 0;
         loop {
-            let mut pull = Pull::new(self, material, part.offset..size, replicas.clone(), round);
-            part = fill(part, &mut pull, progress).await?;
-            let Err(error) = check(material, &part.hasher) else { break };
+            let mut reader = ReplicaReader::new(self, material, part.offset..size, replicas.clone(), round);
+            part = fill(part, &mut reader, progress).await?;
+            let Err(error) = verify_hash(material, &part.hasher) else { break };
             tracing::warn!(material = %material.id, "downloaded data does not match the material's hash");
             part = blocking(move || part.restart()).await?;
             round += 1;
@@ -101,7 +104,7 @@ impl Cluster {
 }
 
 /// An incomplete upload has no hash, and its length may be unknown and reported as 0.
-fn has_arrived(material: &Material) -> Result<(), ClientError> {
+fn ensure_uploaded(material: &Material) -> Result<(), ClientError> {
     if material.blake3.is_some() {
         return Ok(());
     }
@@ -109,7 +112,7 @@ fn has_arrived(material: &Material) -> Result<(), ClientError> {
     Err(ClientError::Problem(Problem::new(Code::Conflict, detail)))
 }
 
-fn check(material: &Material, hasher: &blake3::Hasher) -> Result<(), ClientError> {
+fn verify_hash(material: &Material, hasher: &blake3::Hasher) -> Result<(), ClientError> {
     let found = hasher.finalize().to_hex().to_string();
     match &material.blake3 {
         Some(expected) if *expected != found => {
@@ -139,24 +142,24 @@ fn part_path(to: &Path, material: &Material) -> PathBuf {
 
 /// Writes the chunks on a blocking thread, so that disk latency does not stall the network.
 async fn fill(
-    mut part: Part,
-    pull: &mut Pull<'_>,
+    mut part: PartialDownload,
+    reader: &mut ReplicaReader<'_>,
     progress: &(dyn Fn(u64) + Send + Sync),
-) -> Result<Part, ClientError> {
-    let (pieces, mut receiver) = mpsc::channel::<Bytes>(PIECES_AHEAD);
+) -> Result<PartialDownload, ClientError> {
+    let (chunks, mut receiver) = mpsc::channel::<Bytes>(CHUNKS_AHEAD);
     let writing = tokio::task::spawn_blocking(move || {
-        while let Some(piece) = receiver.blocking_recv() {
-            part.append(&piece)?;
+        while let Some(chunk) = receiver.blocking_recv() {
+            part.append(&chunk)?;
         }
         Ok(part)
     });
     let mut failure = None;
-    progress(pull.range.start);
+    progress(reader.range.start);
     loop {
-        match pull.next().await {
-            Ok(Some(piece)) => {
-                progress(pull.range.start);
-                if pieces.send(piece).await.is_err() {
+        match reader.next().await {
+            Ok(Some(chunk)) => {
+                progress(reader.range.start);
+                if chunks.send(chunk).await.is_err() {
                     break;
                 }
             }
@@ -167,64 +170,64 @@ async fn fill(
             }
         }
     }
-    drop(pieces);
+    drop(chunks);
     // Keep the received chunks in the `.part` file even after a failure.
     let part = writing.await.map_err(panicked)??;
     failure.map_or(Ok(part), Err)
 }
 
 /// Reads the remaining range of a download, rotating through the replicas on failure.
-struct Pull<'a> {
-    cluster: &'a Cluster,
+struct ReplicaReader<'a> {
+    client: &'a Client,
     material: &'a Material,
     range: Range<u64>,
     /// Base URLs of the replicas. The client's own servers are tried after them.
     replicas: Vec<String>,
     /// Index of the current source, modulo the number of sources.
-    turn: usize,
+    source_index: usize,
     /// Failures since the last chunk.
     failures: usize,
     stream: Option<ByteStream>,
-    moved: Instant,
+    last_progress: Instant,
     backoff: Backoff,
 }
 
-impl<'a> Pull<'a> {
+impl<'a> ReplicaReader<'a> {
     fn new(
-        cluster: &'a Cluster,
+        client: &'a Client,
         material: &'a Material,
         range: Range<u64>,
         replicas: Vec<String>,
-        turn: usize,
+        source_index: usize,
     ) -> Self {
-        let (moved, backoff) = (Instant::now(), Backoff::new());
-        Self { cluster, material, range, replicas, turn, failures: 0, stream: None, moved, backoff }
+        let (last_progress, backoff) = (Instant::now(), Backoff::new());
+        Self { client, material, range, replicas, source_index, failures: 0, stream: None, last_progress, backoff }
     }
 
     /// Returns the next chunk, or `None` when the range is complete.
     async fn next(&mut self) -> Result<Option<Bytes>, ClientError> {
-        let mut all_lasting = true;
+        let mut all_permanent = true;
         while !self.range.is_empty() {
             let failure = match self.step().await {
-                Ok(Some(mut piece)) => {
+                Ok(Some(mut chunk)) => {
                     let missing = self.range.end - self.range.start;
-                    piece.truncate(usize::try_from(missing).unwrap_or(usize::MAX));
-                    self.range.start += piece.len() as u64;
-                    (self.moved, self.backoff, self.failures) = (Instant::now(), Backoff::new(), 0);
-                    return Ok(Some(piece));
+                    chunk.truncate(usize::try_from(missing).unwrap_or(usize::MAX));
+                    self.range.start += chunk.len() as u64;
+                    (self.last_progress, self.backoff, self.failures) = (Instant::now(), Backoff::new(), 0);
+                    return Ok(Some(chunk));
                 }
                 Ok(None) => ClientError::protocol("a replica", "fewer bytes than it announced"),
                 Err(error) => error,
             };
             self.stream = None;
-            self.turn += 1;
+            self.source_index += 1;
             self.failures += 1;
-            all_lasting &= lasting(&failure);
+            all_permanent &= is_permanent(&failure);
             if self.failures.is_multiple_of(self.replicas.len() + 1) {
-                if self.moved.elapsed() >= self.cluster.deadline || all_lasting {
+                if self.last_progress.elapsed() >= self.client.deadline || all_permanent {
                     return Err(failure);
                 }
-                all_lasting = true;
+                all_permanent = true;
                 tokio::time::sleep(self.backoff.next()).await;
             }
         }
@@ -244,11 +247,11 @@ impl<'a> Pull<'a> {
     async fn open(&mut self) -> Result<ByteStream, ClientError> {
         let call = Call::get(format!("/v1/materials/{}/file", self.material.id));
         let call = with_range(call, Some(self.range.clone())).once();
-        let call = match self.replicas.get(self.turn % (self.replicas.len() + 1)) {
+        let call = match self.replicas.get(self.source_index % (self.replicas.len() + 1)) {
             Some(base) => call.at(base),
             None => call,
         };
-        let stream = self.cluster.with_deadline(REPLICA_WITHIN).stream(call).await?;
+        let stream = self.client.with_deadline(REPLICA_TIMEOUT).stream(call).await?;
         let expected = self.material.blake3.as_deref();
         let tag = stream.etag().map(|tag| tag.trim_start_matches("W/").trim_matches('"'));
         if tag.is_some() && expected.is_some() && tag != expected {
@@ -262,7 +265,7 @@ impl<'a> Pull<'a> {
 }
 
 /// Whether retrying is pointless.
-fn lasting(error: &ClientError) -> bool {
+fn is_permanent(error: &ClientError) -> bool {
     match error {
         ClientError::Problem(problem) => !problem.is_retryable(),
         ClientError::Unreachable { .. } => false,

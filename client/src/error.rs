@@ -156,17 +156,17 @@ pub(crate) fn innermost(error: &reqwest::Error) -> &(dyn std::error::Error + 'st
 pub(crate) struct NoAuthorities;
 
 /// Returns a TLS error if the request failed because of TLS.
-pub(crate) fn of_encryption(server: &str, error: &reqwest::Error) -> Option<ClientError> {
+pub(crate) fn tls_error(server: &str, error: &reqwest::Error) -> Option<ClientError> {
     let mut next: Option<&(dyn std::error::Error + 'static)> = Some(error);
     while let Some(inner) = next {
         // `io::Error::source` skips the wrapped error.
-        if let Some(made_of) = inner.downcast_ref::<io::Error>().and_then(io::Error::get_ref) {
-            next = Some(made_of);
+        if let Some(wrapped) = inner.downcast_ref::<io::Error>().and_then(io::Error::get_ref) {
+            next = Some(wrapped);
             continue;
         }
         match inner.downcast_ref::<rustls::Error>() {
-            Some(rustls::Error::InvalidCertificate(why)) => {
-                return Some(ClientError::Untrusted { server: server.to_owned(), cause: why.to_string() });
+            Some(rustls::Error::InvalidCertificate(reason)) => {
+                return Some(ClientError::Untrusted { server: server.to_owned(), cause: reason.to_string() });
             }
             Some(rustls::Error::InvalidMessage(_)) => {
                 let cause = "the server does not use TLS (use http:// for an unencrypted connection)".to_owned();
@@ -192,7 +192,7 @@ mod tests {
         let text = ClientError::Problem(Problem::new(Code::NoSpace, "no node has 7 bytes.")).to_string();
         assert_eq!(
             text,
-            "No node has room for it: no node has 7 bytes (no_space). Delete materials, add a node, or lower the population."
+            "No node has enough free space: no node has 7 bytes (no_space). Delete materials, add a node, or lower the population."
         );
     }
 }

@@ -1,6 +1,6 @@
 //! The stream of a cluster's changes.
 
-use crate::{ByteStream, ClientError, Cluster, transport::Call};
+use crate::{ByteStream, Client, ClientError, transport::Call};
 use microtome_proto::event::Event;
 
 /// Maximum size of an event, in bytes.
@@ -11,16 +11,16 @@ const EVENT_LEN_MAX: usize = 16 << 20;
 pub struct Events {
     stream: ByteStream,
     /// Received bytes that do not form a complete event yet.
-    rest: Vec<u8>,
+    buffer: Vec<u8>,
 }
 
-impl Cluster {
+impl Client {
     /// `GET /v1/events`: subscribes to the changes that the caller is allowed to see.
     ///
     /// # Errors
     /// Error codes include `forbidden`.
     pub async fn events(&self) -> Result<Events, ClientError> {
-        Ok(Events { stream: self.stream(Call::get("/v1/events")).await?, rest: Vec::new() })
+        Ok(Events { stream: self.stream(Call::get("/v1/events")).await?, buffer: Vec::new() })
     }
 }
 
@@ -31,18 +31,18 @@ impl Events {
     /// [`ClientError::Unreachable`] if the connection is lost.
     pub async fn next(&mut self) -> Result<Option<Event>, ClientError> {
         loop {
-            while let Some(end) = self.rest.windows(2).position(|pair| pair == b"\n\n") {
-                let block: Vec<u8> = self.rest.drain(..end + 2).collect();
+            while let Some(end) = self.buffer.windows(2).position(|pair| pair == b"\n\n") {
+                let block: Vec<u8> = self.buffer.drain(..end + 2).collect();
                 // Skip unknown events from newer servers.
                 if let Some(event) = parse(&String::from_utf8_lossy(&block)) {
                     return Ok(Some(event));
                 }
             }
-            if self.rest.len() > EVENT_LEN_MAX {
+            if self.buffer.len() > EVENT_LEN_MAX {
                 return Err(ClientError::protocol(self.stream.server(), "an event that exceeds the size limit"));
             }
             match self.stream.chunk().await? {
-                Some(piece) => self.rest.extend_from_slice(&piece),
+                Some(chunk) => self.buffer.extend_from_slice(&chunk),
                 None => return Ok(None),
             }
         }

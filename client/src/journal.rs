@@ -39,7 +39,7 @@ pub struct FileKey {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-struct Unfinished {
+struct UnfinishedUpload {
     #[serde(flatten)]
     file: FileKey,
     material: MaterialId,
@@ -47,9 +47,9 @@ struct Unfinished {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Document {
+struct JournalFile {
     version: u32,
-    uploads: Vec<Unfinished>,
+    uploads: Vec<UnfinishedUpload>,
 }
 
 /// The file with the unfinished uploads.
@@ -81,14 +81,14 @@ impl FileKey {
     /// Fails if the file is not accessible, or has changed since it was opened.
     pub fn of(source: &FileSource, server: &str) -> Result<Self, ClientError> {
         let path = source.path();
-        let whole = fs::canonicalize(path).map_err(|error| ClientError::io("read", path, error))?;
+        let absolute_path = fs::canonicalize(path).map_err(|error| ClientError::io("read", path, error))?;
         let metadata = source.metadata()?;
         let opened = source.state();
         if FileState::of(&metadata) != opened {
             return Err(ClientError::SourceChanged { name: path.display().to_string(), expected: opened.size });
         }
         Ok(Self {
-            path: whole,
+            path: absolute_path,
             size: opened.size,
             modified_ns: opened.modified_ns,
             changed_ns: Some(metadata.ctime().saturating_mul(1_000_000_000).saturating_add(metadata.ctime_nsec())),
@@ -174,7 +174,7 @@ impl Journal {
         self.change(|uploads| {
             uploads.retain(|upload| !upload.file.is_same_file(file));
             let begun_at = Timestamp::now();
-            uploads.push(Unfinished { file: file.clone(), material: material.clone(), begun_at });
+            uploads.push(UnfinishedUpload { file: file.clone(), material: material.clone(), begun_at });
         })
     }
 
@@ -186,14 +186,14 @@ impl Journal {
         self.change(|uploads| uploads.retain(|upload| !upload.file.is_same_file(file)))
     }
 
-    fn read(&self) -> Result<Vec<Unfinished>, ClientError> {
+    fn read(&self) -> Result<Vec<UnfinishedUpload>, ClientError> {
         let bytes = match fs::read(&self.path) {
             Ok(bytes) => bytes,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
             Err(error) => return Err(self.failed(error)),
         };
-        let unreadable = |why: String| self.failed(io::Error::other(format!("{why}; delete it to continue")));
-        let document: Document = serde_json::from_slice(&bytes).map_err(|error| unreadable(error.to_string()))?;
+        let unreadable = |reason: String| self.failed(io::Error::other(format!("{reason}; delete it to continue")));
+        let document: JournalFile = serde_json::from_slice(&bytes).map_err(|error| unreadable(error.to_string()))?;
         if document.version != VERSION {
             return Err(unreadable(format!("its version is {}, not {VERSION}", document.version)));
         }
@@ -201,7 +201,7 @@ impl Journal {
     }
 
     /// Modifies the journal under a file lock, because other processes may use it concurrently.
-    fn change(&self, change: impl FnOnce(&mut Vec<Unfinished>)) -> Result<(), ClientError> {
+    fn change(&self, change: impl FnOnce(&mut Vec<UnfinishedUpload>)) -> Result<(), ClientError> {
         let folder = self.path.parent().unwrap_or(Path::new("."));
         fs::create_dir_all(folder).map_err(|error| self.failed(error))?;
         let lock = File::create(self.path.with_extension("lock")).map_err(|error| self.failed(error))?;
@@ -210,7 +210,7 @@ impl Journal {
         change(&mut uploads);
         let surplus = uploads.len().saturating_sub(ENTRIES_MAX);
         uploads.drain(..surplus);
-        let json = serde_json::to_vec_pretty(&Document { version: VERSION, uploads }).map_err(io::Error::from);
+        let json = serde_json::to_vec_pretty(&JournalFile { version: VERSION, uploads }).map_err(io::Error::from);
         json.and_then(|json| replace(&self.path, folder, &json, MODE)).map_err(|error| self.failed(error))
     }
 
@@ -221,16 +221,16 @@ impl Journal {
 
 /// Replaces a file atomically: writes and syncs a temporary file, renames it, then syncs the folder.
 pub(crate) fn replace(path: &Path, folder: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
-    let beside = path.with_extension("json.new");
+    let temporary = path.with_extension("json.new");
     // A temporary file left by a crash may have looser permissions.
-    match fs::remove_file(&beside) {
+    match fs::remove_file(&temporary) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         _ => {}
     }
-    let mut file = File::options().write(true).create_new(true).mode(mode).open(&beside)?;
+    let mut file = File::options().write(true).create_new(true).mode(mode).open(&temporary)?;
     file.write_all(bytes)?;
     file.sync_all()?;
-    fs::rename(&beside, path)?;
+    fs::rename(&temporary, path)?;
     File::open(folder)?.sync_all()
 }
 

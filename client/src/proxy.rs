@@ -10,12 +10,12 @@ use reqwest::{
 const NAME_LEN_MAX: usize = 60;
 
 /// Converts a proxy's error response. Returns `None` if the status does not suggest a proxy.
-pub(crate) fn refusal(server: &str, status: StatusCode, headers: &HeaderMap, body: &[u8]) -> Option<Problem> {
+pub(crate) fn to_problem(server: &str, status: StatusCode, headers: &HeaderMap, body: &[u8]) -> Option<Problem> {
     let is_head_too_large = || {
         let body = String::from_utf8_lossy(body);
         matches!(status.as_u16(), 414 | 431) || body.contains("Header Or Cookie Too Large")
     };
-    let (code, what, way_out) = match status.as_u16() {
+    let (code, cause, way_out) = match status.as_u16() {
         413 => (
             Code::TooLarge,
             "does not accept a request body of this size",
@@ -33,7 +33,7 @@ pub(crate) fn refusal(server: &str, status: StatusCode, headers: &HeaderMap, bod
         ),
         _ => return None,
     };
-    let detail = format!("{} at {server} {what}: it returned {}", name(headers), status.as_u16());
+    let detail = format!("{} at {server} {cause}: it returned {}", name(headers), status.as_u16());
     let title = "A proxy in front of the server rejected the request".to_owned();
     Some(Problem { title, way_out: way_out.to_owned(), status: status.as_u16(), ..Problem::new(code, detail) })
 }
@@ -53,7 +53,7 @@ mod tests {
     fn a_proxy_error_names_the_proxy_and_its_setting() {
         let headers = HeaderMap::from_iter([(SERVER, "nginx/1.22.1".parse().unwrap())]);
         let of = |status: u16, body: &str| {
-            refusal("https://slides.example", StatusCode::from_u16(status).unwrap(), &headers, body.as_bytes())
+            to_problem("https://slides.example", StatusCode::from_u16(status).unwrap(), &headers, body.as_bytes())
         };
         let large = of(413, "<html>").unwrap();
         assert!(large.detail.contains("nginx/1.22.1 at https://slides.example"), "{large:?}");

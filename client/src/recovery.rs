@@ -1,27 +1,27 @@
 //! API methods for files that exist on nodes but are missing from the cluster state.
 
-use crate::{ClientError, Cluster, transport::Call};
+use crate::{Client, ClientError, transport::Call};
 use microtome_proto::{
     MaterialId, NodeId,
-    recovery::{DescriptionsWanted, MaterialDescription, Recover, RecoveryPage},
+    recovery::{DescriptionsRequest, MaterialDescription, Recover, RecoveryPage},
 };
 
-impl Cluster {
+impl Client {
     /// `GET /v1/recovery`: fetches the page that follows `after`.
     ///
     /// # Errors
     /// `forbidden` if the caller is not an administrator.
     pub async fn unknown_files(&self, after: Option<&MaterialId>) -> Result<RecoveryPage, ClientError> {
         let query = after.map(|after| format!("?after={after}")).unwrap_or_default();
-        self.ask(&Call::get(format!("/v1/recovery{query}"))).await
+        self.send_json(&Call::get(format!("/v1/recovery{query}"))).await
     }
 
     /// `POST /v1/recovery`.
     ///
     /// # Errors
     /// `not_found` if a file to be deleted is not among the unknown ones.
-    pub async fn recover(&self, wanted: &Recover) -> Result<RecoveryPage, ClientError> {
-        self.ask(&Call::post("/v1/recovery", wanted)?).await
+    pub async fn recover(&self, request: &Recover) -> Result<RecoveryPage, ClientError> {
+        self.send_json(&Call::post("/v1/recovery", request)?).await
     }
 
     /// Fetches the material descriptions that a node stores next to its replicas.
@@ -33,7 +33,7 @@ impl Cluster {
         node: &NodeId,
         materials: &[MaterialId],
     ) -> Result<Vec<(MaterialId, MaterialDescription)>, ClientError> {
-        let wanted = DescriptionsWanted { materials: materials.to_vec() };
-        self.ask(&Call::post(format!("/internal/v1/nodes/{node}/descriptions"), &wanted)?).await
+        let request = DescriptionsRequest { materials: materials.to_vec() };
+        self.send_json(&Call::post(format!("/internal/v1/nodes/{node}/descriptions"), &request)?).await
     }
 }

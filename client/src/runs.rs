@@ -1,6 +1,6 @@
 //! API methods for pipelines, runs, batches and schedules.
 
-use crate::{ByteStream, ClientError, Cluster, transport::Call};
+use crate::{ByteStream, Client, ClientError, transport::Call};
 use microtome_proto::{
     BatchId, MaterialId, RunId, ScheduleId,
     batch::{Batch, CreateBatch, CreateSchedule, PatchSchedule, Schedule},
@@ -10,21 +10,21 @@ use microtome_proto::{
 };
 use reqwest::Method;
 
-impl Cluster {
+impl Client {
     /// `GET /v1/pipelines`.
     ///
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn pipelines(&self) -> Result<Page<Pipeline>, ClientError> {
-        self.ask(&Call::get("/v1/pipelines")).await
+        self.send_json(&Call::get("/v1/pipelines")).await
     }
 
     /// `GET /v1/pipelines/{id}`. Accepts an ID, `NAME@VERSION`, or `NAME` for the latest version.
     ///
     /// # Errors
     /// Error codes include `not_found`.
-    pub async fn pipeline(&self, named: &str) -> Result<Pipeline, ClientError> {
-        self.ask(&Call::get(format!("/v1/pipelines/{named}"))).await
+    pub async fn pipeline(&self, name: &str) -> Result<Pipeline, ClientError> {
+        self.send_json(&Call::get(format!("/v1/pipelines/{name}"))).await
     }
 
     /// `POST /v1/pipelines`: installs a previously uploaded package.
@@ -32,23 +32,23 @@ impl Cluster {
     /// # Errors
     /// `conflict` if the package already belongs to another pipeline.
     pub async fn install_pipeline(&self, package: &MaterialId) -> Result<Pipeline, ClientError> {
-        self.ask(&Call::post("/v1/pipelines", &InstallPipeline { package: package.clone() })?.keyed()).await
+        self.send_json(&Call::post("/v1/pipelines", &InstallPipeline { package: package.clone() })?.idempotent()).await
     }
 
     /// `DELETE /v1/pipelines/{id}`.
     ///
     /// # Errors
     /// `conflict` if the pipeline has unfinished runs.
-    pub async fn remove_pipeline(&self, named: &str) -> Result<(), ClientError> {
-        self.remove(&Call::new(Method::DELETE, format!("/v1/pipelines/{named}"))).await
+    pub async fn remove_pipeline(&self, name: &str) -> Result<(), ClientError> {
+        self.send_delete(&Call::new(Method::DELETE, format!("/v1/pipelines/{name}"))).await
     }
 
     /// `POST /v1/runs`.
     ///
     /// # Errors
     /// Error codes include `bad_run`.
-    pub async fn create_run(&self, wanted: &CreateRun) -> Result<Run, ClientError> {
-        self.ask(&Call::post("/v1/runs", wanted)?.keyed()).await
+    pub async fn create_run(&self, request: &CreateRun) -> Result<Run, ClientError> {
+        self.send_json(&Call::post("/v1/runs", request)?.idempotent()).await
     }
 
     /// `GET /v1/runs/{id}`.
@@ -56,7 +56,7 @@ impl Cluster {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn run(&self, id: &RunId) -> Result<Run, ClientError> {
-        self.ask(&Call::get(format!("/v1/runs/{id}"))).await
+        self.send_json(&Call::get(format!("/v1/runs/{id}"))).await
     }
 
     /// Fetches a page of `GET /v1/runs`.
@@ -72,7 +72,7 @@ impl Cluster {
     /// # Errors
     /// `conflict` if its program has ended.
     pub async fn pause_run(&self, id: &RunId) -> Result<Run, ClientError> {
-        self.ask(&Call::new(Method::POST, format!("/v1/runs/{id}/pause"))).await
+        self.send_json(&Call::new(Method::POST, format!("/v1/runs/{id}/pause"))).await
     }
 
     /// `POST /v1/runs/{id}/resume`.
@@ -80,7 +80,7 @@ impl Cluster {
     /// # Errors
     /// `conflict` if the run is not paused.
     pub async fn resume_run(&self, id: &RunId) -> Result<Run, ClientError> {
-        self.ask(&Call::new(Method::POST, format!("/v1/runs/{id}/resume"))).await
+        self.send_json(&Call::new(Method::POST, format!("/v1/runs/{id}/resume"))).await
     }
 
     /// `POST /v1/runs/{id}/cancel`.
@@ -88,7 +88,7 @@ impl Cluster {
     /// # Errors
     /// `conflict` if it has already finished.
     pub async fn cancel_run(&self, id: &RunId) -> Result<Run, ClientError> {
-        self.ask(&Call::new(Method::POST, format!("/v1/runs/{id}/cancel"))).await
+        self.send_json(&Call::new(Method::POST, format!("/v1/runs/{id}/cancel"))).await
     }
 
     /// `GET /v1/runs/{id}/logs/{stream}`: streams a log from `offset`, with `follow` until the run finishes.
@@ -98,11 +98,11 @@ impl Cluster {
     pub async fn run_log(
         &self,
         id: &RunId,
-        which: LogStream,
+        stream: LogStream,
         offset: u64,
         follow: bool,
     ) -> Result<ByteStream, ClientError> {
-        let call = Call::get(format!("/v1/runs/{id}/logs/{which}"));
+        let call = Call::get(format!("/v1/runs/{id}/logs/{stream}"));
         self.stream(call.query("offset", Some(offset)).query("follow", follow.then_some(true))).await
     }
 
@@ -110,8 +110,8 @@ impl Cluster {
     ///
     /// # Errors
     /// Error codes include `bad_run`.
-    pub async fn create_batch(&self, wanted: &CreateBatch) -> Result<Batch, ClientError> {
-        self.ask(&Call::post("/v1/batches", wanted)?.keyed()).await
+    pub async fn create_batch(&self, request: &CreateBatch) -> Result<Batch, ClientError> {
+        self.send_json(&Call::post("/v1/batches", request)?.idempotent()).await
     }
 
     /// `GET /v1/batches/{id}`.
@@ -119,7 +119,7 @@ impl Cluster {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn batch(&self, id: &BatchId) -> Result<Batch, ClientError> {
-        self.ask(&Call::get(format!("/v1/batches/{id}"))).await
+        self.send_json(&Call::get(format!("/v1/batches/{id}"))).await
     }
 
     /// Fetches a page of `GET /v1/batches`.
@@ -143,15 +143,15 @@ impl Cluster {
     /// # Errors
     /// `conflict` if it has already finished.
     pub async fn cancel_batch(&self, id: &BatchId) -> Result<Batch, ClientError> {
-        self.ask(&Call::new(Method::POST, format!("/v1/batches/{id}/cancel"))).await
+        self.send_json(&Call::new(Method::POST, format!("/v1/batches/{id}/cancel"))).await
     }
 
     /// `POST /v1/schedules`.
     ///
     /// # Errors
     /// `bad_request` if the cron expression is invalid.
-    pub async fn create_schedule(&self, wanted: &CreateSchedule) -> Result<Schedule, ClientError> {
-        self.ask(&Call::post("/v1/schedules", wanted)?.keyed()).await
+    pub async fn create_schedule(&self, request: &CreateSchedule) -> Result<Schedule, ClientError> {
+        self.send_json(&Call::post("/v1/schedules", request)?.idempotent()).await
     }
 
     /// `GET /v1/schedules`.
@@ -159,7 +159,7 @@ impl Cluster {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn schedules(&self) -> Result<Page<Schedule>, ClientError> {
-        self.ask(&Call::get("/v1/schedules")).await
+        self.send_json(&Call::get("/v1/schedules")).await
     }
 
     /// `PATCH /v1/schedules/{id}`.
@@ -167,7 +167,7 @@ impl Cluster {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn patch_schedule(&self, id: &ScheduleId, patch: &PatchSchedule) -> Result<Schedule, ClientError> {
-        self.ask(&Call::new(Method::PATCH, format!("/v1/schedules/{id}")).json(patch)?).await
+        self.send_json(&Call::new(Method::PATCH, format!("/v1/schedules/{id}")).json(patch)?).await
     }
 
     /// `POST /v1/schedules/{id}/run`: starts the schedule's batch now. Not retried, because each request starts one.
@@ -175,7 +175,7 @@ impl Cluster {
     /// # Errors
     /// `conflict` if the previous batch is still in progress.
     pub async fn run_schedule(&self, id: &ScheduleId) -> Result<Schedule, ClientError> {
-        self.ask(&Call::new(Method::POST, format!("/v1/schedules/{id}/run")).once()).await
+        self.send_json(&Call::new(Method::POST, format!("/v1/schedules/{id}/run")).once()).await
     }
 
     /// `DELETE /v1/schedules/{id}`.
@@ -183,6 +183,6 @@ impl Cluster {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn delete_schedule(&self, id: &ScheduleId) -> Result<(), ClientError> {
-        self.remove(&Call::new(Method::DELETE, format!("/v1/schedules/{id}"))).await
+        self.send_delete(&Call::new(Method::DELETE, format!("/v1/schedules/{id}"))).await
     }
 }

@@ -9,9 +9,9 @@ const SERVERS_MAX: usize = 64;
 
 /// Base URLs in the order in which they are tried. Empty only if it was created empty.
 #[derive(Debug)]
-pub(crate) struct Servers(Mutex<Vec<String>>);
+pub(crate) struct ServerList(Mutex<Vec<String>>);
 
-impl Servers {
+impl ServerList {
     pub(crate) fn new(servers: impl IntoIterator<Item = String>) -> Self {
         Self(Mutex::new(distinct(servers)))
     }
@@ -23,7 +23,7 @@ impl Servers {
     /// Rotates the list so that `server`, which just responded, is tried first.
     pub(crate) fn prefer(&self, server: &str) {
         let mut all = self.lock();
-        if let Some(at) = all.iter().position(|known| known == server) {
+        if let Some(at) = all.iter().position(|existing| existing == server) {
             all.rotate_left(at);
         }
     }
@@ -38,8 +38,8 @@ impl Servers {
     /// Appends the servers that are not in the list yet.
     pub(crate) fn add(&self, servers: impl IntoIterator<Item = String>) {
         let mut all = self.lock();
-        let known = std::mem::take(&mut *all);
-        *all = distinct(known.into_iter().chain(servers));
+        let existing = std::mem::take(&mut *all);
+        *all = distinct(existing.into_iter().chain(servers));
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, Vec<String>> {
@@ -65,7 +65,7 @@ fn with_scheme(text: &str) -> String {
 }
 
 /// Web and API paths that users tend to paste along with a server address.
-const OWN_PATHS: [&str; 9] =
+const KNOWN_PATHS: [&str; 9] =
     ["v1", "view", "docs", "tiles", "healthz", "readyz", "metrics", "openapi.json", "index.html"];
 
 /// Normalises user input, such as `HOST:PORT` or a URL copied from a browser, to a server's base URL.
@@ -73,18 +73,18 @@ const OWN_PATHS: [&str; 9] =
 /// # Errors
 /// [`ClientError::Address`] if the input is not a valid address.
 pub fn check_address(text: &str) -> Result<String, ClientError> {
-    let wrong = || ClientError::Address(shown(text));
+    let invalid = || ClientError::Address(truncated(text));
     let base = with_scheme(text);
-    let url = parse(&base).map_err(|_| wrong())?;
+    let url = parse(&base).map_err(|_| invalid())?;
     let rest = base.split_once("://").map_or(base.as_str(), |(_, rest)| rest);
     let (authority, path) = rest.split_once(['/', '?', '#']).unwrap_or((rest, ""));
     // 'http:/HOST' and 'http//HOST' would be read as a host of the name 'http'.
     let is_scheme = matches!(url.host_str(), Some("http" | "https")) && !text.trim().starts_with(&base);
     if authority.ends_with(':') || is_scheme && url.port().is_none() {
-        return Err(wrong());
+        return Err(invalid());
     }
     let first = path.split(['/', '?', '#']).next().unwrap_or_default();
-    let is_page = OWN_PATHS.contains(&first) || url.query().is_some() || url.fragment().is_some();
+    let is_page = KNOWN_PATHS.contains(&first) || url.query().is_some() || url.fragment().is_some();
     Ok(if is_page { base[..base.len() - rest.len() + authority.len()].to_owned() } else { base })
 }
 
@@ -98,15 +98,15 @@ pub(crate) fn port_hint(servers: &str) -> String {
 
 /// Parses an HTTP or HTTPS URL that has a host and no credentials.
 pub(crate) fn parse(text: &str) -> Result<Url, ClientError> {
-    let url = Url::parse(text).map_err(|_| ClientError::Address(shown(text)))?;
+    let url = Url::parse(text).map_err(|_| ClientError::Address(truncated(text)))?;
     let plain = url.username().is_empty() && url.password().is_none();
     match url.scheme() {
         "http" | "https" if url.host().is_some() && plain => Ok(url),
-        _ => Err(ClientError::Address(shown(text))),
+        _ => Err(ClientError::Address(truncated(text))),
     }
 }
 
-fn shown(text: &str) -> String {
+fn truncated(text: &str) -> String {
     text.chars().take(200).collect()
 }
 
@@ -136,7 +136,7 @@ mod tests {
 
     #[test]
     fn the_last_responding_server_is_tried_first() {
-        let servers = Servers::new(["a:1".to_owned(), "b:1".to_owned(), "a:1/".to_owned()]);
+        let servers = ServerList::new(["a:1".to_owned(), "b:1".to_owned(), "a:1/".to_owned()]);
         servers.prefer("http://b:1");
         servers.add(["c:1".to_owned(), "b:1".to_owned()]);
         assert_eq!(servers.in_order(), ["http://b:1", "http://a:1", "http://c:1"]);

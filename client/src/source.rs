@@ -15,9 +15,9 @@ use std::{
 use tokio::sync::mpsc;
 
 /// Size of one read, in bytes.
-const PIECE_LEN: usize = 1 << 20;
+const CHUNK_LEN: usize = 1 << 20;
 /// Number of chunks read ahead of the connection.
-const PIECES_AHEAD: usize = 2;
+const CHUNKS_AHEAD: usize = 2;
 
 /// Data of a known length that supports repeated random-access reads. Reads may block.
 pub trait Source: Send + Sync + 'static {
@@ -48,7 +48,7 @@ pub trait Source: Send + Sync + 'static {
 /// The source changed after it was opened.
 #[derive(Debug, thiserror::Error)]
 #[error("it changed while it was read")]
-struct Changed;
+struct ChangedDuringRead;
 
 /// The data does not match the checksum that its source provided. A [`Source`] returns this wrapped in an
 /// [`io::Error`].
@@ -136,7 +136,7 @@ impl Source for FileSource {
 
     /// Compares device, inode, size and modification time.
     fn is_unchanged(&self) -> io::Result<bool> {
-        let present = match fs::metadata(&self.path) {
+        let current = match fs::metadata(&self.path) {
             Ok(found) if !found.is_file() => return Ok(false),
             // Network file systems cache attributes for up to a minute. Opening the file revalidates them.
             Ok(_) => File::open(&self.path)?.metadata()?,
@@ -144,11 +144,11 @@ impl Source for FileSource {
             Err(error) if error.kind() == io::ErrorKind::NotFound => self.file.metadata()?,
             Err(error) => return Err(error),
         };
-        Ok(FileState::of(&present) == self.state)
+        Ok(FileState::of(&current) == self.state)
     }
 
     fn has_grown(&self) -> bool {
-        self.file.metadata().is_ok_and(|present| present.len() > self.state.size)
+        self.file.metadata().is_ok_and(|current| current.len() > self.state.size)
     }
 }
 
@@ -170,43 +170,43 @@ impl Source for Bytes {
 }
 
 /// Reads a source on the blocking pool, slightly ahead of the connection.
-pub(crate) struct Reading {
+pub(crate) struct SourceReader {
     source: Arc<dyn Source>,
-    taken: Arc<AtomicU64>,
+    consumed: Arc<AtomicU64>,
     failure: Arc<Mutex<Option<io::Error>>>,
 }
 
-impl Reading {
+impl SourceReader {
     /// Starts reading at `offset` and returns the request body.
     pub(crate) fn start(source: &Arc<dyn Source>, offset: u64) -> (Self, reqwest::Body) {
-        let reading = Self { source: Arc::clone(source), taken: Arc::default(), failure: Arc::default() };
-        let (pieces, receiver) = mpsc::channel(PIECES_AHEAD);
-        let (source, failure) = (Arc::clone(source), Arc::clone(&reading.failure));
+        let reader = Self { source: Arc::clone(source), consumed: Arc::default(), failure: Arc::default() };
+        let (chunks, receiver) = mpsc::channel(CHUNKS_AHEAD);
+        let (source, failure) = (Arc::clone(source), Arc::clone(&reader.failure));
         tokio::task::spawn_blocking(move || {
-            if let Err(error) = read_pieces(&*source, offset, &pieces) {
+            if let Err(error) = read_chunks(&*source, offset, &chunks) {
                 let kind = error.kind();
                 *failure.lock().unwrap_or_else(PoisonError::into_inner) = Some(error);
                 // Fail the body too, so that partial data is not mistaken for the whole.
-                let _ = pieces.blocking_send(Err(kind.into()));
+                let _ = chunks.blocking_send(Err(kind.into()));
             }
         });
-        let taken = Arc::clone(&reading.taken);
+        let consumed = Arc::clone(&reader.consumed);
         let stream = futures_util::stream::unfold(receiver, move |mut receiver| {
-            let taken = Arc::clone(&taken);
+            let consumed = Arc::clone(&consumed);
             async move {
-                let piece: io::Result<Bytes> = receiver.recv().await?;
-                if let Ok(bytes) = &piece {
-                    taken.fetch_add(bytes.len() as u64, Ordering::Relaxed);
+                let chunk: io::Result<Bytes> = receiver.recv().await?;
+                if let Ok(bytes) = &chunk {
+                    consumed.fetch_add(bytes.len() as u64, Ordering::Relaxed);
                 }
-                Some((piece, receiver))
+                Some((chunk, receiver))
             }
         });
-        (reading, reqwest::Body::wrap_stream(stream))
+        (reader, reqwest::Body::wrap_stream(stream))
     }
 
     /// Number of bytes consumed by the connection.
-    pub(crate) fn taken(&self) -> u64 {
-        self.taken.load(Ordering::Relaxed)
+    pub(crate) fn consumed(&self) -> u64 {
+        self.consumed.load(Ordering::Relaxed)
     }
 
     /// Takes the read error, if there was one.
@@ -218,13 +218,13 @@ impl Reading {
 
 /// Returns an error if the source has changed since it was opened.
 pub(crate) fn check_unchanged(source: &dyn Source) -> Result<(), ClientError> {
-    let changed = || io::Error::other(Changed);
+    let changed = || io::Error::other(ChangedDuringRead);
     let checked = source.is_unchanged().and_then(|same| if same { Ok(()) } else { Err(changed()) });
     checked.map_err(|error| failed(source, error))
 }
 
 fn failed(source: &dyn Source, error: io::Error) -> ClientError {
-    let changed = error.get_ref().is_some_and(|inner| inner.is::<Changed>());
+    let changed = error.get_ref().is_some_and(|inner| inner.is::<ChangedDuringRead>());
     if changed || error.kind() == io::ErrorKind::UnexpectedEof {
         return ClientError::SourceChanged { name: source.name(), expected: source.size() };
     }
@@ -235,14 +235,14 @@ fn failed(source: &dyn Source, error: io::Error) -> ClientError {
 }
 
 /// Stops without an error if the receiver is dropped.
-fn read_pieces(source: &dyn Source, from: u64, pieces: &mpsc::Sender<io::Result<Bytes>>) -> io::Result<()> {
+fn read_chunks(source: &dyn Source, from: u64, chunks: &mpsc::Sender<io::Result<Bytes>>) -> io::Result<()> {
     let mut offset = from;
     while offset < source.size() {
-        let len = usize::try_from(source.size() - offset).unwrap_or(PIECE_LEN).min(PIECE_LEN);
-        let mut piece = vec![0; len];
+        let len = usize::try_from(source.size() - offset).unwrap_or(CHUNK_LEN).min(CHUNK_LEN);
+        let mut chunk = vec![0; len];
         let mut filled = 0;
         while filled < len {
-            match source.read_at(&mut piece[filled..], offset + filled as u64) {
+            match source.read_at(&mut chunk[filled..], offset + filled as u64) {
                 Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
                 Ok(read) => filled += read,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
@@ -252,9 +252,9 @@ fn read_pieces(source: &dyn Source, from: u64, pieces: &mpsc::Sender<io::Result<
         offset += len as u64;
         // The last chunk completes the upload, so check the source first.
         if offset >= source.size() && !source.is_unchanged()? {
-            return Err(io::Error::other(Changed));
+            return Err(io::Error::other(ChangedDuringRead));
         }
-        if pieces.blocking_send(Ok(piece.into())).is_err() {
+        if chunks.blocking_send(Ok(chunk.into())).is_err() {
             return Ok(());
         }
     }

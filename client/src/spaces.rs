@@ -1,6 +1,6 @@
 //! API methods for spaces and their files.
 
-use crate::{ClientError, Cluster, transport::Call};
+use crate::{Client, ClientError, transport::Call};
 use microtome_proto::{
     limits::PAGE_ITEMS_MAX,
     material::Material,
@@ -11,7 +11,7 @@ use reqwest::Method;
 use std::fmt::Write as _;
 use unicode_normalization::UnicodeNormalization as _;
 
-impl Cluster {
+impl Client {
     /// Fetches a page of `GET /v1/spaces`.
     ///
     /// # Errors
@@ -25,15 +25,27 @@ impl Cluster {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn space(&self, name: &str) -> Result<Space, ClientError> {
-        self.ask(&Call::get(path_of(name))).await
+        self.send_json(&Call::get(path_of(name))).await
+    }
+
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `put_space`")]
+    pub async fn describe_space(&self, name: &str, description: &PatchSpace) -> Result<Space, ClientError> {
+        self.put_space(name, description).await
+    }
+
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `delete_space`")]
+    pub async fn forget_space(&self, name: &str) -> Result<(), ClientError> {
+        self.delete_space(name).await
     }
 
     /// `PUT /v1/spaces/{space}`: creates a space or replaces its settings.
     ///
     /// # Errors
     /// Error codes include `forbidden`.
-    pub async fn describe_space(&self, name: &str, description: &PatchSpace) -> Result<Space, ClientError> {
-        self.ask(&Call::new(Method::PUT, path_of(name)).json(description)?).await
+    pub async fn put_space(&self, name: &str, description: &PatchSpace) -> Result<Space, ClientError> {
+        self.send_json(&Call::new(Method::PUT, path_of(name)).json(description)?).await
     }
 
     /// `PATCH /v1/spaces/{space}`.
@@ -41,14 +53,14 @@ impl Cluster {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn patch_space(&self, name: &str, patch: &PatchSpace) -> Result<Space, ClientError> {
-        self.ask(&Call::new(Method::PATCH, path_of(name)).json(patch)?).await
+        self.send_json(&Call::new(Method::PATCH, path_of(name)).json(patch)?).await
     }
 
     /// `POST /v1/spaces/{space}/arrivals`: sends one notification that files have arrived.
     ///
     /// # Errors
     /// `bad_request` if a recipient is not allowed.
-    pub async fn tell_arrival(&self, space: &str, notice: &ArrivalNotice) -> Result<(), ClientError> {
+    pub async fn notify_arrival(&self, space: &str, notice: &ArrivalNotice) -> Result<(), ClientError> {
         let call = Call::new(Method::POST, format!("{}/arrivals", path_of(space)));
         self.send(&call.json(notice)?).await.map(drop)
     }
@@ -57,8 +69,8 @@ impl Cluster {
     ///
     /// # Errors
     /// `conflict` if the space is not empty.
-    pub async fn forget_space(&self, name: &str) -> Result<(), ClientError> {
-        self.remove(&Call::new(Method::DELETE, path_of(name))).await
+    pub async fn delete_space(&self, name: &str) -> Result<(), ClientError> {
+        self.send_delete(&Call::new(Method::DELETE, path_of(name))).await
     }
 
     /// Fetches a page of the materials in a space.
@@ -67,7 +79,7 @@ impl Cluster {
     /// Error codes include `forbidden`.
     pub async fn materials_in(&self, space: &str, query: &PageQuery) -> Result<Page<Material>, ClientError> {
         let call = Call::get("/v1/materials").query("space", Some(space));
-        self.ask(&call.query("limit", query.limit).query("cursor", query.cursor.as_deref())).await
+        self.send_json(&call.query("limit", query.limit).query("cursor", query.cursor.as_deref())).await
     }
 
     /// Fetches a page of `GET /v1/spaces/{space}/files`.
@@ -78,7 +90,7 @@ impl Cluster {
         let FilesQuery { prefix, delimiter, limit, cursor } = query;
         let call = Call::get(format!("{}/files", path_of(space))).query("prefix", prefix.as_deref());
         let call = call.query("delimiter", delimiter.as_deref()).query("limit", *limit);
-        self.ask(&call.query("cursor", cursor.as_deref())).await
+        self.send_json(&call.query("cursor", cursor.as_deref())).await
     }
 
     /// Returns the file with this key, in either Unicode normalisation form.

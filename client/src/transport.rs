@@ -3,9 +3,9 @@
 //! Retried requests are safe to repeat: they are read-only, idempotent, or carry an idempotency key.
 
 use crate::{
-    ClientError, Cluster,
+    Client, ClientError,
     backoff::Backoff,
-    error::{cause, innermost, of_encryption},
+    error::{cause, innermost, tls_error},
     proxy,
 };
 use bytes::Bytes;
@@ -24,11 +24,11 @@ use std::{
 /// Maximum number of redirects per attempt.
 const REDIRECTS_MAX: usize = 5;
 /// Time limit for receiving the response headers in one attempt.
-const HEAD_WITHIN: Duration = Duration::from_secs(15);
+const HEADER_TIMEOUT: Duration = Duration::from_secs(15);
 /// Upper limit for a retry delay requested by a server.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(10);
 /// Maximum size of a buffered response, in bytes.
-const ANSWER_LEN_MAX: usize = 64 << 20;
+const RESPONSE_LEN_MAX: usize = 64 << 20;
 /// Number of internal server errors after which a request fails.
 const INTERNAL_TRIES_MAX: u32 = 3;
 
@@ -47,27 +47,27 @@ pub(crate) struct Call {
 
 /// A successful response.
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct CallResponse {
     /// The server that responded, after all redirects.
     pub(crate) server: String,
     pub(crate) status: StatusCode,
     pub(crate) headers: HeaderMap,
     /// The body, unless the call is streamed.
-    pub(crate) whole: Bytes,
+    pub(crate) body: Bytes,
     /// The unread body of a streamed call.
-    pub(crate) rest: Option<Response>,
+    pub(crate) stream: Option<Response>,
 }
 
 /// Why an attempt failed, and whether to retry.
-struct Failure {
+struct FailedAttempt {
     error: ClientError,
-    again: bool,
+    retryable: bool,
     /// The connection was refused or the TLS handshake failed, so the request was never sent.
     refused: bool,
     /// Retry delay requested by the server.
     wait: Duration,
     /// The client's deadline cut the attempt short, so the failure says nothing about the server.
-    hurried: bool,
+    hit_deadline: bool,
 }
 
 impl Call {
@@ -117,12 +117,12 @@ impl Call {
     }
 
     /// Adds a random idempotency key, which makes a create request safe to retry.
-    pub(crate) fn keyed(self) -> Self {
-        self.keyed_by(&format!("{:032x}", rand::rng().random::<u128>()))
+    pub(crate) fn idempotent(self) -> Self {
+        self.idempotency_key(&format!("{:032x}", rand::rng().random::<u128>()))
     }
 
     /// Adds the given idempotency key.
-    pub(crate) fn keyed_by(self, key: &str) -> Self {
+    pub(crate) fn idempotency_key(self, key: &str) -> Self {
         match HeaderValue::from_str(key) {
             Ok(value) => self.header(HeaderName::from_static("idempotency-key"), value),
             Err(_) => self,
@@ -142,82 +142,86 @@ impl Call {
     }
 }
 
-impl Cluster {
+impl Client {
     /// Sends `call` until it succeeds, fails permanently or reaches the deadline.
-    pub(crate) async fn send(&self, call: &Call) -> Result<Answer, ClientError> {
+    pub(crate) async fn send(&self, call: &Call) -> Result<CallResponse, ClientError> {
         self.send_counting(call, &mut 0).await
     }
 
     /// Like [`Self::send`]. `maybe_applied` counts the failed attempts that a server may have executed anyway.
-    pub(crate) async fn send_counting(&self, call: &Call, acted: &mut u32) -> Result<Answer, ClientError> {
-        let begin = Instant::now();
+    pub(crate) async fn send_counting(
+        &self,
+        call: &Call,
+        maybe_applied: &mut u32,
+    ) -> Result<CallResponse, ClientError> {
+        let start = Instant::now();
         let mut backoff = Backoff::new();
         let mut internal_failures = 0;
-        let mut last: Option<Failure> = None;
+        let mut last: Option<FailedAttempt> = None;
         loop {
             let round = call.at.as_ref().map_or_else(|| self.servers(), |base| vec![base.clone()]);
             let mut all_refused = true;
             for server in &round {
-                let left = self.deadline.saturating_sub(begin.elapsed()).max(Duration::from_millis(1));
+                let left = self.deadline.saturating_sub(start.elapsed()).max(Duration::from_millis(1));
                 let failure = match self.attempt(call, server, left).await {
-                    Ok(answer) => {
+                    Ok(response) => {
                         self.shared.servers.prefer(server);
-                        return Ok(answer);
+                        return Ok(response);
                     }
                     Err(failure) => failure,
                 };
-                *acted += u32::from(failure.may_have_acted());
+                *maybe_applied += u32::from(failure.may_have_applied());
                 internal_failures += u32::from(failure.error.code() == Some(Code::Internal));
-                if !failure.again || internal_failures >= INTERNAL_TRIES_MAX {
+                if !failure.retryable || internal_failures >= INTERNAL_TRIES_MAX {
                     return Err(failure.error);
                 }
                 tracing::debug!(%server, path = call.path, error = %failure.error, "retrying");
                 all_refused &= failure.refused;
                 // An earlier error is more informative than an attempt that ran out of time.
-                if last.is_none() || !failure.hurried {
+                if last.is_none() || !failure.hit_deadline {
                     last = Some(failure);
                 }
-                if begin.elapsed() >= self.deadline {
+                if start.elapsed() >= self.deadline {
                     break;
                 }
             }
-            let Some(heard) = last.take() else {
+            let Some(last_failure) = last.take() else {
                 return Err(ClientError::Address(String::new()));
             };
-            let wait = backoff.next().max(heard.wait);
+            let wait = backoff.next().max(last_failure.wait);
             let limit = if all_refused { self.refused_max } else { self.deadline };
-            if call.once || begin.elapsed() + wait >= limit {
-                return Err(given_up(heard.error, &round));
+            if call.once || start.elapsed() + wait >= limit {
+                return Err(final_error(last_failure.error, &round));
             }
             tokio::time::sleep(wait).await;
-            last = Some(heard);
+            last = Some(last_failure);
         }
     }
 
     /// Sends `call` and parses the JSON response.
-    pub(crate) async fn ask<T: DeserializeOwned>(&self, call: &Call) -> Result<T, ClientError> {
-        let answer = self.send(call).await?;
-        serde_json::from_slice(&answer.whole)
-            .map_err(|error| ClientError::protocol(&answer.server, format!("invalid JSON: {error}")))
+    pub(crate) async fn send_json<T: DeserializeOwned>(&self, call: &Call) -> Result<T, ClientError> {
+        let response = self.send(call).await?;
+        serde_json::from_slice(&response.body)
+            .map_err(|error| ClientError::protocol(&response.server, format!("invalid JSON: {error}")))
     }
 
     /// Sends a delete request. "Not found" on a retry counts as success if an earlier attempt may have been executed.
-    pub(crate) async fn remove(&self, call: &Call) -> Result<(), ClientError> {
-        let mut acted = 0;
-        match self.send_counting(call, &mut acted).await {
-            Err(error) if acted > 0 && matches!(error.code(), Some(Code::NotFound | Code::Gone)) => Ok(()),
+    pub(crate) async fn send_delete(&self, call: &Call) -> Result<(), ClientError> {
+        let mut maybe_applied = 0;
+        match self.send_counting(call, &mut maybe_applied).await {
+            Err(error) if maybe_applied > 0 && matches!(error.code(), Some(Code::NotFound | Code::Gone)) => Ok(()),
             other => other.map(|_| ()),
         }
     }
 
     /// Makes one attempt at one server, following redirects.
-    async fn attempt(&self, call: &Call, server: &str, within: Duration) -> Result<Answer, Failure> {
-        let mut url = self.address(&format!("{server}{}", call.path)).map_err(Failure::lasting)?;
+    async fn attempt(&self, call: &Call, server: &str, time_left: Duration) -> Result<CallResponse, FailedAttempt> {
+        let mut url = self.address(&format!("{server}{}", call.path)).map_err(FailedAttempt::permanent)?;
         if !call.query.is_empty() {
             url.query_pairs_mut().extend_pairs(&call.query);
         }
         for hop in 0..=REDIRECTS_MAX {
-            let mut request = self.http().map_err(Failure::lasting)?.request(call.method.clone(), url.clone());
+            let mut request = self.http().map_err(FailedAttempt::permanent)?.request(call.method.clone(), url.clone());
             request = request.headers(call.headers.clone());
             // Servers only redirect within the cluster, so the token is forwarded.
             if let Some(token) = (self.shared.token)() {
@@ -227,27 +231,32 @@ impl Cluster {
                 request = request.body(body.clone());
             }
             let origin = origin(&url);
-            let head = tokio::time::timeout(within.min(HEAD_WITHIN), request.send()).await;
+            let head = tokio::time::timeout(time_left.min(HEADER_TIMEOUT), request.send()).await;
             let response = match head {
                 Ok(Ok(response)) => response,
-                Ok(Err(error)) => return Err(Failure::connection(&origin, &error, hop == 0)),
-                Err(_) => return Err(Failure { hurried: within < HEAD_WITHIN, ..Failure::silent(&origin) }),
+                Ok(Err(error)) => return Err(FailedAttempt::connection(&origin, &error, hop == 0)),
+                Err(_) => {
+                    return Err(FailedAttempt {
+                        hit_deadline: time_left < HEADER_TIMEOUT,
+                        ..FailedAttempt::timed_out(&origin)
+                    });
+                }
             };
             let status = response.status();
             if status.is_success() {
-                return read(call, origin, response, within).await;
+                return read(call, origin, response, time_left).await;
             }
             match self.redirect(&url, &response) {
-                Some(target) => url = target.map_err(Failure::lasting)?,
-                None => return Err(refusal(&origin, status, response).await),
+                Some(target) => url = target.map_err(FailedAttempt::permanent)?,
+                None => return Err(read_failure(&origin, status, response).await),
             }
         }
         let error = ClientError::protocol(server, format!("more than {REDIRECTS_MAX} redirects for {}", call.path));
-        Err(Failure { again: true, ..Failure::lasting(error) })
+        Err(FailedAttempt { retryable: true, ..FailedAttempt::permanent(error) })
     }
 }
 
-impl Cluster {
+impl Client {
     /// Returns the redirect target, or `None` unless the response is a method-preserving redirect.
     pub(crate) fn redirect(&self, from: &Url, response: &Response) -> Option<Result<Url, ClientError>> {
         if !matches!(response.status(), StatusCode::TEMPORARY_REDIRECT | StatusCode::PERMANENT_REDIRECT) {
@@ -259,60 +268,67 @@ impl Cluster {
     }
 }
 
-async fn read(call: &Call, server: String, mut response: Response, within: Duration) -> Result<Answer, Failure> {
+async fn read(
+    call: &Call,
+    server: String,
+    mut response: Response,
+    time_left: Duration,
+) -> Result<CallResponse, FailedAttempt> {
     let (status, headers) = (response.status(), std::mem::take(response.headers_mut()));
     if call.streamed {
-        return Ok(Answer { server, status, headers, whole: Bytes::new(), rest: Some(response) });
+        return Ok(CallResponse { server, status, headers, body: Bytes::new(), stream: Some(response) });
     }
-    match tokio::time::timeout(within.max(HEAD_WITHIN), whole(&server, response)).await {
-        Ok(body) => body.map(|whole| Answer { server, status, headers, whole, rest: None }),
-        Err(_) => Err(Failure::silent(&server)),
+    match tokio::time::timeout(time_left.max(HEADER_TIMEOUT), read_body(&server, response)).await {
+        Ok(body) => body.map(|body| CallResponse { server, status, headers, body, stream: None }),
+        Err(_) => Err(FailedAttempt::timed_out(&server)),
     }
 }
 
-async fn whole(server: &str, mut response: Response) -> Result<Bytes, Failure> {
+async fn read_body(server: &str, mut response: Response) -> Result<Bytes, FailedAttempt> {
     let mut all = Vec::new();
     loop {
         match response.chunk().await {
-            Ok(Some(chunk)) if all.len() + chunk.len() <= ANSWER_LEN_MAX => all.extend_from_slice(&chunk),
+            Ok(Some(chunk)) if all.len() + chunk.len() <= RESPONSE_LEN_MAX => all.extend_from_slice(&chunk),
             Ok(Some(_)) => {
-                let what = format!("a body of more than {ANSWER_LEN_MAX} bytes");
-                return Err(Failure::lasting(ClientError::protocol(server, what)));
+                let message = format!("a body of more than {RESPONSE_LEN_MAX} bytes");
+                return Err(FailedAttempt::permanent(ClientError::protocol(server, message)));
             }
             Ok(None) => return Ok(all.into()),
-            Err(error) => return Err(Failure::connection(server, &error, false)),
+            Err(error) => return Err(FailedAttempt::connection(server, &error, false)),
         }
     }
 }
 
 /// Converts an error response.
-async fn refusal(server: &str, status: StatusCode, mut response: Response) -> Failure {
+async fn read_failure(server: &str, status: StatusCode, mut response: Response) -> FailedAttempt {
     let headers = std::mem::take(response.headers_mut());
-    let body = match tokio::time::timeout(HEAD_WITHIN, whole(server, response)).await {
+    let body = match tokio::time::timeout(HEADER_TIMEOUT, read_body(server, response)).await {
         Ok(Ok(body)) => body,
         Ok(Err(failure)) => return failure,
-        Err(_) => return Failure::silent(server),
+        Err(_) => return FailedAttempt::timed_out(server),
     };
-    match problem_in(status, &headers, &body, server) {
-        Some(problem) => Failure {
-            again: problem.is_retryable(),
+    match parse_problem(status, &headers, &body, server) {
+        Some(problem) => FailedAttempt {
+            retryable: problem.is_retryable(),
             refused: false,
-            hurried: false,
+            hit_deadline: false,
             wait: Duration::from_secs(problem.retry_after_s.unwrap_or(0).into()).min(RETRY_AFTER_MAX),
             error: ClientError::Problem(problem),
         },
-        None => Failure::lasting(ClientError::protocol(server, format!("the status {status} without a reason"))),
+        None => {
+            FailedAttempt::permanent(ClientError::protocol(server, format!("the status {status} without a reason")))
+        }
     }
 }
 
 /// Parses the problem in a response body. Without one, as for HEAD, infers it from the status or attributes it to a
 /// proxy.
-pub(crate) fn problem_in(status: StatusCode, headers: &HeaderMap, body: &[u8], server: &str) -> Option<Problem> {
+pub(crate) fn parse_problem(status: StatusCode, headers: &HeaderMap, body: &[u8], server: &str) -> Option<Problem> {
     if let Ok(problem) = serde_json::from_slice::<Problem>(body) {
         return Some(problem);
     }
     if !body.is_empty()
-        && let Some(problem) = proxy::refusal(server, status, headers, body)
+        && let Some(problem) = proxy::to_problem(server, status, headers, body)
     {
         return Some(problem);
     }
@@ -327,12 +343,12 @@ pub(crate) fn problem_in(status: StatusCode, headers: &HeaderMap, body: &[u8], s
         429 => Code::TooManyRequests,
         500 => Code::Internal,
         503 => Code::NotReady,
-        _ => return proxy::refusal(server, status, headers, body),
+        _ => return proxy::to_problem(server, status, headers, body),
     };
     Some(Problem::new(code, format!("the server returned {status} without details")))
 }
 
-fn given_up(error: ClientError, round: &[String]) -> ClientError {
+fn final_error(error: ClientError, round: &[String]) -> ClientError {
     match error {
         ClientError::Unreachable { cause, .. } if round.len() > 1 => {
             ClientError::Unreachable { servers: round.join(", "), cause }
@@ -346,36 +362,35 @@ pub(crate) fn origin(url: &Url) -> String {
     url.origin().ascii_serialization()
 }
 
-impl Failure {
+impl FailedAttempt {
     /// Whether the server may have executed the request despite the failure.
-    fn may_have_acted(&self) -> bool {
+    fn may_have_applied(&self) -> bool {
         let refused = matches!(self.error.code(), Some(Code::NotReady | Code::NotFound | Code::Gone));
         !self.refused && !refused
     }
 
-    fn lasting(error: ClientError) -> Self {
-        Self { error, again: false, refused: false, wait: Duration::ZERO, hurried: false }
+    fn permanent(error: ClientError) -> Self {
+        Self { error, retryable: false, refused: false, wait: Duration::ZERO, hit_deadline: false }
     }
 
     fn connection(server: &str, error: &reqwest::Error, first_hop: bool) -> Self {
-        if let Some(failure) = of_encryption(server, error) {
-            return Self { again: true, refused: first_hop, ..Self::lasting(failure) };
+        if let Some(failure) = tls_error(server, error) {
+            return Self { retryable: true, refused: first_hop, ..Self::permanent(failure) };
         }
         let refused = innermost(error)
             .downcast_ref::<io::Error>()
             .is_some_and(|error| error.kind() == io::ErrorKind::ConnectionRefused);
         Self {
             error: ClientError::Unreachable { servers: server.to_owned(), cause: cause(error) },
-            again: !error.is_builder(),
+            retryable: !error.is_builder(),
             refused: refused && first_hop,
             wait: Duration::ZERO,
-            hurried: false,
+            hit_deadline: false,
         }
     }
 
-    fn silent(server: &str) -> Self {
-        let error =
-            ClientError::Unreachable { servers: server.to_owned(), cause: "the request timed out".to_owned() };
-        Self { again: true, ..Self::lasting(error) }
+    fn timed_out(server: &str) -> Self {
+        let error = ClientError::Unreachable { servers: server.to_owned(), cause: "the request timed out".to_owned() };
+        Self { retryable: true, ..Self::permanent(error) }
     }
 }

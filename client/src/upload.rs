@@ -1,11 +1,11 @@
 //! Resumable upload using tus 1.0: one long PATCH from the node's offset, repeated after every interruption.
 
 use crate::{
-    ClientError, Cluster, Source,
+    Client, ClientError, Source,
     backoff::Backoff,
     error::cause,
-    source::{Reading, check_unchanged},
-    transport::{Call, problem_in},
+    source::{SourceReader, check_unchanged},
+    transport::{Call, parse_problem},
 };
 use microtome_proto::{
     Code, MaterialId,
@@ -26,10 +26,10 @@ const STANDSTILL_MAX: Duration = Duration::from_secs(120);
 /// Time after which a connection that accepts no data is considered stalled.
 const STALL_MAX: Duration = Duration::from_secs(30);
 /// Time for the node to sync and verify the file, including the operator's check. After it, the request is retried.
-const FINISH_WITHIN: Duration = Duration::from_secs(900);
+const FINISH_TIMEOUT: Duration = Duration::from_secs(900);
 /// Timeout of status requests between attempts.
-const QUESTION_WITHIN: Duration = Duration::from_secs(5);
-const PROGRESS_EVERY: Duration = Duration::from_millis(100);
+const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Progress of an upload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,7 +44,7 @@ pub struct Progress {
 
 /// An upload in progress.
 pub struct Upload<'a> {
-    cluster: &'a Cluster,
+    client: &'a Client,
     material: MaterialId,
     url: String,
     source: Arc<dyn Source>,
@@ -55,38 +55,38 @@ pub struct Upload<'a> {
 }
 
 /// Why an attempt ended before the upload was complete.
-enum Interrupted {
+enum UploadInterruption {
     /// Retrying cannot help.
-    ForGood(ClientError),
+    Fatal(ClientError),
     /// Fetch the offset again and continue immediately.
-    GoOn,
+    RetryNow,
     /// Retry after a delay.
-    Later(String),
+    RetryLater(String),
 }
 
 /// The status of an upload according to the cluster.
-enum Standing {
+enum UploadStatus {
     /// The upload has completed.
-    Whole,
+    Complete,
     /// The upload has a new URL.
     Moved,
     /// Neither completed nor moved.
-    Same,
+    Unchanged,
     /// The cluster could not be queried.
     Unknown,
 }
 
-impl From<ClientError> for Interrupted {
+impl From<ClientError> for UploadInterruption {
     fn from(error: ClientError) -> Self {
         match error {
-            ClientError::Unreachable { cause, .. } => Self::Later(cause),
-            ClientError::Problem(problem) if problem.is_retryable() => Self::Later(problem.to_string()),
-            other => Self::ForGood(other),
+            ClientError::Unreachable { cause, .. } => Self::RetryLater(cause),
+            ClientError::Problem(problem) if problem.is_retryable() => Self::RetryLater(problem.to_string()),
+            other => Self::Fatal(other),
         }
     }
 }
 
-impl Cluster {
+impl Client {
     /// Uploads the content of a new material. Returns once it is durable and verified on a node. Resumes
     /// after a lost connection and after a restart of the node.
     ///
@@ -112,7 +112,7 @@ impl<'a> Upload<'a> {
     /// # Errors
     /// [`ClientError::SourceChanged`] if the source's length differs from the material's.
     pub fn new(
-        cluster: &'a Cluster,
+        client: &'a Client,
         material: &Material,
         source: Arc<dyn Source>,
         progress: &'a (dyn Fn(Progress) + Send + Sync),
@@ -124,7 +124,7 @@ impl<'a> Upload<'a> {
         }
         let material = material.id.clone();
         let standstill_max = STANDSTILL_MAX;
-        Ok(Some(Self { cluster, material, url, source, size, durable: 0, standstill_max, progress }))
+        Ok(Some(Self { client, material, url, source, size, durable: 0, standstill_max, progress }))
     }
 
     /// Sets how long the upload may make no progress before it fails. The default is two minutes.
@@ -140,36 +140,38 @@ impl<'a> Upload<'a> {
     /// See [`Client::upload`].
     pub async fn finish(mut self) -> Result<(), ClientError> {
         let mut backoff = Backoff::new();
-        let mut moved = Instant::now();
+        let mut last_progress = Instant::now();
         loop {
             let before = self.durable;
-            let cause = match self.go_on().await {
+            let cause = match self.resume().await {
                 Ok(()) => return Ok(()),
-                Err(Interrupted::ForGood(error)) => return Err(error),
-                Err(Interrupted::GoOn) => "the node did not accept data at the offset that it reported".to_owned(),
-                Err(Interrupted::Later(cause)) => cause,
+                Err(UploadInterruption::Fatal(error)) => return Err(error),
+                Err(UploadInterruption::RetryNow) => {
+                    "the node did not accept data at the offset that it reported".to_owned()
+                }
+                Err(UploadInterruption::RetryLater(cause)) => cause,
             };
             if self.durable > before {
-                (moved, backoff) = (Instant::now(), Backoff::new());
+                (last_progress, backoff) = (Instant::now(), Backoff::new());
             }
-            if moved.elapsed() >= self.standstill_max {
+            if last_progress.elapsed() >= self.standstill_max {
                 return Err(ClientError::UploadStopped { url: self.url, offset: self.durable, cause });
             }
             tracing::debug!(url = self.url, offset = self.durable, cause, "upload interrupted, resuming");
             tokio::time::sleep(backoff.next()).await;
-            if matches!(self.look_again().await, Standing::Whole) {
+            if matches!(self.refresh_status().await, UploadStatus::Complete) {
                 return Ok(());
             }
         }
     }
 
     /// Fetches the offset, then sends the rest.
-    async fn go_on(&mut self) -> Result<(), Interrupted> {
+    async fn resume(&mut self) -> Result<(), UploadInterruption> {
         let mut tries = 0;
         loop {
-            let Some(durable) = self.ask_offset().await? else { return Ok(()) };
+            let Some(durable) = self.fetch_offset().await? else { return Ok(()) };
             self.durable = durable;
-            self.tell(durable);
+            self.report_progress(durable);
             // Do not append data from a changed file to what was already sent.
             if durable < self.size {
                 self.check_source().await?;
@@ -178,73 +180,79 @@ impl<'a> Upload<'a> {
             // replica, and only the response to a PATCH acknowledges that.
             match self.patch().await {
                 Ok(offset) => {
-                    let taken = offset > self.durable;
+                    let advanced = offset > self.durable;
                     self.durable = offset;
-                    self.tell(offset);
+                    self.report_progress(offset);
                     if offset == self.size {
                         return Ok(());
                     }
-                    if !taken {
-                        return Err(Interrupted::Later("the node accepted no data".to_owned()));
+                    if !advanced {
+                        return Err(UploadInterruption::RetryLater("the node accepted no data".to_owned()));
                     }
                 }
-                Err(Interrupted::GoOn) if tries < 3 => tries += 1,
+                Err(UploadInterruption::RetryNow) if tries < 3 => tries += 1,
                 Err(other) => return Err(other),
             }
         }
     }
 
     /// Returns the node's durable offset, or `None` if the upload has already completed.
-    async fn ask_offset(&mut self) -> Result<Option<u64>, Interrupted> {
+    async fn fetch_offset(&mut self) -> Result<Option<u64>, UploadInterruption> {
         let call = Call::new(Method::HEAD, "").at(&self.url).header(name(tus::RESUMABLE), VERSION);
-        match self.cluster.with_deadline(QUESTION_WITHIN).send(&call).await {
-            Ok(answer) => {
-                let offset = number(&answer.headers, tus::OFFSET).filter(|offset| *offset <= self.size);
-                let missing = || ClientError::protocol(&answer.server, "a missing or out-of-range Upload-Offset");
+        match self.client.with_deadline(STATUS_TIMEOUT).send(&call).await {
+            Ok(response) => {
+                let offset = number(&response.headers, tus::OFFSET).filter(|offset| *offset <= self.size);
+                let missing = || ClientError::protocol(&response.server, "a missing or out-of-range Upload-Offset");
                 Ok(Some(offset.ok_or_else(missing)?))
             }
-            Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Gone)) => match self.look_again().await {
-                Standing::Whole => Ok(None),
-                Standing::Moved => Err(Interrupted::GoOn),
-                Standing::Same => Err(Interrupted::ForGood(ClientError::UploadGone { url: self.url.clone() })),
-                Standing::Unknown => Err(Interrupted::Later("no coordinator is available to locate the upload".to_owned())),
-            },
+            Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Gone)) => {
+                match self.refresh_status().await {
+                    UploadStatus::Complete => Ok(None),
+                    UploadStatus::Moved => Err(UploadInterruption::RetryNow),
+                    UploadStatus::Unchanged => {
+                        Err(UploadInterruption::Fatal(ClientError::UploadGone { url: self.url.clone() }))
+                    }
+                    UploadStatus::Unknown => Err(UploadInterruption::RetryLater(
+                        "no coordinator is available to locate the upload".to_owned(),
+                    )),
+                }
+            }
             Err(error) => Err(error.into()),
         }
     }
 
-    async fn check_source(&self) -> Result<(), Interrupted> {
+    async fn check_source(&self) -> Result<(), UploadInterruption> {
         let source = Arc::clone(&self.source);
         let checking = tokio::task::spawn_blocking(move || check_unchanged(&*source));
         match checking.await {
-            Ok(checked) => checked.map_err(Interrupted::ForGood),
-            Err(error) => Err(Interrupted::Later(error.to_string())),
+            Ok(checked) => checked.map_err(UploadInterruption::Fatal),
+            Err(error) => Err(UploadInterruption::RetryLater(error.to_string())),
         }
     }
 
     /// Queries the upload's status and updates its URL, since the node's address may have changed.
-    async fn look_again(&mut self) -> Standing {
-        match self.cluster.with_deadline(QUESTION_WITHIN).material(&self.material).await {
+    async fn refresh_status(&mut self) -> UploadStatus {
+        match self.client.with_deadline(STATUS_TIMEOUT).material(&self.material).await {
             Ok(Material { upload_url: Some(url), .. }) if url != self.url => {
                 self.url = url;
-                Standing::Moved
+                UploadStatus::Moved
             }
             Ok(Material { upload_url: None, blake3: Some(_), state, .. }) if state != MaterialState::Deleting => {
-                Standing::Whole
+                UploadStatus::Complete
             }
-            Ok(_) => Standing::Same,
-            Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Gone)) => Standing::Same,
-            Err(_) => Standing::Unknown,
+            Ok(_) => UploadStatus::Unchanged,
+            Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Gone)) => UploadStatus::Unchanged,
+            Err(_) => UploadStatus::Unknown,
         }
     }
 
     /// Sends everything from the offset in one request and returns the new offset.
-    async fn patch(&mut self) -> Result<u64, Interrupted> {
-        let url = self.cluster.address(&self.url)?;
+    async fn patch(&mut self) -> Result<u64, UploadInterruption> {
+        let url = self.client.address(&self.url)?;
         let left = self.size - self.durable;
-        let (reading, body) = Reading::start(&self.source, self.durable);
+        let (reader, body) = SourceReader::start(&self.source, self.durable);
         let mut request = self
-            .cluster
+            .client
             .http()?
             .patch(url.clone())
             .header(tus::RESUMABLE, VERSION)
@@ -252,70 +260,70 @@ impl<'a> Upload<'a> {
             .header(CONTENT_TYPE, tus::PATCH_TYPE)
             .header(CONTENT_LENGTH, left)
             .body(body);
-        if let Some(token) = (self.cluster.shared.token)() {
+        if let Some(token) = (self.client.shared.token)() {
             request = request.bearer_auth(token);
         }
-        let response = self.watch(request.send(), &reading, left).await;
-        if let Some(error) = reading.failure() {
-            return Err(Interrupted::ForGood(error));
+        let response = self.watch(request.send(), &reader, left).await;
+        if let Some(error) = reader.failure() {
+            return Err(UploadInterruption::Fatal(error));
         }
         let response = response?;
-        if let Some(target) = self.cluster.redirect(&url, &response) {
+        if let Some(target) = self.client.redirect(&url, &response) {
             self.url = target?.into();
-            return Err(Interrupted::GoOn);
+            return Err(UploadInterruption::RetryNow);
         }
         if response.status().is_success() {
             let offset = number(response.headers(), tus::OFFSET).filter(|offset| *offset <= self.size);
             return offset.ok_or_else(|| {
-                Interrupted::ForGood(ClientError::protocol(&self.url, "a missing or out-of-range Upload-Offset"))
+                UploadInterruption::Fatal(ClientError::protocol(&self.url, "a missing or out-of-range Upload-Offset"))
             });
         }
-        Err(self.refusal(response).await)
+        Err(self.classify_error(response).await)
     }
 
     /// Waits for the response while reporting progress and detecting a stalled connection.
     async fn watch(
         &self,
-        answer: impl Future<Output = reqwest::Result<Response>>,
-        reading: &Reading,
+        response: impl Future<Output = reqwest::Result<Response>>,
+        reader: &SourceReader,
         left: u64,
-    ) -> Result<Response, Interrupted> {
-        let mut answer = std::pin::pin!(answer);
-        let mut tick = tokio::time::interval(PROGRESS_EVERY);
-        let (mut taken, mut moved) = (0, Instant::now());
+    ) -> Result<Response, UploadInterruption> {
+        let mut response = std::pin::pin!(response);
+        let mut tick = tokio::time::interval(PROGRESS_INTERVAL);
+        let (mut consumed, mut last_progress) = (0, Instant::now());
         loop {
             tokio::select! {
-                answer = &mut answer => return answer.map_err(|error| Interrupted::Later(cause(&error))),
+                answer = &mut response => return answer.map_err(|error| UploadInterruption::RetryLater(cause(&error))),
                 _ = tick.tick() => {}
             }
-            let now = reading.taken();
-            if now > taken {
-                (taken, moved) = (now, Instant::now());
-                self.tell(self.durable + taken);
+            let now = reader.consumed();
+            if now > consumed {
+                (consumed, last_progress) = (now, Instant::now());
+                self.report_progress(self.durable + consumed);
             }
-            let limit = if taken == left { FINISH_WITHIN } else { STALL_MAX };
-            if moved.elapsed() > limit {
-                return Err(Interrupted::Later(format!("no progress for {} s", limit.as_secs())));
+            let limit = if consumed == left { FINISH_TIMEOUT } else { STALL_MAX };
+            if last_progress.elapsed() > limit {
+                return Err(UploadInterruption::RetryLater(format!("no progress for {} s", limit.as_secs())));
             }
         }
     }
 
-    async fn refusal(&self, mut response: Response) -> Interrupted {
+    async fn classify_error(&self, mut response: Response) -> UploadInterruption {
         let (status, headers) = (response.status(), std::mem::take(response.headers_mut()));
-        let body = tokio::time::timeout(QUESTION_WITHIN, response.bytes()).await;
+        let body = tokio::time::timeout(STATUS_TIMEOUT, response.bytes()).await;
         let body = body.ok().and_then(Result::ok).unwrap_or_default();
-        match problem_in(status, &headers, &body, &self.url) {
-            Some(problem) if problem.code == Code::OffsetMismatch => Interrupted::GoOn,
+        match parse_problem(status, &headers, &body, &self.url) {
+            Some(problem) if problem.code == Code::OffsetMismatch => UploadInterruption::RetryNow,
             // Fetching the offset distinguishes a deleted upload from a finished one.
-            Some(problem) if matches!(problem.code, Code::NotFound | Code::Gone) => Interrupted::GoOn,
+            Some(problem) if matches!(problem.code, Code::NotFound | Code::Gone) => UploadInterruption::RetryNow,
             Some(problem) => ClientError::Problem(problem).into(),
-            None if status == StatusCode::CONFLICT => Interrupted::GoOn,
-            None if status.is_server_error() => Interrupted::Later(status.to_string()),
-            None => Interrupted::ForGood(ClientError::protocol(&self.url, format!("the status {status}"))),
+            None if status == StatusCode::CONFLICT => UploadInterruption::RetryNow,
+            None if status.is_server_error() => UploadInterruption::RetryLater(status.to_string()),
+            None => UploadInterruption::Fatal(ClientError::protocol(&self.url, format!("the status {status}"))),
         }
     }
 
-    fn tell(&self, sent: u64) {
+    fn report_progress(&self, sent: u64) {
         (self.progress)(Progress { sent, durable: self.durable, size: self.size });
     }
 }

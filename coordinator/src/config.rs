@@ -1,6 +1,6 @@
 //! Coordinator configuration and its validation.
 
-use crate::{CoordinatorError, backup::SavedConfiguration, login::Accounts};
+use crate::{CoordinatorError, backup::SavedConfiguration, login::AccountSettings};
 use microtome_proto::{
     CoordinatorId,
     limits::{COORDINATORS_MAX, NAME_LEN_MAX, PASSWORD_LEN_MAX, PASSWORD_LEN_MIN, POPULATION_MAX},
@@ -68,14 +68,14 @@ pub struct Config {
     /// Maximum number of concurrent runs per user. 0 means no limit.
     pub runs_per_user_max: usize,
     /// Notification settings.
-    pub messages: Messages,
+    pub messages: NotificationSettings,
     /// Account settings.
-    pub accounts: Accounts,
+    pub accounts: AccountSettings,
 }
 
 /// Settings for e-mail and webhook notifications.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Messages {
+pub struct NotificationSettings {
     /// The mail server; without one no e-mail is sent.
     pub smtp: Option<Smtp>,
     /// Allowed recipient domains. Empty allows all.
@@ -123,30 +123,30 @@ impl Default for Config {
             copies_max: 256,
             copies_per_node_max: 8,
             runs_per_user_max: 0,
-            messages: Messages::default(),
-            accounts: Accounts::default(),
+            messages: NotificationSettings::default(),
+            accounts: AccountSettings::default(),
         }
     }
 }
 
-impl Messages {
+impl NotificationSettings {
     fn check(&self) -> Result<(), CoordinatorError> {
-        let refuse = |text: String| Err(CoordinatorError::Config(text));
+        let reject = |text: String| Err(CoordinatorError::Config(text));
         if let Some(smtp) = &self.smtp {
             let url = smtp.url.as_str();
             let is_host = |name: &String| {
                 !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte))
             };
             if let Some(hello) = smtp.hello.as_ref().filter(|hello| !is_host(hello)) {
-                return refuse(format!(
+                return reject(format!(
                     "smtp_hello: '{hello}' is not a valid host name: use one like node-1.lab.example"
                 ));
             }
             if !url.starts_with("smtp://") && !url.starts_with("smtps://") {
-                return refuse("smtp must be smtp://HOST:PORT or smtps://HOST:PORT".to_owned());
+                return reject("smtp must be smtp://HOST:PORT or smtps://HOST:PORT".to_owned());
             }
             if smtp.from.parse::<lettre::message::Mailbox>().is_err() {
-                return refuse(format!("smtp_from: '{}' is not a valid e-mail address", smtp.from));
+                return reject(format!("smtp_from: '{}' is not a valid e-mail address", smtp.from));
             }
         }
         let has_path = |url: &String| {
@@ -155,7 +155,7 @@ impl Messages {
         };
         match self.webhooks.iter().find(|url| !has_path(url)) {
             Some(url) => {
-                refuse(format!("webhooks: '{url}' must start with https://HOST/, including the slash after the host"))
+                reject(format!("webhooks: '{url}' must start with https://HOST/, including the slash after the host"))
             }
             None => Ok(()),
         }
@@ -168,13 +168,13 @@ impl Config {
     /// # Errors
     /// [`CoordinatorError::Config`].
     pub fn check(&self) -> Result<(), CoordinatorError> {
-        let refuse = |text: String| Err(CoordinatorError::Config(text));
+        let reject = |text: String| Err(CoordinatorError::Config(text));
         if self.id == 0 {
-            return refuse("id is 0: coordinators are numbered from 1".to_owned());
+            return reject("id is 0: coordinators are numbered from 1".to_owned());
         }
         if !self.coordinators.is_empty() && !self.coordinators.contains_key(&self.id) {
             let known: Vec<String> = self.coordinators.keys().map(u64::to_string).collect();
-            return refuse(format!(
+            return reject(format!(
                 "id is {}, but coordinators lists only {}: use one of these ids, or add this server to the list on \
                  every server",
                 self.id,
@@ -182,7 +182,9 @@ impl Config {
             ));
         }
         if self.coordinators.len() > COORDINATORS_MAX {
-            return refuse(format!("coordinators lists more than {COORDINATORS_MAX} servers: three or five are recommended"));
+            return reject(format!(
+                "coordinators lists more than {COORDINATORS_MAX} servers: three or five are recommended"
+            ));
         }
         for url in self.coordinators.values().chain(&self.url).chain(&self.proxy.public_url) {
             check_url(url)?;
@@ -190,55 +192,54 @@ impl Config {
         let mut urls: Vec<&str> = self.coordinators.values().map(|url| url.trim_end_matches('/')).collect();
         urls.sort_unstable();
         if urls.windows(2).any(|pair| pair[0] == pair[1]) {
-            return refuse("coordinators lists the same address twice".to_owned());
+            return reject("coordinators lists the same address twice".to_owned());
         }
         if self.cluster_name.is_empty() || self.cluster_name.len() > NAME_LEN_MAX {
-            return refuse(format!("the cluster name must be 1 to {NAME_LEN_MAX} bytes long"));
+            return reject(format!("the cluster name must be 1 to {NAME_LEN_MAX} bytes long"));
         }
         self.auth.check().map_err(|error| CoordinatorError::Config(error.to_string()))?;
         self.tls.check(self.auth.is_on()).map_err(|error| CoordinatorError::Config(error.to_owned()))?;
         if let Some(password) = &self.first_password
             && !(PASSWORD_LEN_MIN..=PASSWORD_LEN_MAX).contains(&password.as_str().len())
         {
-            return refuse(format!(
+            return reject(format!(
                 "first_password_file: the password must be {PASSWORD_LEN_MIN} to {PASSWORD_LEN_MAX} bytes long"
             ));
         }
         if let Some(timeout) = self.election_timeout_ms
             && !(ELECTION_TIMEOUT_MS_MIN..=ELECTION_TIMEOUT_MS_MAX).contains(&timeout)
         {
-            return refuse(format!(
+            return reject(format!(
                 "election_timeout_ms is {timeout}: it must be {ELECTION_TIMEOUT_MS_MIN} to {ELECTION_TIMEOUT_MS_MAX}"
             ));
         }
         if self.heartbeat_ms == 0 || self.heartbeat_ms >= self.unreachable_after_ms {
-            return refuse(format!(
+            return reject(format!(
                 "heartbeat_ms is {}, unreachable_after_ms is {}: the first must be smaller, and not 0",
                 self.heartbeat_ms, self.unreachable_after_ms
             ));
         }
         if self.unreachable_after_ms > self.down_after_ms {
-            return refuse(format!(
+            return reject(format!(
                 "unreachable_after_ms is {}, down_after_ms is {}: the first must not be larger",
                 self.unreachable_after_ms, self.down_after_ms
             ));
         }
         if self.down_after_ms > self.repair_after_ms {
-            return refuse(format!(
+            return reject(format!(
                 "down_after_ms is {}, repair_after_ms is {}: the first must not be larger",
                 self.down_after_ms, self.repair_after_ms
             ));
         }
         if self.copies_max == 0 || self.copies_per_node_max == 0 {
-            return refuse(
-                "copies_max and copies_per_node_max must be at least 1, or lost replicas cannot be replaced"
-                    .to_owned(),
+            return reject(
+                "copies_max and copies_per_node_max must be at least 1, or lost replicas cannot be replaced".to_owned(),
             );
         }
         self.messages.check()?;
         self.accounts.check(self.messages.smtp.is_some()).map_err(CoordinatorError::Config)?;
         if !(1..=POPULATION_MAX).contains(&self.population) {
-            return refuse(format!("population is {}: it must be 1 to {POPULATION_MAX}", self.population));
+            return reject(format!("population is {}: it must be 1 to {POPULATION_MAX}", self.population));
         }
         Ok(())
     }
@@ -255,7 +256,7 @@ impl Config {
         tls.map_err(|error| CoordinatorError::Config(error.to_string()))?;
         // The host name may only resolve on the server's own machine.
         let Some(address) = self.listen.to_socket_addrs().ok().and_then(|mut all| all.next()) else { return Ok(()) };
-        auth.check_address(address.ip()).map_err(CoordinatorError::Open)?;
+        auth.check_address(address.ip()).map_err(CoordinatorError::Unprotected)?;
         self.members(address).map(|_| ())
     }
 
@@ -298,7 +299,7 @@ fn check_url(url: &str) -> Result<(), CoordinatorError> {
 mod tests {
     use super::*;
 
-    fn refusal(change: impl FnOnce(&mut Config)) -> String {
+    fn error_message(change: impl FnOnce(&mut Config)) -> String {
         let mut config = Config::default();
         change(&mut config);
         config.check().unwrap_err().to_string()
@@ -307,16 +308,19 @@ mod tests {
     #[test]
     fn validation_errors_name_the_key() {
         Config::default().check().unwrap();
-        assert!(refusal(|config| config.coordinators = BTreeMap::from([(2, "http://a:1".into())])).contains("id is 1"));
-        assert!(refusal(|config| config.url = Some("a:1".into())).contains("'a:1'"));
-        assert!(refusal(|config| config.url = Some("http://a:1/deep".into())).contains("deep"));
-        assert!(refusal(|config| config.population = 17).contains("population is 17"));
-        assert!(refusal(|config| config.heartbeat_ms = 5_000).contains("heartbeat_ms is 5000"));
-        assert!(refusal(|config| config.down_after_ms = 5).contains("down_after_ms is 5"));
-        assert!(refusal(|config| config.auth = token::Settings::of_secret("short")).contains("secret"));
-        assert!(refusal(|config| config.tls.between_servers = Some(tls::BetweenServers::On)).contains("secret"));
+        assert!(
+            error_message(|config| config.coordinators = BTreeMap::from([(2, "http://a:1".into())]))
+                .contains("id is 1")
+        );
+        assert!(error_message(|config| config.url = Some("a:1".into())).contains("'a:1'"));
+        assert!(error_message(|config| config.url = Some("http://a:1/deep".into())).contains("deep"));
+        assert!(error_message(|config| config.population = 17).contains("population is 17"));
+        assert!(error_message(|config| config.heartbeat_ms = 5_000).contains("heartbeat_ms is 5000"));
+        assert!(error_message(|config| config.down_after_ms = 5).contains("down_after_ms is 5"));
+        assert!(error_message(|config| config.auth = token::Settings::of_secret("short")).contains("secret"));
+        assert!(error_message(|config| config.tls.between_servers = Some(tls::BetweenServers::On)).contains("secret"));
         let twice = BTreeMap::from([(1, "http://a:1".into()), (2, "http://a:1/".into())]);
-        assert!(refusal(|config| config.coordinators = twice).contains("twice"));
+        assert!(error_message(|config| config.coordinators = twice).contains("twice"));
     }
 
     #[test]

@@ -15,7 +15,7 @@ pub enum CoordinatorError {
     Listen(#[from] ListenError),
     /// The server would be reachable from the network without authentication.
     #[error("{0}")]
-    Open(String),
+    Unprotected(String),
     /// The data folder is unusable.
     #[error(transparent)]
     Store(#[from] StoreError),
@@ -35,7 +35,7 @@ pub enum CoordinatorError {
     },
     /// A new cluster was not created because there are signs of an existing one.
     #[error("{0}")]
-    NotFounded(String),
+    NotInitialised(String),
     /// This coordinator is a member of the raft group, but its data folder is empty.
     #[error(
         "the data folder is empty, but coordinator {0} is already a member of the cluster: restore its folder, or \

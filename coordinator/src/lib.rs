@@ -13,21 +13,21 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
 pub mod backup;
+mod changes;
 mod config;
 mod control;
 pub mod core;
 mod error;
 mod http;
 mod login;
-mod news;
 mod raft;
 mod run;
 mod store;
 
-pub use config::{Config, Messages, Smtp};
+pub use config::{Config, NotificationSettings, Smtp};
 pub use error::CoordinatorError;
-pub use login::{Accounts, Unused};
-pub use microtome_server::{private::create_private_files, tls::authority_pem};
+pub use login::{AccountSettings, UnusedAccountPolicy};
+pub use microtome_server::{private::set_private_umask, tls::authority_pem};
 #[doc(hidden)]
 pub use raft::{Tuning, seed};
 pub use run::run;

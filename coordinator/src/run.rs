@@ -2,11 +2,11 @@
 
 use crate::{
     Config, CoordinatorError, Tuning,
-    control::{Control, accounts, messages, protocol, schedules},
+    control::{Control, accounts, notifications, protocol_upgrade, schedules},
     http::{self, App},
     login::Passwords,
     raft::{self, network::Peers},
-    store::folder::{Folder, is_unused},
+    store::folder::{DataFolder, is_unused},
 };
 use axum::Router;
 use microtome_server::{
@@ -27,7 +27,7 @@ pub async fn run(
     stop: CancellationToken,
     ready: oneshot::Sender<SocketAddr>,
 ) -> Result<(), CoordinatorError> {
-    let tuning = Tuning::of_timeout(config.election_timeout_ms);
+    let tuning = Tuning::from_timeout(config.election_timeout_ms);
     run_tuned(config, tuning, console, stop, ready).await
 }
 
@@ -44,20 +44,20 @@ pub async fn run_tuned(
 ) -> Result<(), CoordinatorError> {
     config.check()?;
     let auth = Auth::new(&config.auth).map_err(|error| CoordinatorError::Config(error.to_string()))?;
-    let auth = auth.asking_the_books();
+    let auth = auth.allow_anonymous_reads();
     let listener = microtome_server::listen(&config.listen).await?;
     let bound = listener.local_addr().map_err(|error| CoordinatorError::Stopped(error.to_string()))?;
-    auth.check_address(bound.ip()).map_err(CoordinatorError::Open)?;
+    auth.check_address(bound.ip()).map_err(CoordinatorError::Unprotected)?;
     let members = config.members(bound)?;
-    let named = members.get(&config.id).into_iter().chain([&config.listen]).map(String::as_str);
-    let tls = Tls::open(&config.tls, &config.auth, named);
+    let hosts = members.get(&config.id).into_iter().chain([&config.listen]).map(String::as_str);
+    let tls = Tls::open(&config.tls, &config.auth, hosts);
     let tls = tls.map_err(|error| CoordinatorError::Config(error.to_string()))?;
 
     let (path, id, name) = (config.data_dir.clone(), config.id, config.cluster_name.clone());
     let require_mount = config.require_mount.clone();
     let opened = tokio::task::spawn_blocking(move || {
         check_mount(&path, require_mount.as_ref())?;
-        Folder::open(&path, id, &name).map_err(CoordinatorError::from)
+        DataFolder::open(&path, id, &name).map_err(CoordinatorError::from)
     });
     let opened = opened.await;
     let (folder, _lock) = opened.map_err(|error| CoordinatorError::Stopped(error.to_string()))??;
@@ -65,13 +65,13 @@ pub async fn run_tuned(
     let peers = Peers::new(id, members, folder.cluster(), tuning.protocol, (auth.clone(), tls.clone()));
     let peers = Arc::new(peers.map_err(CoordinatorError::Stopped)?);
     let group = Arc::new(raft::open(Arc::clone(&folder), peers, tuning).await?);
-    group.speaks_enough()?;
+    group.check_protocol()?;
     let control = Arc::new(Control::new(Arc::clone(&group), Arc::clone(&folder), &config));
     let passwords = Arc::new(Passwords::new());
     let first_password = config.first_password.clone();
-    let (told, proxies) = (config.messages.clone(), Proxies::new(&config.proxy));
+    let (notification_settings, proxies) = (config.messages.clone(), Proxies::new(&config.proxy));
 
-    let upkeep = accounts::Upkeep::new(&config);
+    let cleanup_settings = accounts::AccountCleanup::new(&config);
     let metrics = Metrics::default();
     let app =
         App::new(Arc::clone(&group), Arc::clone(&control), (auth.clone(), tls.clone()), config, Arc::clone(&passwords));
@@ -80,28 +80,40 @@ pub async fn run_tuned(
     let serve = microtome_server::serve(listener, (tls.acceptor(), proxies), None, router, serving.clone());
     let server = tokio::spawn(serve);
     let leader = tokio::spawn(Arc::clone(&control).run(leading.clone()));
-    let posting = tokio::spawn(messages::send(Arc::clone(&control), Arc::clone(&group), told, leading.clone()));
-    let scheduling = tokio::spawn(schedules::begin(Arc::clone(&group), leading.clone()));
-    let first =
-        accounts::first_user(Arc::clone(&group), folder, first_password, auth.clone(), passwords, leading.clone());
+    let notifier = tokio::spawn(notifications::send(
+        Arc::clone(&control),
+        Arc::clone(&group),
+        notification_settings,
+        leading.clone(),
+    ));
+    let scheduling = tokio::spawn(schedules::run(Arc::clone(&group), leading.clone()));
+    let first = accounts::ensure_first_user(
+        Arc::clone(&group),
+        folder,
+        first_password,
+        auth.clone(),
+        passwords,
+        leading.clone(),
+    );
     let first = tokio::spawn(first);
-    let tidying = tokio::spawn(accounts::tidy(Arc::clone(&control), Arc::clone(&group), upkeep, leading.clone()));
+    let cleanup =
+        tokio::spawn(accounts::clean_up(Arc::clone(&control), Arc::clone(&group), cleanup_settings, leading.clone()));
     let revoked = tokio::spawn(accounts::follow_revoked(Arc::clone(&group), auth.clone(), serving.clone()));
-    let keys = tokio::spawn(auth.keep_up(serving.clone()));
-    let certificates = tokio::spawn(tls.keep_up(serving.clone()));
-    let raising = tokio::spawn(protocol::raise(Arc::clone(&group), leading.clone()));
+    let keys = tokio::spawn(auth.refresh_keys(serving.clone()));
+    let certificates = tokio::spawn(tls.watch_files(serving.clone()));
+    let upgrader = tokio::spawn(protocol_upgrade::raise(Arc::clone(&group), leading.clone()));
     tracing::info!(coordinator = id, address = %bound, "listening");
     let _ = ready.send(bound);
 
     let result = tokio::select! {
         () = stop.cancelled() => Ok(()),
-        result = take_part(&group) => result,
+        result = join_and_monitor(&group) => result,
     };
     // Transfer leadership while the server still accepts raft messages.
     group.stop().await;
     leading.cancel();
     serving.cancel();
-    let _ = tokio::join!(server, leader, posting, scheduling, raising, keys, certificates, first, tidying, revoked);
+    let _ = tokio::join!(server, leader, notifier, scheduling, upgrader, keys, certificates, first, cleanup, revoked);
     result
 }
 
@@ -109,10 +121,10 @@ pub async fn run_tuned(
 /// to mount a disk there, because a new cluster would be created on the system disk. Blocks.
 fn check_mount(path: &Path, require: Option<&RequireMount>) -> Result<(), CoordinatorError> {
     if let Some(require) = require {
-        return require.check(path).map_err(CoordinatorError::NotFounded);
+        return require.check(path).map_err(CoordinatorError::NotInitialised);
     }
     match missing_mount(path).filter(|_| is_unused(path).unwrap_or(true)) {
-        Some(missing) => Err(CoordinatorError::NotFounded(format!(
+        Some(missing) => Err(CoordinatorError::NotInitialised(format!(
             "the data folder {} is empty, and {missing}: mount it, or set 'require_mount = false' for this \
              coordinator to store its data on the system disk",
             path.display()
@@ -122,11 +134,11 @@ fn check_mount(path: &Path, require: Option<&RequireMount>) -> Result<(), Coordi
 }
 
 /// Joins the raft group and returns when raft fails.
-async fn take_part(group: &raft::Group) -> Result<(), CoordinatorError> {
+async fn join_and_monitor(group: &raft::RaftGroup) -> Result<(), CoordinatorError> {
     group.bootstrap().await?;
     let failure = tokio::select! {
         failure = group.failed() => failure,
-        outgrown = group.outgrown() => return Err(outgrown),
+        outgrown = group.wait_until_too_old() => return Err(outgrown),
     };
     Err(match group.fault() {
         Some(fault) => fault.into(),

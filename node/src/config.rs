@@ -1,6 +1,6 @@
 //! Node configuration.
 
-use crate::{CheckConfig, NodeError, Programs};
+use crate::{CheckConfig, NodeError, ProgramSettings};
 use microtome_proto::{
     limits::{LABELS_MAX, NAME_LEN_MAX},
     node::MACHINE_LABEL,
@@ -47,7 +47,7 @@ pub struct Config {
     /// Maximum number of concurrent runs. 0 disables runs.
     pub runs_max: usize,
     /// Settings for running package programs.
-    pub programs: Programs,
+    pub programs: ProgramSettings,
     /// Read rate of the scrub. 0 disables scrubbing.
     pub scrub_bytes_per_s: u64,
     /// Interval between scrubs.
@@ -82,9 +82,9 @@ impl fmt::Debug for Config {
 impl Config {
     /// Validates the settings.
     pub(crate) fn check(&self) -> Result<(), NodeError> {
-        let refuse = |text: String| Err(NodeError::Config(text));
+        let reject = |text: String| Err(NodeError::Config(text));
         if self.coordinators.is_empty() {
-            return refuse("no coordinator address is configured: set one with --coordinator".to_owned());
+            return reject("no coordinator address is configured: set one with --coordinator".to_owned());
         }
         for url in self.coordinators.iter().chain(&self.url).chain(&self.proxy.public_url) {
             microtome_client::check_address(url).map_err(|error| NodeError::Config(error.to_string()))?;
@@ -93,7 +93,7 @@ impl Config {
         self.tls.check(self.auth.is_on()).map_err(|error| NodeError::Config(error.to_owned()))?;
         let texts = self.name.iter().chain(&self.zone).chain(self.labels.iter().flat_map(|(key, value)| [key, value]));
         if texts.clone().any(|text| text.len() > NAME_LEN_MAX) || self.all_labels().len() > LABELS_MAX {
-            return refuse(format!(
+            return reject(format!(
                 "a node can have at most {LABELS_MAX} labels, and its name, zone and labels are limited to \
                  {NAME_LEN_MAX} bytes each"
             ));
@@ -134,7 +134,7 @@ impl Config {
         let public = public.map(|url| (proxy::PUBLIC_URL_LABEL.to_owned(), url));
         let mut labels: BTreeMap<_, _> = self.labels.clone().into_iter().chain(public).collect();
         if labels.len() < LABELS_MAX
-            && let Some(machine) = machine()
+            && let Some(machine) = machine_id()
         {
             labels.entry(MACHINE_LABEL.to_owned()).or_insert(machine);
         }
@@ -148,7 +148,7 @@ impl Config {
 }
 
 /// Returns the kernel's boot id. All nodes on a machine share it, even in containers. It changes on reboot.
-fn machine() -> Option<String> {
+fn machine_id() -> Option<String> {
     let id = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
     Some(id.trim().to_owned()).filter(|id| !id.is_empty())
 }
@@ -173,7 +173,7 @@ mod tests {
             uploads_expire_after: None,
             checks: None,
             runs_max: 2,
-            programs: Programs::default(),
+            programs: ProgramSettings::default(),
             scrub_bytes_per_s: 0,
             scrub_every: Duration::ZERO,
             folder: FolderOptions::default(),

@@ -46,5 +46,5 @@ pub enum NodeError {
     Removed(PathBuf),
     /// The coordinators rejected the registration.
     #[error("the cluster rejected this node: {}. {}", .0.detail.trim_end_matches('.'), .0.way_out)]
-    Refused(Problem),
+    Rejected(Problem),
 }

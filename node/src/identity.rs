@@ -19,7 +19,7 @@ use std::{
 const VERSION: u32 = 1;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Stored {
+struct IdentityFile {
     version: u32,
     instance: String,
     #[serde(default)]
@@ -40,8 +40,8 @@ struct Stored {
 #[derive(Debug)]
 pub(crate) struct Identity {
     path: PathBuf,
-    stored: RwLock<Stored>,
-    start: String,
+    stored: RwLock<IdentityFile>,
+    process_id: String,
     is_contested: AtomicBool,
 }
 
@@ -53,12 +53,13 @@ impl Identity {
     /// would lose its id.
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
         let stored = match std::fs::read(path) {
-            Ok(bytes) => read(&bytes)
-                .map_err(|reason| io::Error::other(format!("cannot parse {}: {reason}", path.display())))?,
+            Ok(bytes) => {
+                read(&bytes).map_err(|reason| io::Error::other(format!("cannot parse {}: {reason}", path.display())))?
+            }
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                let stored = Stored {
+                let stored = IdentityFile {
                     version: VERSION,
-                    instance: random_text(),
+                    instance: random_id(),
                     node: None,
                     cluster: None,
                     coordinators: Vec::new(),
@@ -72,7 +73,7 @@ impl Identity {
         Ok(Self {
             path: path.to_owned(),
             stored: RwLock::new(stored),
-            start: random_text(),
+            process_id: random_id(),
             is_contested: AtomicBool::new(false),
         })
     }
@@ -82,20 +83,20 @@ impl Identity {
     pub(crate) fn renew(&self) -> io::Result<bool> {
         let is_new = !self.stored.read().is_renewed;
         if is_new {
-            self.change(|stored| Stored { instance: random_text(), node: None, is_renewed: true, ..stored })?;
+            self.change(|stored| IdentityFile { instance: random_id(), node: None, is_renewed: true, ..stored })?;
         }
         Ok(is_new)
     }
 
     /// Random id of this process. See [`NodeIdentity::start`].
-    pub(crate) fn start(&self) -> &str {
-        &self.start
+    pub(crate) fn process_id(&self) -> &str {
+        &self.process_id
     }
 
     /// Returns the response to a coordinator's address check.
-    pub(crate) fn answer(&self) -> NodeIdentity {
+    pub(crate) fn to_response(&self) -> NodeIdentity {
         let stored = self.stored.read();
-        NodeIdentity { instance: stored.instance.clone(), start: self.start.clone(), node: stored.node.clone() }
+        NodeIdentity { instance: stored.instance.clone(), start: self.process_id.clone(), node: stored.node.clone() }
     }
 
     /// Whether another process is registered with this identity. Reports are held back while that is the case.
@@ -106,12 +107,12 @@ impl Identity {
     /// Records that the coordinators rejected this process because another one has its identity. Blocks.
     pub(crate) fn set_contested(&self) -> io::Result<()> {
         self.is_contested.store(true, Ordering::Relaxed);
-        self.admit_renewal()
+        self.allow_renewal()
     }
 
     /// Lets the next [`renew`](Self::renew) take effect, after the coordinators rejected this identity. Blocks.
-    pub(crate) fn admit_renewal(&self) -> io::Result<()> {
-        self.change(|stored| Stored { is_renewed: false, ..stored })
+    pub(crate) fn allow_renewal(&self) -> io::Result<()> {
+        self.change(|stored| IdentityFile { is_renewed: false, ..stored })
     }
 
     /// Random id of the data folder.
@@ -129,10 +130,10 @@ impl Identity {
     }
 
     /// Stores the node id and cluster id from a registration. Blocks.
-    pub(crate) fn registered(&self, answer: &Registered) -> io::Result<()> {
+    pub(crate) fn store_registration(&self, response: &Registered) -> io::Result<()> {
         self.is_contested.store(false, Ordering::Relaxed);
-        let (node, cluster) = (Some(answer.node.clone()), Some(answer.cluster.clone()));
-        self.change(|stored| Stored { node, cluster, ..stored })
+        let (node, cluster) = (Some(response.node.clone()), Some(response.cluster.clone()));
+        self.change(|stored| IdentityFile { node, cluster, ..stored })
     }
 
     /// The last known list of coordinators.
@@ -141,16 +142,16 @@ impl Identity {
     }
 
     /// Whether `coordinators` differs from the stored list.
-    pub(crate) fn has_others_than(&self, coordinators: &[String]) -> bool {
-        self.stored.read().coordinators != in_order(coordinators)
+    pub(crate) fn coordinators_differ(&self, coordinators: &[String]) -> bool {
+        self.stored.read().coordinators != sorted(coordinators)
     }
 
     /// Stores the list of coordinators. Blocks.
-    pub(crate) fn remember(&self, coordinators: &[String]) -> io::Result<()> {
-        self.change(|stored| Stored { coordinators: in_order(coordinators), ..stored })
+    pub(crate) fn store_coordinators(&self, coordinators: &[String]) -> io::Result<()> {
+        self.change(|stored| IdentityFile { coordinators: sorted(coordinators), ..stored })
     }
 
-    fn change(&self, change: impl FnOnce(Stored) -> Stored) -> io::Result<()> {
+    fn change(&self, change: impl FnOnce(IdentityFile) -> IdentityFile) -> io::Result<()> {
         let mut stored = self.stored.write();
         let new = change(stored.clone());
         if new != *stored {
@@ -161,34 +162,34 @@ impl Identity {
     }
 }
 
-fn random_text() -> String {
+fn random_id() -> String {
     format!("{:032x}", rand::rng().random::<u128>())
 }
 
 /// Sorts the URLs, so that a leader change does not cause a write.
-fn in_order(coordinators: &[String]) -> Vec<String> {
+fn sorted(coordinators: &[String]) -> Vec<String> {
     let mut all = coordinators.to_vec();
     all.sort();
     all
 }
 
 /// Reads the node id from the identity file at `path`.
-pub(crate) fn node_of(path: &Path) -> io::Result<NodeId> {
+pub(crate) fn read_node_id(path: &Path) -> io::Result<NodeId> {
     let stored =
         std::fs::read(path).map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))?;
-    let stored = read(&stored).map_err(|why| io::Error::other(format!("{}: {why}", path.display())))?;
+    let stored = read(&stored).map_err(|reason| io::Error::other(format!("{}: {reason}", path.display())))?;
     stored.node.ok_or_else(|| io::Error::other(format!("{}: the node has not joined a cluster yet", path.display())))
 }
 
-fn read(bytes: &[u8]) -> Result<Stored, String> {
-    let stored: Stored = serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
+fn read(bytes: &[u8]) -> Result<IdentityFile, String> {
+    let stored: IdentityFile = serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
     if stored.version != VERSION {
         return Err(format!("unsupported version {} (expected {VERSION})", stored.version));
     }
     Ok(stored)
 }
 
-fn store(path: &Path, stored: &Stored) -> io::Result<()> {
+fn store(path: &Path, stored: &IdentityFile) -> io::Result<()> {
     disk::write(path, &serde_json::to_vec_pretty(stored).map_err(io::Error::other)?)
 }
 
@@ -201,7 +202,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("node.json");
         let first = Identity::open(&path).unwrap();
-        let answer = Registered {
+        let response = Registered {
             node: NodeId::from_counter(3),
             cluster: ClusterId::from_random(9),
             heartbeat_ms: 1000,
@@ -209,15 +210,15 @@ mod tests {
             protocol: 1,
             warning: None,
         };
-        first.registered(&answer).unwrap();
-        first.remember(&answer.coordinators).unwrap();
+        first.store_registration(&response).unwrap();
+        first.store_coordinators(&response.coordinators).unwrap();
         let second = Identity::open(&path).unwrap();
         assert_eq!(second.instance(), first.instance());
         assert_eq!(second.instance().len(), 32);
-        assert_eq!((second.node(), second.cluster()), (Some(answer.node), Some(answer.cluster)));
+        assert_eq!((second.node(), second.cluster()), (Some(response.node), Some(response.cluster)));
         assert_eq!(second.coordinators(), ["http://a:1", "http://b:1"]);
-        assert!(!second.has_others_than(&answer.coordinators));
-        second.remember(&["http://c:1".to_owned()]).unwrap();
+        assert!(!second.coordinators_differ(&response.coordinators));
+        second.store_coordinators(&["http://c:1".to_owned()]).unwrap();
         assert_eq!(Identity::open(&path).unwrap().coordinators(), ["http://c:1"]);
     }
 

@@ -8,9 +8,9 @@ use crate::{
         FILE, LEAVES,
         tree::{self, LeafHasher},
     },
-    disk::{self, Layout, PASSING_FROM},
+    disk::{self, DataLayout, LARGE_FILE_MIN},
     identity,
-    incoming::{LINK_BEGUN, LINKED},
+    incoming::{LINK_PENDING, LINKED},
 };
 use microtome_proto::{MaterialId, NodeId};
 use rustix::fs::{Advice, fadvise};
@@ -22,12 +22,12 @@ use std::{
 };
 
 /// Size of the read buffer.
-const PIECE_LEN: usize = 1 << 20;
+const BUFFER_LEN: usize = 1 << 20;
 
 /// A local node's data folder, opened by another process.
 #[derive(Debug)]
 pub struct DataFolder {
-    layout: Layout,
+    layout: DataLayout,
     node: NodeId,
 }
 
@@ -37,8 +37,8 @@ impl DataFolder {
     /// # Errors
     /// Fails if the folder cannot be read or the node has not joined a cluster yet.
     pub fn open(path: &Path) -> io::Result<Self> {
-        let layout = Layout::existing(path)?;
-        let node = identity::node_of(&layout.identity())?;
+        let layout = DataLayout::existing(path)?;
+        let node = identity::read_node_id(&layout.identity())?;
         Ok(Self { layout, node })
     }
 
@@ -64,16 +64,16 @@ impl DataFolder {
         }
         // `hard_link` does not follow symbolic links.
         let source = source.canonicalize()?;
-        let begun = folder.join(LINK_BEGUN);
-        for earlier in [&begun, &folder.join(LINKED)] {
+        let pending_link = folder.join(LINK_PENDING);
+        for earlier in [&pending_link, &folder.join(LINKED)] {
             remove(earlier)?;
         }
-        fs::hard_link(&source, &begun)?;
-        let hashed = hash(&begun, &folder.join(LEAVES), progress);
-        match hashed.and_then(|()| disk::rename(&begun, &folder.join(LINKED))) {
+        fs::hard_link(&source, &pending_link)?;
+        let hashed = hash(&pending_link, &folder.join(LEAVES), progress);
+        match hashed.and_then(|()| disk::rename(&pending_link, &folder.join(LINKED))) {
             Ok(()) => Ok(()),
             Err(error) => {
-                let _ = fs::remove_file(&begun);
+                let _ = fs::remove_file(&pending_link);
                 Err(error)
             }
         }
@@ -87,19 +87,19 @@ fn hash(path: &Path, leaves: &Path, progress: &dyn Fn(u64)) -> io::Result<()> {
     let before = file.metadata()?;
     let size = before.len();
     let mut leaves = BufWriter::new(File::create(leaves)?);
-    let (mut hasher, mut piece) = (LeafHasher::new(size, 0), vec![0; PIECE_LEN]);
+    let (mut hasher, mut buffer) = (LeafHasher::new(size, 0), vec![0; BUFFER_LEN]);
     let mut offset = 0;
     loop {
-        let read = file.read(&mut piece)?;
+        let read = file.read(&mut buffer)?;
         let Some(len) = NonZeroU64::new(read as u64) else { break };
         let mut written = Ok(());
-        hasher.update(&piece[..read], |leaf| {
+        hasher.update(&buffer[..read], |leaf| {
             if written.is_ok() {
                 written = leaves.write_all(&tree::to_bytes(&[leaf]));
             }
         });
         written?;
-        if size >= PASSING_FROM {
+        if size >= LARGE_FILE_MIN {
             // Avoid evicting tiles from the page cache.
             let _ = fadvise(&file, offset, Some(len), Advice::DontNeed);
         }

@@ -2,19 +2,19 @@
 
 use crate::{
     blobs::{Blob, Blobs},
-    check::Checks,
+    check::UploadChecker,
     clone::Clones,
-    disk::{self, Layout, Space},
+    disk::{self, DataLayout, DiskSpace},
     http::Locator,
     identity::Identity,
-    pixels::Pixels,
-    readers::Readers,
+    pixels::PixelEngine,
+    read_activity::ReadActivity,
     recovery::Recovery,
-    runs::Runs,
+    runs::RunExecutor,
     scrub::Scrub,
     upload::Uploads,
 };
-use microtome_client::Cluster;
+use microtome_client::Client;
 use microtome_proto::{MaterialId, NodeId};
 use microtome_server::{Auth, Metrics, Tls};
 use parking_lot::Mutex;
@@ -35,42 +35,42 @@ pub(crate) struct Node {
     /// Base URL for clients and other nodes.
     pub(crate) url: String,
     /// Paths in the data folder.
-    pub(crate) layout: Layout,
+    pub(crate) layout: DataLayout,
     /// Free space accounting.
-    pub(crate) space: Arc<Space>,
+    pub(crate) space: Arc<DiskSpace>,
     /// Complete replicas.
     pub(crate) blobs: Blobs,
     /// Set when the disk differs from the cluster state, so that the inventory is reported again.
-    pub(crate) differs: AtomicBool,
+    pub(crate) inventory_outdated: AtomicBool,
     /// Notified when a coordinator has new orders for this node.
     pub(crate) orders_due: Notify,
     /// Uploads in progress.
     pub(crate) uploads: Uploads,
     /// True once the inventory has been reported. The agent holds the write lock while reporting, and admitting an
     /// upload takes the read lock, so that a new upload is not mistaken for a lost one.
-    pub(crate) has_told: tokio::sync::RwLock<bool>,
+    pub(crate) inventory_reported: tokio::sync::RwLock<bool>,
     /// Failed replicas that have not been reported yet.
-    pub(crate) failing: Mutex<HashSet<MaterialId>>,
+    pub(crate) unreported_failures: Mutex<HashSet<MaterialId>>,
     /// Read activity to report, for idle expiry.
-    pub(crate) readers: Mutex<Readers>,
+    pub(crate) read_activity: Mutex<ReadActivity>,
     /// The operator's upload checks, if configured.
-    pub(crate) checks: Option<Checks>,
+    pub(crate) checks: Option<UploadChecker>,
     /// Protocol version of the coordinator that the node registered with.
-    pub(crate) spoken: AtomicU32,
+    pub(crate) coordinator_protocol: AtomicU32,
     /// Clones in progress.
     pub(crate) clones: Clones,
     /// Replicas that the cluster state does not know.
     pub(crate) recovery: Recovery,
     /// Slide cache, image cache and render pool.
-    pub(crate) pixels: Pixels,
+    pub(crate) pixels: PixelEngine,
     /// Runs in progress.
-    pub(crate) runs: Runs,
+    pub(crate) runs: RunExecutor,
     /// Progress of the scrub.
     pub(crate) scrub: Scrub,
     /// Locates materials on other nodes.
     pub(crate) locator: Locator,
     /// API client that authenticates with a server token.
-    pub(crate) cluster: Cluster,
+    pub(crate) client: Client,
     /// Verifies and issues tokens.
     pub(crate) auth: Auth,
     pub(crate) tls: Tls,
@@ -95,11 +95,11 @@ impl Node {
     /// Returns a replica that users may read: a complete one, or a clone in progress. Counts as a read for idle expiry.
     pub(crate) fn readable(&self, id: &MaterialId) -> Option<Arc<Blob>> {
         let blob = self.blobs.get(id).or_else(|| self.clones.readable(id));
-        blob.filter(|blob| !blob.manifest().is_partial()).inspect(|blob| blob.note_read())
+        blob.filter(|blob| !blob.manifest().is_partial()).inspect(|blob| blob.record_read())
     }
 
     /// Whether the local replica is an upload part. Users cannot read parts.
-    pub(crate) fn hides(&self, id: &MaterialId) -> bool {
+    pub(crate) fn is_upload_part(&self, id: &MaterialId) -> bool {
         self.blobs.get(id).is_some_and(|blob| blob.manifest().is_partial())
     }
 

@@ -24,21 +24,21 @@ use std::{
 pub(crate) struct Recovery {
     unknown: Mutex<BTreeSet<MaterialId>>,
     outdated_descriptions: Mutex<BTreeSet<MaterialId>>,
-    describing: AtomicBool,
+    is_refreshing: AtomicBool,
 }
 
 impl Recovery {
     /// Sets the replicas that were unknown in the last complete inventory.
     pub(crate) fn set_unknown(&self, unknown: BTreeSet<MaterialId>) {
-        let mut known = self.unknown.lock();
-        if !unknown.is_empty() && *known != unknown {
+        let mut current = self.unknown.lock();
+        if !unknown.is_empty() && *current != unknown {
             tracing::warn!(
                 copies = unknown.len(),
                 "keeping replicas of materials that the cluster does not know; list them with 'microtome recover \
                  --dry-run'"
             );
         }
-        *known = unknown;
+        *current = unknown;
     }
 
     pub(crate) fn unknown_count(&self) -> u64 {
@@ -61,15 +61,15 @@ impl Recovery {
         let unknown = node.recovery.unknown.lock();
         let start = after.map_or(Bound::Unbounded, Bound::Excluded);
         let rest = unknown.range::<MaterialId, _>((start, Bound::Unbounded));
-        let mut rest = rest.filter_map(|id| node.blobs.get(id)).map(|blob| blob.unknown_copy());
+        let mut rest = rest.filter_map(|id| node.blobs.get(id)).map(|blob| blob.recovery_entry());
         let copies = rest.by_ref().take(RECOVERY_PAGE_MAX).collect();
         UnknownCopies { copies, last: rest.next().is_none() }
     }
 
     /// Starts refreshing outdated descriptions in the background, unless that is already in progress.
-    pub(crate) fn describe_copies(node: &Arc<Node>) {
+    pub(crate) fn refresh_descriptions(node: &Arc<Node>) {
         let recovery = &node.recovery;
-        if recovery.outdated_descriptions.lock().is_empty() || recovery.describing.swap(true, Ordering::Relaxed) {
+        if recovery.outdated_descriptions.lock().is_empty() || recovery.is_refreshing.swap(true, Ordering::Relaxed) {
             return;
         }
         let owner = Arc::clone(node);
@@ -77,22 +77,22 @@ impl Recovery {
             let stop = owner.stop.clone();
             tokio::select! {
                 () = stop.cancelled() => {}
-                () = describe_all(&owner) => {}
+                () = refresh_all(&owner) => {}
             }
-            owner.recovery.describing.store(false, Ordering::Relaxed);
+            owner.recovery.is_refreshing.store(false, Ordering::Relaxed);
         });
     }
 }
 
 /// Drains the queue. Stops at the first error, and the next heartbeat restarts it.
-async fn describe_all(node: &Arc<Node>) {
+async fn refresh_all(node: &Arc<Node>) {
     let Some(id) = node.id() else { return };
     loop {
         let batch = node.recovery.take_outdated_descriptions();
         if batch.is_empty() {
             return;
         }
-        let descriptions = match node.cluster.descriptions(&id, &batch).await {
+        let descriptions = match node.client.descriptions(&id, &batch).await {
             Ok(descriptions) => descriptions,
             Err(error) => {
                 tracing::debug!(%error, "cannot fetch material descriptions; will retry");
@@ -104,7 +104,7 @@ async fn describe_all(node: &Arc<Node>) {
         let written = blocking(move || {
             descriptions
                 .into_iter()
-                .try_for_each(|(material, description)| owner.blobs.describe(&material, description))
+                .try_for_each(|(material, description)| owner.blobs.set_description(&material, description))
         });
         if let Err(error) = written.await {
             tracing::warn!(%error, "cannot write material description; will retry");

@@ -10,106 +10,106 @@ use std::{
 use tokio::task::JoinHandle;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Heard {
+pub(crate) enum ReportOutcome {
     /// Committed to the cluster state.
-    Yes,
+    Accepted,
     /// Rejected permanently.
-    Refused(Code),
+    Rejected(Code),
     /// The node is stopping or has never registered.
-    No,
+    NotSent,
 }
 
 /// Guard for a failed upload or clone. While it exists, no new transfer starts under the same assignment, because the
 /// delayed failure report would cancel that one too.
-pub(crate) struct Failing {
+pub(crate) struct FailureGuard {
     node: Arc<Node>,
     material: MaterialId,
 }
 
-impl Failing {
+impl FailureGuard {
     pub(crate) fn material(&self) -> &MaterialId {
         &self.material
     }
 
     /// Reports the replica as failed.
-    pub(crate) fn failed(self, generation: Generation, reason: String) {
-        self.tell(ReplicaReport::Failed { generation, reason });
+    pub(crate) fn report_failed(self, generation: Generation, reason: String) {
+        self.report(ReplicaReport::Failed { generation, reason });
     }
 
     /// Sends the report in the background, then releases the guard.
-    pub(crate) fn tell(self, report: ReplicaReport) {
-        let told = self.node.report(self.material.clone(), report);
+    pub(crate) fn report(self, report: ReplicaReport) {
+        let sending = self.node.report(self.material.clone(), report);
         self.node.tasks.clone().spawn(async move {
-            let _ = told.await;
+            let _ = sending.await;
             drop(self);
         });
     }
 }
 
-impl Drop for Failing {
+impl Drop for FailureGuard {
     fn drop(&mut self) {
-        self.node.failing.lock().remove(&self.material);
+        self.node.unreported_failures.lock().remove(&self.material);
     }
 }
 
 /// Delay between attempts, on top of the client's own retries.
-const PAUSE: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 impl Node {
     /// Spawns a task that sends the report until it is accepted or rejected, or the node stops. The inventory after the
     /// next start covers undelivered reports.
-    pub(crate) fn report(self: &Arc<Self>, material: MaterialId, report: ReplicaReport) -> JoinHandle<Heard> {
+    pub(crate) fn report(self: &Arc<Self>, material: MaterialId, report: ReplicaReport) -> JoinHandle<ReportOutcome> {
         let node = Arc::clone(self);
         self.tasks.spawn(async move {
             let stop = node.stop.clone();
             tokio::select! {
-                () = stop.cancelled() => Heard::No,
-                heard = tell(&node, &material, &report) => heard,
+                () = stop.cancelled() => ReportOutcome::NotSent,
+                heard = send_report(&node, &material, &report) => heard,
             }
         })
     }
 
     /// Marks a replica as failed until the guard is dropped.
-    pub(crate) fn failing(self: &Arc<Self>, material: &MaterialId) -> Failing {
-        self.failing.lock().insert(material.clone());
-        Failing { node: Arc::clone(self), material: material.clone() }
+    pub(crate) fn failure_guard(self: &Arc<Self>, material: &MaterialId) -> FailureGuard {
+        self.unreported_failures.lock().insert(material.clone());
+        FailureGuard { node: Arc::clone(self), material: material.clone() }
     }
 
     /// Whether the replica has a failure that has not been reported yet.
-    pub(crate) fn is_failing(&self, material: &MaterialId) -> bool {
-        self.failing.lock().contains(material)
+    pub(crate) fn has_unreported_failure(&self, material: &MaterialId) -> bool {
+        self.unreported_failures.lock().contains(material)
     }
 }
 
 /// Whether a rejection is permanent. Those caused by the clock, the secret or overload may be transient.
-pub(crate) fn is_final(code: Code) -> bool {
+pub(crate) fn is_permanent(code: Code) -> bool {
     code == Code::QuotaExceeded
         || (400..500).contains(&code.status()) && !matches!(code.status(), 401 | 403 | 423 | 429)
 }
 
-async fn tell(node: &Node, material: &MaterialId, report: &ReplicaReport) -> Heard {
+async fn send_report(node: &Node, material: &MaterialId, report: &ReplicaReport) -> ReportOutcome {
     loop {
         // The first inventory covers everything that happened before registration.
-        let Some(id) = node.id() else { return Heard::No };
+        let Some(id) = node.id() else { return ReportOutcome::NotSent };
         if node.identity.is_contested() {
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(RETRY_DELAY).await;
             continue;
         }
-        match node.cluster.replica_report(&id, material, report).await {
-            Ok(()) => return Heard::Yes,
-            Err(ClientError::Problem(problem)) if is_final(problem.code) => {
+        match node.client.replica_report(&id, material, report).await {
+            Ok(()) => return ReportOutcome::Accepted,
+            Err(ClientError::Problem(problem)) if is_permanent(problem.code) => {
                 // The report is stale. If the cluster state no longer knows the replica, no order will mention it, so
                 // the inventory must be reconciled.
                 tracing::info!(%material, ?report, %problem, "replica report was rejected");
                 // If the material itself was rejected, the coordinators know the replica and will order its deletion.
                 let is_known = matches!(problem.code, Code::PreconditionFailed | Code::QuotaExceeded);
                 if matches!(report, ReplicaReport::Verified { .. }) && !is_known {
-                    node.differs.store(true, Ordering::Relaxed);
+                    node.inventory_outdated.store(true, Ordering::Relaxed);
                 }
-                return Heard::Refused(problem.code);
+                return ReportOutcome::Rejected(problem.code);
             }
             Err(error) => tracing::debug!(%material, %error, "cannot deliver replica report; will retry"),
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
 }

@@ -2,23 +2,23 @@
 
 use crate::{
     Config, Node, NodeError,
-    agent::{Agent, Introduction},
-    blobs::{Blobs, Damage},
-    check::Checks,
+    agent::{Agent, RegistrationInfo},
+    blobs::{Blobs, RepairContext},
+    check::UploadChecker,
     clone::Clones,
-    disk::{FolderLock, Layout, Space},
+    disk::{DataLayout, DiskSpace, FolderLock},
     http::{self, Locator},
     identity::Identity,
-    incoming::Incoming,
-    mending::{self, Others},
-    pixels::{PixelLimits, Pixels},
-    readers::Readers,
-    runs::Runs,
+    incoming::IncomingReplica,
+    pixels::{PixelEngine, PixelLimits},
+    read_activity::ReadActivity,
+    repair::{self, RemoteReplicas},
+    runs::RunExecutor,
     scrub::{self, Scrub},
     tasks,
     upload::Uploads,
 };
-use microtome_client::{Cluster, Encryption};
+use microtome_client::{Client, TlsConfig};
 use microtome_proto::protocol::PROTOCOL;
 use microtome_server::{Auth, Metrics, Proxies, Tls, listen, mounts::missing_mount, raise_open_files_max, serve};
 use parking_lot::Mutex;
@@ -38,11 +38,11 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 /// File descriptors per open replica: the data file and the leaves.
-const FILES_PER_COPY: u64 = 2;
+const FILES_PER_REPLICA: u64 = 2;
 /// Lower and upper limit on the size of the open replica cache.
-const OPEN_COPIES: (u64, u64) = (16, 8192);
+const OPEN_REPLICAS: (u64, u64) = (16, 8192);
 /// Time that uploads, clones and runs get at shutdown to persist their progress.
-const STOP_WITHIN: Duration = Duration::from_secs(15);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Runs a node until `stop` is cancelled. Sends the bound address to `ready` once it listens. The node serves its
 /// replicas even if no coordinator is reachable.
@@ -65,33 +65,33 @@ pub async fn run(config: Config, stop: CancellationToken, ready: oneshot::Sender
     let (owned, token, security) = (config.clone(), stop.clone(), (auth, tls));
     let opened = tokio::task::spawn_blocking(move || open(&owned, url, security, token)).await;
     // The folder stays locked until this function returns.
-    let (node, left_behind, _lock) = opened.map_err(|error| folder_error(io::Error::other(error)))??;
-    Uploads::take_up(&node, left_behind);
-    node.blobs.damage().supply(Others::of(&node, Handle::current()));
-    let knobs = scrub::Knobs { bytes_per_s: config.scrub_bytes_per_s, every: config.scrub_every };
-    node.tasks.spawn(node.auth.clone().keep_up(stop.clone()));
-    node.tasks.spawn(node.tls.clone().keep_up(stop.clone()));
-    node.tasks.spawn(mending::run(Arc::clone(&node)));
-    node.tasks.spawn(scrub::run(Arc::clone(&node), knobs));
-    node.tasks.spawn(scrub::forget(Arc::clone(&node)));
-    node.tasks.spawn(Runs::tidy(Arc::clone(&node)));
+    let (node, interrupted, _lock) = opened.map_err(|error| folder_error(io::Error::other(error)))??;
+    Uploads::restore(&node, interrupted);
+    node.blobs.repair_context().repair_source(RemoteReplicas::new(&node, Handle::current()));
+    let scrub_settings = scrub::ScrubSettings { bytes_per_s: config.scrub_bytes_per_s, interval: config.scrub_every };
+    node.tasks.spawn(node.auth.clone().refresh_keys(stop.clone()));
+    node.tasks.spawn(node.tls.clone().watch_files(stop.clone()));
+    node.tasks.spawn(repair::run(Arc::clone(&node)));
+    node.tasks.spawn(scrub::run(Arc::clone(&node), scrub_settings));
+    node.tasks.spawn(scrub::expire_checksums(Arc::clone(&node)));
+    node.tasks.spawn(RunExecutor::clean_up(Arc::clone(&node)));
     node.empty_trash();
 
     let _ = ready.send(address);
     tracing::info!(%address, url = node.url, data_dir = %config.data_dir.display(), "node is listening");
-    let introduction = Introduction {
+    let info = RegistrationInfo {
         name: config.name_or_host(),
         zone: config.zone.clone(),
         labels: config.all_labels(),
-        coordinators: node.cluster.servers(),
+        coordinators: node.client.servers(),
     };
     // Add the stored coordinators, in case all configured ones are down.
-    let known = introduction.coordinators.iter().cloned().chain(node.identity.coordinators());
-    node.cluster.set_servers(known.collect::<Vec<_>>());
-    let at_hand = Some(http::at_hand(&node));
-    let entrance = (node.tls.acceptor(), Proxies::new(&config.proxy));
-    let serving = serve(listener, entrance, at_hand, http::router(&node), stop.clone());
-    let agent = Box::pin(Agent::new(Arc::clone(&node), introduction).run());
+    let coordinators = info.coordinators.iter().cloned().chain(node.identity.coordinators());
+    node.client.set_servers(coordinators.collect::<Vec<_>>());
+    let fast_path = Some(http::fast_path(&node));
+    let frontend = (node.tls.acceptor(), Proxies::new(&config.proxy));
+    let serving = serve(listener, frontend, fast_path, http::router(&node), stop.clone());
+    let agent = Box::pin(Agent::new(Arc::clone(&node), info).run());
     let ended = async {
         let ended = agent.await;
         stop.cancel();
@@ -99,12 +99,12 @@ pub async fn run(config: Config, stop: CancellationToken, ready: oneshot::Sender
     };
     let ((), ended) = tokio::join!(serving, ended);
     node.tasks.close();
-    if tokio::time::timeout(STOP_WITHIN, node.tasks.wait()).await.is_err() {
+    if tokio::time::timeout(SHUTDOWN_TIMEOUT, node.tasks.wait()).await.is_err() {
         tracing::warn!("some tasks did not finish before the shutdown timeout; they resume at the next start");
     }
     // The server has stopped, so no further reads can occur.
-    let kept = tasks::blocking(move || node.readers.lock().keep(node.blobs.reads(), &node.layout)).await;
-    if let Err(error) = kept {
+    let saved = tasks::blocking(move || node.read_activity.lock().save(node.blobs.reads(), &node.layout)).await;
+    if let Err(error) = saved {
         tracing::warn!(%error, "cannot save read activity; idle materials on this node will expire later");
     }
     ended
@@ -117,7 +117,7 @@ fn check_mount(config: &Config) -> Result<(), NodeError> {
         return required.check(&config.data_dir).map_err(NodeError::Config);
     }
     match missing_mount(&config.data_dir) {
-        Some(missing) if !Layout::has_identity(&config.data_dir) => {
+        Some(missing) if !DataLayout::has_identity(&config.data_dir) => {
             Err(NodeError::NotMounted { folder: config.data_dir.clone(), missing })
         }
         _ => Ok(()),
@@ -130,60 +130,60 @@ pub(crate) fn open(
     url: String,
     (auth, tls): (Auth, Tls),
     stop: CancellationToken,
-) -> Result<(Arc<Node>, Vec<Incoming>, FolderLock), NodeError> {
+) -> Result<(Arc<Node>, Vec<IncomingReplica>, FolderLock), NodeError> {
     let folder = |cause: io::Error| NodeError::Folder { folder: config.data_dir.clone(), cause };
     check_mount(config)?;
-    let layout = Layout::create(&config.data_dir).map_err(folder)?;
+    let layout = DataLayout::create(&config.data_dir).map_err(folder)?;
     let lock = FolderLock::take(&layout.lock()).map_err(folder)?;
     let lock = lock.ok_or_else(|| NodeError::FolderInUse(config.data_dir.clone()))?;
     let identity = Identity::open(&layout.identity()).map_err(folder)?;
     if config.folder.new_identity && identity.renew().map_err(folder)? {
         tracing::info!("assigned a new node identity to the data folder");
     }
-    let space = Space::new(layout.root().to_owned(), config.reserve_bytes).map_err(folder)?;
+    let space = DiskSpace::new(layout.root().to_owned(), config.reserve_bytes).map_err(folder)?;
     let metrics = Metrics::default();
-    let damage = Damage::default();
+    let damage = RepairContext::default();
     metrics.register(|registry| {
-        registry.register("damaged_reads", "Reads that found damaged data", damage.reads());
-        registry.register("mended_groups", "Damaged 16 KiB groups that were repaired", damage.mended());
+        registry.register("damaged_reads", "Reads that found damaged data", damage.damaged_reads());
+        registry.register("mended_groups", "Damaged 16 KiB groups that were repaired", damage.repaired_groups());
     });
-    let (least, most) = OPEN_COPIES;
+    let (min, max) = OPEN_REPLICAS;
     // Replicas get a quarter of the file descriptors, connections get half.
-    let open_max = (raise_open_files_max() / 4 / FILES_PER_COPY).clamp(least, most);
+    let open_max = (raise_open_files_max() / 4 / FILES_PER_REPLICA).clamp(min, max);
     let blobs = Blobs::open(layout.clone(), open_max as usize, damage).map_err(folder)?;
-    let left_behind = Incoming::left_behind(&layout, &blobs).map_err(folder)?;
-    let (clones, uploads) = left_behind.into_iter().partition(Incoming::is_clone);
-    let runs = Runs::new(&layout, config.runs_max, &config.programs).map_err(folder)?;
-    let readers = Readers::open(&layout).map_err(folder)?;
+    let interrupted = IncomingReplica::load_interrupted(&layout, &blobs).map_err(folder)?;
+    let (clones, uploads) = interrupted.into_iter().partition(IncomingReplica::is_clone);
+    let runs = RunExecutor::new(&layout, config.runs_max, &config.programs).map_err(folder)?;
+    let readers = ReadActivity::open(&layout).map_err(folder)?;
     let scrub = Scrub::open(layout.scrub());
-    let pixels = Pixels::new(&PixelLimits::default());
-    pixels.show_in(&metrics);
+    let pixels = PixelEngine::new(&PixelLimits::default());
+    pixels.register_metrics(&metrics);
     let (tokens, name) = (auth.clone(), format!("node {}", config.name_or_host()));
-    let encryption = tls.client_config().map_err(|error| NodeError::Config(error.to_string()))?;
-    let encryption = Encryption::of_server(encryption, tls.encrypts());
+    let tls_config = tls.client_config().map_err(|error| NodeError::Config(error.to_string()))?;
+    let tls_config = TlsConfig::of_server(tls_config, tls.encrypts());
     let tokens = Arc::new(move || tokens.server_token(&name));
-    let cluster = Cluster::encrypted(config.coordinators.clone(), tokens, encryption);
+    let client = Client::encrypted(config.coordinators.clone(), tokens, tls_config);
     let node = Arc::new(Node {
         identity,
         url,
         layout,
         space,
         blobs,
-        differs: AtomicBool::new(false),
+        inventory_outdated: AtomicBool::new(false),
         orders_due: Notify::new(),
         uploads: Uploads::new(config.uploads_expire_after),
-        has_told: tokio::sync::RwLock::new(false),
-        failing: Mutex::default(),
-        readers: Mutex::new(readers),
-        checks: config.checks.clone().map(Checks::new),
-        spoken: AtomicU32::new(PROTOCOL),
+        inventory_reported: tokio::sync::RwLock::new(false),
+        unreported_failures: Mutex::default(),
+        read_activity: Mutex::new(readers),
+        checks: config.checks.clone().map(UploadChecker::new),
+        coordinator_protocol: AtomicU32::new(PROTOCOL),
         clones: Clones::default(),
         recovery: Default::default(),
         pixels,
         runs,
         scrub,
-        locator: Locator::new(&cluster, &config.proxy),
-        cluster,
+        locator: Locator::new(&client, &config.proxy),
+        client,
         auth,
         tls,
         metrics,
@@ -193,6 +193,6 @@ pub(crate) fn open(
         stop,
         tasks: TaskTracker::new(),
     });
-    Clones::take_up(&node, clones);
+    Clones::restore(&node, clones);
     Ok((node, uploads, lock))
 }

@@ -13,15 +13,15 @@ mod sandbox;
 mod skeleton;
 mod tree;
 
-pub use log::{Log, Piece};
-pub use microtome_wasm::{Pixels, Refused, Region};
+pub use log::{Log, LogChunk};
+pub use microtome_wasm::{Pixels, PixelsError, Region};
 pub use package::{Package, PackageError, UnpackLimits, pack, unpack};
-pub use proxy::{Allowed, Proxy};
+pub use proxy::{AllowedHosts, Proxy};
 pub use sandbox::{
-    Control, Ended, Limit, Mount, Sandbox, SandboxError, Settings, Task,
+    ExceededLimit, Mount, ProgramControl, ProgramExit, Sandbox, SandboxError, SandboxSettings, SandboxTask,
     confine::{CONFINE, confine},
-    names::{names_inside, paths_inside},
+    names::{mount_names, mount_paths},
     relay::{API_PORT, PROXY_PORT},
 };
 pub use skeleton::new_package;
-pub use tree::{Left, clear, left_in};
+pub use tree::{WrittenFile, list_written_files, remove_tree};

@@ -12,11 +12,11 @@ use tokio::{
 };
 
 /// Bytes kept from the start of the output.
-const FIRST: u64 = 4 << 20;
+const HEAD_LEN: u64 = 4 << 20;
 /// Bytes kept from the end of the output.
-const LAST: u64 = 1 << 20;
+const TAIL_LEN: u64 = 1 << 20;
 /// Maximum bytes returned by one read.
-const PIECE: u64 = 64 << 10;
+const CHUNK_LEN: u64 = 64 << 10;
 /// Maximum bytes returned by `last_lines`.
 const LAST_LINES: u64 = 2 << 10;
 
@@ -27,22 +27,22 @@ pub struct Log(Arc<Inner>);
 #[derive(Debug)]
 struct Inner {
     file: File,
-    text: Mutex<Text>,
+    text: Mutex<LogState>,
     /// The current length, and whether the log is closed.
-    told: watch::Sender<(u64, bool)>,
+    progress: watch::Sender<(u64, bool)>,
 }
 
 /// Offsets refer to the output stream unless stated otherwise.
 #[derive(Debug, Default)]
-struct Text {
+struct LogState {
     /// Bytes before this offset are in the file, at the same offset.
-    first: u64,
+    head_len: u64,
     /// Offset of the first byte after the gap, if there is one.
-    last_from: u64,
+    tail_start: u64,
     /// The tail, until it is written to the file.
-    last: VecDeque<u8>,
+    tail: VecDeque<u8>,
     /// File offset of the tail, once it has been written.
-    in_file: Option<u64>,
+    tail_file_offset: Option<u64>,
     /// Total length of the output.
     len: u64,
     /// Whether the last line is unterminated.
@@ -54,7 +54,7 @@ struct Text {
 
 /// A chunk of a log.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Piece {
+pub struct LogChunk {
     /// The output, or a marker with the number of dropped bytes. Empty if there is nothing new.
     pub bytes: Vec<u8>,
     /// Offset for the next read.
@@ -67,17 +67,17 @@ impl Log {
     /// # Errors
     /// Fails if the file cannot be created.
     pub fn create(path: &Path) -> io::Result<Self> {
-        Self::without(path, &[])
+        Self::with_secrets(path, &[])
     }
 
     /// Creates an empty log in which each of `secrets` is replaced with `***`.
     ///
     /// # Errors
     /// Fails if the file cannot be created.
-    pub fn without(path: &Path, secrets: &[String]) -> io::Result<Self> {
+    pub fn with_secrets(path: &Path, secrets: &[String]) -> io::Result<Self> {
         let file = File::options().read(true).write(true).create(true).truncate(true).open(path)?;
-        let text = Text { mask: Mask::of(secrets), ..Text::default() };
-        Ok(Self(Arc::new(Inner { file, text: Mutex::new(text), told: watch::Sender::new((0, false)) })))
+        let text = LogState { mask: Mask::new(secrets), ..LogState::default() };
+        Ok(Self(Arc::new(Inner { file, text: Mutex::new(text), progress: watch::Sender::new((0, false)) })))
     }
 
     /// Appends a message from the sandbox or the node on a separate line.
@@ -90,49 +90,49 @@ impl Log {
     ///
     /// # Errors
     /// Fails if the file cannot be read.
-    pub fn read_from(&self, place: u64) -> io::Result<Piece> {
+    pub fn read_from(&self, offset: u64) -> io::Result<LogChunk> {
         let text = self.0.text.lock();
-        let from_file = |place: u64, at: u64, end: u64| {
-            let mut bytes = vec![0; usize::try_from((end - place).min(PIECE)).unwrap_or_default()];
+        let from_file = |offset: u64, at: u64, end: u64| {
+            let mut bytes = vec![0; usize::try_from((end - offset).min(CHUNK_LEN)).unwrap_or_default()];
             self.0.file.read_exact_at(&mut bytes, at)?;
-            Ok(Piece { next: place + bytes.len() as u64, bytes })
+            Ok(LogChunk { next: offset + bytes.len() as u64, bytes })
         };
-        if place < text.first {
-            return from_file(place, place, text.first);
+        if offset < text.head_len {
+            return from_file(offset, offset, text.head_len);
         }
-        if place < text.last_from {
-            return Ok(Piece { bytes: text.gap().into_bytes(), next: text.last_from });
+        if offset < text.tail_start {
+            return Ok(LogChunk { bytes: text.gap().into_bytes(), next: text.tail_start });
         }
-        if place >= text.len {
-            return Ok(Piece { bytes: Vec::new(), next: text.len });
+        if offset >= text.len {
+            return Ok(LogChunk { bytes: Vec::new(), next: text.len });
         }
-        if let Some(at) = text.in_file {
-            return from_file(place, at + place - text.last_from, text.len);
+        if let Some(at) = text.tail_file_offset {
+            return from_file(offset, at + offset - text.tail_start, text.len);
         }
-        let (skipped, most) = (place - text.last_from, usize::try_from(PIECE).unwrap_or_default());
+        let (skipped, max) = (offset - text.tail_start, usize::try_from(CHUNK_LEN).unwrap_or_default());
         let skipped = usize::try_from(skipped).unwrap_or(usize::MAX);
-        let bytes: Vec<u8> = text.last.iter().skip(skipped).take(most).copied().collect();
-        Ok(Piece { next: place + bytes.len() as u64, bytes })
+        let bytes: Vec<u8> = text.tail.iter().skip(skipped).take(max).copied().collect();
+        Ok(LogChunk { next: offset + bytes.len() as u64, bytes })
     }
 
     /// Waits for output beyond `offset`. Returns false if the log is closed and there is none.
-    pub async fn more(&self, place: u64) -> bool {
-        let mut told = self.0.told.subscribe();
-        let more = told.wait_for(|(len, ended)| *len > place || *ended).await;
-        more.is_ok_and(|told| told.0 > place)
+    pub async fn wait_for_more(&self, offset: u64) -> bool {
+        let mut progress = self.0.progress.subscribe();
+        let wait_for_more = progress.wait_for(|(len, ended)| *len > offset || *ended).await;
+        wait_for_more.is_ok_and(|progress| progress.0 > offset)
     }
 
     /// Returns the last lines (at most 2 KiB) as plain text, for reports.
     pub fn last_lines(&self) -> String {
         let end = self.0.text.lock().len;
-        let mut place = end.saturating_sub(LAST_LINES);
-        let is_cut = place > 0;
+        let mut offset = end.saturating_sub(LAST_LINES);
+        let is_cut = offset > 0;
         let mut bytes = Vec::new();
-        while place < end
-            && let Ok(piece) = self.read_from(place)
+        while offset < end
+            && let Ok(piece) = self.read_from(offset)
         {
             bytes.extend(piece.bytes);
-            place = piece.next;
+            offset = piece.next;
         }
         // A running program may have written more in the meantime.
         let surplus = bytes.len().saturating_sub(usize::try_from(LAST_LINES).unwrap_or_default());
@@ -149,7 +149,7 @@ impl Log {
     }
 
     /// Copies `output` into the log until EOF.
-    pub(crate) async fn keep(self, mut output: impl AsyncRead + Unpin) {
+    pub(crate) async fn capture(self, mut output: impl AsyncRead + Unpin) {
         let mut piece = vec![0; 64 << 10];
         while let Ok(len @ 1..) = output.read(&mut piece).await {
             self.add(piece.get(..len).unwrap_or_default());
@@ -159,26 +159,26 @@ impl Log {
     /// Appends output. Does nothing once the log is closed.
     pub(crate) fn add(&self, bytes: &[u8]) {
         let mut text = self.0.text.lock();
-        if text.in_file.is_some() {
+        if text.tail_file_offset.is_some() {
             return;
         }
-        let masked = text.mask.pass(bytes);
+        let masked = text.mask.filter(bytes);
         self.write(&mut text, masked.as_deref().unwrap_or(bytes));
         let len = text.len;
         drop(text);
-        self.0.told.send_replace((len, false));
+        self.0.progress.send_replace((len, false));
     }
 
-    fn write(&self, text: &mut Text, mut bytes: &[u8]) {
+    fn write(&self, text: &mut LogState, mut bytes: &[u8]) {
         let Some(last) = bytes.last() else { return };
         text.is_within_line = *last != b'\n';
         text.len += bytes.len() as u64;
-        if !text.is_full && text.first < FIRST {
-            let room = usize::try_from(FIRST - text.first).unwrap_or_default();
-            let (first, rest) = bytes.split_at(room.min(bytes.len()));
-            match self.0.file.write_all_at(first, text.first) {
+        if !text.is_full && text.head_len < HEAD_LEN {
+            let remaining = usize::try_from(HEAD_LEN - text.head_len).unwrap_or_default();
+            let (first, rest) = bytes.split_at(remaining.min(bytes.len()));
+            match self.0.file.write_all_at(first, text.head_len) {
                 Ok(()) => {
-                    text.first += first.len() as u64;
+                    text.head_len += first.len() as u64;
                     bytes = rest;
                 }
                 Err(error) => {
@@ -187,27 +187,27 @@ impl Log {
                 }
             }
         }
-        let most = usize::try_from(LAST).unwrap_or_default();
-        let kept = bytes.get(bytes.len().saturating_sub(most)..).unwrap_or_default();
-        text.last.extend(kept);
-        let surplus = text.last.len().saturating_sub(most);
-        text.last.drain(..surplus);
-        text.last_from = text.len - text.last.len() as u64;
+        let max = usize::try_from(TAIL_LEN).unwrap_or_default();
+        let kept = bytes.get(bytes.len().saturating_sub(max)..).unwrap_or_default();
+        text.tail.extend(kept);
+        let surplus = text.tail.len().saturating_sub(max);
+        text.tail.drain(..surplus);
+        text.tail_start = text.len - text.tail.len() as u64;
     }
 
     /// Closes the log and writes the tail to the file.
-    pub(crate) fn end(&self) {
+    pub(crate) fn close(&self) {
         let mut text = self.0.text.lock();
-        if text.in_file.is_none() {
-            let rest = text.mask.end();
+        if text.tail_file_offset.is_none() {
+            let rest = text.mask.finish();
             self.write(&mut text, &rest);
             let gap = text.gap();
-            let at = text.first + gap.len() as u64;
-            let written = self.0.file.write_all_at(gap.as_bytes(), text.first);
-            match written.and_then(|()| self.0.file.write_all_at(text.last.make_contiguous(), at)) {
+            let at = text.head_len + gap.len() as u64;
+            let written = self.0.file.write_all_at(gap.as_bytes(), text.head_len);
+            match written.and_then(|()| self.0.file.write_all_at(text.tail.make_contiguous(), at)) {
                 Ok(()) => {
-                    text.in_file = Some(at);
-                    text.last = VecDeque::new();
+                    text.tail_file_offset = Some(at);
+                    text.tail = VecDeque::new();
                 }
                 // The tail stays in memory until the log is dropped.
                 Err(error) => tracing::warn!(%error, "cannot write the tail of a program's log"),
@@ -215,16 +215,16 @@ impl Log {
         }
         let len = text.len;
         drop(text);
-        self.0.told.send_replace((len, true));
+        self.0.progress.send_replace((len, true));
     }
 }
 
-impl Text {
+impl LogState {
     /// Returns the marker for the dropped bytes.
     fn gap(&self) -> String {
-        match self.last_from - self.first {
+        match self.tail_start - self.head_len {
             0 => String::new(),
-            gone => format!("\n[… {gone} bytes are left out here …]\n"),
+            dropped => format!("\n[… {dropped} bytes are left out here …]\n"),
         }
     }
 }
@@ -240,14 +240,14 @@ mod tests {
     }
 
     fn all(log: &Log) -> Vec<u8> {
-        let (mut bytes, mut place) = (Vec::new(), 0);
+        let (mut bytes, mut offset) = (Vec::new(), 0);
         loop {
-            let piece = log.read_from(place).unwrap();
+            let piece = log.read_from(offset).unwrap();
             if piece.bytes.is_empty() {
                 return bytes;
             }
             bytes.extend(piece.bytes);
-            place = piece.next;
+            offset = piece.next;
         }
     }
 
@@ -257,7 +257,7 @@ mod tests {
         log.add(b"one\n");
         assert_eq!(all(&log), b"one\n");
         log.add(b"two\n");
-        log.end();
+        log.close();
         assert_eq!(all(&log), b"one\ntwo\n");
         assert_eq!(std::fs::read(dir.path().join("log")).unwrap(), b"one\ntwo\n");
         assert_eq!(log.last_lines(), "one\ntwo");
@@ -271,28 +271,29 @@ mod tests {
         let before: Vec<Vec<u8>> = (0..lines).map(|number| line(number).into_bytes()).collect();
         before.iter().for_each(|line| log.add(line));
         let growing = all(&log);
-        log.end();
+        log.close();
         let file = std::fs::read(dir.path().join("log")).unwrap();
         assert_eq!(file, growing, "a live reader sees the same bytes as the file");
         assert_eq!(file, all(&log));
 
-        let said = before.concat();
-        let gone = said.len() as u64 - FIRST - LAST;
-        let gap = format!("\n[… {gone} bytes are left out here …]\n");
-        let (first, rest) = file.split_at(FIRST as usize);
-        assert_eq!(first, &said[..FIRST as usize]);
-        assert_eq!(rest.strip_prefix(gap.as_bytes()).unwrap(), &said[said.len() - LAST as usize..]);
+        let output = before.concat();
+        let dropped = output.len() as u64 - HEAD_LEN - TAIL_LEN;
+        let gap = format!("\n[… {dropped} bytes are left out here …]\n");
+        let (first, rest) = file.split_at(HEAD_LEN as usize);
+        assert_eq!(first, &output[..HEAD_LEN as usize]);
+        assert_eq!(rest.strip_prefix(gap.as_bytes()).unwrap(), &output[output.len() - TAIL_LEN as usize..]);
         assert!(log.last_lines().len() <= 2048 && log.last_lines().ends_with(line(lines - 1).trim_end()));
     }
 
     #[test]
     fn a_single_write_may_be_longer_than_all_that_is_kept() {
         let (_dir, log) = log();
-        let said: Vec<u8> = (0..9 << 20).map(|at: u32| (at % 251) as u8).collect();
-        log.add(&said);
-        log.end();
+        let output: Vec<u8> = (0..9 << 20).map(|at: u32| (at % 251) as u8).collect();
+        log.add(&output);
+        log.close();
         assert!(
-            all(&log).starts_with(&said[..FIRST as usize]) && all(&log).ends_with(&said[said.len() - LAST as usize..])
+            all(&log).starts_with(&output[..HEAD_LEN as usize])
+                && all(&log).ends_with(&output[output.len() - TAIL_LEN as usize..])
         );
     }
 
@@ -302,31 +303,31 @@ mod tests {
         let reader = tokio::spawn({
             let log = log.clone();
             async move {
-                let (mut bytes, mut place) = (Vec::new(), 0);
-                while log.more(place).await {
-                    let piece = log.read_from(place).unwrap();
+                let (mut bytes, mut offset) = (Vec::new(), 0);
+                while log.wait_for_more(offset).await {
+                    let piece = log.read_from(offset).unwrap();
                     bytes.extend(piece.bytes);
-                    place = piece.next;
+                    offset = piece.next;
                 }
                 bytes
             }
         });
-        log.clone().keep(&b"one\ntwo\n"[..]).await;
-        log.end();
+        log.clone().capture(&b"one\ntwo\n"[..]).await;
+        log.close();
         assert_eq!(reader.await.unwrap(), b"one\ntwo\n");
-        assert!(!log.more(8).await);
+        assert!(!log.wait_for_more(8).await);
     }
 
     #[test]
     fn secrets_are_not_written_and_lines_stand_alone() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("log");
-        let log = Log::without(&path, &["hunter22".to_owned()]).unwrap();
+        let log = Log::with_secrets(&path, &["hunter22".to_owned()]).unwrap();
         log.add(b"the key is hun");
         log.add(b"ter22, and no hunt");
         log.line("from the node");
         log.add(b"er. hunter2");
-        log.end();
+        log.close();
         let text = std::fs::read_to_string(path).unwrap();
         assert_eq!(text, "the key is ***, and no hunt\nfrom the node\ner. hunter2");
     }

@@ -8,28 +8,28 @@ const SECRET_LEN_MIN: usize = 4;
 #[derive(Debug, Default)]
 pub(crate) struct Mask {
     secrets: Vec<Vec<u8>>,
-    held: Vec<u8>,
+    pending: Vec<u8>,
 }
 
 impl Mask {
     /// Each line of a multi-line secret is masked separately.
-    pub(crate) fn of(secrets: &[String]) -> Self {
+    pub(crate) fn new(secrets: &[String]) -> Self {
         let lines = secrets.iter().flat_map(|secret| secret.lines()).map(str::trim);
         let mut secrets: Vec<_> =
             lines.filter(|line| line.len() >= SECRET_LEN_MIN).map(|line| line.as_bytes().to_vec()).collect();
         // Prefer the longest match.
         secrets.sort_unstable_by_key(|secret| std::cmp::Reverse(secret.len()));
-        Self { secrets, held: Vec::new() }
+        Self { secrets, pending: Vec::new() }
     }
 
     /// Returns the bytes that are safe to write now, or `None` if there are no secrets to mask.
-    pub(crate) fn pass(&mut self, bytes: &[u8]) -> Option<Vec<u8>> {
+    pub(crate) fn filter(&mut self, bytes: &[u8]) -> Option<Vec<u8>> {
         if self.secrets.is_empty() {
             return None;
         }
-        self.held.extend(bytes);
-        let (mut passed, mut at) = (Vec::with_capacity(self.held.len()), 0);
-        while let Some(rest @ [first, ..]) = self.held.get(at..) {
+        self.pending.extend(bytes);
+        let (mut passed, mut at) = (Vec::with_capacity(self.pending.len()), 0);
+        while let Some(rest @ [first, ..]) = self.pending.get(at..) {
             if let Some(secret) = self.secrets.iter().find(|secret| rest.starts_with(secret)) {
                 passed.extend(MASKED);
                 at += secret.len();
@@ -40,13 +40,13 @@ impl Mask {
                 at += 1;
             }
         }
-        self.held.drain(..at);
+        self.pending.drain(..at);
         Some(passed)
     }
 
     /// Returns the buffered bytes at the end of the stream.
-    pub(crate) fn end(&mut self) -> Vec<u8> {
-        std::mem::take(&mut self.held)
+    pub(crate) fn finish(&mut self) -> Vec<u8> {
+        std::mem::take(&mut self.pending)
     }
 }
 
@@ -58,11 +58,11 @@ mod tests {
     fn a_secret_is_masked_across_chunk_boundaries() {
         let text = b"a password, passwort, and pass: password!";
         for len in 1..=text.len() {
-            let mut mask = Mask::of(&["password\nBEGIN KEY\n".to_owned(), "no".to_owned()]);
-            let mut passed: Vec<u8> = text.chunks(len).flat_map(|piece| mask.pass(piece).unwrap()).collect();
-            passed.extend(mask.end());
+            let mut mask = Mask::new(&["password\nBEGIN KEY\n".to_owned(), "no".to_owned()]);
+            let mut passed: Vec<u8> = text.chunks(len).flat_map(|piece| mask.filter(piece).unwrap()).collect();
+            passed.extend(mask.finish());
             assert_eq!(String::from_utf8(passed).unwrap(), "a ***, passwort, and pass: ***!", "{len}");
         }
-        assert_eq!(Mask::of(&[]).pass(b"x"), None);
+        assert_eq!(Mask::new(&[]).filter(b"x"), None);
     }
 }

@@ -27,7 +27,7 @@ const FILE_MIN: u64 = 4096;
 
 /// Disk usage of a set of folders.
 #[derive(Debug, Default)]
-pub(crate) struct Used {
+pub(crate) struct TreeUsage {
     /// Bytes on the disk.
     pub(crate) bytes: u64,
     /// Whether nesting exceeds [`DEPTH_MAX`]. If so, the total is incomplete.
@@ -36,7 +36,7 @@ pub(crate) struct Used {
     seen: HashSet<(u64, u64)>,
 }
 
-impl Used {
+impl TreeUsage {
     /// Adds everything below `folder`. Ignores files that are deleted meanwhile.
     pub(crate) fn add(&mut self, folder: &Path) -> io::Result<()> {
         self.walk(&top(folder)?, 0);
@@ -51,10 +51,10 @@ impl Used {
     }
 
     fn walk(&mut self, folder: &impl AsFd, depth: usize) {
-        for (name, about) in inside(folder) {
-            let blocks = u64::try_from(about.st_blocks).unwrap_or_default() * 512;
-            let is_folder = FileType::from_raw_mode(about.st_mode) == FileType::Directory;
-            if is_folder || about.st_nlink == 1 || self.seen.insert((about.st_dev, about.st_ino)) {
+        for (name, stat) in read_entries(folder) {
+            let blocks = u64::try_from(stat.st_blocks).unwrap_or_default() * 512;
+            let is_folder = FileType::from_raw_mode(stat.st_mode) == FileType::Directory;
+            if is_folder || stat.st_nlink == 1 || self.seen.insert((stat.st_dev, stat.st_ino)) {
                 self.bytes += blocks.max(FILE_MIN);
             }
             if is_folder {
@@ -70,7 +70,7 @@ impl Used {
 
 /// A file written by a program.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Left {
+pub struct WrittenFile {
     /// Path relative to the listed folder.
     pub path: PathBuf,
     /// Size in bytes.
@@ -83,19 +83,19 @@ pub struct Left {
 ///
 /// # Errors
 /// Fails if the folder cannot be read or a name is not UTF-8.
-pub fn left_in(folder: &Path) -> io::Result<Vec<Left>> {
+pub fn list_written_files(folder: &Path) -> io::Result<Vec<WrittenFile>> {
     let mut found = Vec::new();
     let mut waiting = vec![(top(folder)?, PathBuf::new())];
     while let Some((open_folder, path)) = waiting.pop() {
-        for (name, about) in inside(&open_folder) {
+        for (name, stat) in read_entries(&open_folder) {
             let path = path.join(OsStr::from_bytes(name.as_bytes()));
-            match FileType::from_raw_mode(about.st_mode) {
+            match FileType::from_raw_mode(stat.st_mode) {
                 FileType::Directory => waiting.push((open(&open_folder, &name)?, path)),
                 FileType::RegularFile if path.to_str().is_none() => {
                     return Err(io::Error::other(format!("'{}': its name is not UTF-8", path.display())));
                 }
                 FileType::RegularFile => {
-                    found.push(Left { path, size: u64::try_from(about.st_size).unwrap_or_default() });
+                    found.push(WrittenFile { path, size: u64::try_from(stat.st_size).unwrap_or_default() });
                 }
                 _ => {}
             }
@@ -109,27 +109,27 @@ pub fn left_in(folder: &Path) -> io::Result<Vec<Left>> {
 ///
 /// # Errors
 /// Fails if an entry cannot be deleted.
-pub fn clear(folder: &Path) -> io::Result<()> {
+pub fn remove_tree(folder: &Path) -> io::Result<()> {
     let top = match top(folder) {
         Ok(top) => top,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         Err(error) => return Err(error),
     };
     // Move subfolders to the top level before emptying them, which avoids deep recursion.
-    let mut waiting = empty(&top, &top, &mut 0)?;
+    let mut waiting = flatten_into(&top, &top, &mut 0)?;
     let mut moved = 0;
     while let Some(name) = waiting.pop() {
-        waiting.append(&mut empty(&open(&top, &name)?, &top, &mut moved)?);
+        waiting.append(&mut flatten_into(&open(&top, &name)?, &top, &mut moved)?);
         unlinkat(&top, &name, AtFlags::REMOVEDIR)?;
     }
     fs::remove_dir(folder)
 }
 
 /// Deletes the files in a folder and moves its subfolders to `top`. Returns their new names.
-fn empty(folder: &OwnedFd, top: &OwnedFd, moved: &mut u64) -> io::Result<Vec<CString>> {
+fn flatten_into(folder: &OwnedFd, top: &OwnedFd, moved: &mut u64) -> io::Result<Vec<CString>> {
     let mut folders = Vec::new();
-    for (name, about) in inside(folder) {
-        if FileType::from_raw_mode(about.st_mode) != FileType::Directory {
+    for (name, stat) in read_entries(folder) {
+        if FileType::from_raw_mode(stat.st_mode) != FileType::Directory {
             unlinkat(folder, &name, AtFlags::empty())?;
             continue;
         }
@@ -153,25 +153,25 @@ fn empty(folder: &OwnedFd, top: &OwnedFd, moved: &mut u64) -> io::Result<Vec<CSt
 }
 
 /// Returns the names and metadata of a folder's entries, without following symlinks.
-fn inside(folder: &impl AsFd) -> Vec<(CString, Stat)> {
+fn read_entries(folder: &impl AsFd) -> Vec<(CString, Stat)> {
     let names = Dir::read_from(folder).into_iter().flatten().flatten();
     let names = names.map(|entry| entry.file_name().to_owned()).filter(|name| !matches!(name.to_bytes(), b"." | b".."));
-    names.filter_map(|name| statat(folder, &name, AtFlags::SYMLINK_NOFOLLOW).ok().map(|about| (name, about))).collect()
+    names.filter_map(|name| statat(folder, &name, AtFlags::SYMLINK_NOFOLLOW).ok().map(|stat| (name, stat))).collect()
 }
 
 /// Flags that open a folder without following symlinks.
 const FOLDER: OFlags = OFlags::DIRECTORY.union(OFlags::NOFOLLOW).union(OFlags::CLOEXEC);
 
 fn top(folder: &Path) -> io::Result<OwnedFd> {
-    unlocked(&openat(CWD, folder, FOLDER | OFlags::PATH, Mode::empty())?)
+    force_open(&openat(CWD, folder, FOLDER | OFlags::PATH, Mode::empty())?)
 }
 
 fn open(folder: &impl AsFd, name: &CString) -> io::Result<OwnedFd> {
-    unlocked(&openat(folder, name, FOLDER | OFlags::PATH, Mode::empty())?)
+    force_open(&openat(folder, name, FOLDER | OFlags::PATH, Mode::empty())?)
 }
 
 /// Opens a folder for reading, restoring the owner's permissions if necessary.
-fn unlocked(found: &OwnedFd) -> io::Result<OwnedFd> {
+fn force_open(found: &OwnedFd) -> io::Result<OwnedFd> {
     let itself = PathBuf::from(format!("/proc/self/fd/{}", found.as_raw_fd()));
     let mode = fs::metadata(&itself)?.permissions().mode();
     if mode & 0o700 != 0o700 {
@@ -195,16 +195,16 @@ mod tests {
         symlink("/", top.join("everything")).unwrap();
         fs::set_permissions(top.join("locked"), Permissions::from_mode(0o000)).unwrap();
 
-        let mut used = Used::default();
+        let mut used = TreeUsage::default();
         used.add(&top).unwrap();
         assert!((100_000..150_000).contains(&used.bytes) && !used.is_too_deep, "{used:?}");
-        let left = left_in(&top).unwrap();
+        let left = list_written_files(&top).unwrap();
         let paths: Vec<_> = left.iter().map(|left| (left.path.to_str().unwrap(), left.size)).collect();
         assert_eq!(paths, [("again", 100_000), ("locked/in/file", 100_000)]);
 
-        clear(&top).unwrap();
+        remove_tree(&top).unwrap();
         assert!(!top.exists() && Path::new("/proc").exists());
-        clear(&top).unwrap();
+        remove_tree(&top).unwrap();
     }
 
     #[test]
@@ -220,10 +220,10 @@ mod tests {
             let lower = open(&at, &c"d".to_owned()).unwrap();
             at = lower;
         }
-        let mut used = Used::default();
+        let mut used = TreeUsage::default();
         used.add(&top).unwrap();
         assert!(used.is_too_deep);
-        clear(&top).unwrap();
+        remove_tree(&top).unwrap();
         assert!(!top.exists());
     }
 }

@@ -1,5 +1,4 @@
 //! Prints docs/problems.md: every code with its status, cause and remedy.
-#![allow(missing_docs)]
 
 use microtome_proto::Code;
 use std::{fmt::Write as _, io::Write as _};

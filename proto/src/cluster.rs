@@ -83,7 +83,8 @@ pub struct Rebalance {
 /// Whether tokens are checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Checks {
+#[schemars(rename = "Checks")]
+pub enum AuthMode {
     /// Tokens are checked on every request. Assumed for older clusters that do not report this.
     #[default]
     On,
@@ -101,11 +102,11 @@ pub struct Cluster {
     /// Version of the responding server.
     pub version: String,
     /// The protocol version in use: the highest that all coordinators support.
-    #[serde(default = "crate::protocol::untold")]
+    #[serde(default = "crate::protocol::default_version")]
     pub protocol: u32,
     /// Whether tokens are checked.
     #[serde(default)]
-    pub auth: Checks,
+    pub auth: AuthMode,
     /// Raft's term.
     pub term: u64,
     /// The current leader.
@@ -129,3 +130,7 @@ pub struct Cluster {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expiry_paused: Option<String>,
 }
+
+/// Deprecated name of [`AuthMode`]. A re-export, because variants cannot be imported through a type alias.
+#[doc(hidden)]
+pub use AuthMode as Checks;

@@ -24,12 +24,12 @@ pub struct InvalidId {
     text: String,
 }
 
-fn checked(kind: &'static str, prefix: &str, text: &str) -> Result<String, InvalidId> {
+fn validate(kind: &'static str, prefix: &str, text: &str) -> Result<String, InvalidId> {
     let body = text.strip_prefix(prefix).unwrap_or_default();
     let plain = body.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit());
     if body.is_empty() || text.len() > ID_LEN_MAX || !plain {
-        let shown: String = text.chars().take(ID_LEN_MAX).filter(|c| !c.is_control()).collect();
-        return Err(InvalidId { kind, text: shown });
+        let printable: String = text.chars().take(ID_LEN_MAX).filter(|c| !c.is_control()).collect();
+        return Err(InvalidId { kind, text: printable });
     }
     Ok(text.to_owned())
 }
@@ -51,7 +51,7 @@ macro_rules! id {
         impl FromStr for $name {
             type Err = InvalidId;
             fn from_str(text: &str) -> Result<Self, InvalidId> {
-                checked($kind, $prefix, text).map(Self)
+                validate($kind, $prefix, text).map(Self)
             }
         }
 
@@ -217,9 +217,9 @@ impl ClusterId {
 impl MaterialId {
     /// Creates an id from a timestamp and 80 random bits. It is unique regardless of the cluster state.
     pub fn from_random(at: Timestamp, bits: u128) -> Self {
-        let drawn_at = at.as_millis().max(0).cast_unsigned();
+        let millis = at.as_millis().max(0).cast_unsigned();
         let (high, low) = ((bits >> 40) as u64, bits as u64);
-        Self(format!("m-{}{}{}", base32(drawn_at, TIME_DIGITS), base32(high, 8), base32(low, 8)))
+        Self(format!("m-{}{}{}", base32(millis, TIME_DIGITS), base32(high, 8), base32(low, 8)))
     }
 
     /// Whether the id comes from [`MaterialId::from_random`] and is therefore unique. An older version may have issued
@@ -232,9 +232,9 @@ impl MaterialId {
     /// shares a prefix, and aligned blocks of 2^n within it share a longer one.
     pub fn from_counter(cluster: &ClusterId, counter: u64) -> Self {
         let group = scramble::<22>(cluster.as_str(), counter >> GROUP_BITS);
-        let mask = spread(cluster.as_str(), ROUNDS, group);
-        let place = (counter ^ mask) & ((1 << GROUP_BITS) - 1);
-        Self(format!("m-{}", base32(group << GROUP_BITS | place, 11)))
+        let mask = round_hash(cluster.as_str(), ROUNDS, group);
+        let index = (counter ^ mask) & ((1 << GROUP_BITS) - 1);
+        Self(format!("m-{}", base32(group << GROUP_BITS | index, 11)))
     }
 
     /// The id used before [`crate::protocol::CLUSTERED_IDS`], without shared prefixes. Unique for counters below 2^50.
@@ -264,13 +264,13 @@ fn scramble<const HALF: u32>(key: &str, value: u64) -> u64 {
     let mask = (1 << HALF) - 1;
     let (mut left, mut right) = ((value >> HALF) & mask, value & mask);
     for round in 0..ROUNDS {
-        (left, right) = (right, left ^ (spread(key, round, right) & mask));
+        (left, right) = (right, left ^ (round_hash(key, round, right) & mask));
     }
     (left << HALF) | right
 }
 
 /// 32 bits of FNV-1a over a key, a round and a value. Need not be cryptographic.
-fn spread(key: &str, round: u64, value: u64) -> u64 {
+fn round_hash(key: &str, round: u64, value: u64) -> u64 {
     let bytes = key.bytes().chain(round.to_le_bytes()).chain(value.to_le_bytes());
     let hash =
         bytes.fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3));

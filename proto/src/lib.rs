@@ -3,6 +3,7 @@
 //! This crate does no I/O and has no async code. Only [`Timestamp::now`] reads the clock. Everything is stored and sent
 //! as JSON. Fields that are added later have defaults, so that older data stays readable.
 
+#![warn(missing_docs)]
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
 pub mod account;

@@ -69,7 +69,7 @@ pub const BATCH_INPUTS_MAX: usize = 1_000;
 /// Maximum total size of a batch's runs, including their parameters and database lists, in bytes.
 pub const BATCH_LEN_MAX: usize = 8 << 20;
 /// Maximum failures listed in a batch. `GET /v1/batches/{id}/runs` lists all of them.
-pub const BATCH_FAILURES_TOLD_MAX: usize = 100;
+pub const BATCH_FAILURES_LISTED_MAX: usize = 100;
 /// Maximum number of schedules.
 pub const SCHEDULES_MAX: usize = 1_000;
 /// Maximum number of installed pipelines.
@@ -97,15 +97,15 @@ pub const DAMAGED_MAX: usize = 1_000;
 /// Maximum materials in each of a heartbeat's lists of reads and open downloads. The rest follow later.
 pub const USES_MAX: usize = 1_000;
 /// Maximum upload check statuses in a heartbeat.
-pub const CHECKS_TOLD_MAX: usize = 256;
+pub const CHECK_STATUSES_MAX: usize = 256;
 /// Longest upload check status, in bytes.
-pub const CHECK_TOLD_LEN_MAX: usize = 300;
+pub const CHECK_STATUS_LEN_MAX: usize = 300;
 /// Longest rejection reason from an upload check, in bytes.
 pub const CHECK_REASON_LEN_MAX: usize = 2 << 10;
 /// Maximum uploads in progress on a node. Every heartbeat lists all of them.
 pub const UPLOADS_MAX: usize = 4_096;
 /// Maximum materials listed in a warning about data loss.
-pub const MATERIALS_TOLD_MAX: usize = 100;
+pub const MATERIALS_LISTED_MAX: usize = 100;
 /// Largest region in one request, in pixels.
 pub const REGION_PIXELS_MAX: u64 = 64 << 20;
 /// Longest name of a user, in characters; compared in lower case.
@@ -141,3 +141,19 @@ pub const LOGIN_FAILURES_PER_ADDRESS_MAX: u32 = 100;
 pub const LOGINS_WAITING_MAX: usize = 64;
 /// Maximum number of files in the input folder of a run.
 pub const INPUT_FOLDER_FILES_MAX: usize = 500_000;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `BATCH_FAILURES_LISTED_MAX`")]
+pub const BATCH_FAILURES_TOLD_MAX: usize = BATCH_FAILURES_LISTED_MAX;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `CHECK_STATUSES_MAX`")]
+pub const CHECKS_TOLD_MAX: usize = CHECK_STATUSES_MAX;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `CHECK_STATUS_LEN_MAX`")]
+pub const CHECK_TOLD_LEN_MAX: usize = CHECK_STATUS_LEN_MAX;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `MATERIALS_LISTED_MAX`")]
+pub const MATERIALS_TOLD_MAX: usize = MATERIALS_LISTED_MAX;

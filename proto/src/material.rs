@@ -86,7 +86,8 @@ pub struct Owner {
 /// A material's space, key, case, expiry and metadata.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-pub struct Terms {
+#[schemars(rename = "Terms")]
+pub struct StorageOptions {
     /// The space that contains it. Without one, it belongs only to its owner and administrators.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub space: Option<String>,
@@ -161,7 +162,7 @@ pub struct Material {
     pub created_at: Timestamp,
     /// Space, key, case, expiry and metadata.
     #[serde(flatten)]
-    pub terms: Terms,
+    pub terms: StorageOptions,
     /// The uploader: a user name, or a token's claims in the form `partner (user1)`. Absent for an administrator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<String>,
@@ -261,11 +262,11 @@ pub struct PatchMaterial {
     #[schemars(range(min = 1, max = POPULATION_MAX))]
     pub population: Option<u32>,
     /// Seconds from now until it expires, regardless of use. Null means never.
-    #[serde(default, deserialize_with = "given", skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = LIFE_S_MAX))]
     pub expires_in_s: Option<Option<u64>>,
     /// Seconds without a read after which it expires. Null means never.
-    #[serde(default, deserialize_with = "given", skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = LIFE_S_MAX))]
     pub idle_expires_in_s: Option<Option<u64>>,
 }
@@ -274,8 +275,18 @@ pub struct PatchMaterial {
 ///
 /// # Errors
 /// Fails if the value has the wrong type.
-pub fn given<'de, T: Deserialize<'de>, D: Deserializer<'de>>(value: D) -> Result<Option<T>, D::Error> {
+pub fn deserialize_present<'de, T: Deserialize<'de>, D: Deserializer<'de>>(value: D) -> Result<Option<T>, D::Error> {
     T::deserialize(value).map(Some)
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `StorageOptions`")]
+pub type Terms = StorageOptions;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `deserialize_present`")]
+pub fn given<'de, T: Deserialize<'de>, D: Deserializer<'de>>(value: D) -> Result<Option<T>, D::Error> {
+    deserialize_present(value)
 }
 
 #[cfg(test)]

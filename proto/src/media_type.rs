@@ -4,7 +4,7 @@
 pub const UNKNOWN: &str = "application/octet-stream";
 
 /// Extensions that the general list lacks, or that mean something else in a laboratory.
-const OWN: [(&str, &[&str]); 5] = [
+const OVERRIDES: [(&str, &[&str]); 5] = [
     ("image/tiff", &["svs", "btf", "scn", "bif", "ndpi"]),
     ("text/plain", &["bed", "fa", "fasta", "fastq", "fq", "gff", "gff3", "gtf", "sam", "vcf"]),
     ("application/geo+json", &["geojson"]),
@@ -15,9 +15,9 @@ const OWN: [(&str, &[&str]); 5] = [
 
 /// Returns the media type for a file name's extension, ignoring case.
 pub fn of_name(name: &str) -> &'static str {
-    let Some((_, ending)) = name.rsplit_once('.') else { return UNKNOWN };
-    let own = OWN.iter().find(|(_, endings)| endings.iter().any(|own| own.eq_ignore_ascii_case(ending)));
-    own.map(|(media_type, _)| *media_type).or_else(|| mime_guess::from_ext(ending).first_raw()).unwrap_or(UNKNOWN)
+    let Some((_, extension)) = name.rsplit_once('.') else { return UNKNOWN };
+    let own = OVERRIDES.iter().find(|(_, extensions)| extensions.iter().any(|own| own.eq_ignore_ascii_case(extension)));
+    own.map(|(media_type, _)| *media_type).or_else(|| mime_guess::from_ext(extension).first_raw()).unwrap_or(UNKNOWN)
 }
 
 #[cfg(test)]

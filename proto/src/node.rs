@@ -87,7 +87,7 @@ pub struct NodeReport {
     /// Requests in progress.
     pub requests_active: u32,
     /// The node's protocol version. It gets no orders that need a later one.
-    #[serde(default = "crate::protocol::untold")]
+    #[serde(default = "crate::protocol::default_version")]
     pub protocol: u32,
     /// Maximum concurrent runs, or 0 if runs are disabled. Nodes of version 0.1.0 do not report this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -115,8 +115,14 @@ pub struct ScrubReport {
 }
 
 impl NodeReport {
-    /// Returns the bytes available for new replicas.
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `available_bytes`")]
     pub fn room(&self) -> u64 {
+        self.available_bytes()
+    }
+
+    /// Returns the bytes available for new replicas.
+    pub fn available_bytes(&self) -> u64 {
         if self.disk_full {
             return 0;
         }

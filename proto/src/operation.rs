@@ -47,7 +47,8 @@ impl fmt::Display for Operation {
 /// Query parameters of an operation.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-pub struct How {
+#[schemars(rename = "How")]
+pub struct OperationOptions {
     /// Reports the effect without changing anything.
     pub dry_run: bool,
     /// Removes a node even if data is lost.
@@ -65,7 +66,8 @@ pub struct BeginMaintenance {
 
 /// Result of starting or ending a node's maintenance.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Maintained {
+#[schemars(rename = "Maintained")]
+pub struct MaintenanceResult {
     /// The node.
     pub node: NodeId,
     /// Its name.
@@ -100,7 +102,8 @@ impl Amount {
 
 /// Result of an operation on a node.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Operated {
+#[schemars(rename = "Operated")]
+pub struct NodeOperationResult {
     /// The node.
     pub node: NodeId,
     /// Its name.
@@ -117,7 +120,7 @@ pub struct Operated {
     pub lifecycle: Lifecycle,
     /// Impact on the node's data, for a drain or removal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub departure: Option<Departure>,
+    pub departure: Option<RemovalImpact>,
     /// Why the operation would be rejected. Only set in a dry run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refusal: Option<String>,
@@ -125,7 +128,8 @@ pub struct Operated {
 
 /// The data that draining or removing a node would move or lose.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Departure {
+#[schemars(rename = "Departure")]
+pub struct RemovalImpact {
     /// Verified replicas on the node.
     pub held: Amount,
     /// Replicas that must be cloned and have a target.
@@ -148,7 +152,7 @@ pub struct Departure {
     pub seconds: Option<f64>,
 }
 
-impl Departure {
+impl RemovalImpact {
     /// Whether removing the node would lose data.
     pub fn loses(&self) -> bool {
         self.only_here.copies > 0 || self.uploads > 0
@@ -159,7 +163,7 @@ impl Departure {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Unplaced {
     /// The reason.
-    pub why: NoPlace,
+    pub why: UnplacedReason,
     /// Their number and size.
     pub amount: Amount,
 }
@@ -167,7 +171,8 @@ pub struct Unplaced {
 /// Why a replica cannot be placed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum NoPlace {
+#[schemars(rename = "NoPlace")]
+pub enum UnplacedReason {
     /// Every other active node already has a replica, so the population exceeds the remaining nodes.
     NoNode,
     /// No node without a replica has enough free space.
@@ -176,7 +181,7 @@ pub enum NoPlace {
     NoSource,
 }
 
-impl fmt::Display for NoPlace {
+impl fmt::Display for UnplacedReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::NoNode => "every other active node already has a replica",
@@ -188,7 +193,8 @@ impl fmt::Display for NoPlace {
 
 /// Result of a rebalance request.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Rebalanced {
+#[schemars(rename = "Rebalanced")]
+pub struct RebalanceResult {
     /// Whether this was a dry run that changed nothing.
     pub dry_run: bool,
     /// Whether a rebalance is now in progress.
@@ -221,3 +227,23 @@ pub struct NodeLevel {
     /// Disk usage after the rebalance, 0 to 1.
     pub used_then: f64,
 }
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `OperationOptions`")]
+pub type How = OperationOptions;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `NodeOperationResult`")]
+pub type Operated = NodeOperationResult;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `RemovalImpact`")]
+pub type Departure = RemovalImpact;
+
+/// Deprecated name of [`UnplacedReason`]. A re-export, because variants cannot be imported through a type alias.
+#[doc(hidden)]
+pub use UnplacedReason as NoPlace;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `RebalanceResult`")]
+pub type Rebalanced = RebalanceResult;

@@ -81,7 +81,7 @@ pub struct Manifest {
     pub secrets: Vec<String>,
     /// Its outputs. Defaults to every file that it writes to `/outputs`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub outputs: Vec<MadeFile>,
+    pub outputs: Vec<DeclaredOutput>,
     /// Names of the databases that it reads at `/databases/NAME`: folders of the space `databases`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub databases: Vec<String>,
@@ -112,18 +112,18 @@ pub struct Manifest {
 fn text_or_number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
     #[derive(Deserialize)]
     #[serde(untagged, expecting = "a version such as \"1\"")]
-    enum Written {
+    enum TextOrNumber {
         Text(String),
         Whole(u64),
         Number(f64),
         None(()),
     }
-    Ok(match Written::deserialize(deserializer)? {
-        Written::Text(text) => Some(text),
-        Written::Whole(number) => Some(number.to_string()),
+    Ok(match TextOrNumber::deserialize(deserializer)? {
+        TextOrNumber::Text(text) => Some(text),
+        TextOrNumber::Whole(number) => Some(number.to_string()),
         // Debug formatting keeps the decimal point in 1.0.
-        Written::Number(number) => Some(format!("{number:?}")),
-        Written::None(()) => None,
+        TextOrNumber::Number(number) => Some(format!("{number:?}")),
+        TextOrNumber::None(()) => None,
     })
 }
 
@@ -146,7 +146,8 @@ impl Default for Inputs {
 /// An output that a pipeline declares.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct MadeFile {
+#[schemars(rename = "MadeFile")]
+pub struct DeclaredOutput {
     /// Name of the output, such as `mask`.
     pub name: String,
     /// Its path below `/outputs`.
@@ -219,7 +220,8 @@ impl Manifest {
                 && text.starts_with(|first: char| first.is_ascii_lowercase())
                 && text.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-')
         };
-        let form = format!("at most {PIPELINE_NAME_LEN_MAX} lower-case letters, digits and '-', starting with a letter");
+        let form =
+            format!("at most {PIPELINE_NAME_LEN_MAX} lower-case letters, digits and '-', starting with a letter");
         if !is_name(&self.name) {
             return Err(format!("'name' must be {form}"));
         }
@@ -227,11 +229,11 @@ impl Manifest {
             return Err(format!("'name': '{}' is reserved for a built-in pipeline", self.name));
         }
         let texts = [&self.description].into_iter().chain(&self.licence).chain(&self.contacts).chain(&self.api);
-        let is_shown = |text: &str| text.len() <= NAME_LEN_MAX && !text.chars().any(char::is_control);
-        if let Some(text) = texts.into_iter().find(|text| !is_shown(text)) {
-            let shown: String = text.chars().filter(|char| !char.is_control()).take(40).collect();
+        let is_printable = |text: &str| text.len() <= NAME_LEN_MAX && !text.chars().any(char::is_control);
+        if let Some(text) = texts.into_iter().find(|text| !is_printable(text)) {
+            let excerpt: String = text.chars().filter(|char| !char.is_control()).take(40).collect();
             return Err(format!(
-                "'{shown}…': description, licence and contacts may have at most {NAME_LEN_MAX} bytes and no control characters"
+                "'{excerpt}…': description, licence and contacts may have at most {NAME_LEN_MAX} bytes and no control characters"
             ));
         }
         if self.api.as_ref().is_some_and(|api| api.is_empty() || api.len() > API_LEN_MAX) {
@@ -405,6 +407,10 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
+#[doc(hidden)]
+#[deprecated(note = "renamed to `DeclaredOutput`")]
+pub type MadeFile = DeclaredOutput;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -447,8 +453,8 @@ mod tests {
             (manifest("[[outputs]]\nname = 'mask'\nfile = '../x'"), "'outputs'"),
             (Manifest { description: "a\nb".to_owned(), ..manifest("") }, "control"),
         ] {
-            let refusal = change.check().unwrap_err();
-            assert!(refusal.contains(word), "{refusal}");
+            let rejection = change.check().unwrap_err();
+            assert!(rejection.contains(word), "{rejection}");
         }
     }
 

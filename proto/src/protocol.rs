@@ -9,11 +9,11 @@ pub const FIRST: u32 = 1;
 /// Adds concatenated uploads.
 pub const CONCATENATION: u32 = 3;
 /// Adds users, spaces, cases and expiry.
-pub const BELONGING: u32 = 4;
+pub const ACCOUNTS_AND_SPACES: u32 = 4;
 /// Adds installed pipelines, paused and split runs, batches, schedules and notifications.
 pub const PIPELINES: u32 = 5;
 /// Gives consecutive materials ids that sort together.
-pub const NEIGHBOURS: u32 = 6;
+pub const CLUSTERED_IDS: u32 = 6;
 /// Adds random material ids, records of deleted materials, recovery of unknown replicas and node maintenance.
 pub const RECOVERY: u32 = 7;
 /// The protocol of this release. In addition to the changes above, 2 added node removal, rebalancing and damaged
@@ -21,11 +21,25 @@ pub const RECOVERY: u32 = 7;
 pub const PROTOCOL: u32 = RECOVERY;
 
 /// Returns the version assumed for a server that does not report one.
-pub const fn untold() -> u32 {
+pub const fn default_version() -> u32 {
     FIRST
 }
 
 /// Whether two protocol versions are compatible.
 pub const fn work_together(one: u32, other: u32) -> bool {
     one.abs_diff(other) <= 1
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `ACCOUNTS_AND_SPACES`")]
+pub const BELONGING: u32 = ACCOUNTS_AND_SPACES;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `CLUSTERED_IDS`")]
+pub const NEIGHBOURS: u32 = CLUSTERED_IDS;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `default_version`")]
+pub const fn untold() -> u32 {
+    default_version()
 }

@@ -2,8 +2,8 @@
 
 use crate::{
     Generation, MaterialId, NodeId, PipelineId, Timestamp,
-    internal::Held,
-    material::{Origin, Owner, Terms},
+    internal::InventoryEntry,
+    material::{Origin, Owner, StorageOptions},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -31,7 +31,7 @@ pub struct MaterialDescription {
     pub owner: Option<Owner>,
     /// Space, key, case, expiry and metadata.
     #[serde(default)]
-    pub terms: Terms,
+    pub terms: StorageOptions,
     /// The run that created it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<Origin>,
@@ -56,7 +56,7 @@ impl MaterialDescription {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnknownCopy {
     /// The replica.
-    pub held: Held,
+    pub held: InventoryEntry,
     /// The material's description. If `held` has no fingerprint, this has only what older versions stored: name, media
     /// type, owner and the replica's creation time.
     pub description: MaterialDescription,
@@ -158,7 +158,7 @@ pub struct Recover {
 
 /// `POST /internal/v1/nodes/{id}/descriptions`: a node requests the descriptions to store with its replicas.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DescriptionsWanted {
+pub struct DescriptionsRequest {
     /// At most [`DESCRIPTIONS_MAX`].
     pub materials: Vec<MaterialId>,
 }
@@ -175,13 +175,13 @@ mod tests {
             created_at: Timestamp::from_millis(1),
             population: 2,
             owner: None,
-            terms: Terms::default(),
+            terms: StorageOptions::default(),
             origin: None,
             package_of: None,
         };
         let renamed = MaterialDescription { name: "b.svs".to_owned(), ..first.clone() };
         let more = MaterialDescription { population: 3, ..first.clone() };
-        let ending = Terms { expires_at: Some(Timestamp::from_millis(9)), ..Terms::default() };
+        let ending = StorageOptions { expires_at: Some(Timestamp::from_millis(9)), ..StorageOptions::default() };
         let ending = MaterialDescription { terms: ending, ..first.clone() };
         let all = [&first, &renamed, &more, &ending].map(MaterialDescription::fingerprint);
         assert_eq!(all.iter().collect::<std::collections::HashSet<_>>().len(), 4);

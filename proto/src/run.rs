@@ -48,7 +48,8 @@ pub struct Progress {
 
 /// One shard of a split run. The shards are disjoint and cover the whole slide.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Share {
+#[schemars(rename = "Share")]
+pub struct Shard {
     /// Zero-based index.
     pub index: u32,
     /// Total number of shards.
@@ -239,3 +240,7 @@ pub fn empty_object() -> serde_json::Value {
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `Shard`")]
+pub type Share = Shard;

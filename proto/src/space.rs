@@ -7,7 +7,7 @@ use crate::{
         FILE_KEY_LEN_MAX, FORMER_ADDRESS_LEN_MAX, FORMER_ADDRESS_PATTERN, FORMER_ADDRESSES_MAX, LIFE_S_MAX, NOTIFY_MAX,
         SPACE_MEMBERS_MAX,
     },
-    material::{Condition, given},
+    material::{Condition, deserialize_present},
 };
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
@@ -112,7 +112,7 @@ pub struct Space {
     pub name: String,
     /// Access, quota and expiry settings.
     #[serde(flatten)]
-    pub description: DescribeSpace,
+    pub description: SpaceSettings,
     /// When it was first configured. Absent if it is only named by tokens.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub created_at: Option<Timestamp>,
@@ -125,7 +125,8 @@ pub struct Space {
 /// Access, quota and expiry settings of a space.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-pub struct DescribeSpace {
+#[schemars(rename = "DescribeSpace")]
+pub struct SpaceSettings {
     /// Read access for non-members.
     pub visibility: Visibility,
     /// Members and their roles. Shown only to callers who can manage them.
@@ -161,17 +162,17 @@ pub struct PatchSpace {
     #[schemars(extend("maxProperties" = SPACE_MEMBERS_MAX))]
     pub members: BTreeMap<Member, Option<SpaceRole>>,
     /// Total quota, in bytes.
-    #[serde(deserialize_with = "given", skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
     pub quota_bytes: Option<Option<u64>>,
     /// Quota per owner, in bytes.
-    #[serde(deserialize_with = "given", skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
     pub quota_bytes_per_owner: Option<Option<u64>>,
     /// Default seconds until a material expires, regardless of use.
-    #[serde(deserialize_with = "given", skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = LIFE_S_MAX))]
     pub expires_in_s: Option<Option<u64>>,
     /// Default seconds without a read after which a material expires.
-    #[serde(deserialize_with = "given", skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = LIFE_S_MAX))]
     pub idle_expires_in_s: Option<Option<u64>>,
     /// Replaces the path prefixes under which another system served its files, such as `/v1/AUTH_lab/reports/`.
@@ -192,7 +193,7 @@ impl PatchSpace {
 
     /// Returns the settings with this patch applied.
     #[must_use]
-    pub fn applied_to(&self, mut description: DescribeSpace) -> DescribeSpace {
+    pub fn applied_to(&self, mut description: SpaceSettings) -> SpaceSettings {
         description.visibility = self.visibility.unwrap_or(description.visibility);
         for (member, role) in &self.members {
             match role {
@@ -200,7 +201,7 @@ impl PatchSpace {
                 None => description.members.remove(member),
             };
         }
-        let set = |place: &mut Option<u64>, given: Option<Option<u64>>| *place = given.unwrap_or(*place);
+        let set = |field: &mut Option<u64>, given: Option<Option<u64>>| *field = given.unwrap_or(*field);
         set(&mut description.quota_bytes, self.quota_bytes);
         set(&mut description.quota_bytes_per_owner, self.quota_bytes_per_owner);
         set(&mut description.expires_in_s, self.expires_in_s);
@@ -287,13 +288,17 @@ impl Condition {
     }
 }
 
+#[doc(hidden)]
+#[deprecated(note = "renamed to `SpaceSettings`")]
+pub type DescribeSpace = SpaceSettings;
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn a_patch_keeps_omitted_fields_and_clears_null_ones() {
-        let before: DescribeSpace = serde_json::from_str(
+        let before: SpaceSettings = serde_json::from_str(
             r#"{"visibility":"public","members":{"user:u-1":"reader","team:t-1":"writer"},"quota_bytes":5,"expires_in_s":7}"#,
         )
         .unwrap();

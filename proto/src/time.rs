@@ -46,10 +46,10 @@ impl Timestamp {
     /// Corrects this process's clock if the other servers differ from the system clock by more than
     /// [`CLOCK_TOLERANCE_MS`]. Returns the new offset in milliseconds, or `None` if it is unchanged.
     pub fn follow_clock(ahead_ms: i64) -> Option<i64> {
-        let present_ms = CORRECTION_MS.load(Ordering::Relaxed);
-        let wanted_ms = correction(ahead_ms, present_ms);
-        CORRECTION_MS.store(wanted_ms, Ordering::Relaxed);
-        (wanted_ms != present_ms).then_some(wanted_ms)
+        let current_ms = CORRECTION_MS.load(Ordering::Relaxed);
+        let new_ms = correction(ahead_ms, current_ms);
+        CORRECTION_MS.store(new_ms, Ordering::Relaxed);
+        (new_ms != current_ms).then_some(new_ms)
     }
 
     /// Parses an HTTP date.
@@ -124,11 +124,11 @@ impl<'de> Deserialize<'de> for Timestamp {
 }
 
 /// Returns the new clock correction, given that other clocks are `ahead_ms` ahead of the system clock.
-const fn correction(ahead_ms: i64, present_ms: i64) -> i64 {
+const fn correction(ahead_ms: i64, current_ms: i64) -> i64 {
     if ahead_ms.unsigned_abs() <= CLOCK_TOLERANCE_MS {
         0
-    } else if ahead_ms.abs_diff(present_ms) <= CORRECTION_STEP_MS {
-        present_ms
+    } else if ahead_ms.abs_diff(current_ms) <= CORRECTION_STEP_MS {
+        current_ms
     } else {
         ahead_ms
     }
@@ -140,14 +140,14 @@ mod tests {
 
     #[test]
     fn small_skew_is_not_corrected() {
-        for (ahead_ms, present_ms, wanted_ms) in [
+        for (ahead_ms, current_ms, new_ms) in [
             (4_000, 0, 0),
             (120_000, 0, 120_000),
             (121_000, 120_000, 120_000),
             (123_000, 120_000, 123_000),
             (-300, 120_000, 0),
         ] {
-            assert_eq!(correction(ahead_ms, present_ms), wanted_ms, "{ahead_ms}");
+            assert_eq!(correction(ahead_ms, current_ms), new_ms, "{ahead_ms}");
         }
     }
 

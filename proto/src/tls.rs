@@ -53,10 +53,10 @@ impl Settings {
     /// Returns the problem and its fix.
     pub fn check(&self, has_secret: bool) -> Result<(), &'static str> {
         match self.between_servers {
-            Some(BetweenServers::On | BetweenServers::Prefer) if !has_secret => Err(
-                "TLS between servers needs a shared secret: set 'secret' or 'signing_key_file' under [auth], or \
-                 remove 'between_servers'",
-            ),
+            Some(BetweenServers::On | BetweenServers::Prefer) if !has_secret => {
+                Err("TLS between servers needs a shared secret: set 'secret' or 'signing_key_file' under [auth], or \
+                 remove 'between_servers'")
+            }
             _ => Ok(()),
         }
     }
@@ -94,7 +94,7 @@ impl FromStr for BetweenServers {
 }
 
 /// Converts an `http` URL to `https` on the same host and port. Returns other URLs unchanged.
-pub fn lifted(url: &str) -> Cow<'_, str> {
+pub fn to_https(url: &str) -> Cow<'_, str> {
     let split = url.split_at_checked(PLAIN.len()).filter(|(scheme, _)| scheme.eq_ignore_ascii_case(PLAIN));
     let Some((_, rest)) = split else { return Cow::Borrowed(url) };
     let (authority, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
@@ -102,6 +102,12 @@ pub fn lifted(url: &str) -> Cow<'_, str> {
     let has_port = authority.rsplit_once(':').is_some_and(|(_, port)| !port.ends_with(']'));
     let port = if has_port { "" } else { PLAIN_PORT };
     Cow::Owned(format!("https://{authority}{port}{path}"))
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `to_https`")]
+pub fn lifted(url: &str) -> Cow<'_, str> {
+    to_https(url)
 }
 
 #[cfg(test)]
@@ -119,18 +125,18 @@ mod tests {
             ("/v1/materials", "/v1/materials"),
             ("", ""),
         ] {
-            assert_eq!(lifted(plain), encrypted);
+            assert_eq!(to_https(plain), encrypted);
         }
     }
 
     #[test]
     fn servers_with_a_secret_encrypt_by_default() {
-        let said = |between_servers| Settings { between_servers, ..Settings::default() };
-        assert_eq!(said(None).between_servers(true), BetweenServers::On);
-        assert_eq!(said(None).between_servers(false), BetweenServers::Off);
-        assert_eq!(said(Some(BetweenServers::Off)).between_servers(true), BetweenServers::Off);
-        assert!(said(Some(BetweenServers::On)).check(false).unwrap_err().contains("secret"));
-        assert!(said(Some(BetweenServers::On)).check(true).is_ok() && said(None).check(false).is_ok());
+        let configured = |between_servers| Settings { between_servers, ..Settings::default() };
+        assert_eq!(configured(None).between_servers(true), BetweenServers::On);
+        assert_eq!(configured(None).between_servers(false), BetweenServers::Off);
+        assert_eq!(configured(Some(BetweenServers::Off)).between_servers(true), BetweenServers::Off);
+        assert!(configured(Some(BetweenServers::On)).check(false).unwrap_err().contains("secret"));
+        assert!(configured(Some(BetweenServers::On)).check(true).is_ok() && configured(None).check(false).is_ok());
         for one in [BetweenServers::On, BetweenServers::Prefer, BetweenServers::Off] {
             assert_eq!(one.to_string().parse(), Ok(one));
         }

@@ -1,5 +1,5 @@
 //! Checks that docs/problems.md is up to date.
-#![allow(clippy::unwrap_used, missing_docs, dead_code, unreachable_pub)]
+#![allow(clippy::unwrap_used, dead_code, unreachable_pub)]
 
 #[path = "../examples/problems.rs"]
 mod problems;
@@ -9,8 +9,5 @@ fn the_documentation_matches_the_codes() {
     let written = include_str!("../../docs/problems.md");
     let expected = problems::markdown();
     let differs = written.lines().zip(expected.lines()).find(|(written, expected)| written != expected);
-    assert!(
-        written == expected,
-        "docs/problems.md is out of date: run 'cargo xtask docs'; it differs at {differs:?}"
-    );
+    assert!(written == expected, "docs/problems.md is out of date: run 'cargo xtask docs'; it differs at {differs:?}");
 }

@@ -22,7 +22,7 @@ pub struct ClientAddresses {
     /// Public base URLs of the servers that have one, keyed by internal URL.
     pub public: Arc<BTreeMap<String, String>>,
     /// The internal base URL of the server that the client contacted, and the URL that the client used.
-    pub asked: Option<(String, String)>,
+    pub contacted: Option<(String, String)>,
 }
 
 impl ClientAddresses {
@@ -30,21 +30,22 @@ impl ClientAddresses {
     pub fn address<'u>(&self, url: &'u str) -> Cow<'u, str> {
         let host = url.find("://").map_or(0, |at| at + 3);
         let (base, rest) = url.split_at(url[host..].find(['/', '?', '#']).map_or(url.len(), |at| host + at));
-        let asked = self.asked.as_ref().filter(|(own, _)| own == base).map(|(_, public)| public);
-        match asked.or_else(|| self.public.get(base)) {
+        let contacted = self.contacted.as_ref().filter(|(own, _)| own == base).map(|(_, public)| public);
+        match contacted.or_else(|| self.public.get(base)) {
             Some(public) => Cow::Owned(format!("{public}{rest}")),
             None => self.scheme.address(url),
         }
     }
 
     /// Translates the `Location` header of a response.
-    pub fn lead_on(&self, mut answer: Response) -> Response {
-        let place = answer.headers().get(header::LOCATION).and_then(|place| place.to_str().ok());
-        let place = place.map(|place| self.address(place)).and_then(|place| HeaderValue::try_from(&*place).ok());
-        if let Some(place) = place {
-            answer.headers_mut().insert(header::LOCATION, place);
+    pub fn rewrite_location(&self, mut response: Response) -> Response {
+        let location = response.headers().get(header::LOCATION).and_then(|location| location.to_str().ok());
+        let location =
+            location.map(|location| self.address(location)).and_then(|location| HeaderValue::try_from(&*location).ok());
+        if let Some(location) = location {
+            response.headers_mut().insert(header::LOCATION, location);
         }
-        answer
+        response
     }
 }
 
@@ -66,9 +67,9 @@ mod tests {
         let public =
             [("http://10.0.0.2:7500", "https://node-1.example"), ("http://10.0.0.1:7400", "https://slides.example")];
         let public = Arc::new(public.map(|(own, public)| (own.to_owned(), public.to_owned())).into());
-        let asked = Some(("http://10.0.0.1:7400".to_owned(), "https://slides.example:8443".to_owned()));
-        let addresses = ClientAddresses { scheme: Scheme::Https, public, asked };
-        for (url, wanted) in [
+        let contacted = Some(("http://10.0.0.1:7400".to_owned(), "https://slides.example:8443".to_owned()));
+        let addresses = ClientAddresses { scheme: Scheme::Https, public, contacted };
+        for (url, expected) in [
             ("http://10.0.0.2:7500/v1/uploads/m-1?a=b", "https://node-1.example/v1/uploads/m-1?a=b"),
             ("http://10.0.0.2:7500", "https://node-1.example"),
             ("http://10.0.0.1:7400/x", "https://slides.example:8443/x"),
@@ -76,7 +77,7 @@ mod tests {
             ("/v1/materials/m-1", "/v1/materials/m-1"),
             ("", ""),
         ] {
-            assert_eq!(addresses.address(url), wanted);
+            assert_eq!(addresses.address(url), expected);
         }
     }
 }

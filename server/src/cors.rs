@@ -19,7 +19,7 @@ const EXPOSED: HeaderValue = HeaderValue::from_static(
 /// Present only in tile responses.
 const TILE: HeaderName = HeaderName::from_static("microtome-tile");
 /// A shorter list for tile responses, which are by far the most frequent.
-const EXPOSED_OF_TILE: HeaderValue = HeaderValue::from_static("etag, microtome-tile");
+const EXPOSED_FOR_TILES: HeaderValue = HeaderValue::from_static("etag, microtome-tile");
 const METHODS: HeaderValue = HeaderValue::from_static("GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS");
 const MAX_AGE_S: HeaderValue = HeaderValue::from_static("3600");
 const ANY: HeaderValue = HeaderValue::from_static("*");
@@ -29,13 +29,13 @@ pub(crate) async fn allow_any_origin(request: Request, next: Next) -> Response {
     let preflight =
         request.method() == Method::OPTIONS && request.headers().contains_key(header::ACCESS_CONTROL_REQUEST_METHOD);
     if preflight {
-        let wanted = request.headers().get(header::ACCESS_CONTROL_REQUEST_HEADERS).cloned();
+        let requested = request.headers().get(header::ACCESS_CONTROL_REQUEST_HEADERS).cloned();
         let mut response = StatusCode::NO_CONTENT.into_response();
         let headers = response.headers_mut();
         headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, ANY);
         headers.insert(header::ACCESS_CONTROL_ALLOW_METHODS, METHODS);
         headers.insert(header::ACCESS_CONTROL_MAX_AGE, MAX_AGE_S);
-        headers.insert(header::ACCESS_CONTROL_ALLOW_HEADERS, wanted.unwrap_or(ANY));
+        headers.insert(header::ACCESS_CONTROL_ALLOW_HEADERS, requested.unwrap_or(ANY));
         return response;
     }
     let mut response = next.run(request).await;
@@ -46,6 +46,6 @@ pub(crate) async fn allow_any_origin(request: Request, next: Next) -> Response {
 /// Adds the CORS headers to a response.
 pub fn allow(headers: &mut HeaderMap) {
     headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, ANY);
-    let exposed = if headers.contains_key(TILE) { EXPOSED_OF_TILE } else { EXPOSED };
+    let exposed = if headers.contains_key(TILE) { EXPOSED_FOR_TILES } else { EXPOSED };
     headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, exposed);
 }

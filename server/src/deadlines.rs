@@ -12,13 +12,13 @@ use std::{
 };
 
 /// Holds the timer between deadlines.
-type Home = Arc<Mutex<Option<Pin<Box<tokio::time::Sleep>>>>>;
+type TimerSlot = Arc<Mutex<Option<Pin<Box<tokio::time::Sleep>>>>>;
 
 /// The timer of one connection.
 #[derive(Debug, Default)]
-pub(crate) struct Deadlines(Home);
+pub(crate) struct ReusableTimer(TimerSlot);
 
-impl Timer for Deadlines {
+impl Timer for ReusableTimer {
     fn sleep(&self, duration: Duration) -> Pin<Box<dyn Sleep>> {
         self.sleep_until(Instant::now() + duration)
     }
@@ -32,7 +32,7 @@ impl Timer for Deadlines {
             }
             None => Box::pin(tokio::time::sleep_until(deadline.into())),
         };
-        Box::pin(Deadline { timer: Some(timer), home: Arc::clone(&self.0) })
+        Box::pin(Deadline { timer: Some(timer), slot: Arc::clone(&self.0) })
     }
 }
 
@@ -40,7 +40,7 @@ impl Timer for Deadlines {
 struct Deadline {
     /// `None` only during drop.
     timer: Option<Pin<Box<tokio::time::Sleep>>>,
-    home: Home,
+    slot: TimerSlot,
 }
 
 impl Sleep for Deadline {}
@@ -55,7 +55,7 @@ impl Future for Deadline {
 
 impl Drop for Deadline {
     fn drop(&mut self) {
-        *self.home.lock().unwrap_or_else(PoisonError::into_inner) = self.timer.take();
+        *self.slot.lock().unwrap_or_else(PoisonError::into_inner) = self.timer.take();
     }
 }
 
@@ -65,7 +65,7 @@ mod tests {
 
     #[tokio::test]
     async fn the_timer_is_reused_for_later_earlier_and_expired_deadlines() {
-        let deadlines = Deadlines::default();
+        let deadlines = ReusableTimer::default();
         for ms in [20_000, 5, 30, 20_000] {
             let start = Instant::now();
             let deadline = deadlines.sleep(Duration::from_millis(ms));

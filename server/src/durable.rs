@@ -17,7 +17,7 @@ const PRIVATE: u32 = 0o600;
 /// # Errors
 /// Fails on an I/O error. The old file is then untouched, unless only the folder sync failed.
 pub fn write(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    write_as(path, bytes, MODE)
+    write_with_mode(path, bytes, MODE)
 }
 
 /// Like [`write`], but only the owner can read the file.
@@ -25,24 +25,24 @@ pub fn write(path: &Path, bytes: &[u8]) -> io::Result<()> {
 /// # Errors
 /// As [`write`].
 pub fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    write_as(path, bytes, PRIVATE)
+    write_with_mode(path, bytes, PRIVATE)
 }
 
-fn write_as(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
-    let beside = beside(path);
+fn write_with_mode(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
+    let temporary_path = temporary_path(path);
     let written = (|| {
-        let mut file = File::options().write(true).create(true).truncate(true).mode(mode).open(&beside)?;
+        let mut file = File::options().write(true).create(true).truncate(true).mode(mode).open(&temporary_path)?;
         if mode == PRIVATE {
             // A leftover temporary file would keep its old mode.
             file.set_permissions(Permissions::from_mode(mode))?;
         }
         file.write_all(bytes)?;
         file.sync_all()?;
-        fs::rename(&beside, path)
+        fs::rename(&temporary_path, path)
     })();
     if let Err(error) = written {
-        let _ = fs::remove_file(&beside);
-        return Err(naming(path)(error));
+        let _ = fs::remove_file(&temporary_path);
+        return Err(with_path(path)(error));
     }
     sync_parent(path)
 }
@@ -53,7 +53,7 @@ fn write_as(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
 /// Fails if the removal or the folder sync fails.
 pub fn remove(path: &Path) -> io::Result<()> {
     match fs::remove_file(path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(naming(path)(error)),
+        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(with_path(path)(error)),
         _ => {}
     }
     sync_parent(path)
@@ -65,7 +65,7 @@ pub fn remove(path: &Path) -> io::Result<()> {
 /// Fails if it cannot be created or synced.
 pub fn create_folder(path: &Path) -> io::Result<()> {
     match fs::create_dir(path) {
-        Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(naming(path)(error)),
+        Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(with_path(path)(error)),
         _ => {}
     }
     sync_parent(path)
@@ -76,7 +76,7 @@ pub fn create_folder(path: &Path) -> io::Result<()> {
 /// # Errors
 /// Fails if the rename or a sync fails.
 pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
-    fs::rename(from, to).map_err(naming(from))?;
+    fs::rename(from, to).map_err(with_path(from))?;
     sync_parent(to)?;
     if from.parent() != to.parent() {
         sync_parent(from)?;
@@ -89,7 +89,7 @@ pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
 /// # Errors
 /// Fails if it cannot be opened or synced.
 pub fn sync_folder(path: &Path) -> io::Result<()> {
-    File::open(path).and_then(|folder| folder.sync_all()).map_err(naming(path))
+    File::open(path).and_then(|folder| folder.sync_all()).map_err(with_path(path))
 }
 
 fn sync_parent(path: &Path) -> io::Result<()> {
@@ -97,13 +97,13 @@ fn sync_parent(path: &Path) -> io::Result<()> {
 }
 
 /// Returns the temporary path. A file left there by a crash is never read, and the next write overwrites it.
-fn beside(path: &Path) -> PathBuf {
+fn temporary_path(path: &Path) -> PathBuf {
     let mut name: OsString = path.file_name().unwrap_or_default().to_owned();
     name.push(".new");
     path.with_file_name(name)
 }
 
-fn naming(path: &Path) -> impl FnOnce(io::Error) -> io::Error {
+fn with_path(path: &Path) -> impl FnOnce(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 
@@ -125,7 +125,7 @@ mod tests {
     fn a_private_write_restricts_a_leftover_temporary_file() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("password");
-        fs::write(beside(&path), b"half").unwrap();
+        fs::write(temporary_path(&path), b"half").unwrap();
         write_private(&path, b"whole").unwrap();
         assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
         assert_eq!(fs::read(&path).unwrap(), b"whole");

@@ -16,11 +16,11 @@ use std::time::Duration;
 ///
 /// # Errors
 /// `too_large` or `too_slow`. Without both limits, slow clients could exhaust memory.
-pub async fn whole(body: Body) -> Result<Bytes, Problem> {
-    within(Duration::from_secs(CONTROL_BODY_WITHIN_S), body).await
+pub async fn read_body(body: Body) -> Result<Bytes, Problem> {
+    read_with_timeout(Duration::from_secs(CONTROL_BODY_WITHIN_S), body).await
 }
 
-async fn within(time: Duration, body: Body) -> Result<Bytes, Problem> {
+async fn read_with_timeout(time: Duration, body: Body) -> Result<Bytes, Problem> {
     let too_large = |what: &str| Problem::new(Code::TooLarge, format!("the body {what} {CONTROL_BODY_LEN_MAX} bytes"));
     // Reject early if the declared length is too large.
     if body.size_hint().lower() > CONTROL_BODY_LEN_MAX as u64 {
@@ -42,7 +42,7 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Json<T> {
 
     async fn from_request(request: Request, _: &S) -> Result<Self, Problem> {
         must_be_json(request.headers())?;
-        read(&whole(request.into_body()).await?)
+        read(&read_body(request.into_body()).await?)
     }
 }
 
@@ -51,7 +51,7 @@ impl<T: DeserializeOwned, S: Send + Sync> OptionalFromRequest<S> for Json<T> {
 
     async fn from_request(request: Request, _: &S) -> Result<Option<Self>, Problem> {
         let (parts, body) = request.into_parts();
-        let bytes = whole(body).await?;
+        let bytes = read_body(body).await?;
         if bytes.is_empty() {
             return Ok(None);
         }
@@ -116,11 +116,11 @@ mod tests {
 
     #[tokio::test]
     async fn a_body_that_is_too_long_or_never_ends_is_refused() {
-        assert_eq!(whole(Body::from("x")).await.unwrap(), "x");
-        let long = whole(Body::from(vec![0; CONTROL_BODY_LEN_MAX + 1])).await;
+        assert_eq!(read_body(Body::from("x")).await.unwrap(), "x");
+        let long = read_body(Body::from(vec![0; CONTROL_BODY_LEN_MAX + 1])).await;
         assert_eq!(long.unwrap_err().code, Code::TooLarge);
         let endless = Body::from_stream(stream::pending::<Result<Bytes, std::io::Error>>());
-        let slow = within(Duration::from_millis(5), endless).await;
+        let slow = read_with_timeout(Duration::from_millis(5), endless).await;
         assert_eq!(slow.unwrap_err().code, Code::TooSlow);
     }
 
@@ -137,8 +137,8 @@ mod tests {
         }
         let list = <Json<(u8,)> as FromRequest<_>>::from_request(sent("application/json", " [7]"), &()).await;
         assert_eq!(list.unwrap_err().code, Code::BadRequest);
-        let untold = <Json<u8> as FromRequest<_>>::from_request(Request::new(Body::from("7")), &()).await;
-        assert_eq!(untold.unwrap().0, 7);
+        let untyped = <Json<u8> as FromRequest<_>>::from_request(Request::new(Body::from("7")), &()).await;
+        assert_eq!(untyped.unwrap().0, 7);
         for media_type in ["text/plain", "application/x-www-form-urlencoded", "json", ""] {
             let read = <Json<u8> as FromRequest<_>>::from_request(sent(media_type, "7"), &()).await;
             assert_eq!(read.unwrap_err().code, Code::UnsupportedMediaType, "{media_type}");

@@ -7,27 +7,27 @@
 
 pub mod auth;
 mod client_addresses;
+mod connection_threads;
 pub mod cors;
 mod deadlines;
 pub mod durable;
 pub mod extract;
-mod lanes;
 mod linger;
 pub mod listen;
 pub mod metrics;
 pub mod mounts;
 mod open_files;
-pub mod outside;
+pub mod outbound;
 pub mod private;
+mod problem_rewriter;
 pub mod proxies;
-mod refusals;
 pub mod routes;
 mod scheme;
 pub mod tls;
 
 pub use auth::Auth;
 pub use client_addresses::ClientAddresses;
-pub use listen::{AtHand, ListenError, Peer, listen, serve};
+pub use listen::{ClientIp, FastPath, ListenError, listen, serve};
 pub use metrics::{Metrics, RouteMetrics};
 pub use open_files::raise_open_files_max;
 pub use proxies::{Proxied, Proxies};

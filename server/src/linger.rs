@@ -16,13 +16,13 @@ use tokio::{
     time::{Instant, Sleep, sleep},
 };
 
-const PATIENCE: Patience = Patience { silence: Duration::from_secs(1), sending: Duration::from_secs(10) };
+const TIMEOUTS: LingerTimeouts = LingerTimeouts { silence: Duration::from_secs(1), sending: Duration::from_secs(10) };
 /// Size of the discard buffer.
-const PIECE_LEN: usize = 16 << 10;
+const BUFFER_LEN: usize = 16 << 10;
 
 /// How long a client may stay silent, and how long it may keep sending.
 #[derive(Debug, Clone, Copy)]
-struct Patience {
+struct LingerTimeouts {
     silence: Duration,
     sending: Duration,
 }
@@ -30,18 +30,18 @@ struct Patience {
 /// A TCP stream with a lingering close.
 pub(crate) struct Lingering {
     stream: TcpStream,
-    patience: Patience,
-    ending: Option<Ending>,
+    timeouts: LingerTimeouts,
+    closing: Option<Closing>,
 }
 
-struct Ending {
+struct Closing {
     silence: Pin<Box<Sleep>>,
     until: Instant,
 }
 
 impl Lingering {
     pub(crate) fn new(stream: TcpStream) -> Self {
-        Self { stream, patience: PATIENCE, ending: None }
+        Self { stream, timeouts: TIMEOUTS, closing: None }
     }
 }
 
@@ -61,24 +61,24 @@ impl AsyncWrite for Lingering {
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let Self { stream, patience, ending } = &mut *self;
-        if ending.is_none() {
+        let Self { stream, timeouts, closing } = &mut *self;
+        if closing.is_none() {
             ready!(Pin::new(&mut *stream).poll_shutdown(context))?;
         }
-        let ending = ending.get_or_insert_with(|| Ending {
-            silence: Box::pin(sleep(patience.silence)),
-            until: Instant::now() + patience.sending,
+        let closing = closing.get_or_insert_with(|| Closing {
+            silence: Box::pin(sleep(timeouts.silence)),
+            until: Instant::now() + timeouts.sending,
         });
-        let mut piece = [0; PIECE_LEN];
+        let mut buffer = [0; BUFFER_LEN];
         loop {
-            let mut thrown_away = ReadBuf::new(&mut piece);
-            match Pin::new(&mut *stream).poll_read(context, &mut thrown_away) {
-                Poll::Ready(Ok(())) if !thrown_away.filled().is_empty() && Instant::now() < ending.until => {
-                    ending.silence.as_mut().reset(Instant::now() + patience.silence);
+            let mut discarded = ReadBuf::new(&mut buffer);
+            match Pin::new(&mut *stream).poll_read(context, &mut discarded) {
+                Poll::Ready(Ok(())) if !discarded.filled().is_empty() && Instant::now() < closing.until => {
+                    closing.silence.as_mut().reset(Instant::now() + timeouts.silence);
                 }
                 // EOF, error or timeout.
                 Poll::Ready(_) => return Poll::Ready(Ok(())),
-                Poll::Pending => return ending.silence.as_mut().poll(context).map(Ok),
+                Poll::Pending => return closing.silence.as_mut().poll(context).map(Ok),
             }
         }
     }
@@ -104,24 +104,24 @@ mod tests {
         net::TcpListener,
     };
 
-    async fn pair(patience: Patience) -> (TcpStream, Lingering) {
+    async fn pair(timeouts: LingerTimeouts) -> (TcpStream, Lingering) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-        (client, Lingering { patience, ..Lingering::new(listener.accept().await.unwrap().0) })
+        (client, Lingering { timeouts, ..Lingering::new(listener.accept().await.unwrap().0) })
     }
 
     /// The client sends far more than the socket buffers hold before it reads.
     #[tokio::test]
     async fn a_client_that_is_still_sending_gets_the_response() {
-        let (mut client, mut server) = pair(Patience { silence: PATIENCE.sending, ..PATIENCE }).await;
+        let (mut client, mut server) = pair(LingerTimeouts { silence: TIMEOUTS.sending, ..TIMEOUTS }).await;
         let answering = tokio::spawn(async move {
             server.write_all(b"no room").await.unwrap();
             server.shutdown().await.unwrap();
         });
         client.write_all(&vec![7; 64 << 20]).await.unwrap();
-        let mut answer = String::new();
-        client.read_to_string(&mut answer).await.unwrap();
-        assert_eq!(answer, "no room");
+        let mut response = String::new();
+        client.read_to_string(&mut response).await.unwrap();
+        assert_eq!(response, "no room");
         drop(client);
         answering.await.unwrap();
     }
@@ -129,10 +129,10 @@ mod tests {
     #[tokio::test]
     async fn silent_and_endless_clients_time_out() {
         let short = Duration::from_millis(20);
-        let (_client, mut server) = pair(Patience { silence: short, ..PATIENCE }).await;
+        let (_client, mut server) = pair(LingerTimeouts { silence: short, ..TIMEOUTS }).await;
         server.shutdown().await.unwrap();
 
-        let (mut client, mut server) = pair(Patience { sending: short, ..PATIENCE }).await;
+        let (mut client, mut server) = pair(LingerTimeouts { sending: short, ..TIMEOUTS }).await;
         let sending = tokio::spawn(async move { while client.write_all(&[7; 1000]).await.is_ok() {} });
         server.shutdown().await.unwrap();
         drop(server);

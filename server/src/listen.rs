@@ -1,14 +1,14 @@
 //! The HTTP server: binding, accepting connections and graceful shutdown.
 
 use crate::{
-    deadlines::Deadlines,
-    lanes::{Lanes, Within},
+    connection_threads::{ConnectionThreads, InRuntime},
+    deadlines::ReusableTimer,
     linger::Lingering,
     open_files::raise_open_files_max,
+    problem_rewriter::{HEAD_LEN_MAX, ProblemRewriter, RequestParsed},
     proxies::Proxies,
-    refusals::{HEAD_LEN_MAX, Understood, Worded},
     scheme::Scheme,
-    tls::{Acceptor, Opened},
+    tls::{AcceptedStream, Acceptor},
 };
 use axum::{Router, body::Body};
 use bytes::Bytes;
@@ -48,24 +48,24 @@ use tokio_util::sync::CancellationToken;
 /// Further connections wait in the kernel's backlog.
 const CONNECTIONS_MAX: usize = 20_000;
 /// Timeout for the TLS handshake and for a request's headers. Protects against slow clients.
-const HEADERS_WITHIN: Duration = Duration::from_secs(20);
+const HEADER_TIMEOUT: Duration = Duration::from_secs(20);
 /// `TCP_USER_TIMEOUT`. The kernel closes a connection whose client stops reading, which releases the response's memory.
-const STILL_MS_MAX: u32 = 120_000;
+const STALL_TIMEOUT_MS: u32 = 120_000;
 /// Bodies up to this size are read completely even if the request is rejected.
 const DRAINED_LEN: u64 = 4096;
 /// Time for requests in progress to finish at shutdown.
-const STOP_WITHIN: Duration = Duration::from_secs(5);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Responds without blocking, before the router is called. Returning `None` passes the request to the router.
 ///
 /// This is for the few routes where routing would dominate the cost, and must respond exactly as the router would. When
 /// it responds, it may take the request's header map for the response. hyper reuses that map for the next request, so
 /// nothing is allocated.
-pub type AtHand = Arc<dyn Fn(&mut Request<Incoming>) -> Option<Response<Bytes>> + Send + Sync>;
+pub type FastPath = Arc<dyn Fn(&mut Request<Incoming>) -> Option<Response<Bytes>> + Send + Sync>;
 
 /// Request extension with the client's IP address: the socket's peer, or the address reported by a trusted proxy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Peer(pub IpAddr);
+pub struct ClientIp(pub IpAddr);
 
 /// Error from [`listen`].
 #[derive(Debug, thiserror::Error)]
@@ -120,11 +120,12 @@ fn take_passed_listener(address: SocketAddr) -> io::Result<Option<std::net::TcpL
 pub async fn serve(
     listener: TcpListener,
     (tls, proxies): (Option<Acceptor>, Proxies),
-    at_hand: Option<AtHand>,
+    fast_path: Option<FastPath>,
     router: Router,
     stop: CancellationToken,
 ) {
-    let lanes = if at_hand.is_some() { Lanes::start() } else { Lanes::none() };
+    let threads =
+        if fast_path.is_some() { ConnectionThreads::start() } else { ConnectionThreads::on_current_runtime() };
     let (router, proxies) = (TowerToHyperService::new(router), Arc::new(proxies));
     let half = usize::try_from(raise_open_files_max() / 2).unwrap_or(CONNECTIONS_MAX);
     let slots = Arc::new(Semaphore::new(half.clamp(1, CONNECTIONS_MAX)));
@@ -143,13 +144,13 @@ pub async fn serve(
                 continue;
             }
         };
-        let (at_hand, router, runtime) = (at_hand.clone(), router.clone(), Handle::current());
-        let (scheme, understood) = (Scheme::Http, Understood::default());
+        let (fast_path, router, runtime) = (fast_path.clone(), router.clone(), Handle::current());
+        let (scheme, parsed) = (Scheme::Http, RequestParsed::default());
         let proxies = Arc::clone(&proxies);
-        let answers = Answers { at_hand, router, runtime, peer, scheme, proxies, understood };
+        let dispatcher = Dispatcher { fast_path, router, runtime, peer, scheme, proxies, parsed };
         let (watcher, tls, stop) = (graceful.watcher(), tls.clone(), stop.clone());
-        lanes.spawn(async move {
-            if let Err(error) = connection(stream, tls, answers, watcher, stop).await {
+        threads.spawn(async move {
+            if let Err(error) = connection(stream, tls, dispatcher, watcher, stop).await {
                 tracing::debug!(error, "connection ended early");
             }
             drop(slot);
@@ -158,91 +159,91 @@ pub async fn serve(
     // Refuse new clients immediately so that they fail over. Dropping the listener is not enough if standard input is
     // the same socket.
     let _ = shutdown(&listener, Shutdown::Both);
-    let _ = timeout(STOP_WITHIN, graceful.shutdown()).await;
+    let _ = timeout(SHUTDOWN_TIMEOUT, graceful.shutdown()).await;
 }
 
 async fn accept(
     listener: &TcpListener,
     slots: &Arc<Semaphore>,
-) -> io::Result<(std::net::TcpStream, Peer, tokio::sync::OwnedSemaphorePermit)> {
+) -> io::Result<(std::net::TcpStream, ClientIp, tokio::sync::OwnedSemaphorePermit)> {
     let slot = Arc::clone(slots).acquire_owned().await.map_err(io::Error::other)?;
     let (stream, from) = listener.accept().await?;
     let _ = stream.set_nodelay(true);
-    let _ = rustix::net::sockopt::set_tcp_user_timeout(&stream, STILL_MS_MAX);
+    let _ = rustix::net::sockopt::set_tcp_user_timeout(&stream, STALL_TIMEOUT_MS);
     // Deregister the socket, so that the connection thread's runtime can take it over.
-    Ok((stream.into_std()?, Peer(from.ip()), slot))
+    Ok((stream.into_std()?, ClientIp(from.ip()), slot))
 }
 
 /// Serves one connection to its end.
 async fn connection(
     stream: std::net::TcpStream,
     tls: Option<Acceptor>,
-    mut answers: Answers,
+    mut dispatcher: Dispatcher,
     watcher: Watcher,
     stop: CancellationToken,
 ) -> Result<(), Box<dyn Error + Send + Sync>> {
     let stream = TcpStream::from_std(stream)?;
-    let Some(tls) = tls else { return speak(Lingering::new(stream), answers, watcher).await };
-    match stop.run_until_cancelled(timeout(HEADERS_WITHIN, tls.open(stream))).await {
+    let Some(tls) = tls else { return serve_http(Lingering::new(stream), dispatcher, watcher).await };
+    match stop.run_until_cancelled(timeout(HEADER_TIMEOUT, tls.open(stream))).await {
         None => Ok(()),
         Some(opened) => match opened?? {
-            Opened::Plain(stream) => speak(stream, answers, watcher).await,
-            Opened::Encrypted(stream) => {
-                answers.scheme = Scheme::Https;
-                Box::pin(speak(stream, answers, watcher)).await
+            AcceptedStream::Plain(stream) => serve_http(stream, dispatcher, watcher).await,
+            AcceptedStream::Encrypted(stream) => {
+                dispatcher.scheme = Scheme::Https;
+                Box::pin(serve_http(stream, dispatcher, watcher)).await
             }
         },
     }
 }
 
 /// Serves HTTP/1.1 on a stream.
-async fn speak(
+async fn serve_http(
     stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
-    answers: Answers,
+    dispatcher: Dispatcher,
     watcher: Watcher,
 ) -> Result<(), Box<dyn Error + Send + Sync>> {
-    let stream = TokioIo::new(Worded::new(stream, answers.understood.clone()));
-    let service = service_fn(|request| answers.answer(request));
+    let stream = TokioIo::new(ProblemRewriter::new(stream, dispatcher.parsed.clone()));
+    let service = service_fn(|request| dispatcher.dispatch(request));
     let mut builder = http1::Builder::new();
-    builder.timer(Deadlines::default()).header_read_timeout(HEADERS_WITHIN);
+    builder.timer(ReusableTimer::default()).header_read_timeout(HEADER_TIMEOUT);
     // The buffer size alone is not a strict limit, because the last read may exceed it.
     builder.max_buf_size(HEAD_LEN_MAX).max_header_size(HEAD_LEN_MAX);
     Ok(watcher.watch(builder.serve_connection(stream, service)).await?)
 }
 
-type Answer = Result<Response<Either<Full<Bytes>, Within<Body>>>, Infallible>;
+type DispatchResult = Result<Response<Either<Full<Bytes>, InRuntime<Body>>>, Infallible>;
 
 /// Dispatches the requests of one connection.
 #[derive(Clone)]
-struct Answers {
-    at_hand: Option<AtHand>,
+struct Dispatcher {
+    fast_path: Option<FastPath>,
     router: TowerToHyperService<Router>,
     /// Runtime for the tasks that handlers spawn.
     runtime: Handle,
-    peer: Peer,
+    peer: ClientIp,
     scheme: Scheme,
     proxies: Arc<Proxies>,
-    understood: Understood,
+    parsed: RequestParsed,
 }
 
-impl Answers {
+impl Dispatcher {
     /// Tries the fast path, then the router.
-    fn answer(&self, mut request: Request<Incoming>) -> impl Future<Output = Answer> + Send + use<> {
-        self.understood.set();
-        match self.at_hand.as_ref().and_then(|at_hand| at_hand(&mut request)) {
+    fn dispatch(&self, mut request: Request<Incoming>) -> impl Future<Output = DispatchResult> + Send + use<> {
+        self.parsed.set();
+        match self.fast_path.as_ref().and_then(|fast_path| fast_path(&mut request)) {
             Some(ready) => future::ready(Ok(ready.map(|bytes| Either::Left(Full::new(bytes))))).left_future(),
             None => {
                 self.proxies.resolve(self.peer, self.scheme, &mut request);
                 let is_large = is_large(request.body());
                 let (runtime, routed) = (self.runtime.clone(), self.router.call(request));
-                let routed = Within::new(self.runtime.clone(), Box::pin(routed));
-                let answered = move |mut response: Response<Body>| {
+                let routed = InRuntime::new(self.runtime.clone(), Box::pin(routed));
+                let finish = move |mut response: Response<Body>| {
                     if is_large && (response.status().is_client_error() || response.status().is_server_error()) {
                         response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
                     }
-                    response.map(|body| Either::Right(Within::new(runtime, body)))
+                    response.map(|body| Either::Right(InRuntime::new(runtime, body)))
                 };
-                routed.map(|routed| routed.map(answered)).right_future()
+                routed.map(|routed| routed.map(finish)).right_future()
             }
         }
     }
@@ -270,23 +271,23 @@ mod tests {
     /// A stored file may look like one of hyper's error responses.
     #[tokio::test]
     async fn a_body_that_looks_like_an_error_response_is_unchanged() {
-        let Started { address, .. } = started(None).await;
+        let TestServer { address, .. } = started(None).await;
         let mut stream = TcpStream::connect(address).await.unwrap();
         let request = "GET /like_a_refusal HTTP/1.1\r\nhost: here\r\nconnection: close\r\n\r\n";
         stream.write_all(request.as_bytes()).await.unwrap();
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await.unwrap();
-        let (head, body) = answer.split_once("\r\n\r\n").unwrap();
+        let mut response = String::new();
+        stream.read_to_string(&mut response).await.unwrap();
+        let (head, body) = response.split_once("\r\n\r\n").unwrap();
         assert!(head.starts_with("HTTP/1.1 200"), "{head}");
         assert_eq!(body, LIKE_A_REFUSAL);
     }
 
-    fn here() -> String {
+    fn thread_name() -> String {
         thread::current().name().unwrap_or_default().to_owned()
     }
 
     /// A server that responds with thread names.
-    struct Started {
+    struct TestServer {
         address: SocketAddr,
         /// Notified when `/slow` starts.
         begun: Arc<Notify>,
@@ -294,9 +295,9 @@ mod tests {
         serving: JoinHandle<()>,
     }
 
-    async fn started(at_hand: Option<AtHand>) -> Started {
+    async fn started(fast_path: Option<FastPath>) -> TestServer {
         let elsewhere = || async {
-            let (task, blocking) = (tokio::spawn(async { here() }), tokio::task::spawn_blocking(here));
+            let (task, blocking) = (tokio::spawn(async { thread_name() }), tokio::task::spawn_blocking(thread_name));
             tokio::time::sleep(Duration::from_millis(1)).await;
             format!("{}, {}", task.await.unwrap(), blocking.await.unwrap())
         };
@@ -309,7 +310,7 @@ mod tests {
                 "done"
             }
         };
-        let refused = || async { http::StatusCode::INSUFFICIENT_STORAGE };
+        let rejected = || async { http::StatusCode::INSUFFICIENT_STORAGE };
         // A stored file whose first bytes are written after the response head.
         let like_a_refusal = || async {
             let bytes = futures_util::stream::once(async {
@@ -321,70 +322,70 @@ mod tests {
         let router = Router::new()
             .route("/routed", get(elsewhere))
             .route("/slow", get(slow))
-            .route("/refused", post(refused))
+            .route("/refused", post(rejected))
             .route("/like_a_refusal", get(like_a_refusal));
         let listener = listen("127.0.0.1:0").await.unwrap();
         let (address, stop) = (listener.local_addr().unwrap(), CancellationToken::new());
-        Started {
+        TestServer {
             address,
             begun,
             stop: stop.clone(),
-            serving: tokio::spawn(serve(listener, (None, Proxies::default()), at_hand, router, stop)),
+            serving: tokio::spawn(serve(listener, (None, Proxies::default()), fast_path, router, stop)),
         }
     }
 
-    fn at_hand() -> Option<AtHand> {
-        Some(Arc::new(|request| (request.uri().path() == "/at_hand").then(|| Response::new(here().into()))))
+    fn fast_path() -> Option<FastPath> {
+        Some(Arc::new(|request| (request.uri().path() == "/at_hand").then(|| Response::new(thread_name().into()))))
     }
 
-    async fn ask(address: SocketAddr, path: &str) -> String {
+    async fn fetch(address: SocketAddr, path: &str) -> String {
         let mut stream = TcpStream::connect(address).await.unwrap();
         let request = format!("GET {path} HTTP/1.1\r\nhost: here\r\nconnection: close\r\n\r\n");
         stream.write_all(request.as_bytes()).await.unwrap();
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await.unwrap();
-        answer.split_once("\r\n\r\n").unwrap().1.to_owned()
+        let mut response = String::new();
+        stream.read_to_string(&mut response).await.unwrap();
+        response.split_once("\r\n\r\n").unwrap().1.to_owned()
     }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn the_fast_path_runs_on_connection_threads_and_spawned_tasks_do_not() {
-        let Started { address, .. } = started(at_hand()).await;
-        assert!(ask(address, "/at_hand").await.starts_with("lane-"));
-        let routed = ask(address, "/routed").await;
+        let TestServer { address, .. } = started(fast_path()).await;
+        assert!(fetch(address, "/at_hand").await.starts_with("lane-"));
+        let routed = fetch(address, "/routed").await;
         assert!(routed.len() > 4 && !routed.contains("lane-"), "{routed}");
     }
 
     #[tokio::test]
     async fn without_a_fast_path_no_threads_are_started() {
-        let Started { address, .. } = started(None).await;
-        assert!(!ask(address, "/routed").await.contains("lane-"));
+        let TestServer { address, .. } = started(None).await;
+        assert!(!fetch(address, "/routed").await.contains("lane-"));
     }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_rejection_reaches_a_client_that_sends_a_large_body() {
-        let Started { address, .. } = started(None).await;
+        let TestServer { address, .. } = started(None).await;
         let mut stream = TcpStream::connect(address).await.unwrap();
         let body = vec![0; 32 << 20];
         let head = format!("POST /refused HTTP/1.1\r\nhost: here\r\ncontent-length: {}\r\n\r\n", body.len());
         stream.write_all(head.as_bytes()).await.unwrap();
         stream.write_all(&body).await.unwrap();
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await.unwrap();
-        assert!(answer.starts_with("HTTP/1.1 507"), "{answer}");
-        assert!(answer.contains("connection: close"), "the client must not send its next request there: {answer}");
+        let mut response = String::new();
+        stream.read_to_string(&mut response).await.unwrap();
+        assert!(response.starts_with("HTTP/1.1 507"), "{response}");
+        assert!(response.contains("connection: close"), "the client must not send its next request there: {response}");
     }
 
     #[tokio::test]
     async fn shutdown_finishes_active_requests_and_closes_idle_connections() {
-        let Started { address, begun, stop, serving } = started(at_hand()).await;
+        let TestServer { address, begun, stop, serving } = started(fast_path()).await;
         let mut idle = TcpStream::connect(address).await.unwrap();
         idle.write_all(b"GET /at_hand HTTP/1.1\r\nhost: here\r\n\r\n").await.unwrap();
         assert!(idle.read(&mut [0; 1024]).await.unwrap() > 0);
-        let under_way = tokio::spawn(ask(address, "/slow"));
+        let in_progress = tokio::spawn(fetch(address, "/slow"));
         begun.notified().await;
         stop.cancel();
-        assert_eq!(under_way.await.unwrap(), "done");
+        assert_eq!(in_progress.await.unwrap(), "done");
         assert_eq!(idle.read(&mut [0; 1024]).await.unwrap(), 0);
-        timeout(STOP_WITHIN / 2, serving).await.unwrap().unwrap();
+        timeout(SHUTDOWN_TIMEOUT / 2, serving).await.unwrap().unwrap();
     }
 }

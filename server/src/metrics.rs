@@ -49,7 +49,7 @@ impl Metrics {
     }
 
     /// Handler of `GET /metrics`.
-    pub async fn answer(State(metrics): State<Self>) -> Response {
+    pub async fn render(State(metrics): State<Self>) -> Response {
         let mut text = String::new();
         let registry = metrics.registry.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         let _ = encode(&mut text, &registry);

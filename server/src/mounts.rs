@@ -55,12 +55,12 @@ impl RequireMount {
     }
 
     fn check_among(&self, folder: &Path, mounted: &[PathBuf]) -> Result<(), String> {
-        let way_out = "mount the disk and start again, or correct require_mount";
+        let remedy = "mount the disk and start again, or correct require_mount";
         match self {
             Self::No => Ok(()),
             Self::Yes if mounted.iter().any(|point| *point != Path::new("/") && folder.starts_with(point)) => Ok(()),
             Self::Yes => Err(format!(
-                "require_mount is set, but no disk is mounted at {} or above it: {way_out}",
+                "require_mount is set, but no disk is mounted at {} or above it: {remedy}",
                 folder.display()
             )),
             Self::At(point) => {
@@ -75,7 +75,7 @@ impl RequireMount {
                 if mounted.contains(&point) {
                     return Ok(());
                 }
-                Err(format!("require_mount is {}, but nothing is mounted there: {way_out}", point.display()))
+                Err(format!("require_mount is {}, but nothing is mounted there: {remedy}", point.display()))
             }
         }
     }
@@ -203,7 +203,9 @@ mod tests {
         assert!(check(RequireMount::Yes, "/srv/slides").unwrap_err().contains("/srv/slides"));
         assert!(check(RequireMount::Yes, "/mnt/old slides/node").is_ok());
         assert!(check(RequireMount::At("/mnt/old slides".into()), "/mnt/old slides/node").is_ok());
-        assert!(check(RequireMount::At("/mnt/old slides".into()), "/srv/slides").unwrap_err().contains("is not inside"));
+        assert!(
+            check(RequireMount::At("/mnt/old slides".into()), "/srv/slides").unwrap_err().contains("is not inside")
+        );
         assert!(
             check(RequireMount::At("/srv/slides".into()), "/srv/slides").unwrap_err().contains("nothing is mounted")
         );

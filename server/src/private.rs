@@ -11,7 +11,7 @@ use std::{
 const OTHERS: u32 = 0o077;
 
 /// Sets the umask so that new files and folders are private. Servers call this before they open anything.
-pub fn create_private_files() {
+pub fn set_private_umask() {
     rustix::process::umask(rustix::fs::Mode::from_raw_mode(OTHERS));
 }
 

@@ -6,7 +6,7 @@
 //! `X-Forwarded-For` is read from the right, up to the first address that is not a trusted proxy. The client could have
 //! forged any entry further left.
 
-use crate::{Peer, Scheme};
+use crate::{ClientIp, Scheme};
 use http::{HeaderMap, HeaderName, HeaderValue, Request, header, uri::Authority};
 use microtome_proto::proxy::{Settings, TrustedProxies};
 use std::net::{IpAddr, SocketAddr};
@@ -32,14 +32,14 @@ pub struct Proxies {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Proxied {
     /// The proxy.
-    pub peer: Peer,
+    pub peer: ClientIp,
     /// How the proxy reached this server.
     pub scheme: Scheme,
 }
 
 /// The client as reported by a proxy.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Client {
+struct ForwardedClient {
     address: Option<IpAddr>,
     scheme: Option<Scheme>,
     host: Option<String>,
@@ -57,7 +57,7 @@ impl Proxies {
     }
 
     /// Sets the client's address, scheme and host on a request.
-    pub(crate) fn resolve<B>(&self, peer: Peer, scheme: Scheme, request: &mut Request<B>) {
+    pub(crate) fn resolve<B>(&self, peer: ClientIp, scheme: Scheme, request: &mut Request<B>) {
         request.extensions_mut().insert(peer);
         request.extensions_mut().insert(scheme);
         if !HEADERS.iter().any(|name| request.headers().contains_key(name)) {
@@ -73,7 +73,7 @@ impl Proxies {
                 request.headers_mut().insert(header::HOST, host);
             }
             let extensions = request.extensions_mut();
-            extensions.insert(Peer(client.address.unwrap_or(peer.0)));
+            extensions.insert(ClientIp(client.address.unwrap_or(peer.0)));
             extensions.insert(client_scheme);
             extensions.insert(Proxied { peer, scheme });
         }
@@ -85,7 +85,7 @@ impl Proxies {
 }
 
 /// Parses a trusted proxy's headers. `Forwarded` (RFC 7239) is used only if there is no `X-Forwarded-…`.
-fn client(trusted: &TrustedProxies, proxy: IpAddr, headers: &HeaderMap) -> Client {
+fn client(trusted: &TrustedProxies, proxy: IpAddr, headers: &HeaderMap) -> ForwardedClient {
     let (addresses, protos, hosts, ports);
     let forwarded: Vec<&str> = list(headers, &header::FORWARDED);
     if [FORWARDED_FOR, FORWARDED_PROTO, FORWARDED_HOST].iter().any(|name| headers.contains_key(name)) {
@@ -103,30 +103,31 @@ fn client(trusted: &TrustedProxies, proxy: IpAddr, headers: &HeaderMap) -> Clien
         (client, hops) = (address, hops + 1);
     }
     // Each proxy appends one value, or there is one for all.
-    let said = |all: &[&str]| all.len().checked_sub(hops.clamp(1, all.len().max(1))).map(|at| all[at].to_owned());
-    let scheme = said(&protos).and_then(|text| match text.to_ascii_lowercase().as_str() {
+    let value_for_client =
+        |all: &[&str]| all.len().checked_sub(hops.clamp(1, all.len().max(1))).map(|at| all[at].to_owned());
+    let scheme = value_for_client(&protos).and_then(|text| match text.to_ascii_lowercase().as_str() {
         "https" => Some(Scheme::Https),
         "http" => Some(Scheme::Http),
         _ => None,
     });
-    let host = said(&hosts).filter(|host| is_plain_host(host)).map(|host| {
+    let host = value_for_client(&hosts).filter(|host| is_plain_host(host)).map(|host| {
         let has_port = host.parse::<Authority>().is_ok_and(|authority| authority.port().is_some());
-        let usual = if scheme == Some(Scheme::Https) { 443 } else { 80 };
-        match said(&ports).and_then(|port| port.parse::<u16>().ok()) {
-            Some(port) if !has_port && port != usual && port != 0 => format!("{host}:{port}"),
+        let default_port = if scheme == Some(Scheme::Https) { 443 } else { 80 };
+        match value_for_client(&ports).and_then(|port| port.parse::<u16>().ok()) {
+            Some(port) if !has_port && port != default_port && port != 0 => format!("{host}:{port}"),
             _ => host,
         }
     });
-    Client { address: (hops > 0).then_some(client), scheme, host }
+    ForwardedClient { address: (hops > 0).then_some(client), scheme, host }
 }
 
 /// Returns the values from all lines of a list header. Quoted commas are not separators.
 fn list<'h>(headers: &'h HeaderMap, name: &HeaderName) -> Vec<&'h str> {
     let lines = headers.get_all(name).into_iter().map(|value| value.to_str().unwrap_or_default());
-    lines.flat_map(|line| divided(line, ',')).collect()
+    lines.flat_map(|line| split_unquoted(line, ',')).collect()
 }
 
-fn divided(text: &str, by: char) -> impl Iterator<Item = &str> {
+fn split_unquoted(text: &str, by: char) -> impl Iterator<Item = &str> {
     let mut is_quoted = false;
     let parts = text.split(move |c| {
         is_quoted ^= c == '"';
@@ -137,7 +138,7 @@ fn divided(text: &str, by: char) -> impl Iterator<Item = &str> {
 
 /// A parameter of an element of `Forwarded`, without quotes.
 fn parameter<'h>(element: &'h str, name: &str) -> Option<&'h str> {
-    let mut pairs = divided(element, ';').filter_map(|pair| pair.split_once('='));
+    let mut pairs = split_unquoted(element, ';').filter_map(|pair| pair.split_once('='));
     pairs.find_map(|(key, value)| key.trim().eq_ignore_ascii_case(name).then(|| value.trim().trim_matches('"')))
 }
 
@@ -164,7 +165,7 @@ mod tests {
     const PROXY: &str = "10.0.0.1";
 
     /// Returns the resolved address, scheme and host of a request from `from`.
-    fn seen(from: &str, headers: &[(&'static str, &str)]) -> (String, Scheme, String) {
+    fn resolved(from: &str, headers: &[(&'static str, &str)]) -> (String, Scheme, String) {
         let trusted = TrustedProxies::parse(["10.0.0.0/24", "fd00::1"]).unwrap();
         let proxies = Proxies::new(&Settings { trusted, ..Settings::default() });
         let mut request = Request::new(());
@@ -172,15 +173,15 @@ mod tests {
         for (name, value) in headers {
             request.headers_mut().append(*name, value.parse().unwrap());
         }
-        proxies.resolve(Peer(from.parse().unwrap()), Scheme::Http, &mut request);
+        proxies.resolve(ClientIp(from.parse().unwrap()), Scheme::Http, &mut request);
         assert!(request.headers().len() == 1, "{:?}", request.headers());
         let host = request.headers()[header::HOST].to_str().unwrap().to_owned();
         let extensions = request.extensions();
-        (extensions.get::<Peer>().unwrap().0.to_string(), Scheme::of(extensions), host)
+        (extensions.get::<ClientIp>().unwrap().0.to_string(), Scheme::of(extensions), host)
     }
 
-    fn address_seen(headers: &[(&'static str, &str)]) -> String {
-        seen(PROXY, headers).0
+    fn resolved_address(headers: &[(&'static str, &str)]) -> String {
+        resolved(PROXY, headers).0
     }
 
     #[test]
@@ -190,14 +191,14 @@ mod tests {
             ("x-forwarded-proto", "https"),
             ("x-forwarded-host", "slides.example:8443"),
         ];
-        let wanted = ("192.0.2.7".to_owned(), Scheme::Https, "slides.example:8443".to_owned());
-        assert_eq!(seen(PROXY, &headers), wanted);
+        let expected = ("192.0.2.7".to_owned(), Scheme::Https, "slides.example:8443".to_owned());
+        assert_eq!(resolved(PROXY, &headers), expected);
         let forwarded = [("forwarded", "for=192.0.2.7;proto=https;host=\"slides.example:8443\"")];
-        assert_eq!(seen(PROXY, &forwarded), wanted);
+        assert_eq!(resolved(PROXY, &forwarded), expected);
         let with_port = [headers[1], ("x-forwarded-host", "slides.example"), ("x-forwarded-port", "8443")];
-        assert_eq!(seen(PROXY, &with_port).2, "slides.example:8443");
-        let usual = [headers[1], ("x-forwarded-host", "slides.example"), ("x-forwarded-port", "443")];
-        assert_eq!(seen(PROXY, &usual).2, "slides.example");
+        assert_eq!(resolved(PROXY, &with_port).2, "slides.example:8443");
+        let default_port = [headers[1], ("x-forwarded-host", "slides.example"), ("x-forwarded-port", "443")];
+        assert_eq!(resolved(PROXY, &default_port).2, "slides.example");
     }
 
     #[test]
@@ -208,27 +209,27 @@ mod tests {
             ("x-forwarded-host", "slides.example"),
             ("forwarded", "for=192.0.2.7;proto=https"),
         ];
-        assert_eq!(seen("192.0.2.1", &headers), ("192.0.2.1".to_owned(), Scheme::Http, "own:7400".to_owned()));
+        assert_eq!(resolved("192.0.2.1", &headers), ("192.0.2.1".to_owned(), Scheme::Http, "own:7400".to_owned()));
         let mut request = Request::new(());
         request.headers_mut().insert(FORWARDED_PROTO, HeaderValue::from_static("https"));
-        Proxies::default().resolve(Peer(PROXY.parse().unwrap()), Scheme::Http, &mut request);
+        Proxies::default().resolve(ClientIp(PROXY.parse().unwrap()), Scheme::Http, &mut request);
         assert!(request.headers().is_empty(), "untrusted forwarding headers are removed");
     }
 
     #[test]
     fn only_what_trusted_proxies_appended_counts() {
         assert_eq!(
-            address_seen(&[("x-forwarded-for", "1.1.1.1, 192.0.2.7")]),
+            resolved_address(&[("x-forwarded-for", "1.1.1.1, 192.0.2.7")]),
             "192.0.2.7",
             "1.1.1.1 was supplied by the client"
         );
-        assert_eq!(address_seen(&[("x-forwarded-for", "1.1.1.1, 192.0.2.7, 10.0.0.9")]), "192.0.2.7");
-        assert_eq!(address_seen(&[("x-forwarded-for", "1.1.1.1"), ("x-forwarded-for", "192.0.2.7")]), "192.0.2.7");
-        assert_eq!(address_seen(&[("forwarded", "for=1.1.1.1, for=\"[2001:db8::7]:4711\"")]), "2001:db8::7");
-        assert_eq!(address_seen(&[("forwarded", "for=1.1.1.1"), ("x-forwarded-for", "192.0.2.7")]), "192.0.2.7");
+        assert_eq!(resolved_address(&[("x-forwarded-for", "1.1.1.1, 192.0.2.7, 10.0.0.9")]), "192.0.2.7");
+        assert_eq!(resolved_address(&[("x-forwarded-for", "1.1.1.1"), ("x-forwarded-for", "192.0.2.7")]), "192.0.2.7");
+        assert_eq!(resolved_address(&[("forwarded", "for=1.1.1.1, for=\"[2001:db8::7]:4711\"")]), "2001:db8::7");
+        assert_eq!(resolved_address(&[("forwarded", "for=1.1.1.1"), ("x-forwarded-for", "192.0.2.7")]), "192.0.2.7");
         // A scheme supplied by the client is to the left of the proxy's.
         assert_eq!(
-            seen(PROXY, &[("x-forwarded-for", "1.1.1.1, 192.0.2.7"), ("x-forwarded-proto", "https, http")]).1,
+            resolved(PROXY, &[("x-forwarded-for", "1.1.1.1, 192.0.2.7"), ("x-forwarded-proto", "https, http")]).1,
             Scheme::Http
         );
     }
@@ -236,16 +237,16 @@ mod tests {
     #[test]
     fn malformed_values_are_ignored() {
         for text in ["", "unknown", "_hidden", "300.1.1.1", "192.0.2.7, x", "192.0.2.7,", "é"] {
-            assert_eq!(address_seen(&[("x-forwarded-for", text)]), PROXY, "{text}");
+            assert_eq!(resolved_address(&[("x-forwarded-for", text)]), PROXY, "{text}");
         }
-        for (text, wanted) in
+        for (text, expected) in
             [("192.0.2.7:4711", "192.0.2.7"), ("[2001:db8::7]", "2001:db8::7"), ("::ffff:192.0.2.7", "192.0.2.7")]
         {
-            assert_eq!(address_seen(&[("x-forwarded-for", text)]), wanted);
+            assert_eq!(resolved_address(&[("x-forwarded-for", text)]), expected);
         }
         for host in ["a/b", "a b", "user@host", "\"", ""] {
             assert_eq!(
-                seen(PROXY, &[("x-forwarded-host", host), ("x-forwarded-proto", "gopher")]).2,
+                resolved(PROXY, &[("x-forwarded-host", host), ("x-forwarded-proto", "gopher")]).2,
                 "own:7400",
                 "{host}"
             );
@@ -261,7 +262,7 @@ mod tests {
         };
         let mut request = Request::new(());
         request.headers_mut().insert(FORWARDED_FOR, HeaderValue::from_static("192.0.2.7"));
-        Proxies::new(&settings).resolve(Peer(PROXY.parse().unwrap()), Scheme::Http, &mut request);
+        Proxies::new(&settings).resolve(ClientIp(PROXY.parse().unwrap()), Scheme::Http, &mut request);
         assert_eq!(request.headers()[header::HOST], "slides.example");
         assert_eq!(Scheme::of(request.extensions()), Scheme::Https);
     }

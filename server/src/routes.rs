@@ -23,20 +23,20 @@ pub fn assemble<T: 'static>(
     users: Router,
     servers: Router,
     open: Router,
-    elsewhere: impl Handler<T, ()>,
+    fallback: impl Handler<T, ()>,
 ) -> Router {
-    let own = Router::new().route("/metrics", get(Metrics::answer)).with_state(metrics.clone());
+    let own = Router::new().route("/metrics", get(Metrics::render)).with_state(metrics.clone());
     let own = own.route_layer(middleware::from_fn(crate::auth::administrators));
     let users = users.merge(own).layer(middleware::from_fn_with_state(auth.clone(), crate::auth::user));
     let servers = servers.layer(middleware::from_fn_with_state(auth.clone(), crate::auth::server));
-    let servers = servers.layer(middleware::from_fn_with_state(tls.clone(), crate::tls::encrypted));
+    let servers = servers.layer(middleware::from_fn_with_state(tls.clone(), crate::tls::require_tls));
     Router::new()
         .route("/healthz", get(|| async { "ok\n" }))
         .route("/readyz", get(move || async move { ready().map(|()| "ready\n").map_err(not_ready) }))
         .merge(users)
         .merge(servers)
         .merge(open)
-        .fallback(elsewhere)
+        .fallback(fallback)
         .method_not_allowed_fallback(wrong_method)
         .layer(middleware::from_fn_with_state(metrics.clone(), Metrics::count))
         .layer(middleware::from_fn(crate::cors::allow_any_origin))
@@ -47,7 +47,7 @@ fn not_ready(reason: String) -> Problem {
 }
 
 /// Handler that responds with `not_found`.
-pub async fn nothing_here(uri: Uri) -> Problem {
+pub async fn not_found(uri: Uri) -> Problem {
     Problem::new(Code::NotFound, format!("nothing is served at {}", uri.path()))
 }
 

@@ -4,7 +4,7 @@ use axum::{
     extract::FromRequestParts,
     http::{Extensions, request::Parts},
 };
-use microtome_proto::tls::lifted;
+use microtome_proto::tls::to_https;
 use std::{borrow::Cow, convert::Infallible};
 
 /// Request extension that records whether the client used TLS.
@@ -35,7 +35,7 @@ impl Scheme {
     pub fn address(self, url: &str) -> Cow<'_, str> {
         match self {
             Self::Http => Cow::Borrowed(url),
-            Self::Https => lifted(url),
+            Self::Https => to_https(url),
         }
     }
 }

@@ -24,11 +24,11 @@ fn main() -> Result<(), Box<dyn Error>> {
     let slide = FileSource::open(&path).map_err(SlideError::from).and_then(|source| Slide::open(Arc::new(source)));
     let mut out = io::BufWriter::new(io::stdout().lock());
     for line in io::stdin().lock().lines() {
-        let answer = match &slide {
-            Ok(slide) => answer(slide, &line?).map_err(|error| error.to_string()),
+        let response = match &slide {
+            Ok(slide) => respond(slide, &line?).map_err(|error| error.to_string()),
             Err(error) => Err(error.to_string()),
         };
-        match answer {
+        match response {
             Ok((width, height, bytes)) => {
                 writeln!(out, "ok {width} {height} {}", bytes.len())?;
                 out.write_all(&bytes)?;
@@ -41,9 +41,9 @@ fn main() -> Result<(), Box<dyn Error>> {
 }
 
 /// Width, height and payload. The dimensions are 0 for text.
-type Answer = (u32, u32, Vec<u8>);
+type RegionResponse = (u32, u32, Vec<u8>);
 
-fn answer(slide: &Slide, line: &str) -> Result<Answer, Box<dyn Error>> {
+fn respond(slide: &Slide, line: &str) -> Result<RegionResponse, Box<dyn Error>> {
     let words: Vec<&str> = line.split_whitespace().collect();
     Ok(match words.as_slice() {
         ["info"] => text(&info(slide)),
@@ -59,11 +59,11 @@ fn answer(slide: &Slide, line: &str) -> Result<Answer, Box<dyn Error>> {
     })
 }
 
-fn pixels(picture: Rgb) -> Answer {
+fn pixels(picture: Rgb) -> RegionResponse {
     (picture.width, picture.height, picture.data)
 }
 
-fn text(value: &Value) -> Answer {
+fn text(value: &Value) -> RegionResponse {
     (0, 0, value.to_string().into_bytes())
 }
 

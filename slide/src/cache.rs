@@ -7,7 +7,7 @@
 use crate::{
     Rgb, SlideError,
     error::Result,
-    limits::{PIECE_PIXELS_ALONE, PIECES_LEN_MAX},
+    limits::{CACHE_LEN_MAX, CONCURRENT_DECODE_PIXELS_MAX},
 };
 use std::{
     collections::HashMap,
@@ -19,7 +19,7 @@ use std::{
 
 /// Owns a set of cache entries and removes them on drop.
 #[derive(Debug)]
-pub(crate) struct Keeper {
+pub(crate) struct CacheHandle {
     id: u64,
 }
 
@@ -27,38 +27,38 @@ pub(crate) struct Keeper {
 type Piece = Result<Arc<Rgb>>;
 
 #[derive(Debug)]
-struct Entry {
+struct PieceEntry {
     piece: Arc<OnceLock<Piece>>,
     len: usize,
     /// Value of the cache's access counter at the last use.
-    asked: u64,
+    last_used: u64,
 }
 
 #[derive(Debug, Default)]
-struct Cache {
-    entries: HashMap<(u64, u64), Entry>,
+struct PieceCache {
+    entries: HashMap<(u64, u64), PieceEntry>,
     /// Total size of the entries in bytes.
     len: usize,
-    asked: u64,
+    accesses: u64,
 }
 
-static CACHE: OnceLock<Mutex<Cache>> = OnceLock::new();
-static KEEPERS: AtomicU64 = AtomicU64::new(0);
+static CACHE: OnceLock<Mutex<PieceCache>> = OnceLock::new();
+static NEXT_HANDLE_ID: AtomicU64 = AtomicU64::new(0);
 /// Serialises the decoding of large pieces, to limit the decoders' temporary memory.
-static LARGE: Mutex<()> = Mutex::new(());
+static LARGE_DECODE_LOCK: Mutex<()> = Mutex::new(());
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     // A panic while the lock is held cannot leave the data inconsistent.
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn cache() -> MutexGuard<'static, Cache> {
+fn cache() -> MutexGuard<'static, PieceCache> {
     lock(CACHE.get_or_init(Mutex::default))
 }
 
-impl Keeper {
+impl CacheHandle {
     pub(crate) fn new() -> Self {
-        Self { id: KEEPERS.fetch_add(1, Ordering::Relaxed) }
+        Self { id: NEXT_HANDLE_ID.fetch_add(1, Ordering::Relaxed) }
     }
 
     /// Returns piece `number`, calling `decode` on a miss. `pixels` is its approximate size. Errors other than I/O
@@ -69,48 +69,49 @@ impl Keeper {
         let mut decoded = false;
         let found = piece.get_or_init(|| {
             decoded = true;
-            let _alone = (pixels > PIECE_PIXELS_ALONE).then(|| lock(&LARGE));
+            let _guard = (pixels > CONCURRENT_DECODE_PIXELS_MAX).then(|| lock(&LARGE_DECODE_LOCK));
             decode().map(Arc::new)
         });
         if decoded {
-            cache().settle(key, &piece);
+            cache().record_and_evict(key, &piece);
         }
         match found {
             Ok(piece) => Ok(piece.clone()),
-            Err(error) => Err(again(error)),
+            Err(error) => Err(clone_error(error)),
         }
     }
 }
 
-impl Drop for Keeper {
+impl Drop for CacheHandle {
     fn drop(&mut self) {
         let mut cache = cache();
-        let mut gone = 0;
-        cache.entries.retain(|(keeper, _), entry| {
-            let stays = *keeper != self.id;
-            gone += if stays { 0 } else { entry.len };
-            stays
+        let mut removed_len = 0;
+        cache.entries.retain(|(handle, _), entry| {
+            let keep = *handle != self.id;
+            removed_len += if keep { 0 } else { entry.len };
+            keep
         });
-        cache.len -= gone;
+        cache.len -= removed_len;
     }
 }
 
-impl Cache {
+impl PieceCache {
     /// Returns the slot for a piece, creating it if needed.
     fn entry(&mut self, key: (u64, u64)) -> Arc<OnceLock<Piece>> {
-        self.asked += 1;
-        let asked = self.asked;
-        let entry = self.entries.entry(key).or_insert_with(|| Entry { piece: Arc::default(), len: 0, asked });
-        entry.asked = asked;
+        self.accesses += 1;
+        let now = self.accesses;
+        let entry =
+            self.entries.entry(key).or_insert_with(|| PieceEntry { piece: Arc::default(), len: 0, last_used: now });
+        entry.last_used = now;
         entry.piece.clone()
     }
 
     /// Records the size of a newly decoded piece and evicts least recently used entries until the cache fits its limit.
-    fn settle(&mut self, key: (u64, u64), piece: &Arc<OnceLock<Piece>>) {
+    fn record_and_evict(&mut self, key: (u64, u64), piece: &Arc<OnceLock<Piece>>) {
         // I/O errors may be transient, so they are not cached.
-        let stays = !matches!(piece.get(), Some(Err(SlideError::Io(_))));
+        let keep = !matches!(piece.get(), Some(Err(SlideError::Io(_))));
         match self.entries.get_mut(&key) {
-            Some(entry) if Arc::ptr_eq(&entry.piece, piece) && stays => {
+            Some(entry) if Arc::ptr_eq(&entry.piece, piece) && keep => {
                 // The minimum size also limits the number of entries.
                 let len = piece.get().and_then(|piece| piece.as_ref().ok()).map_or(0, |piece| piece.data.len());
                 entry.len = len.max(64 << 10);
@@ -122,15 +123,17 @@ impl Cache {
             // The handle has been dropped.
             _ => {}
         }
-        while self.len > PIECES_LEN_MAX {
-            let settled = self.entries.iter().filter(|(_, entry)| entry.len > 0);
-            let Some(oldest) = settled.min_by_key(|(_, entry)| entry.asked).map(|(key, _)| *key) else { return };
+        while self.len > CACHE_LEN_MAX {
+            let decoded_entries = self.entries.iter().filter(|(_, entry)| entry.len > 0);
+            let Some(oldest) = decoded_entries.min_by_key(|(_, entry)| entry.last_used).map(|(key, _)| *key) else {
+                return;
+            };
             self.len -= self.entries.remove(&oldest).map_or(0, |entry| entry.len);
         }
     }
 }
 
-fn again(error: &SlideError) -> SlideError {
+fn clone_error(error: &SlideError) -> SlideError {
     match error {
         SlideError::NotASlide(why) => SlideError::NotASlide(why.clone()),
         SlideError::Unsupported(why) => SlideError::Unsupported(why.clone()),
@@ -147,20 +150,20 @@ mod tests {
     use super::*;
     use std::{sync::Barrier, sync::atomic::AtomicUsize, thread, time::Duration};
 
-    fn held(keeper: &Keeper) -> (usize, usize) {
+    fn usage(handle: &CacheHandle) -> (usize, usize) {
         let cache = cache();
-        let mine = cache.entries.iter().filter(|((id, _), _)| *id == keeper.id);
+        let mine = cache.entries.iter().filter(|((id, _), _)| *id == handle.id);
         mine.fold((0, 0), |(count, len), (_, entry)| (count + 1, len + entry.len))
     }
 
     #[test]
     fn concurrent_requests_decode_once() {
-        let (keeper, decodes, start) = (Keeper::new(), AtomicUsize::new(0), Barrier::new(16));
+        let (handle, decodes, start) = (CacheHandle::new(), AtomicUsize::new(0), Barrier::new(16));
         thread::scope(|scope| {
             for _ in 0..16 {
                 scope.spawn(|| {
                     start.wait();
-                    let piece = keeper.get(7, 100, || {
+                    let piece = handle.get(7, 100, || {
                         decodes.fetch_add(1, Ordering::Relaxed);
                         thread::sleep(Duration::from_millis(20));
                         Ok(Rgb::white(10, 10))
@@ -170,34 +173,34 @@ mod tests {
             }
         });
         assert_eq!(decodes.into_inner(), 1);
-        assert_eq!(held(&keeper), (1, 64 << 10), "small pieces are counted as if they were larger");
+        assert_eq!(usage(&handle), (1, 64 << 10), "small pieces are counted as if they were larger");
     }
 
     #[test]
     fn entries_are_evicted_at_the_limit_and_when_the_handle_is_dropped() {
-        let keeper = Keeper::new();
+        let handle = CacheHandle::new();
         let side = 2048;
         let len = side as usize * side as usize * 3;
-        let pieces = (PIECES_LEN_MAX / len + 3) as u64;
+        let pieces = (CACHE_LEN_MAX / len + 3) as u64;
         for number in 0..pieces {
-            keeper.get(number, 1, || Ok(Rgb::white(side, side))).unwrap();
+            handle.get(number, 1, || Ok(Rgb::white(side, side))).unwrap();
             // Repeated use keeps the first piece cached.
-            keeper.get(0, 1, || panic!("the piece was evicted")).unwrap();
+            handle.get(0, 1, || panic!("the piece was evicted")).unwrap();
         }
-        assert!(held(&keeper).1 <= PIECES_LEN_MAX && cache().len <= PIECES_LEN_MAX);
-        let id = keeper.id;
-        drop(keeper);
+        assert!(usage(&handle).1 <= CACHE_LEN_MAX && cache().len <= CACHE_LEN_MAX);
+        let id = handle.id;
+        drop(handle);
         assert!(cache().entries.keys().all(|(keeper, _)| *keeper != id));
     }
 
     #[test]
     fn decoding_errors_are_cached_and_io_errors_are_retried() {
-        let keeper = Keeper::new();
+        let handle = CacheHandle::new();
         let damaged = || Err(SlideError::Damaged("torn".into()));
-        assert!(keeper.get(0, 1, damaged).unwrap_err().to_string().contains("torn"));
-        assert!(keeper.get(0, 1, || panic!("tried again")).unwrap_err().to_string().contains("torn"));
+        assert!(handle.get(0, 1, damaged).unwrap_err().to_string().contains("torn"));
+        assert!(handle.get(0, 1, || panic!("tried again")).unwrap_err().to_string().contains("torn"));
         let read = || Err(SlideError::Io(std::io::ErrorKind::TimedOut.into()));
-        assert!(matches!(keeper.get(1, 1, read), Err(SlideError::Io(_))));
-        assert!(keeper.get(1, 1, || Ok(Rgb::white(1, 1))).is_ok());
+        assert!(matches!(handle.get(1, 1, read), Err(SlideError::Io(_))));
+        assert!(handle.get(1, 1, || Ok(Rgb::white(1, 1))).is_ok());
     }
 }

@@ -8,7 +8,7 @@ const TILE_SIZE_DEFAULT: u32 = 256;
 const TILE_SIZE_MAX: u32 = 2048;
 /// Dimensions of at least this size match if they differ by one pixel. Deep Zoom rounds level sizes up, while files
 /// round them down.
-const ROUNDED_FROM: u32 = 256;
+const ROUNDING_TOLERANCE_FROM: u32 = 256;
 
 /// The Deep Zoom pyramid of a slide. Holds only dimensions and is cheap to create.
 #[derive(Debug, Clone)]
@@ -16,21 +16,21 @@ pub struct DeepZoom {
     tile_size: u32,
     overlap: u32,
     /// Smallest first: 1 × 1.
-    levels: Vec<Size>,
+    levels: Vec<LevelSize>,
     /// The slide level from which each Deep Zoom level is rendered.
-    sources: Vec<Source>,
+    sources: Vec<SourceLevel>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Size {
+struct LevelSize {
     width: u32,
     height: u32,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Source {
+struct SourceLevel {
     level: usize,
-    size: Size,
+    size: LevelSize,
     /// True if no scaling is needed. One pixel may be missing at the right and bottom edges.
     same_scale: bool,
     /// True if stored tiles can be served unchanged.
@@ -39,7 +39,7 @@ struct Source {
 
 /// A tile's rectangle in its level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Place {
+struct TileRect {
     x: u32,
     y: u32,
     width: u32,
@@ -51,22 +51,22 @@ impl DeepZoom {
     /// pixels. The overlap is capped at half the tile size.
     pub fn new(slide: &Slide, tile_size: Option<u32>, overlap: u32) -> Self {
         let side = |side: u64| u32::try_from(side).unwrap_or(u32::MAX);
-        let size = |level: &crate::Level| Size { width: side(level.width), height: side(level.height) };
-        let tops = slide.levels();
-        let own = tops.first().map(|top| (top.tile_width, top.tile_height));
+        let size = |level: &crate::Level| LevelSize { width: side(level.width), height: side(level.height) };
+        let slide_levels = slide.levels();
+        let own = slide_levels.first().map(|top| (top.tile_width, top.tile_height));
         let own = own.filter(|(width, height)| width == height && (64..=TILE_SIZE_MAX).contains(width));
         let tile_size = tile_size.or(own.map(|(width, _)| width)).unwrap_or(TILE_SIZE_DEFAULT).clamp(1, TILE_SIZE_MAX);
         let overlap = overlap.min(tile_size / 2);
 
-        let levels = halved(tops.first().map_or(Size { width: 1, height: 1 }, size));
-        let best = |wanted: &Size| {
-            let (level, top) = tops
+        let levels = level_sizes(slide_levels.first().map_or(LevelSize { width: 1, height: 1 }, size));
+        let best = |wanted: &LevelSize| {
+            let (level, top) = slide_levels
                 .iter()
                 .enumerate()
                 .rfind(|(_, level)| size(level).covers(*wanted) || size(level).matches(*wanted))?;
             let same_scale = size(top).matches(*wanted);
             let same_tiles = (top.tile_width, top.tile_height, overlap) == (tile_size, tile_size, 0);
-            Some(Source { level, size: size(top), same_scale, native: top.native && same_scale && same_tiles })
+            Some(SourceLevel { level, size: size(top), same_scale, native: top.native && same_scale && same_tiles })
         };
         let mut sources = Vec::with_capacity(levels.len());
         sources.extend(levels.iter().filter_map(best));
@@ -75,7 +75,7 @@ impl DeepZoom {
 
     /// Returns the `.dzi` descriptor for a tile format: `jpg`, `jpeg` or `png`.
     pub fn descriptor(&self, format: &str) -> String {
-        let Size { width, height } = self.levels[self.levels.len() - 1];
+        let LevelSize { width, height } = self.levels[self.levels.len() - 1];
         let (tile_size, overlap) = (self.tile_size, self.overlap);
         format!(
             "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n\
@@ -120,16 +120,16 @@ impl DeepZoom {
     /// `Outside` if the level or tile does not exist. `TooLarge` if the slide has no level small enough to render from.
     /// `Damaged` or `Unsupported` if the data cannot be decoded.
     pub fn tile(&self, slide: &Slide, level: usize, column: u32, row: u32) -> Result<Rgb> {
-        let place = self.place(level, column, row)?;
+        let rect = self.rect(level, column, row)?;
         let (size, source) = self
             .levels
             .get(level)
             .zip(self.sources.get(level))
             .ok_or_else(|| SlideError::Outside(format!("Deep Zoom level {level}")))?;
-        let window = source.window(place, *size);
+        let window = source.window(rect, *size);
         let grid = &slide.raster(source.level)?.grid;
-        region::render(grid, window, place.width, place.height, |tile, part, picture, at| {
-            slide.draw(source.level, tile, part, picture, at)
+        region::render(grid, window, rect.width, rect.height, |tile, part, image, at| {
+            slide.draw(source.level, tile, part, image, at)
         })
     }
 
@@ -137,14 +137,14 @@ impl DeepZoom {
     /// Partial tiles at the right and bottom edges are always rendered, because Deep Zoom tiles have no padding.
     pub fn native(&self, level: usize, column: u32, row: u32) -> Option<(usize, u32, u32)> {
         let source = self.sources.get(level).filter(|source| source.native)?;
-        let place = self.place(level, column, row).ok()?;
+        let rect = self.rect(level, column, row).ok()?;
         let fits = |start: u32, side: u32| side.saturating_sub(start) >= self.tile_size;
-        let inside = fits(place.x, source.size.width) && fits(place.y, source.size.height);
-        let whole = place.width == self.tile_size && place.height == self.tile_size;
+        let inside = fits(rect.x, source.size.width) && fits(rect.y, source.size.height);
+        let whole = rect.width == self.tile_size && rect.height == self.tile_size;
         (inside && whole).then_some((source.level, column, row))
     }
 
-    fn place(&self, level: usize, column: u32, row: u32) -> Result<Place> {
+    fn rect(&self, level: usize, column: u32, row: u32) -> Result<TileRect> {
         let (columns, rows) = self.grid(level)?;
         if column >= columns || row >= rows {
             return Err(SlideError::Outside(format!(
@@ -158,44 +158,44 @@ impl DeepZoom {
         };
         let size = self.levels[level];
         let ((x, width), (y, height)) = (side(column, size.width), side(row, size.height));
-        Ok(Place { x, y, width, height })
+        Ok(TileRect { x, y, width, height })
     }
 }
 
-impl Size {
+impl LevelSize {
     fn covers(self, other: Self) -> bool {
         self.width >= other.width && self.height >= other.height
     }
 
     /// Returns true if the sizes are equal apart from rounding.
     fn matches(self, other: Self) -> bool {
-        let near = |a: u32, b: u32| a == b || (a.abs_diff(b) == 1 && a >= ROUNDED_FROM);
+        let near = |a: u32, b: u32| a == b || (a.abs_diff(b) == 1 && a >= ROUNDING_TOLERANCE_FROM);
         near(self.width, other.width) && near(self.height, other.height)
     }
 }
 
-impl Source {
+impl SourceLevel {
     /// Returns the area of the slide level that a tile covers.
-    fn window(&self, place: Place, of: Size) -> Window {
+    fn window(&self, rect: TileRect, of: LevelSize) -> Window {
         let side = |start: u32, len: u32, own: u32, of: u32| {
             let scale = if self.same_scale { 1.0 } else { f64::from(own) / f64::from(of) };
             // Use the last pixel in place of one lost to rounding.
             let start = (f64::from(start) * scale).min(f64::from(own) - 1.0);
             (start, (f64::from(len) * scale).min(f64::from(own) - start))
         };
-        let (x, width) = side(place.x, place.width, self.size.width, of.width);
-        let (y, height) = side(place.y, place.height, self.size.height, of.height);
+        let (x, width) = side(rect.x, rect.width, self.size.width, of.width);
+        let (y, height) = side(rect.y, rect.height, self.size.height, of.height);
         Window { x, y, width, height }
     }
 }
 
 /// Returns the level sizes from 1 × 1 up to `top`. Each is half the next, rounded up.
-fn halved(top: Size) -> Vec<Size> {
+fn level_sizes(top: LevelSize) -> Vec<LevelSize> {
     let mut levels = Vec::with_capacity(1 + u32::BITS as usize);
     let mut size = top;
     levels.push(top);
     while size.width > 1 || size.height > 1 {
-        size = Size { width: size.width.div_ceil(2), height: size.height.div_ceil(2) };
+        size = LevelSize { width: size.width.div_ceil(2), height: size.height.div_ceil(2) };
         levels.push(size);
     }
     levels.reverse();
@@ -208,28 +208,28 @@ mod tests {
 
     #[test]
     fn levels_halve_from_the_top_to_one_pixel() {
-        let levels = halved(Size { width: 5000, height: 3750 });
+        let levels = level_sizes(LevelSize { width: 5000, height: 3750 });
         assert_eq!(levels.len(), 14, "ceil(log2(5000)) + 1");
-        assert_eq!(levels[0], Size { width: 1, height: 1 });
-        assert_eq!(levels[12], Size { width: 2500, height: 1875 });
-        assert_eq!(levels[11], Size { width: 1250, height: 938 });
-        assert_eq!(halved(Size { width: 1, height: 1 }).len(), 1);
+        assert_eq!(levels[0], LevelSize { width: 1, height: 1 });
+        assert_eq!(levels[12], LevelSize { width: 2500, height: 1875 });
+        assert_eq!(levels[11], LevelSize { width: 1250, height: 938 });
+        assert_eq!(level_sizes(LevelSize { width: 1, height: 1 }).len(), 1);
     }
 
     /// Expected values come from NIST's pyramidio, for a 5000 × 3750 image with an overlap of 1.
     #[test]
     fn tile_sizes_match_pyramidio() {
-        let levels = halved(Size { width: 5000, height: 3750 });
+        let levels = level_sizes(LevelSize { width: 5000, height: 3750 });
         let zoom = DeepZoom { tile_size: 254, overlap: 1, levels, sources: Vec::new() };
-        let known =
+        let expected =
             [(13, 0, 0, 255, 255), (13, 1, 1, 256, 256), (13, 19, 14, 175, 195), (8, 0, 0, 157, 118), (0, 0, 0, 1, 1)];
-        for (level, column, row, width, height) in known {
-            let place = zoom.place(level, column, row).unwrap();
-            assert_eq!((place.width, place.height), (width, height), "{level}: {column}, {row}");
+        for (level, column, row, width, height) in expected {
+            let rect = zoom.rect(level, column, row).unwrap();
+            assert_eq!((rect.width, rect.height), (width, height), "{level}: {column}, {row}");
         }
         assert_eq!(zoom.grid(13).unwrap(), (20, 15));
         for (level, column, row) in [(14, 0, 0), (13, 20, 0), (13, 0, 15), (0, 1, 0)] {
-            assert!(matches!(zoom.place(level, column, row), Err(SlideError::Outside(_))), "{level}: {column}, {row}");
+            assert!(matches!(zoom.rect(level, column, row), Err(SlideError::Outside(_))), "{level}: {column}, {row}");
         }
     }
 
@@ -255,20 +255,20 @@ mod tests {
     fn levels_and_tile_sizes_match_openslide() {
         let numbers = |text: &str| -> Vec<u32> { text.split_whitespace().map(|word| word.parse().unwrap()).collect() };
         for line in OPENSLIDE.lines() {
-            let (of, told) = line.split_once(':').unwrap();
-            let mut told = told.split(',').map(numbers);
+            let (of, expected) = line.split_once(':').unwrap();
+            let mut expected = expected.split(',').map(numbers);
             let [width, height, tile_size, overlap] = numbers(of)[..] else { panic!("{line}") };
-            let levels = halved(Size { width, height });
+            let levels = level_sizes(LevelSize { width, height });
             let zoom = DeepZoom { tile_size, overlap, levels, sources: Vec::new() };
             let tiles = (0..zoom.levels()).map(|level| zoom.grid(level).unwrap());
             let all = tiles.map(|(columns, rows)| columns * rows).sum();
-            assert_eq!(told.next(), Some(vec![zoom.levels() as u32, all]), "{of}");
-            for level in told {
+            assert_eq!(expected.next(), Some(vec![zoom.levels() as u32, all]), "{of}");
+            for level in expected {
                 let (columns, rows) = zoom.grid(level[0] as usize).unwrap();
                 let mut found = vec![level[0], columns, rows];
                 for (column, row) in [(0, 0), (columns / 2, rows / 2), (columns - 1, rows - 1)] {
-                    let place = zoom.place(level[0] as usize, column, row).unwrap();
-                    found.extend([place.width, place.height]);
+                    let rect = zoom.rect(level[0] as usize, column, row).unwrap();
+                    found.extend([rect.width, rect.height]);
                 }
                 assert_eq!(found, level, "{of}");
             }

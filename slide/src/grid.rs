@@ -19,7 +19,7 @@ pub(crate) struct Grid {
 
 /// A rectangle within a tile, in downscaled pixels.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Part {
+pub(crate) struct TilePart {
     pub(crate) x: u32,
     pub(crate) y: u32,
     pub(crate) width: u32,
@@ -77,7 +77,7 @@ impl Grid {
     }
 
     /// Returns the pixel columns and rows that `part` of a tile covers, clipped to the image.
-    pub(crate) fn covered(&self, (column, row): (u32, u32), part: Part) -> (Range<u32>, Range<u32>) {
+    pub(crate) fn covered(&self, (column, row): (u32, u32), part: TilePart) -> (Range<u32>, Range<u32>) {
         let (left, top) = self.corner(column, row);
         let pixels = |corner: u32, start: u32, len: u32, side: u32| {
             let first = corner + (start << part.shrink);
@@ -87,18 +87,18 @@ impl Grid {
     }
 
     /// If a downscaled `part` extends past the image edge, returns the portion inside the image at full resolution.
-    pub(crate) fn beyond_edge(&self, column: u32, row: u32, part: Part) -> Option<Part> {
+    pub(crate) fn beyond_edge(&self, column: u32, row: u32, part: TilePart) -> Option<TilePart> {
         let (left, top) = self.corner(column, row);
         let (x, y) = (part.x << part.shrink, part.y << part.shrink);
         let (width, height) = (part.width << part.shrink, part.height << part.shrink);
         let inside = |corner: u32, start: u32, len: u32, side: u32| len.min(side.saturating_sub(corner + start));
         let inside = (inside(left, x, width, self.width), inside(top, y, height, self.height));
         let beyond = part.shrink > 0 && inside != (width, height);
-        beyond.then_some(Part { x, y, width: inside.0, height: inside.1, shrink: 0 })
+        beyond.then_some(TilePart { x, y, width: inside.0, height: inside.1, shrink: 0 })
     }
 }
 
-impl Part {
+impl TilePart {
     /// Returns a rectangle covering a whole tile at full resolution.
     pub(crate) fn whole(grid: &Grid) -> Self {
         Self { x: 0, y: 0, width: grid.tile_width, height: grid.tile_height, shrink: 0 }

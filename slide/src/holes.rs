@@ -19,8 +19,8 @@ use std::{
 const CHUNK: u64 = 1024;
 
 const UNKNOWN: u8 = 0;
-const WHOLE: u8 = 1;
-const HOLED: u8 = 2;
+const COMPLETE: u8 = 1;
+const HAS_HOLES: u8 = 2;
 
 /// Scan state for every level but the last, with one entry per [`CHUNK`] tiles.
 #[derive(Debug)]
@@ -35,7 +35,7 @@ impl Holes {
 
     /// Returns true if the tile covers a missing tile in one of the next finer levels. Skips levels in which it covers
     /// too many tiles. The tile must be inside its grid.
-    pub(crate) fn under(
+    pub(crate) fn covers_hole(
         &self,
         source: &dyn ReadAt,
         levels: &[Raster],
@@ -52,7 +52,7 @@ impl Holes {
             }
             for row in rows.clone() {
                 let tiles = above.grid.index(columns.start, row)..above.grid.index(columns.end, row);
-                if self.any(source, finer, above, tiles)? {
+                if self.any_missing(source, finer, above, tiles)? {
                     return Ok(true);
                 }
             }
@@ -61,18 +61,18 @@ impl Holes {
     }
 
     /// Returns true if any of `tiles` is missing from the level.
-    fn any(&self, source: &dyn ReadAt, level: usize, raster: &Raster, tiles: Range<u64>) -> Result<bool> {
-        let Some(known) = self.0.get(level) else { return Ok(false) };
+    fn any_missing(&self, source: &dyn ReadAt, level: usize, raster: &Raster, tiles: Range<u64>) -> Result<bool> {
+        let Some(cached) = self.0.get(level) else { return Ok(false) };
         for chunk in tiles.start / CHUNK..tiles.end.div_ceil(CHUNK) {
-            let Some(known) = usize::try_from(chunk).ok().and_then(|chunk| known.get(chunk)) else { break };
+            let Some(cached) = usize::try_from(chunk).ok().and_then(|chunk| cached.get(chunk)) else { break };
             let all = chunk * CHUNK..((chunk + 1) * CHUNK).min(raster.grid.tiles());
-            let mut state = known.load(Ordering::Relaxed);
+            let mut state = cached.load(Ordering::Relaxed);
             if state == UNKNOWN {
-                state = if raster.any_missing(source, all.clone())? { HOLED } else { WHOLE };
-                known.store(state, Ordering::Relaxed);
+                state = if raster.any_missing(source, all.clone())? { HAS_HOLES } else { COMPLETE };
+                cached.store(state, Ordering::Relaxed);
             }
-            let asked = tiles.start.max(all.start)..tiles.end.min(all.end);
-            if state == HOLED && raster.any_missing(source, asked)? {
+            let requested = tiles.start.max(all.start)..tiles.end.min(all.end);
+            if state == HAS_HOLES && raster.any_missing(source, requested)? {
                 return Ok(true);
             }
         }

@@ -10,7 +10,7 @@ use moxcms::{
 use std::{fmt, sync::Arc};
 
 /// Bytes converted per call. The converter needs an output buffer, and a small one stays in the CPU cache.
-const PIECE_LEN: usize = 3 * (4 << 10);
+const CHUNK_LEN: usize = 3 * (4 << 10);
 /// Maximum size of a colour lookup table: a grid of 65³ points with three output channels.
 const TABLE_LEN_MAX: usize = 65 * 65 * 65 * 3 * 2;
 /// Maximum number of entries in a tone curve.
@@ -34,7 +34,7 @@ impl ToSrgb {
     /// # Errors
     /// `BadProfile` if the profile is damaged or not an RGB profile.
     pub fn new(profile: &[u8]) -> Result<Self> {
-        let profile = parsed(profile)?;
+        let profile = parse_profile(profile)?;
         if profile.color_space != DataColorSpace::Rgb {
             return Err(SlideError::BadProfile(format!("its colour space is {:?}, not RGB", profile.color_space)));
         }
@@ -48,12 +48,12 @@ impl ToSrgb {
     ///
     /// # Errors
     /// `BadProfile` if the profile's tables cannot be applied.
-    pub fn apply(&self, picture: &mut Rgb) -> Result<()> {
-        let mut converted = [0; PIECE_LEN];
-        for piece in picture.data.chunks_mut(PIECE_LEN) {
-            let into = &mut converted[..piece.len()];
-            self.0.transform(piece, into).map_err(|error| SlideError::BadProfile(error.to_string()))?;
-            piece.copy_from_slice(into);
+    pub fn apply(&self, image: &mut Rgb) -> Result<()> {
+        let mut converted = [0; CHUNK_LEN];
+        for chunk in image.data.chunks_mut(CHUNK_LEN) {
+            let into = &mut converted[..chunk.len()];
+            self.0.transform(chunk, into).map_err(|error| SlideError::BadProfile(error.to_string()))?;
+            chunk.copy_from_slice(into);
         }
         Ok(())
     }
@@ -64,7 +64,7 @@ impl ToSrgb {
 /// # Errors
 /// `BadProfile` if the profile cannot be parsed.
 pub fn description(profile: &[u8]) -> Result<Option<String>> {
-    let text = match parsed(profile)?.description {
+    let text = match parse_profile(profile)?.description {
         Some(ProfileText::PlainString(text)) => Some(text),
         Some(ProfileText::Description(text)) => Some(text.ascii_string),
         Some(ProfileText::Localizable(texts)) => {
@@ -77,7 +77,7 @@ pub fn description(profile: &[u8]) -> Result<Option<String>> {
     Ok(text.filter(|text: &String| !text.is_empty()))
 }
 
-fn parsed(profile: &[u8]) -> Result<ColorProfile> {
+fn parse_profile(profile: &[u8]) -> Result<ColorProfile> {
     let limits = ParsingOptions {
         max_profile_size: ICC_PROFILE_LEN_MAX as usize + 1,
         max_allowed_clut_size: TABLE_LEN_MAX,
@@ -92,9 +92,9 @@ mod tests {
     use super::*;
 
     fn converted(profile: &[u8], pixels: &[[u8; 3]]) -> Vec<[u8; 3]> {
-        let mut picture = Rgb { width: pixels.len() as u32, height: 1, data: pixels.as_flattened().to_vec() };
-        ToSrgb::new(profile).unwrap().apply(&mut picture).unwrap();
-        picture.data.as_chunks().0.to_vec()
+        let mut image = Rgb { width: pixels.len() as u32, height: 1, data: pixels.as_flattened().to_vec() };
+        ToSrgb::new(profile).unwrap().apply(&mut image).unwrap();
+        image.data.as_chunks().0.to_vec()
     }
 
     #[test]
@@ -167,10 +167,14 @@ mod tests {
     fn a_lookup_table_profile_is_applied() {
         let pixels: Vec<[u8; 3]> = (0..4096u32).map(|i| [i >> 8, i >> 4 & 15, i & 15].map(|v| v as u8 * 17)).collect();
         let found = converted(&table_profile(), &pixels);
-        let apart = |(own, found): (&[u8; 3], &[u8; 3])| (0..3).map(|i| own[i].abs_diff(found[i])).max().unwrap();
-        let apart: Vec<u8> = pixels.iter().zip(&found).map(apart).collect();
-        let far = apart.iter().filter(|&&apart| apart > 3).count();
-        assert!(far < 80 && apart.iter().all(|&apart| apart < 16), "{far} far, {:?} at most", apart.iter().max());
+        let difference = |(own, found): (&[u8; 3], &[u8; 3])| (0..3).map(|i| own[i].abs_diff(found[i])).max().unwrap();
+        let difference: Vec<u8> = pixels.iter().zip(&found).map(difference).collect();
+        let far = difference.iter().filter(|&&difference| difference > 3).count();
+        assert!(
+            far < 80 && difference.iter().all(|&apart| apart < 16),
+            "{far} far, {:?} at most",
+            difference.iter().max()
+        );
     }
 
     #[test]
@@ -188,20 +192,20 @@ mod tests {
         for profile in [&b""[..], b"not a profile", &[0; 4096], &whole[..100], &grey] {
             assert!(matches!(ToSrgb::new(profile), Err(SlideError::BadProfile(_))), "{} bytes", profile.len());
         }
-        let mut picture = Rgb { width: 2, height: 1, data: vec![9, 200, 31, 255, 0, 4] };
+        let mut image = Rgb { width: 2, height: 1, data: vec![9, 200, 31, 255, 0, 4] };
         let mut used = 0;
         // In the table profile, mutate only the structure: header, tag, grid size and curve lengths.
-        for (whole, heads) in [(&whole, whole.len()), (&table_profile(), 210)] {
-            for at in (0..heads).step_by(3) {
+        for (whole, header_len) in [(&whole, whole.len()), (&table_profile(), 210)] {
+            for at in (0..header_len).step_by(3) {
                 for value in [0x00, 0xff] {
                     let mut changed = whole.clone();
                     changed[at] = value;
                     let _ = description(&changed);
                     if let Ok(to_srgb) = ToSrgb::new(&changed) {
-                        used += usize::from(to_srgb.apply(&mut picture).is_ok());
+                        used += usize::from(to_srgb.apply(&mut image).is_ok());
                     }
                 }
-                let _ = ToSrgb::new(&whole[..at]).map(|to_srgb| to_srgb.apply(&mut picture));
+                let _ = ToSrgb::new(&whole[..at]).map(|to_srgb| to_srgb.apply(&mut image));
             }
         }
         assert!(used > 0);

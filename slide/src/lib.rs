@@ -12,9 +12,9 @@
 //! Files are untrusted. Every count, offset and length is checked against the file size or a limit (see `limits`)
 //! before it sizes an allocation. `slide/fuzz` tests this, and `cargo xtask agree` compares pixels, levels and
 //! properties with OpenSlide.
+#![warn(missing_docs)]
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
-mod between;
 mod cache;
 mod codec;
 pub mod deep_zoom;
@@ -33,6 +33,7 @@ mod rgb;
 mod seams;
 mod slide;
 mod source;
+mod subpixel;
 pub mod synthetic;
 mod tiff;
 mod vendor;

@@ -6,7 +6,7 @@ pub(crate) const REGION_PIXELS_MAX: u64 = 64 << 20;
 /// Maximum source pixels for one downscaled image.
 pub(crate) const RENDER_PIXELS_MAX: u64 = 256 << 20;
 /// Maximum pixels in memory after the first downscaling step.
-pub(crate) const KEPT_PIXELS_MAX: u64 = 32 << 20;
+pub(crate) const INTERMEDIATE_PIXELS_MAX: u64 = 32 << 20;
 /// Maximum pixels in an IIIF image, advertised as `maxArea`. With this value, size `max` stays within the limits above
 /// for any slide whose levels are a factor of 4 apart.
 pub(crate) const IIIF_PIXELS_MAX: u64 = 16 << 20;
@@ -17,7 +17,7 @@ pub(crate) const IIIF_BAND_PIXELS_MAX: u64 = 4 << 20;
 /// Maximum total pixels of the tiles decoded for one request. Tiles can be much larger than the requested area.
 pub(crate) const DECODED_PIXELS_MAX: u64 = 1 << 30;
 /// Base decoding budget of every request: four tiles of maximum size.
-pub(crate) const DECODED_PIXELS_FREE: u64 = 4 * TILE_PIXELS_MAX;
+pub(crate) const DECODED_PIXELS_BASE: u64 = 4 * TILE_PIXELS_MAX;
 /// Additional budget per requested pixel. It allows for strips as wide as the slide, which are mostly discarded, but
 /// prevents a few pixels from costing as much as a thousand tiles.
 pub(crate) const DECODED_PER_PIXEL_MAX: u64 = 64;
@@ -49,19 +49,19 @@ pub(crate) const LEVELS_COVERED_MAX: usize = 4;
 /// Maximum number of tiles per level for which holes are tracked.
 pub(crate) const HOLES_TILES_MAX: u64 = 64 << 20;
 /// Maximum pixels in a standalone image, which is decoded whole: 192 MiB of RGB.
-pub(crate) const PICTURE_PIXELS_MAX: u64 = 64 << 20;
+pub(crate) const IMAGE_PIXELS_MAX: u64 = 64 << 20;
 /// Maximum pixels in a standalone JPEG 2000 image. The decoder needs about 30 bytes per pixel.
-pub(crate) const JPEG_2000_PICTURE_PIXELS_MAX: u64 = 16 << 20;
+pub(crate) const JPEG_2000_IMAGE_PIXELS_MAX: u64 = 16 << 20;
 /// Maximum file size in bytes of a standalone image, which is read whole.
-pub(crate) const PICTURE_LEN_MAX: u64 = 512 << 20;
+pub(crate) const IMAGE_LEN_MAX: u64 = 512 << 20;
 /// Capacity in bytes of the process-wide cache of decoded pieces. Must exceed the largest piece.
-pub(crate) const PIECES_LEN_MAX: usize = 256 << 20;
+pub(crate) const CACHE_LEN_MAX: usize = 256 << 20;
 /// Pieces with more pixels than this are decoded one at a time.
-pub(crate) const PIECE_PIXELS_ALONE: u64 = 8 << 20;
+pub(crate) const CONCURRENT_DECODE_PIXELS_MAX: u64 = 8 << 20;
 /// Maximum number of marker segments or boxes skipped while looking for the image size.
-pub(crate) const PICTURE_SEGMENTS_MAX: usize = 1000;
+pub(crate) const IMAGE_SEGMENTS_MAX: usize = 1000;
 /// Maximum header length in bytes of a JPEG that is decoded in parts. The header stays in memory.
-pub(crate) const JPEG_HEAD_LEN_MAX: u64 = 64 << 10;
+pub(crate) const JPEG_HEADER_LEN_MAX: u64 = 64 << 10;
 /// Maximum length in bytes of a JPEG scanned for restart markers. This takes about a second.
 pub(crate) const RESTART_SCAN_LEN_MAX: u64 = 1 << 30;
 /// Maximum length in bytes of XML in a tag. It is large because some slides list every tile there.

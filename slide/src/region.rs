@@ -3,16 +3,16 @@
 
 use crate::{
     Rgb, Slide, SlideError,
-    between::Place,
     error::Result,
-    grid::{Grid, Part, Window},
+    grid::{Grid, TilePart, Window},
     limits::{
-        DECODED_PER_PIXEL_MAX, DECODED_PIXELS_FREE, DECODED_PIXELS_MAX, KEPT_PIXELS_MAX, REGION_PIXELS_MAX,
+        DECODED_PER_PIXEL_MAX, DECODED_PIXELS_BASE, DECODED_PIXELS_MAX, INTERMEDIATE_PIXELS_MAX, REGION_PIXELS_MAX,
         RENDER_PIXELS_MAX, TILE_COST_PIXELS,
     },
     raster::Raster,
     resample::{self, BoxMean},
-    seams::{self, Side},
+    seams::{self, AxisTiling},
+    subpixel::SubpixelPoint,
 };
 use std::ops::Range;
 
@@ -35,8 +35,8 @@ impl Slide {
     /// if a tile cannot be decoded.
     pub fn region(&self, x: i64, y: i64, level: usize, width: u32, height: u32) -> Result<Rgb> {
         self.raster(level)?;
-        let place = Place::new(x, y, self.levels()[level].downsample);
-        self.seen(place, level, width, height)
+        let point = SubpixelPoint::new(x, y, self.levels()[level].downsample);
+        self.interpolated_region(point, level, width, height)
     }
 
     /// Reads a rectangle whose corner is also given in pixels of `level`. Never interpolates.
@@ -44,11 +44,11 @@ impl Slide {
     /// # Errors
     /// See [`region`](Self::region).
     pub fn level_region(&self, x: u64, y: u64, level: usize, width: u32, height: u32) -> Result<Rgb> {
-        let place = |at: u64| at.min(1 << 40) as i64;
-        self.seen(Place::whole(place(x), place(y)), level, width, height)
+        let point = |at: u64| at.min(1 << 40) as i64;
+        self.interpolated_region(SubpixelPoint::integral(point(x), point(y)), level, width, height)
     }
 
-    fn seen(&self, place: Place, level: usize, width: u32, height: u32) -> Result<Rgb> {
+    fn interpolated_region(&self, point: SubpixelPoint, level: usize, width: u32, height: u32) -> Result<Rgb> {
         if u64::from(width) * u64::from(height) > REGION_PIXELS_MAX {
             return Err(SlideError::TooLarge(format!(
                 "a region of {width} × {height} pixels exceeds the limit of {REGION_PIXELS_MAX} per request"
@@ -58,15 +58,15 @@ impl Slide {
         if width == 0 || height == 0 {
             return Ok(Rgb::white(width, height));
         }
-        let (right, below) = place.more();
+        let (right, below) = point.margin();
         let (width, height) = (width + right, height + below);
-        let (columns, rows) = (overlap(place.x, width, grid.width), overlap(place.y, height, grid.height));
+        let (columns, rows) = (overlap(point.x, width, grid.width), overlap(point.y, height, grid.height));
         let draw =
-            |tile: (u32, u32), part: Part, picture: &mut Rgb, at: (u32, u32)| self.draw(level, tile, part, picture, at);
+            |tile: (u32, u32), part: TilePart, image: &mut Rgb, at: (u32, u32)| self.draw(level, tile, part, image, at);
         let mut region = paste(grid, &columns, &rows, 0, draw)?;
         if (region.width, region.height) != (width, height) {
             let mut whole = Rgb::white(width, height);
-            let (across, down) = (i64::from(columns.start) - place.x, i64::from(rows.start) - place.y);
+            let (across, down) = (i64::from(columns.start) - point.x, i64::from(rows.start) - point.y);
             whole.paste((across as u32, down as u32), &region, (0, 0), (region.width, region.height));
             region.done();
             region = whole;
@@ -74,11 +74,12 @@ impl Slide {
         if (right, below) == (0, 0) {
             return Ok(region);
         }
-        let mut seen = place.seen(&region);
-        let (across, down) = (Side { len: grid.width, tile: tile.0 }, Side { len: grid.height, tile: tile.1 });
-        seams::paint(&region, place, across, down, &mut seen);
+        let mut interpolated_region = point.interpolated(&region);
+        let (across, down) =
+            (AxisTiling { len: grid.width, tile: tile.0 }, AxisTiling { len: grid.height, tile: tile.1 });
+        seams::paint(&region, point, across, down, &mut interpolated_region);
         region.done();
-        Ok(seen)
+        Ok(interpolated_region)
     }
 }
 
@@ -89,7 +90,7 @@ pub(crate) fn render(
     window: Window,
     width: u32,
     height: u32,
-    mut draw: impl FnMut((u32, u32), Part, &mut Rgb, (u32, u32)) -> Result<()>,
+    mut draw: impl FnMut((u32, u32), TilePart, &mut Rgb, (u32, u32)) -> Result<()>,
 ) -> Result<Rgb> {
     let (columns, rows) = covered(grid, &window);
     if columns.len() as u64 * rows.len() as u64 > RENDER_PIXELS_MAX {
@@ -104,7 +105,7 @@ pub(crate) fn render(
     let square = ((window.width / f64::from(width)).min(window.height / f64::from(height)) + 1e-3).floor();
     let square = (square as u32).max(1);
     let kept = |pixels: &Range<u32>| pixels.len().div_ceil(square as usize) as u64;
-    if kept(&columns) * kept(&rows) > KEPT_PIXELS_MAX {
+    if kept(&columns) * kept(&rows) > INTERMEDIATE_PIXELS_MAX {
         return Err(SlideError::TooLarge(format!(
             "cannot render {width} × {height} pixels from a window of {:.0} × {:.0}: it is too long and thin",
             window.width, window.height
@@ -113,7 +114,7 @@ pub(crate) fn render(
     let shrink = grid.shrink(square.ilog2());
     let (shrunk, window) = (grid.shrunk(shrink), window.shrunk(f64::from(1 << shrink)));
     let (columns, rows) = covered(&shrunk, &window);
-    let (picture, side) = match square >> shrink {
+    let (image, side) = match square >> shrink {
         1 => (paste(&shrunk, &columns, &rows, shrink, draw)?, 1),
         side => {
             let mut mean = BoxMean::new(columns.clone(), rows.clone(), side);
@@ -129,44 +130,44 @@ pub(crate) fn render(
         }
     };
     let window = Window { x: window.x - f64::from(columns.start), y: window.y - f64::from(rows.start), ..window };
-    Ok(resample::resize(picture, window.shrunk(f64::from(side)), width, height))
+    Ok(resample::resize(image, window.shrunk(f64::from(side)), width, height))
 }
 
 /// Rejects windows that together exceed the decoding budget of one request.
 pub(crate) fn check_cost(grid: &Grid, windows: impl Iterator<Item = Window>) -> Result<()> {
     let cost = |window: Window| {
         let (columns, rows) = covered(grid, &window);
-        Cost::of(grid, &columns, &rows, 0)
+        DecodeCost::of(grid, &columns, &rows, 0)
     };
-    windows.map(cost).fold(Cost::default(), Cost::plus).check()
+    windows.map(cost).fold(DecodeCost::default(), DecodeCost::plus).check()
 }
 
 /// Cost of decoding tiles, in full-resolution pixels.
 #[derive(Debug, Clone, Copy, Default)]
-struct Cost {
+struct DecodeCost {
     /// Pixels in the decoded tiles.
     decoded: u64,
     /// Pixels in the requested area.
-    wanted: u64,
+    requested: u64,
 }
 
-impl Cost {
+impl DecodeCost {
     /// Returns the cost of the tiles that intersect `columns` × `rows`.
     fn of(grid: &Grid, columns: &Range<u32>, rows: &Range<u32>, shrink: u32) -> Self {
         let tiles = touched(columns, grid.tile_width).len() as u64 * touched(rows, grid.tile_height).len() as u64;
         let tile_pixels = (u64::from(grid.tile_width) * u64::from(grid.tile_height)) << (2 * shrink);
-        let wanted = (columns.len() as u64 * rows.len() as u64) << (2 * shrink);
-        Self { decoded: tiles.saturating_mul(tile_pixels.max(TILE_COST_PIXELS)), wanted }
+        let requested = (columns.len() as u64 * rows.len() as u64) << (2 * shrink);
+        Self { decoded: tiles.saturating_mul(tile_pixels.max(TILE_COST_PIXELS)), requested }
     }
 
     fn plus(self, other: Self) -> Self {
-        let Self { decoded, wanted } = other;
-        Self { decoded: self.decoded.saturating_add(decoded), wanted: self.wanted.saturating_add(wanted) }
+        let Self { decoded, requested } = other;
+        Self { decoded: self.decoded.saturating_add(decoded), requested: self.requested.saturating_add(requested) }
     }
 
     fn check(self) -> Result<()> {
-        let most = DECODED_PIXELS_FREE.saturating_add(self.wanted.saturating_mul(DECODED_PER_PIXEL_MAX));
-        if self.decoded > most.min(DECODED_PIXELS_MAX) {
+        let budget = DECODED_PIXELS_BASE.saturating_add(self.requested.saturating_mul(DECODED_PER_PIXEL_MAX));
+        if self.decoded > budget.min(DECODED_PIXELS_MAX) {
             return Err(SlideError::TooLarge(format!("the request would decode {} pixels of tiles", self.decoded)));
         }
         Ok(())
@@ -180,7 +181,7 @@ fn touched(pixels: &Range<u32>, tile: u32) -> Range<u32> {
 
 /// Returns the pixel columns and rows that a window intersects.
 fn covered(grid: &Grid, window: &Window) -> (Range<u32>, Range<u32>) {
-    (whole(window.x, window.width, grid.width), whole(window.y, window.height, grid.height))
+    (enclosing_pixels(window.x, window.width, grid.width), enclosing_pixels(window.y, window.height, grid.height))
 }
 
 /// Assembles the pixels `columns` × `rows` from tiles downscaled by `1 << shrink`. `grid` must be at that scale.
@@ -189,21 +190,21 @@ fn paste(
     columns: &Range<u32>,
     rows: &Range<u32>,
     shrink: u32,
-    mut draw: impl FnMut((u32, u32), Part, &mut Rgb, (u32, u32)) -> Result<()>,
+    mut draw: impl FnMut((u32, u32), TilePart, &mut Rgb, (u32, u32)) -> Result<()>,
 ) -> Result<Rgb> {
-    let mut picture = Rgb::white_again(columns.len() as u32, rows.len() as u32);
+    let mut image = Rgb::white_recycled(columns.len() as u32, rows.len() as u32);
     tiles_in(grid, columns, rows, shrink, |tile, across, down| {
         let at = (across.start - columns.start, down.start - rows.start);
-        draw(tile, part(grid, tile, &across, &down, shrink), &mut picture, at)
+        draw(tile, part(grid, tile, &across, &down, shrink), &mut image, at)
     })?;
-    Ok(picture)
+    Ok(image)
 }
 
 /// Converts the pixels `across` × `down` to tile coordinates.
-fn part(grid: &Grid, (column, row): (u32, u32), across: &Range<u32>, down: &Range<u32>, shrink: u32) -> Part {
+fn part(grid: &Grid, (column, row): (u32, u32), across: &Range<u32>, down: &Range<u32>, shrink: u32) -> TilePart {
     let (left, top) = grid.corner(column, row);
     let (width, height) = (across.len() as u32, down.len() as u32);
-    Part { x: across.start - left, y: down.start - top, width, height, shrink }
+    TilePart { x: across.start - left, y: down.start - top, width, height, shrink }
 }
 
 /// Calls `visit` with each tile that intersects `columns` × `rows` and the pixel ranges of the intersection.
@@ -218,7 +219,7 @@ fn tiles_in(
         let start = index * tile;
         pixels.start.max(start)..pixels.end.min(start.saturating_add(tile))
     };
-    Cost::of(grid, columns, rows, shrink).check()?;
+    DecodeCost::of(grid, columns, rows, shrink).check()?;
     let across = touched(columns, grid.tile_width);
     for row in touched(rows, grid.tile_height) {
         for column in across.clone() {
@@ -235,7 +236,7 @@ fn overlap(start: i64, len: u32, side: u32) -> Range<u32> {
 }
 
 /// Rounds a fractional range outwards to whole pixels and clips it to `0..side`.
-fn whole(start: f64, len: f64, side: u32) -> Range<u32> {
+fn enclosing_pixels(start: f64, len: f64, side: u32) -> Range<u32> {
     // Tolerate rounding errors at pixel boundaries.
     let first = (start + 1e-6).floor().clamp(0.0, f64::from(side)) as u32;
     let end = (start + len - 1e-6).ceil().clamp(0.0, f64::from(side)) as u32;

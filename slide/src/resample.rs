@@ -2,7 +2,7 @@
 
 use crate::{
     Rgb,
-    grid::{Part, Window},
+    grid::{TilePart, Window},
 };
 use fearless_simd::{Level, dispatch};
 use std::ops::Range;
@@ -94,18 +94,18 @@ fn push_means(sums: &[u32], count: u32, out: &mut Vec<u8>) {
     }
 }
 
-impl Part {
+impl TilePart {
     /// Draws this part from a fully decoded tile.
-    pub(crate) fn draw(&self, tile: &Rgb, picture: &mut Rgb, at: (u32, u32)) {
+    pub(crate) fn draw(&self, tile: &Rgb, output: &mut Rgb, at: (u32, u32)) {
         if self.shrink == 0 {
-            return picture.paste(at, tile, (self.x, self.y), (self.width, self.height));
+            return output.paste(at, tile, (self.x, self.y), (self.width, self.height));
         }
         let end = |start: u32, len: u32, side: u32| ((start + len) << self.shrink).min(side);
         let across = self.x << self.shrink..end(self.x, self.width, tile.width);
         let down = self.y << self.shrink..end(self.y, self.height, tile.height);
         let mut mean = BoxMean::new(across.clone(), down.clone(), 1 << self.shrink);
         mean.add(tile, 0, 0, &across, &down);
-        picture.paste(at, &mean.finish(), (0, 0), (self.width, self.height));
+        output.paste(at, &mean.finish(), (0, 0), (self.width, self.height));
     }
 }
 
@@ -121,39 +121,39 @@ pub(crate) fn resize(mut image: Rgb, window: Window, width: u32, height: u32) ->
     if image.data.is_empty() {
         return Rgb::white(width, height);
     }
-    let is_move = near(window.width, f64::from(width)) && near(window.height, f64::from(height));
-    if let Some(by) = Move::of(&image, window, (width, height)).filter(|_| is_move) {
+    let is_translation = near(window.width, f64::from(width)) && near(window.height, f64::from(height));
+    if let Some(by) = Translation::of(&image, window, (width, height)).filter(|_| is_translation) {
         dispatch!(Level::new(), _ => by.apply(&mut image, width, height));
         return image;
     }
     let mut data = vec![0; width as usize * height as usize * 3];
-    let across = covers(window.x, window.width, width, image.width);
-    let down = covers(window.y, window.height, height, image.height);
-    dispatch!(Level::new(), _ => means(&image, &across, &down, &mut data));
+    let across = coverages(window.x, window.width, width, image.width);
+    let down = coverages(window.y, window.height, height, image.height);
+    dispatch!(Level::new(), _ => area_average(&image, &across, &down, &mut data));
     image.done();
     Rgb { width, height, data }
 }
 
 /// Averages vertically (vectorised across columns), then horizontally (vectorised across a pixel's samples).
 #[inline(always)]
-fn means(image: &Rgb, across: &[Cover], down: &[Cover], out: &mut [u8]) {
+fn area_average(image: &Rgb, across: &[PixelCoverage], down: &[PixelCoverage], out: &mut [u8]) {
     let row_len = image.width as usize * 3;
     // One extra element lets every pixel be loaded as four lanes.
     let mut mean_row = vec![0f32; row_len + 1];
     for (cover, out) in down.iter().zip(out.chunks_exact_mut(across.len() * 3)) {
         let rows = image.data.chunks_exact(row_len).skip(cover.first);
-        for (index, (row, &share)) in rows.zip(&cover.shares).enumerate() {
+        for (index, (row, &weight)) in rows.zip(&cover.weights).enumerate() {
             match index {
-                0 => mean_row.iter_mut().zip(row).for_each(|(mean, &sample)| *mean = share * f32::from(sample)),
-                _ => mean_row.iter_mut().zip(row).for_each(|(mean, &sample)| *mean += share * f32::from(sample)),
+                0 => mean_row.iter_mut().zip(row).for_each(|(mean, &sample)| *mean = weight * f32::from(sample)),
+                _ => mean_row.iter_mut().zip(row).for_each(|(mean, &sample)| *mean += weight * f32::from(sample)),
             }
         }
         for (cover, out) in across.iter().zip(out.as_chunks_mut::<3>().0) {
             let mut mean = [0.5f32; 4];
             let pixels = mean_row[cover.first * 3..].windows(4).step_by(3);
-            for (pixel, share) in pixels.zip(&cover.shares) {
+            for (pixel, weight) in pixels.zip(&cover.weights) {
                 for (mean, sample) in mean.iter_mut().zip(pixel) {
-                    *mean += share * sample;
+                    *mean += weight * sample;
                 }
             }
             *out = [mean[0] as u8, mean[1] as u8, mean[2] as u8];
@@ -163,36 +163,36 @@ fn means(image: &Rgb, across: &[Cover], down: &[Cover], out: &mut [u8]) {
 
 /// A subpixel translation without scaling. All output pixels use the same weights.
 #[derive(Debug, Clone, Copy)]
-struct Move {
+struct Translation {
     /// The window's corner, rounded down.
     first: (usize, usize),
     /// Weights of the right and lower neighbours, as fractions of [`Translation::ONE`].
-    shares: (u32, u32),
+    weights: (u32, u32),
 }
 
-impl Move {
+impl Translation {
     /// Fixed-point 1. Its square times the largest sample just fits in 32 bits.
-    const WHOLE: u32 = 1 << 12;
+    const ONE: u32 = 1 << 12;
 
     /// Returns the translation for a window of the given size, or `None` if it extends past `image`.
     fn of(image: &Rgb, window: Window, (width, height): (u32, u32)) -> Option<Self> {
         let side = |start: f64, len: u32, side: u32| {
-            let place = (start.max(0.0) * f64::from(Self::WHOLE)).round() as u64;
-            let (first, share) = (place / u64::from(Self::WHOLE), (place % u64::from(Self::WHOLE)) as u32);
-            let end = first + u64::from(len) + u64::from(share > 0);
-            (end <= u64::from(side)).then_some((first as usize, share))
+            let place = (start.max(0.0) * f64::from(Self::ONE)).round() as u64;
+            let (first, weight) = (place / u64::from(Self::ONE), (place % u64::from(Self::ONE)) as u32);
+            let end = first + u64::from(len) + u64::from(weight > 0);
+            (end <= u64::from(side)).then_some((first as usize, weight))
         };
         let (x, right) = side(window.x, width, image.width)?;
         let (y, below) = side(window.y, height, image.height)?;
-        Some(Self { first: (x, y), shares: (right, below) })
+        Some(Self { first: (x, y), weights: (right, below) })
     }
 
     /// Translates and crops `image` to `width` × `height`. Works in place, because no output row ends after its source
     /// row.
     #[inline(always)]
     fn apply(self, image: &mut Rgb, width: u32, height: u32) {
-        const HALF: u32 = Move::WHOLE / 2;
-        let Self { first: (x, y), shares: (right, below) } = self;
+        const HALF: u32 = Translation::ONE / 2;
+        let Self { first: (x, y), weights: (right, below) } = self;
         let (row_len, len) = (image.width as usize * 3, width as usize * 3);
         let (beside, next) = (if right > 0 { 3 } else { 0 }, if below > 0 { row_len } else { 0 });
         let mut mean_row = vec![0; len];
@@ -220,8 +220,8 @@ impl Move {
                 _ => {
                     let four = upper.iter().zip(lower).zip(upper[beside..].iter().zip(&lower[beside..]));
                     for (out, ((&a, &c), (&b, &d))) in mean_row.iter_mut().zip(four) {
-                        let down = |up: u8, low: u8| u32::from(up) * (Self::WHOLE - below) + u32::from(low) * below;
-                        let sum = down(a, c) * (Self::WHOLE - right) + down(b, d) * right;
+                        let down = |up: u8, low: u8| u32::from(up) * (Self::ONE - below) + u32::from(low) * below;
+                        let sum = down(a, c) * (Self::ONE - right) + down(b, d) * right;
                         *out = ((sum + (1 << 23)) >> 24) as u8;
                     }
                 }
@@ -234,23 +234,23 @@ impl Move {
 }
 
 /// The source pixels that one output pixel covers along an axis.
-struct Cover {
+struct PixelCoverage {
     first: usize,
     /// Weight of each pixel, starting at `first`. The weights sum to 1.
-    shares: Vec<f32>,
+    weights: Vec<f32>,
 }
 
 /// Returns the coverage of `count` output pixels that span `start..start + len` on an axis of `side` pixels.
-fn covers(start: f64, len: f64, count: u32, side: u32) -> Vec<Cover> {
+fn coverages(start: f64, len: f64, count: u32, side: u32) -> Vec<PixelCoverage> {
     // Keeps ranges non-empty when rounding errors push them past the end.
-    const LEAST: f64 = 1e-3;
+    const EPSILON: f64 = 1e-3;
     let (step, side) = (len / f64::from(count), f64::from(side));
     let cover = |index: u32| {
-        let from = (start + f64::from(index) * step).min(side - LEAST).max(0.0);
-        let to = (from + step).min(side).max(from + LEAST);
+        let from = (start + f64::from(index) * step).min(side - EPSILON).max(0.0);
+        let to = (from + step).min(side).max(from + EPSILON);
         let pixels = from.floor() as usize..to.min(side).ceil() as usize;
-        let share = |pixel: usize| (to.min(pixel as f64 + 1.0) - from.max(pixel as f64)) / (to - from);
-        Cover { first: pixels.start, shares: pixels.map(|pixel| share(pixel) as f32).collect() }
+        let weight = |pixel: usize| (to.min(pixel as f64 + 1.0) - from.max(pixel as f64)) / (to - from);
+        PixelCoverage { first: pixels.start, weights: pixels.map(|pixel| weight(pixel) as f32).collect() }
     };
     (0..count).map(cover).collect()
 }
@@ -311,15 +311,15 @@ mod tests {
         let image = ramp(40, 30);
         for (x, y) in [(0.5, 0.0), (0.25, 0.75), (3.0, 2.5), (7.5, 2.5), (7.1, 0.9), (3.25, 2.0), (4.0, 4.0)] {
             let window = Window { x, y, width: 30.0, height: 20.0 };
-            assert!(Move::of(&image, window, (30, 20)).is_some());
+            assert!(Translation::of(&image, window, (30, 20)).is_some());
             let moved = resize(image.clone(), window, 30, 20);
             let mut means_of_covered = vec![0; 30 * 20 * 3];
-            means(&image, &covers(x, 30.0, 30, 40), &covers(y, 20.0, 20, 30), &mut means_of_covered);
+            area_average(&image, &coverages(x, 30.0, 30, 40), &coverages(y, 20.0, 20, 30), &mut means_of_covered);
             let most = moved.data.iter().zip(&means_of_covered).map(|(a, b)| a.abs_diff(*b)).max();
             assert!(most <= Some(u8::from((x * 4.0).fract() + (y * 4.0).fract() > 0.0)), "{x}, {y}: {most:?}");
         }
         let beyond = Window { x: 10.5, y: 0.0, width: 30.0, height: 20.0 };
-        assert!(Move::of(&image, beyond, (30, 20)).is_none());
+        assert!(Translation::of(&image, beyond, (30, 20)).is_none());
         assert_eq!(
             resize(Rgb::white(9, 9), Window { x: 0.3, y: 0.6, width: 8.0, height: 8.0 }, 8, 8),
             Rgb::white(8, 8)

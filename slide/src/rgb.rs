@@ -3,11 +3,11 @@
 use std::cell::Cell;
 
 /// Maximum size in bytes of the buffer that a thread keeps for reuse.
-const SPARE_LEN_MAX: usize = 4 << 20;
+const RECYCLED_LEN_MAX: usize = 4 << 20;
 
 thread_local! {
     /// Buffer of an image that this thread has recycled.
-    static SPARE: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
+    static RECYCLED: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
 }
 
 /// 8-bit RGB pixels, rows top to bottom, no padding: `3 * width * height` bytes.
@@ -28,13 +28,13 @@ impl Rgb {
     }
 
     /// Creates a white image in this thread's [recycled](Self::done) buffer, if that is large enough.
-    pub(crate) fn white_again(width: u32, height: u32) -> Self {
-        let spare = SPARE.take();
-        if spare.capacity() < width as usize * height as usize * 3 {
-            SPARE.set(spare);
+    pub(crate) fn white_recycled(width: u32, height: u32) -> Self {
+        let buffer = RECYCLED.take();
+        if buffer.capacity() < width as usize * height as usize * 3 {
+            RECYCLED.set(buffer);
             return Self::white(width, height);
         }
-        let mut image = Self { width: 0, height: 0, data: spare };
+        let mut image = Self { width: 0, height: 0, data: buffer };
         image.reset(width, height);
         image
     }
@@ -44,9 +44,9 @@ impl Rgb {
     /// Large allocations return to the operating system when freed, and their pages must be zeroed before reuse. That
     /// takes about as long as rendering an image.
     pub fn done(self) {
-        let spare = SPARE.take();
-        let is_better = (spare.capacity()..=SPARE_LEN_MAX).contains(&self.data.capacity());
-        SPARE.set(if is_better { self.data } else { spare });
+        let buffer = RECYCLED.take();
+        let is_better = (buffer.capacity()..=RECYCLED_LEN_MAX).contains(&self.data.capacity());
+        RECYCLED.set(if is_better { self.data } else { buffer });
     }
 
     /// Resizes the image and fills it with white, reusing its buffer.
@@ -104,12 +104,12 @@ mod tests {
     #[test]
     fn a_recycled_buffer_is_cleared() {
         Rgb { width: 40, height: 40, data: vec![7; 4800] }.done();
-        assert_eq!(Rgb::white_again(41, 40), Rgb::white(41, 40), "larger than the recycled buffer");
-        let again = Rgb::white_again(30, 40);
+        assert_eq!(Rgb::white_recycled(41, 40), Rgb::white(41, 40), "larger than the recycled buffer");
+        let again = Rgb::white_recycled(30, 40);
         assert_eq!(again, Rgb::white(30, 40));
         assert!(again.data.capacity() >= 4800, "the buffer was reused");
         Rgb::white(2048, 2048).done();
-        assert!(Rgb::white_again(1, 1).data.capacity() < 100, "oversized buffers are not kept");
+        assert!(Rgb::white_recycled(1, 1).data.capacity() < 100, "oversized buffers are not kept");
     }
 
     #[test]

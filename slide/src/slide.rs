@@ -6,12 +6,12 @@
 use crate::{
     ReadAt, Rgb, SlideError,
     error::Result,
-    grid::{Part, Window},
+    grid::{TilePart, Window},
     holes::Holes,
     limits::{FILL_RATIO_MAX, FILLS_MAX, PROPERTIES_LEN_MAX},
     raster::Raster,
     region,
-    vendor::{self, Profile},
+    vendor::{self, ProfileLocation},
 };
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
@@ -124,7 +124,7 @@ pub struct Slide {
     mpp: Option<(f64, f64)>,
     objective_power: Option<f64>,
     properties: BTreeMap<String, String>,
-    profile: Profile,
+    profile: ProfileLocation,
 }
 
 impl fmt::Debug for Slide {
@@ -139,13 +139,13 @@ impl Slide {
     /// # Errors
     /// `NotASlide`, `Unsupported` or `Damaged` if the file cannot be used. `Io` if reading fails.
     pub fn open(source: Arc<dyn ReadAt>) -> Result<Self> {
-        let parts = vendor::open(source.as_ref())?;
-        let top = parts.levels.first().ok_or_else(|| SlideError::NotASlide("the file has no level".into()))?;
-        let mut levels: Vec<Level> = parts.levels.iter().map(|raster| Level::new(raster, top)).collect();
-        for (level, downsample) in levels.iter_mut().zip(&parts.downsamples) {
+        let contents = vendor::open(source.as_ref())?;
+        let top = contents.levels.first().ok_or_else(|| SlideError::NotASlide("the file has no level".into()))?;
+        let mut levels: Vec<Level> = contents.levels.iter().map(|raster| Level::new(raster, top)).collect();
+        for (level, downsample) in levels.iter_mut().zip(&contents.downsamples) {
             level.downsample = *downsample;
         }
-        let (names, associated_rasters): (Vec<_>, Vec<_>) = parts.associated.into_iter().unzip();
+        let (names, associated_rasters): (Vec<_>, Vec<_>) = contents.associated.into_iter().unzip();
         let associated: Vec<Associated> = names
             .into_iter()
             .zip(&associated_rasters)
@@ -157,23 +157,23 @@ impl Slide {
             .collect();
         let mut slide = Self {
             source,
-            vendor: parts.vendor,
+            vendor: contents.vendor,
             levels,
-            holes: parts.holes_spoil.then(|| Holes::new(&parts.levels)),
-            rasters: parts.levels,
+            holes: contents.distrust_over_holes.then(|| Holes::new(&contents.levels)),
+            rasters: contents.levels,
             associated,
             associated_rasters,
-            mpp: parts.mpp,
-            objective_power: parts.objective_power,
-            properties: bounded(parts.properties),
-            profile: parts.profile,
+            mpp: contents.mpp,
+            objective_power: contents.objective_power,
+            properties: truncate_properties(contents.properties),
+            profile: contents.profile,
         };
-        slide.describe();
+        slide.add_derived_properties();
         Ok(slide)
     }
 
     /// Adds the derived `openslide.*` properties.
-    fn describe(&mut self) {
+    fn add_derived_properties(&mut self) {
         let mut put = |key: String, value: String| self.properties.insert(key, value);
         put("openslide.vendor".into(), self.vendor.into());
         put("openslide.level-count".into(), self.levels.len().to_string());
@@ -244,7 +244,7 @@ impl Slide {
         out: &mut Vec<u8>,
     ) -> Result<bool> {
         let raster = self.raster(level)?;
-        if self.is_spoilt(source, level, (column, row))? {
+        if self.covers_hole(source, level, (column, row))? {
             return Ok(false);
         }
         raster.native(source, column, row, out)
@@ -260,7 +260,7 @@ impl Slide {
     pub fn tile(&self, level: usize, column: u32, row: u32) -> Result<Rgb> {
         let raster = self.raster(level)?;
         let source = self.source.as_ref();
-        let stored = match self.is_spoilt(source, level, (column, row))? {
+        let stored = match self.covers_hole(source, level, (column, row))? {
             true => None,
             false => raster.pixels(source, column, row)?,
         };
@@ -275,23 +275,23 @@ impl Slide {
         &self,
         level: usize,
         tile: (u32, u32),
-        part: Part,
+        part: TilePart,
         picture: &mut Rgb,
         at: (u32, u32),
     ) -> Result<()> {
         let raster = self.raster(level)?;
         let source = self.source.as_ref();
-        if self.is_spoilt(source, level, tile)? || !raster.draw(source, tile, part, picture, at)? {
+        if self.covers_hole(source, level, tile)? || !raster.draw(source, tile, part, picture, at)? {
             part.draw(&self.fill(level, raster, tile, &mut { FILLS_MAX })?, picture, at);
         }
         Ok(())
     }
 
     /// Returns true if the tile covers a missing tile and so may be corrupt.
-    fn is_spoilt(&self, source: &dyn ReadAt, level: usize, tile: (u32, u32)) -> Result<bool> {
+    fn covers_hole(&self, source: &dyn ReadAt, level: usize, tile: (u32, u32)) -> Result<bool> {
         let Some(holes) = self.holes.as_ref().filter(|_| level > 0) else { return Ok(false) };
         self.raster(level)?.grid.check(tile.0, tile.1)?;
-        holes.under(source, &self.rasters, level, tile)
+        holes.covers_hole(source, &self.rasters, level, tile)
     }
 
     /// Decodes the named associated image.
@@ -321,7 +321,7 @@ impl Slide {
 
     /// Renders a missing tile from the next finer level. To limit the cost, at most `budget` further holes are filled
     /// recursively. After that, holes stay white and tiles that cover holes are used as stored.
-    fn fill(&self, level: usize, raster: &Raster, (column, row): (u32, u32), left: &mut u32) -> Result<Rgb> {
+    fn fill(&self, level: usize, raster: &Raster, (column, row): (u32, u32), budget: &mut u32) -> Result<Rgb> {
         let grid = &raster.grid;
         let mut tile = Rgb::white(grid.tile_width, grid.tile_height);
         let Some(above) = level.checked_sub(1) else { return Ok(tile) };
@@ -342,12 +342,12 @@ impl Slide {
         };
         let drawn = region::render(&finer.grid, from, width, height, |tile, part, picture, at| {
             let source = self.source.as_ref();
-            let fills = *left > 0 && above > 0;
+            let fills = *budget > 0 && above > 0;
             let stored =
-                !(fills && self.is_spoilt(source, above, tile)?) && finer.draw(source, tile, part, picture, at)?;
+                !(fills && self.covers_hole(source, above, tile)?) && finer.draw(source, tile, part, picture, at)?;
             if !stored && fills {
-                *left -= 1;
-                part.draw(&self.fill(above, finer, tile, left)?, picture, at);
+                *budget -= 1;
+                part.draw(&self.fill(above, finer, tile, budget)?, picture, at);
             }
             // Areas that are not drawn stay white.
             Ok(())
@@ -358,7 +358,7 @@ impl Slide {
 }
 
 /// Drops properties beyond the size limit. Crafted files have megabytes of them, and an open slide must stay small.
-fn bounded(mut properties: BTreeMap<String, String>) -> BTreeMap<String, String> {
+fn truncate_properties(mut properties: BTreeMap<String, String>) -> BTreeMap<String, String> {
     let mut len = 0;
     properties.retain(|key, value| {
         len += key.len() + value.len();

@@ -12,45 +12,46 @@ use std::{
 
 /// Writes a backup.
 #[derive(Debug, Args)]
-pub(crate) struct Backup {
+pub(crate) struct BackupArgs {
     /// Output file, replaced only once the backup is complete; '-' for standard output
     file: PathBuf,
 }
 
 /// Downloads a backup, verifies it and prints a summary.
-pub(crate) async fn run(context: &Context, options: &Backup) -> anyhow::Result<()> {
-    let mut backup = context.cluster.backup().await?;
+pub(crate) async fn run(context: &Context, options: &BackupArgs) -> anyhow::Result<()> {
+    let mut backup = context.client.backup().await?;
     if options.file == Path::new("-") {
         while let Some(bytes) = backup.chunk().await? {
             io::stdout().lock().write_all(&bytes).map_err(output_failed)?;
         }
         return io::stdout().lock().flush().map_err(output_failed);
     }
-    let shown = options.file.display().to_string();
-    let failed = || format!("cannot write {shown}");
+    let display_path = options.file.display().to_string();
+    let failed = || format!("cannot write {display_path}");
     let folder = options.file.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
     // The file has mode 0600 because it contains password hashes.
-    let mut beside = tempfile::Builder::new().prefix(".microtome-backup-").tempfile_in(folder).with_context(failed)?;
+    let mut temporary =
+        tempfile::Builder::new().prefix(".microtome-backup-").tempfile_in(folder).with_context(failed)?;
     while let Some(bytes) = backup.chunk().await? {
-        beside.write_all(&bytes).with_context(failed)?;
+        temporary.write_all(&bytes).with_context(failed)?;
     }
-    beside.as_file().sync_all().with_context(failed)?;
-    let whole = File::open(beside.path())?;
-    beside.persist(&options.file).with_context(failed)?;
+    temporary.as_file().sync_all().with_context(failed)?;
+    let verified = File::open(temporary.path())?;
+    temporary.persist(&options.file).with_context(failed)?;
     std::fs::File::open(folder).and_then(|folder| folder.sync_all()).with_context(failed)?;
-    describe(context.terminal, &shown, &whole)
+    describe(context.terminal, &display_path, &verified)
 }
 
 /// Prints a summary of a backup.
 pub(super) fn describe(terminal: crate::terminal::Terminal, path: &str, backup: &File) -> anyhow::Result<()> {
     let File { header, contents, .. } = backup;
     if terminal.json {
-        let about = serde_json::json!({
+        let summary = serde_json::json!({
             "file": path, "cluster": header.cluster, "name": header.name, "created_at": header.created_at,
             "coordinator": header.coordinator, "version": header.program, "materials": contents.materials,
             "bytes": contents.bytes, "users": contents.users, "nodes": contents.nodes, "left_out": header.left_out,
         });
-        return terminal.document(&about);
+        return terminal.document(&summary);
     }
     terminal.pairs(&[
         ("backup", path.to_owned()),

@@ -1,6 +1,6 @@
 //! `batches`: runs of one pipeline over many materials.
 
-use super::{Context, every};
+use super::{Context, fetch_all_pages};
 use crate::{
     progress::Progress,
     terminal::{name_of, note, state, time},
@@ -14,10 +14,10 @@ use microtome_proto::{
 };
 use std::time::Duration;
 
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum Batches {
+pub(crate) enum BatchesCommand {
     /// List batches
     Ls,
     /// Show a batch and its failures
@@ -32,17 +32,17 @@ pub(crate) enum Batches {
     },
 }
 
-pub(crate) async fn run(context: &Context, command: Batches) -> anyhow::Result<()> {
+pub(crate) async fn run(context: &Context, command: BatchesCommand) -> anyhow::Result<()> {
     match command {
-        Batches::Ls => list(context).await,
-        Batches::Show { batch } => show(context, &context.cluster.batch(&batch).await?),
-        Batches::Cancel { batch } => show(context, &context.cluster.cancel_batch(&batch).await?),
+        BatchesCommand::Ls => list(context).await,
+        BatchesCommand::Show { batch } => show(context, &context.client.batch(&batch).await?),
+        BatchesCommand::Cancel { batch } => show(context, &context.client.cancel_batch(&batch).await?),
     }
 }
 
 /// Starts a batch and, with `follow`, waits for it to finish.
-pub(super) async fn begin(context: &Context, wanted: &CreateBatch, follow: bool) -> anyhow::Result<()> {
-    let mut batch = context.cluster.create_batch(wanted).await?;
+pub(super) async fn start(context: &Context, request: &CreateBatch, follow: bool) -> anyhow::Result<()> {
+    let mut batch = context.client.create_batch(request).await?;
     if follow {
         let progress = Progress::of_fraction(&batch.name);
         while batch.runs.open() > 0 {
@@ -50,14 +50,14 @@ pub(super) async fn begin(context: &Context, wanted: &CreateBatch, follow: bool)
             let ended = total - batch.runs.open();
             progress.set_fraction(f64::from(ended) / f64::from(total), &format!("{ended} of {total}, {failed} failed"));
             tokio::select! {
-                () = tokio::time::sleep(LOOK_EVERY) => {}
+                () = tokio::time::sleep(POLL_INTERVAL) => {}
                 signal = tokio::signal::ctrl_c() => {
                     signal?;
                     let id = batch.id;
                     bail!("stopped following {id}, which is still running: see 'microtome batches show {id}'");
                 }
             }
-            batch = context.cluster.batch(&batch.id).await?;
+            batch = context.client.batch(&batch.id).await?;
         }
     }
     if !follow && !context.terminal.json {
@@ -83,8 +83,8 @@ fn show(context: &Context, batch: &Batch) -> anyhow::Result<()> {
         ("state", name_of(&batch.state)),
         ("done", format!("{done} of {total}")),
     ];
-    let told = [("failed", failed), ("cancelled", canceled), ("done before", earlier)];
-    pairs.extend(told.iter().filter(|(_, count)| *count > 0).map(|(name, count)| (*name, count.to_string())));
+    let counts = [("failed", failed), ("cancelled", canceled), ("done before", earlier)];
+    pairs.extend(counts.iter().filter(|(_, count)| *count > 0).map(|(name, count)| (*name, count.to_string())));
     for failure in &batch.failures {
         let name = if failure.name.is_empty() { failure.input.as_str() } else { &failure.name };
         pairs.push(("", format!("{name} ({}): {}", failure.run, failure.reason)));
@@ -93,7 +93,7 @@ fn show(context: &Context, batch: &Batch) -> anyhow::Result<()> {
 }
 
 async fn list(context: &Context) -> anyhow::Result<()> {
-    let batches = every(async |query| context.cluster.batches(&query).await).await?;
+    let batches = fetch_all_pages(async |query| context.client.batches(&query).await).await?;
     if context.terminal.json {
         return context.terminal.document(&batches);
     }
@@ -102,12 +102,12 @@ async fn list(context: &Context) -> anyhow::Result<()> {
         return Ok(());
     }
     let row = |batch: &Batch| {
-        let shown = if batch.state == BatchState::Running { Cell::new("running") } else { state(&batch.state) };
+        let state_cell = if batch.state == BatchState::Running { Cell::new("running") } else { state(&batch.state) };
         vec![
             Cell::new(&batch.id),
             Cell::new(&batch.name),
             Cell::new(&batch.pipeline),
-            shown,
+            state_cell,
             Cell::new(format!("{} of {}", batch.runs.done, batch.runs.total)),
             Cell::new(batch.runs.failed),
             Cell::new(time(batch.created_at)),

@@ -1,21 +1,21 @@
 //! `microtome ca`: prints the CA certificate for verifying a cluster's servers.
 
-use crate::{config::Layers, terminal::Terminal};
+use crate::{config::ConfigLayers, terminal::Terminal};
 use anyhow::Context as _;
 use clap::Args;
 use std::{fs, path::PathBuf};
 
 /// Prints the cluster's CA certificate.
 #[derive(Debug, Args)]
-pub(crate) struct Ca {
+pub(crate) struct CaArgs {
     /// Configuration file that contains the secret or the signing key
     #[arg(long, value_name = "FILE", env = "MICROTOME_CONFIG")]
     config: Option<PathBuf>,
 }
 
 /// Prints the certificate as PEM, for `--ca`, browsers and other clients.
-pub(crate) fn run(terminal: Terminal, options: &Ca) -> anyhow::Result<()> {
-    let layers = Layers::load(options.config.as_deref())?;
+pub(crate) fn run(terminal: Terminal, options: &CaArgs) -> anyhow::Result<()> {
+    let layers = ConfigLayers::load(options.config.as_deref())?;
     let auth = layers.auth()?;
     let tls = layers.tls(auth.is_on())?;
     let pem = match (tls.certificate, tls.ca_file) {

@@ -1,7 +1,7 @@
 //! `check`: validates a configuration and prints the effective settings.
 
 use crate::{
-    config::{ConfigError, Layers},
+    config::{ConfigError, ConfigLayers},
     terminal::{Terminal, note},
 };
 use clap::Args;
@@ -10,15 +10,15 @@ use std::path::PathBuf;
 
 /// Checks a configuration.
 #[derive(Debug, Args)]
-pub(crate) struct Check {
+pub(crate) struct CheckArgs {
     /// Configuration file; if omitted, only environment variables and defaults are used
     #[arg(env = "MICROTOME_CONFIG")]
     file: Option<PathBuf>,
 }
 
 /// Prints the settings. Returns an error if a server would not start with them.
-pub(crate) fn run(terminal: Terminal, options: &Check) -> anyhow::Result<()> {
-    let validated = Layers::load(options.file.as_deref())?.validate();
+pub(crate) fn run(terminal: Terminal, options: &CheckArgs) -> anyhow::Result<()> {
+    let validated = ConfigLayers::load(options.file.as_deref())?.validate();
     if terminal.json {
         terminal.document(&validated)?;
     } else {

@@ -1,10 +1,10 @@
 //! `nodes` and `cluster`: server status.
 
-use super::{Context, every, foresight::time, rebalance, scaling};
+use super::{Context, fetch_all_pages, node_operations, operation_summary::time, rebalance};
 use crate::terminal::{self, note, size, state};
 use comfy_table::{Cell, Color};
 use microtome_proto::{
-    cluster::{Checks, Cluster, Healing},
+    cluster::{AuthMode, Cluster, Healing},
     node::{Lifecycle, Node, NodeReport, Scheduling},
     protocol::PROTOCOL,
     time::CLOCK_TOLERANCE_MS,
@@ -12,7 +12,7 @@ use microtome_proto::{
 
 /// Lists the storage nodes.
 pub(crate) async fn nodes(context: &Context) -> anyhow::Result<()> {
-    let nodes = every(async |query| context.cluster.nodes(&query).await).await?;
+    let nodes = fetch_all_pages(async |query| context.client.nodes(&query).await).await?;
     if context.terminal.json {
         return context.terminal.document(&nodes);
     }
@@ -41,7 +41,8 @@ pub(crate) async fn nodes(context: &Context) -> anyhow::Result<()> {
 fn remarks(node: &Node) -> Vec<String> {
     let name = format!("{} ({})", node.name, node.id);
     let maintenance = node.maintenance_until.map(|at| format!("{name} is in maintenance until {}", terminal::time(at)));
-    let repair = node.repair_starts_at.map(|at| format!("repair of the replicas on {name} starts at {}", terminal::time(at)));
+    let repair =
+        node.repair_starts_at.map(|at| format!("repair of the replicas on {name} starts at {}", terminal::time(at)));
     let clock = node.clock_offset_ms.and_then(clock).map(|clock| format!("the clock of {name} is {clock}"));
     [maintenance, repair, clock].into_iter().flatten().collect()
 }
@@ -54,12 +55,12 @@ fn clock(offset_ms: i64) -> Option<String> {
 
 fn row(node: &Node) -> Vec<Cell> {
     let report = node.report.as_ref();
-    let told = |text: Option<String>| Cell::new(text.unwrap_or_else(|| "–".to_owned()));
+    let optional_cell = |text: Option<String>| Cell::new(text.unwrap_or_else(|| "–".to_owned()));
     let work = match (node.lifecycle, node.scheduling, &node.drain) {
         (Lifecycle::Removed, _, _) => state(&node.lifecycle),
         _ if node.maintenance_until.is_some() => Cell::new("maintenance").fg(Color::Yellow),
         (_, Scheduling::Active, _) => Cell::new("yes"),
-        (_, _, Some(drain)) => Cell::new(scaling::left(drain)).fg(Color::Yellow),
+        (_, _, Some(drain)) => Cell::new(node_operations::format_drain_progress(drain)).fg(Color::Yellow),
         (_, other, None) => state(&other),
     };
     vec![
@@ -67,14 +68,14 @@ fn row(node: &Node) -> Vec<Cell> {
         Cell::new(&node.name),
         state(&node.availability),
         work,
-        told(node.zone.clone()),
+        optional_cell(node.zone.clone()),
         Cell::new(node.replicas),
-        told(report.map(|report| size(report.stored))),
+        optional_cell(report.map(|report| size(report.stored))),
         report.map_or_else(|| Cell::new("–"), free),
-        told(report.map(|report| size(report.disk_total))),
-        report.map_or_else(|| Cell::new("–"), checked),
-        told(report.map(|report| format!("{:.0} %", report.cpu * 100.0))),
-        told(report.map(|report| format!("{:.2}", report.load))),
+        optional_cell(report.map(|report| size(report.disk_total))),
+        report.map_or_else(|| Cell::new("–"), scrub_cell),
+        optional_cell(report.map(|report| format!("{:.0} %", report.cpu * 100.0))),
+        optional_cell(report.map(|report| format!("{:.2}", report.load))),
         Cell::new(&node.url),
     ]
 }
@@ -85,7 +86,7 @@ fn free(report: &NodeReport) -> Cell {
 }
 
 /// Shows the number of damaged replicas, or the scrub progress if there are none.
-fn checked(report: &NodeReport) -> Cell {
+fn scrub_cell(report: &NodeReport) -> Cell {
     match (&report.scrub, report.damaged) {
         (_, damaged @ 1..) => Cell::new(format!("{damaged} damaged")).fg(Color::Red),
         (None, 0) => Cell::new("not yet"),
@@ -110,7 +111,7 @@ fn version(cluster: &Cluster) -> String {
 
 /// Shows the cluster.
 pub(crate) async fn cluster(context: &Context) -> anyhow::Result<()> {
-    let cluster = context.cluster.cluster().await?;
+    let cluster = context.client.cluster().await?;
     if context.terminal.json {
         return context.terminal.document(&cluster);
     }
@@ -118,7 +119,7 @@ pub(crate) async fn cluster(context: &Context) -> anyhow::Result<()> {
     let healing = if healing.materials == 0 && healing.copies == 0 {
         "nothing".to_owned()
     } else {
-        let (materials, copies, left) = (healing.materials, healing.copies, left(healing));
+        let (materials, copies, left) = (healing.materials, healing.copies, format_repair_progress(healing));
         let waits = healing
             .repair_starts_at
             .map(|at| format!("; {} waiting for their nodes until {}", healing.waiting, terminal::time(at)));
@@ -131,18 +132,18 @@ pub(crate) async fn cluster(context: &Context) -> anyhow::Result<()> {
         ("materials", format!("{}, {}", cluster.materials, size(cluster.bytes))),
         ("healing", healing),
     ];
-    if cluster.auth == Checks::Off {
+    if cluster.auth == AuthMode::Off {
         pairs.push((
             "tokens",
             "NOT CHECKED: anyone who can reach a server has full access (set 'secret' under [auth])".to_owned(),
         ));
     }
-    pairs.extend(cluster.rebalance.as_ref().map(|moving| ("rebalance", rebalance::left(moving))));
+    pairs.extend(cluster.rebalance.as_ref().map(|moving| ("rebalance", rebalance::format_progress(moving))));
     pairs.extend(cluster.expiry_paused.as_ref().map(|reason| ("expiry", format!("paused: {reason}"))));
     pairs.push(("leader", format!("coordinator {} in term {}", cluster.leader, cluster.term)));
     context.terminal.pairs(&pairs)?;
     let rows = cluster.coordinators.iter().map(|coordinator| {
-        let what = match (coordinator.leader, coordinator.live) {
+        let role = match (coordinator.leader, coordinator.live) {
             (true, _) => Cell::new("leads").fg(Color::Green),
             (false, true) => Cell::new("follows").fg(Color::Green),
             (false, false) => Cell::new("silent").fg(Color::Red),
@@ -154,14 +155,14 @@ pub(crate) async fn cluster(context: &Context) -> anyhow::Result<()> {
             }
             None => Cell::new("–"),
         };
-        vec![Cell::new(coordinator.id), what, Cell::new(lag), clock, Cell::new(&coordinator.url)]
+        vec![Cell::new(coordinator.id), role, Cell::new(lag), clock, Cell::new(&coordinator.url)]
     });
     context.terminal.line("")?;
     context.terminal.table(&["COORDINATOR", "STATE", "BEHIND", "CLOCK", "URL"], rows.collect(), &[2])
 }
 
 /// Formats the bytes left to repair, the rate and the ETA.
-pub(crate) fn left(healing: &Healing) -> String {
+pub(crate) fn format_repair_progress(healing: &Healing) -> String {
     let time = healing.seconds_left.map(|seconds| format!(", {} left", time(seconds)));
     let (bytes, rate) = (size(healing.bytes_left), size(healing.bytes_per_s as u64));
     format!("{bytes} to copy at {rate}/s{}", time.unwrap_or_default())

@@ -7,21 +7,21 @@ use microtome_client::check_address;
 use microtome_proto::{
     CoordinatorId,
     cluster::{AddCoordinator, Coordinator},
-    operation::How,
+    operation::OperationOptions,
 };
 
 /// Adds or removes coordinators in a running cluster. List them with 'microtome cluster'.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Coordinators {
+pub(crate) enum CoordinatorsCommand {
     /// Add a coordinator that was started with an empty data folder; it becomes a voter once it has caught up
-    Add(Add),
+    Add(AddCoordinatorArgs),
     /// Permanently remove a coordinator; stop its process afterwards
-    Remove(Remove),
+    Remove(RemoveCoordinatorArgs),
 }
 
 /// See [`CoordinatorsCommand::Add`].
 #[derive(Debug, Args)]
-pub(crate) struct Add {
+pub(crate) struct AddCoordinatorArgs {
     /// Numeric ID of the new coordinator; must never have been used before
     id: CoordinatorId,
     /// URL of the new coordinator
@@ -34,7 +34,7 @@ pub(crate) struct Add {
 
 /// See [`CoordinatorsCommand::Remove`].
 #[derive(Debug, Args)]
-pub(crate) struct Remove {
+pub(crate) struct RemoveCoordinatorArgs {
     /// Numeric ID of the coordinator
     id: CoordinatorId,
     /// Only check whether the cluster can continue without the coordinator
@@ -43,29 +43,30 @@ pub(crate) struct Remove {
 }
 
 /// Changes the membership and prints the resulting members.
-pub(crate) async fn run(context: &Context, command: Coordinators) -> anyhow::Result<()> {
-    let how = |dry_run| How { dry_run, force: false };
-    let (all, done, dry_run) = match command {
-        Coordinators::Add(Add { id, url, dry_run }) => {
-            let all = context.cluster.add_coordinator(&AddCoordinator { id, url }, how(dry_run)).await?;
-            (all, format!("added coordinator {id}: add it to 'coordinators' on every server"), dry_run)
+pub(crate) async fn run(context: &Context, command: CoordinatorsCommand) -> anyhow::Result<()> {
+    let options = |dry_run| OperationOptions { dry_run, force: false };
+    let (members, done, dry_run) = match command {
+        CoordinatorsCommand::Add(AddCoordinatorArgs { id, url, dry_run }) => {
+            let members = context.client.add_coordinator(&AddCoordinator { id, url }, options(dry_run)).await?;
+            (members, format!("added coordinator {id}: add it to 'coordinators' on every server"), dry_run)
         }
-        Coordinators::Remove(Remove { id, dry_run }) => {
-            let present = context.cluster.cluster().await?.coordinators;
-            if !present.iter().any(|coordinator| coordinator.id == id) {
-                return Err(NotFound(format!("there is no coordinator {id}: list them with 'microtome cluster'")).into());
+        CoordinatorsCommand::Remove(RemoveCoordinatorArgs { id, dry_run }) => {
+            let current = context.client.cluster().await?.coordinators;
+            if !current.iter().any(|coordinator| coordinator.id == id) {
+                return Err(
+                    NotFound(format!("there is no coordinator {id}: list them with 'microtome cluster'")).into()
+                );
             }
-            let all = context.cluster.remove_coordinator(id, how(dry_run)).await?;
-            let done = format!(
-                "removed coordinator {id}: stop its process and remove it from 'coordinators' on every server"
-            );
-            (all, done, dry_run)
+            let members = context.client.remove_coordinator(id, options(dry_run)).await?;
+            let done =
+                format!("removed coordinator {id}: stop its process and remove it from 'coordinators' on every server");
+            (members, done, dry_run)
         }
     };
     if context.terminal.json {
-        return context.terminal.document(&all);
+        return context.terminal.document(&members);
     }
     note(if dry_run { "dry run succeeded; nothing was changed" } else { &done });
     let list = |one: &Coordinator| format!("{} {}", one.id, one.url);
-    context.terminal.line(&all.iter().map(list).collect::<Vec<_>>().join("\n"))
+    context.terminal.line(&members.iter().map(list).collect::<Vec<_>>().join("\n"))
 }

@@ -11,11 +11,11 @@ use std::{
 };
 
 /// Delay before reconnecting to an interrupted log stream.
-const AGAIN_AFTER: Duration = Duration::from_secs(1);
+const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 
 /// Shows a log.
 #[derive(Debug, Args)]
-pub(crate) struct Logs {
+pub(crate) struct LogsArgs {
     /// Run ID
     run: RunId,
     /// Print standard error instead of standard output
@@ -27,21 +27,21 @@ pub(crate) struct Logs {
 }
 
 /// Streams the log to standard output.
-pub(crate) async fn show(context: &Context, options: Logs) -> anyhow::Result<()> {
-    let which = if options.stderr { LogStream::Stderr } else { LogStream::Stdout };
-    let (mut shown, mut attempt) = (0, context.cluster.run(&options.run).await?.attempt);
+pub(crate) async fn show(context: &Context, options: LogsArgs) -> anyhow::Result<()> {
+    let stream = if options.stderr { LogStream::Stderr } else { LogStream::Stdout };
+    let (mut offset, mut attempt) = (0, context.client.run(&options.run).await?.attempt);
     loop {
-        let mut log = context.cluster.run_log(&options.run, which, shown, options.follow).await?;
+        let mut log = context.client.run_log(&options.run, stream, offset, options.follow).await?;
         loop {
             match log.chunk().await {
                 Ok(Some(bytes)) => {
-                    shown += bytes.len() as u64;
+                    offset += bytes.len() as u64;
                     let mut out = io::stdout().lock();
                     out.write_all(&bytes).and_then(|()| out.flush()).map_err(output_failed)?;
                 }
-                Ok(None) if !options.follow || context.cluster.run(&options.run).await?.state.is_final() => {
-                    if shown == 0 {
-                        note(&format!("{} has written nothing on {which}", options.run));
+                Ok(None) if !options.follow || context.client.run(&options.run).await?.state.is_final() => {
+                    if offset == 0 {
+                        note(&format!("{} has written nothing on {stream}", options.run));
                     }
                     return Ok(());
                 }
@@ -51,13 +51,13 @@ pub(crate) async fn show(context: &Context, options: Logs) -> anyhow::Result<()>
                 Err(error) => return Err(error.into()),
             }
         }
-        tokio::time::sleep(AGAIN_AFTER).await;
-        let now = context.cluster.run(&options.run).await?.attempt;
-        if now != attempt && shown > 0 {
+        tokio::time::sleep(RECONNECT_DELAY).await;
+        let now = context.client.run(&options.run).await?.attempt;
+        if now != attempt && offset > 0 {
             note(&format!("{} is restarting on another node", options.run));
         }
         if now != attempt {
-            (shown, attempt) = (0, now);
+            (offset, attempt) = (0, now);
         }
     }
 }

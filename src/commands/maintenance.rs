@@ -1,14 +1,16 @@
 //! `maintenance`: planned downtime of a storage node.
 
-use super::{Context, every, foresight::amount, foresight::counted, scaling::named};
+use super::{
+    Context, fetch_all_pages, node_operations::resolve_node, operation_summary::amount, operation_summary::pluralise,
+};
 use crate::{config::parse_duration, terminal};
 use clap::Args;
-use microtome_proto::operation::{How, Maintained};
+use microtome_proto::operation::{MaintenanceResult, OperationOptions};
 use std::time::Duration;
 
 /// Starts or ends a node's maintenance window.
 #[derive(Debug, Args)]
-pub(crate) struct Maintenance {
+pub(crate) struct MaintenanceArgs {
     /// Node ID, or node name if it is unique
     node: String,
     /// Maximum duration, such as 30m, 2h or 1d
@@ -23,13 +25,13 @@ pub(crate) struct Maintenance {
 }
 
 /// Starts or ends a node's maintenance window.
-pub(crate) async fn maintain(context: &Context, options: Maintenance) -> anyhow::Result<()> {
-    let nodes = every(async |query| context.cluster.nodes(&query).await).await?;
-    let node = named(&nodes, &options.node)?;
-    let how = How { dry_run: options.dry_run, ..How::default() };
+pub(crate) async fn maintain(context: &Context, options: MaintenanceArgs) -> anyhow::Result<()> {
+    let nodes = fetch_all_pages(async |query| context.client.nodes(&query).await).await?;
+    let node = resolve_node(&nodes, &options.node)?;
+    let operation_options = OperationOptions { dry_run: options.dry_run, ..OperationOptions::default() };
     let maintained = match options.lasts {
-        Some(lasts) => context.cluster.begin_maintenance(&node, lasts.as_secs(), how).await?,
-        None => context.cluster.end_maintenance(&node, how).await?,
+        Some(lasts) => context.client.begin_maintenance(&node, lasts.as_secs(), operation_options).await?,
+        None => context.client.end_maintenance(&node, operation_options).await?,
     };
     if context.terminal.json {
         return context.terminal.document(&maintained);
@@ -37,14 +39,16 @@ pub(crate) async fn maintain(context: &Context, options: Maintenance) -> anyhow:
     context.terminal.line(&describe(&maintained))
 }
 
-fn describe(maintained: &Maintained) -> String {
+fn describe(maintained: &MaintenanceResult) -> String {
     let node = format!("{} ({})", maintained.name, maintained.node);
-    let (would, is) = if maintained.dry_run { ("dry run: ", "would be") } else { ("", "is") };
+    let (prefix, is) = if maintained.dry_run { ("dry run: ", "would be") } else { ("", "is") };
     let Some(until) = maintained.until else {
-        return format!("{would}{node} {is} out of maintenance: it accepts new files, and downtime triggers repair again");
+        return format!(
+            "{prefix}{node} {is} out of maintenance: it accepts new files, and downtime triggers repair again"
+        );
     };
     let mut lines = vec![format!(
-        "{would}{node} {is} in maintenance until {}: it receives no new data, and downtime does not trigger repair",
+        "{prefix}{node} {is} in maintenance until {}: it receives no new data, and downtime does not trigger repair",
         terminal::time(until)
     )];
     if maintained.only_here.copies > 0 {
@@ -55,7 +59,7 @@ fn describe(maintained: &Maintained) -> String {
         ));
     }
     if maintained.uploads > 0 {
-        lines.push(format!("still in progress: {}", counted(maintained.uploads, "upload", "uploads")));
+        lines.push(format!("still in progress: {}", pluralise(maintained.uploads, "upload", "uploads")));
     }
     if !maintained.dry_run {
         lines.push(format!("'microtome maintenance {} --end' ends it earlier", maintained.node));
@@ -70,7 +74,7 @@ mod tests {
 
     #[test]
     fn sole_replicas_are_reported_before_shutdown() {
-        let maintained = Maintained {
+        let maintained = MaintenanceResult {
             node: "n-2".parse().unwrap(),
             name: "cellar".to_owned(),
             dry_run: false,
@@ -80,7 +84,7 @@ mod tests {
         };
         let text = describe(&maintained);
         assert!(text.contains("3 replicas") && text.contains("1 upload") && text.contains("--end"), "{text}");
-        let ended = describe(&Maintained { until: None, dry_run: true, ..maintained });
+        let ended = describe(&MaintenanceResult { until: None, dry_run: true, ..maintained });
         assert!(ended.starts_with("dry run: cellar (n-2) would be out of maintenance"), "{ended}");
     }
 }

@@ -1,9 +1,9 @@
 //! `ls`, `show`, `get`, `rm`: the stored files.
 
-use super::{Context, every};
+use super::{Context, fetch_all_pages};
 use crate::{
     config::parse_pair,
-    failure::{NotFound, Tally, WrongUsage},
+    failure::{NotFound, OutcomeCounter, WrongUsage},
     progress::Progress,
     terminal::{name_of, note, output_failed, size, span, state, time},
 };
@@ -26,7 +26,7 @@ use std::{
 
 /// Lists materials, or a space's files.
 #[derive(Debug, Args)]
-pub(crate) struct Ls {
+pub(crate) struct LsArgs {
     /// List only materials in this space
     #[arg(long, value_name = "NAME")]
     space: Option<String>,
@@ -40,14 +40,14 @@ pub(crate) struct Ls {
 
 /// Shows a material.
 #[derive(Debug, Args)]
-pub(crate) struct Show {
+pub(crate) struct ShowArgs {
     /// Material ID (see 'microtome ls')
     id: MaterialId,
 }
 
 /// Downloads a material.
 #[derive(Debug, Args)]
-pub(crate) struct Get {
+pub(crate) struct GetArgs {
     /// Material ID (see 'microtome ls'), or a file's key if --space is given
     #[arg(value_name = "ID|KEY")]
     what: String,
@@ -61,22 +61,24 @@ pub(crate) struct Get {
 
 /// Deletes materials.
 #[derive(Debug, Args)]
-pub(crate) struct Rm {
+pub(crate) struct RmArgs {
     /// Material IDs (see 'microtome ls')
     #[arg(required = true)]
     ids: Vec<MaterialId>,
 }
 
 /// Lists the materials.
-pub(crate) async fn list(context: &Context, options: Ls) -> anyhow::Result<()> {
+pub(crate) async fn list(context: &Context, options: LsArgs) -> anyhow::Result<()> {
     let materials = match (&options.space, &options.prefix) {
         (Some(space), Some(prefix)) => return files(context, space, prefix).await,
         (space, _) if !options.metadata.is_empty() => {
-            every(async |query| context.cluster.materials_with(&options.metadata, space.as_deref(), &query).await)
-                .await?
+            fetch_all_pages(async |query| {
+                context.client.materials_with(&options.metadata, space.as_deref(), &query).await
+            })
+            .await?
         }
-        (Some(space), None) => every(async |query| context.cluster.materials_in(space, &query).await).await?,
-        (None, _) => every(async |query| context.cluster.materials(&query).await).await?,
+        (Some(space), None) => fetch_all_pages(async |query| context.client.materials_in(space, &query).await).await?,
+        (None, _) => fetch_all_pages(async |query| context.client.materials(&query).await).await?,
     };
     show_list(context, &materials)
 }
@@ -94,11 +96,11 @@ pub(crate) fn show_list(context: &Context, materials: &[Material]) -> anyhow::Re
         vec![
             Cell::new(&material.id),
             Cell::new(&material.name),
-            Cell::new(shown_size(material)),
+            Cell::new(format_size(material)),
             state(&material.state),
-            Cell::new(copies(material)),
+            Cell::new(replica_count(material)),
             Cell::new(time(material.created_at)),
-            Cell::new(ends(material)),
+            Cell::new(expiry(material)),
             Cell::new(material.owner.as_deref().unwrap_or("-")),
         ]
     };
@@ -107,15 +109,15 @@ pub(crate) fn show_list(context: &Context, materials: &[Material]) -> anyhow::Re
 }
 
 /// Formats the expiry date and the idle timeout, if set.
-fn ends(material: &Material) -> String {
+fn expiry(material: &Material) -> String {
     let idle = material.terms.idle_s.map(|seconds| format!("unread for {}", span(seconds)));
-    let ends: Vec<_> = material.terms.expires_at.map(time).into_iter().chain(idle).collect();
-    if ends.is_empty() { "-".to_owned() } else { ends.join(", or ") }
+    let expiry: Vec<_> = material.terms.expires_at.map(time).into_iter().chain(idle).collect();
+    if expiry.is_empty() { "-".to_owned() } else { expiry.join(", or ") }
 }
 
 /// Prints the files in a space whose keys start with `prefix`.
 async fn files(context: &Context, space: &str, prefix: &str) -> anyhow::Result<()> {
-    let files = every_file(context, space, prefix).await?;
+    let files = fetch_all_files(context, space, prefix).await?;
     if context.terminal.json {
         return context.terminal.document(&files);
     }
@@ -127,12 +129,16 @@ async fn files(context: &Context, space: &str, prefix: &str) -> anyhow::Result<(
 }
 
 /// Fetches all files in a space whose keys start with `prefix`.
-pub(super) async fn every_file(context: &Context, space: &str, prefix: &str) -> Result<Vec<SpaceFile>, ClientError> {
+pub(super) async fn fetch_all_files(
+    context: &Context,
+    space: &str,
+    prefix: &str,
+) -> Result<Vec<SpaceFile>, ClientError> {
     let mut query =
         FilesQuery { prefix: Some(prefix.to_owned()), limit: Some(PAGE_ITEMS_MAX), ..FilesQuery::default() };
     let mut all = Vec::new();
     loop {
-        let page = context.cluster.files(space, &query).await?;
+        let page = context.client.files(space, &query).await?;
         all.extend(page.items);
         if page.next_cursor.is_none() {
             return Ok(all);
@@ -141,13 +147,13 @@ pub(super) async fn every_file(context: &Context, space: &str, prefix: &str) -> 
     }
 }
 
-fn shown_size(material: &Material) -> String {
+fn format_size(material: &Material) -> String {
     if material.size_unknown { "not known yet".to_owned() } else { size(material.size) }
 }
 
 /// Shows a material.
-pub(crate) async fn show(context: &Context, options: Show) -> anyhow::Result<()> {
-    let material = context.cluster.material(&options.id).await?;
+pub(crate) async fn show(context: &Context, options: ShowArgs) -> anyhow::Result<()> {
+    let material = context.client.material(&options.id).await?;
     if context.terminal.json {
         return context.terminal.document(&material);
     }
@@ -157,7 +163,7 @@ pub(crate) async fn show(context: &Context, options: Show) -> anyhow::Result<()>
         (
             "size",
             match material.size_unknown {
-                true => shown_size(&material),
+                true => format_size(&material),
                 false => format!("{} ({} bytes)", size(material.size), material.size),
             },
         ),
@@ -167,7 +173,7 @@ pub(crate) async fn show(context: &Context, options: Show) -> anyhow::Result<()>
         ("created", time(material.created_at)),
     ];
     if material.terms.expires_at.is_some() || material.terms.idle_s.is_some() {
-        pairs.push(("ends", ends(&material)));
+        pairs.push(("ends", expiry(&material)));
     }
     pairs.extend(material.owner.clone().map(|owner| ("sent by", owner)));
     pairs.extend(material.used_at.map(|used_at| ("last read", time(used_at))));
@@ -180,8 +186,8 @@ pub(crate) async fn show(context: &Context, options: Show) -> anyhow::Result<()>
     pairs.extend(material.upload_url.clone().map(|url| ("upload", url)));
     match slide_of(context, &material).await? {
         Some(slide) => {
-            pairs.push(("slide", described(&slide)));
-            pairs.push(("viewer", context.page(&material.view)));
+            pairs.push(("slide", describe_slide(&slide)));
+            pairs.push(("viewer", context.page_url(&material.view)));
         }
         None if material.blake3.is_some() => pairs.push(("slide", "no".to_owned())),
         None => {}
@@ -189,8 +195,8 @@ pub(crate) async fn show(context: &Context, options: Show) -> anyhow::Result<()>
     context.terminal.pairs(&pairs)?;
     let row = |replica: &microtome_proto::material::Replica| {
         let live = if replica.live { "yes" } else { "no" };
-        let place = [Cell::new(&replica.node), state(&replica.state), Cell::new(live), Cell::new(replica.generation)];
-        place.into_iter().chain([Cell::new(&replica.url)]).collect()
+        let cells = [Cell::new(&replica.node), state(&replica.state), Cell::new(live), Cell::new(replica.generation)];
+        cells.into_iter().chain([Cell::new(&replica.url)]).collect()
     };
     let rows = material.replicas.iter().map(row).collect();
     context.terminal.line("")?;
@@ -202,7 +208,7 @@ async fn slide_of(context: &Context, material: &Material) -> anyhow::Result<Opti
     if !matches!(material.state, MaterialState::Ready | MaterialState::Degraded) {
         return Ok(None);
     }
-    match context.cluster.slide_info(&material.id).await {
+    match context.client.slide_info(&material.id).await {
         Ok(slide) => Ok(Some(slide)),
         Err(error) => match error.code() {
             Some(Code::NotASlide | Code::UnsupportedSlide | Code::DamagedSlide | Code::Unavailable) => Ok(None),
@@ -211,20 +217,20 @@ async fn slide_of(context: &Context, material: &Material) -> anyhow::Result<Opti
     }
 }
 
-fn described(slide: &SlideInfo) -> String {
+fn describe_slide(slide: &SlideInfo) -> String {
     let mpp = slide.mpp_x.map(|mpp| format!(", {mpp} µm per pixel")).unwrap_or_default();
     format!("{}, {} × {} pixels, {} levels{mpp}", slide.vendor, slide.width, slide.height, slide.levels.len())
 }
 
 /// Formats the live and the target replica count.
-fn copies(material: &Material) -> String {
+fn replica_count(material: &Material) -> String {
     format!("{}/{}", material.population_live, material.population)
 }
 
 /// Downloads a material.
-pub(crate) async fn get(context: &Context, options: Get) -> anyhow::Result<()> {
+pub(crate) async fn get(context: &Context, options: GetArgs) -> anyhow::Result<()> {
     let id = match &options.space {
-        Some(space) => match context.cluster.file_under(space, &options.what).await? {
+        Some(space) => match context.client.file_under(space, &options.what).await? {
             Some(file) => file.material,
             None => {
                 return Err(NotFound(format!("there is no file '{}' in the space '{space}'", options.what)).into());
@@ -236,13 +242,13 @@ pub(crate) async fn get(context: &Context, options: Get) -> anyhow::Result<()> {
             )
         })?,
     };
-    let material = context.cluster.material(&id).await?;
+    let material = context.client.material(&id).await?;
     if material.state == MaterialState::Deleting {
         bail!("{} was deleted: its replicas are being removed", material.id);
     }
     if options.output.as_deref() == Some(Path::new("-")) {
         let stdout = io::stdout().as_fd().try_clone_to_owned().context("cannot write to standard output")?;
-        let fetched = context.cluster.fetch(&material, None, &mut tokio::fs::File::from_std(stdout.into())).await;
+        let fetched = context.client.fetch(&material, None, &mut tokio::fs::File::from_std(stdout.into())).await;
         return match fetched {
             Err(ClientError::Io { source, .. }) => Err(output_failed(source)),
             other => other.map(|_| ()).map_err(Into::into),
@@ -250,10 +256,10 @@ pub(crate) async fn get(context: &Context, options: Get) -> anyhow::Result<()> {
     }
     let to = match options.output {
         Some(path) => path,
-        None => own_name(&material)?,
+        None => default_output_path(&material)?,
     };
     let progress = Progress::of_bytes(&material.name, material.size);
-    let done = context.cluster.download(&material, &to, &|bytes| progress.set(bytes)).await?;
+    let done = context.client.download(&material, &to, &|bytes| progress.set(bytes)).await?;
     drop(progress);
     if context.terminal.json {
         let result = serde_json::json!({
@@ -267,7 +273,7 @@ pub(crate) async fn get(context: &Context, options: Get) -> anyhow::Result<()> {
 
 /// Derives a local file name from the material's name. The name is untrusted, so it must not escape the current folder
 /// or overwrite a file.
-fn own_name(material: &Material) -> anyhow::Result<PathBuf> {
+fn default_output_path(material: &Material) -> anyhow::Result<PathBuf> {
     let name = material.name.rsplit(['/', '\\']).next().unwrap_or_default();
     let plain = !name.is_empty() && name != "." && name != ".." && !name.chars().any(char::is_control);
     let path = PathBuf::from(if plain { name } else { material.id.as_str() });
@@ -278,12 +284,12 @@ fn own_name(material: &Material) -> anyhow::Result<PathBuf> {
 }
 
 /// Deletes materials.
-pub(crate) async fn remove(context: &Context, options: Rm) -> anyhow::Result<()> {
+pub(crate) async fn remove(context: &Context, options: RmArgs) -> anyhow::Result<()> {
     let [id] = options.ids.as_slice() else {
-        let mut tally = Tally::default();
+        let mut tally = OutcomeCounter::default();
         for id in &options.ids {
             tally.count(id.as_str(), delete(context, id).await)?;
-            if tally.is_cut_off() {
+            if tally.is_cluster_unreachable() {
                 break;
             }
         }
@@ -293,7 +299,7 @@ pub(crate) async fn remove(context: &Context, options: Rm) -> anyhow::Result<()>
 }
 
 async fn delete(context: &Context, id: &MaterialId) -> anyhow::Result<()> {
-    context.cluster.delete_material(id).await.with_context(|| format!("cannot delete {id}"))?;
+    context.client.delete_material(id).await.with_context(|| format!("cannot delete {id}"))?;
     match context.terminal.json {
         true => context.terminal.record(&serde_json::json!({ "id": id, "deleted": true })),
         false => context.terminal.line(&format!("deleted {id}")),

@@ -7,22 +7,22 @@ mod ca;
 mod check;
 mod cluster;
 mod coordinators;
-mod copies;
 mod demo;
 mod export;
-mod foresight;
 mod import;
 mod logs;
 mod maintenance;
 mod materials;
+mod node_operations;
+mod operation_summary;
 mod password;
 mod pipelines;
 mod put;
 mod rebalance;
 mod recover;
+mod replication;
 mod restore;
 mod runs;
-mod scaling;
 mod schedules;
 mod serve;
 mod slide;
@@ -36,7 +36,7 @@ use crate::{
     terminal::{Terminal, note},
 };
 use clap::{Args, Parser, Subcommand};
-use microtome_client::{ClientError, Cluster, Credentials, Encryption, check_address};
+use microtome_client::{Client, ClientError, Credentials, TlsConfig, check_address};
 use microtome_proto::{
     operation::Operation,
     page::{Page, PageQuery},
@@ -55,21 +55,21 @@ const REFUSED_MAX: Duration = Duration::from_secs(2);
 /// Stores whole-slide images on storage nodes and processes them in place.
 #[derive(Debug, Parser)]
 #[command(name = "microtome", version, propagate_version = true, after_help = failure::HELP)]
-pub(crate) struct Program {
+pub(crate) struct Cli {
     #[command(flatten)]
-    global: Global,
+    global: GlobalArgs,
     #[command(subcommand)]
     command: Command,
 }
 
-impl Program {
+impl Cli {
     pub(crate) fn is_json(&self) -> bool {
         self.global.json
     }
 }
 
 #[derive(Debug, Args)]
-struct Global {
+struct GlobalArgs {
     /// URL of any coordinator or node; separate several with commas
     #[arg(long, global = true, value_name = "URL", env = "MICROTOME_SERVER", value_delimiter = ',',
           value_parser = check_address, default_value = "http://127.0.0.1:7400")]
@@ -88,76 +88,76 @@ struct Global {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Start a local demo cluster with a replicated slide, an analysis and the viewer
-    Demo(demo::Demo),
+    Demo(demo::DemoArgs),
     /// Run a coordinator
-    Coordinator(serve::Coordinator),
+    Coordinator(serve::CoordinatorArgs),
     /// Run a storage node
-    Node(serve::Node),
+    Node(serve::NodeArgs),
     /// Upload files and folders, resuming interrupted uploads
-    Put(put::Put),
+    Put(put::PutArgs),
     /// Import files from folders, tusd, S3, Swift and web servers
-    Import(import::Import),
+    Import(import::ImportArgs),
     /// List materials, or the files in a space
-    Ls(materials::Ls),
+    Ls(materials::LsArgs),
     /// Show a material's details, replicas and slide properties
-    Show(materials::Show),
+    Show(materials::ShowArgs),
     /// Download a material
-    Get(materials::Get),
+    Get(materials::GetArgs),
     /// Export a space to a folder
-    Export(export::Export),
+    Export(export::ExportArgs),
     /// Delete materials and all their replicas
-    Rm(materials::Rm),
+    Rm(materials::RmArgs),
     /// List storage nodes
     Nodes,
     /// Manage spaces, their permissions and their quotas
     #[command(subcommand)]
-    Spaces(spaces::Spaces),
+    Spaces(spaces::SpacesCommand),
     /// Stop placing new data on a node, keeping its existing data
-    Cordon(scaling::Act),
+    Cordon(node_operations::NodeOperationArgs),
     /// Return a node to service and cancel any drain
-    Uncordon(scaling::Act),
+    Uncordon(node_operations::NodeOperationArgs),
     /// Announce planned downtime of a node, so that its data is not re-replicated
-    Maintenance(maintenance::Maintenance),
+    Maintenance(maintenance::MaintenanceArgs),
     /// Move all data off a node
-    Drain(scaling::Act),
+    Drain(node_operations::NodeOperationArgs),
     /// Permanently remove a node from the cluster
-    Remove(scaling::Remove),
+    Remove(node_operations::RemoveNodeArgs),
     /// Move replicas to even out disk usage across nodes
-    Rebalance(rebalance::Rebalance),
+    Rebalance(rebalance::RebalanceArgs),
     /// Add or remove coordinators in a running cluster
     #[command(subcommand)]
-    Coordinators(coordinators::Coordinators),
+    Coordinators(coordinators::CoordinatorsCommand),
     /// Back up the cluster state, users and configuration to a file
-    Backup(backup::Backup),
+    Backup(backup::BackupArgs),
     /// Recreate a coordinator's data folder after data loss
-    Restore(restore::Restore),
+    Restore(restore::RestoreArgs),
     /// Show cluster status: coordinators, leader and repair progress
     Cluster,
     /// Recover files that exist on nodes but are missing from the cluster state
-    Recover(recover::Options),
+    Recover(recover::RecoverArgs),
     /// Run a pipeline on the nodes that store the materials
-    Run(runs::Run),
+    Run(runs::RunArgs),
     /// List runs
     Runs,
     /// Print a run's logs
-    Logs(logs::Logs),
+    Logs(logs::LogsArgs),
     /// Pause runs
-    Pause(runs::Runs),
+    Pause(runs::RunIdsArgs),
     /// Resume paused runs
-    Resume(runs::Runs),
+    Resume(runs::RunIdsArgs),
     /// Cancel runs
-    Cancel(runs::Runs),
+    Cancel(runs::RunIdsArgs),
     /// Create, install and manage pipelines
     #[command(subcommand, visible_alias = "pipelines")]
-    Pipeline(pipelines::Pipelines),
+    Pipeline(pipelines::PipelinesCommand),
     /// Manage batches of runs (start one with 'microtome run --each')
     #[command(subcommand)]
-    Batches(batches::Batches),
+    Batches(batches::BatchesCommand),
     /// Start batches on a schedule
     #[command(subcommand)]
-    Schedules(schedules::Schedules),
+    Schedules(schedules::SchedulesCommand),
     /// Watch a folder, upload new files and optionally run a pipeline on them
-    Watch(watch::Watch),
+    Watch(watch::WatchArgs),
     /// Run a program in a sandbox (used internally by nodes)
     #[command(name = microtome_pipeline::CONFINE, hide = true, disable_help_flag = true)]
     Confine {
@@ -168,50 +168,50 @@ enum Command {
     #[command(subcommand)]
     Slide(slide::SlideCommand),
     /// Log in with a user name and password
-    Login(accounts::Login),
+    Login(accounts::LoginArgs),
     /// Create an account, if the cluster allows self-registration
-    Register(accounts::Register),
+    Register(accounts::RegisterArgs),
     /// Log out
     Logout,
     /// Show your identity and permissions
     Whoami,
     /// Change your password
-    Passwd(accounts::Passwd),
+    Passwd(accounts::PasswdArgs),
     /// Manage users
     #[command(subcommand)]
-    Users(accounts::Users),
+    Users(accounts::UsersCommand),
     /// Manage teams
     #[command(subcommand)]
-    Teams(accounts::Teams),
+    Teams(accounts::TeamsCommand),
     /// Manage cases, which group a team's related materials
     #[command(subcommand)]
-    Cases(accounts::Cases),
+    Cases(accounts::CasesCommand),
     /// Show the audit log
-    Audit(accounts::Audit),
+    Audit(accounts::AuditArgs),
     /// Create a token with the cluster's secret or signing key, or revoke one
-    Token(token::Token),
+    Token(token::TokenArgs),
     /// Validate a configuration and print the effective settings
-    Check(check::Check),
+    Check(check::CheckArgs),
     /// Print the cluster's CA certificate, for --ca and for browsers
-    Ca(ca::Ca),
+    Ca(ca::CaArgs),
 }
 
 impl Command {
     /// Whether the command calls the cluster as the logged-in user.
-    fn asks_as_somebody(&self) -> bool {
+    fn uses_login(&self) -> bool {
         !matches!(
             self,
             Self::Demo(_)
                 | Self::Coordinator(_)
                 | Self::Node(_)
                 | Self::Slide(_)
-                | Self::Pipeline(pipelines::Pipelines::New(_) | pipelines::Pipelines::Pack(_))
+                | Self::Pipeline(pipelines::PipelinesCommand::New(_) | pipelines::PipelinesCommand::Pack(_))
                 | Self::Restore(_)
                 | Self::Ca(_)
                 | Self::Check(_)
                 | Self::Login(_)
                 | Self::Register(_)
-                | Self::Token(token::Token { act: None, .. })
+                | Self::Token(token::TokenArgs { act: None, .. })
         )
     }
 }
@@ -219,63 +219,63 @@ impl Command {
 /// Shared state of commands that call a cluster.
 pub(crate) struct Context {
     pub(crate) terminal: Terminal,
-    pub(crate) cluster: Cluster,
+    pub(crate) client: Client,
     /// The server list as the user gave it. Identifies the cluster in local state.
     pub(crate) named_servers: String,
     pub(crate) servers: Vec<String>,
-    encryption: Encryption,
+    tls: TlsConfig,
 }
 
 /// How often to check whether the access token needs refreshing.
-const REFRESH_EVERY: Duration = Duration::from_secs(20);
+const REFRESH_INTERVAL: Duration = Duration::from_secs(20);
 
 impl Context {
-    fn new(global: Global) -> Result<Self, ClientError> {
+    fn new(global: GlobalArgs) -> Result<Self, ClientError> {
         let (named_servers, servers) = (global.server.join(","), global.server.clone());
-        let encryption = global.ca.as_deref().map_or_else(|| Ok(Encryption::by_machine()), Encryption::by_file)?;
+        let tls = global.ca.as_deref().map_or_else(|| Ok(TlsConfig::by_machine()), TlsConfig::by_file)?;
         let token = global.token;
-        let cluster = Cluster::encrypted(global.server, Arc::new(move || token.clone()), encryption.clone());
-        let cluster = cluster.with_deadline(DEADLINE).with_refused_max(REFUSED_MAX);
-        Ok(Self { terminal: Terminal { json: global.json }, cluster, named_servers, servers, encryption })
+        let client = Client::encrypted(global.server, Arc::new(move || token.clone()), tls.clone());
+        let client = client.with_deadline(DEADLINE).with_refused_max(REFUSED_MAX);
+        Ok(Self { terminal: Terminal { json: global.json }, client, named_servers, servers, tls })
     }
 
     /// Uses the saved login for these servers, if there is one, and refreshes it in the background.
     async fn with_login(self) -> anyhow::Result<Self> {
         let Some(credentials) = Credentials::of_user() else { return Ok(self) };
-        let Some(login) = credentials.fresh(&self.cluster, &self.servers).await? else { return Ok(self) };
+        let Some(login) = credentials.fresh(&self.client, &self.servers).await? else { return Ok(self) };
         let token = Arc::new(RwLock::new(login.access_token.0));
-        let present = Arc::clone(&token);
-        let source = move || Some(present.read().unwrap_or_else(PoisonError::into_inner).clone());
-        let cluster = Cluster::encrypted(self.servers.clone(), Arc::new(source), self.encryption.clone());
-        let cluster = cluster.with_deadline(DEADLINE).with_refused_max(REFUSED_MAX);
-        let (refreshing, servers) = (cluster.clone(), self.servers.clone());
+        let current = Arc::clone(&token);
+        let source = move || Some(current.read().unwrap_or_else(PoisonError::into_inner).clone());
+        let client = Client::encrypted(self.servers.clone(), Arc::new(source), self.tls.clone());
+        let client = client.with_deadline(DEADLINE).with_refused_max(REFUSED_MAX);
+        let (refreshing, servers) = (client.clone(), self.servers.clone());
         // Long operations such as uploads outlive an access token.
         tokio::spawn(async move {
             loop {
-                tokio::time::sleep(REFRESH_EVERY).await;
+                tokio::time::sleep(REFRESH_INTERVAL).await;
                 if let Ok(Some(login)) = credentials.fresh(&refreshing, &servers).await {
                     *token.write().unwrap_or_else(PoisonError::into_inner) = login.access_token.0;
                 }
             }
         });
-        Ok(Self { cluster, ..self })
+        Ok(Self { client, ..self })
     }
 
     /// Returns the URL of a page of the web interface.
-    pub(crate) fn page(&self, path: &str) -> String {
-        let base = self.cluster.servers().into_iter().next().unwrap_or_default();
+    pub(crate) fn page_url(&self, path: &str) -> String {
+        let base = self.client.servers().into_iter().next().unwrap_or_default();
         format!("{base}{path}")
     }
 }
 
 /// Runs the command.
-pub(crate) async fn run(program: Program) -> anyhow::Result<()> {
-    if program.command.asks_as_somebody() {
+pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
+    if program.command.uses_login() {
         find_misspelt_variables().iter().for_each(|variable| note(&variable.describe()));
     }
     let has_token = program.global.token.as_ref().is_some_and(|token| !token.is_empty());
     let mut context = Context::new(program.global)?;
-    if !has_token && program.command.asks_as_somebody() {
+    if !has_token && program.command.uses_login() {
         context = context.with_login().await?;
     }
     let terminal = context.terminal;
@@ -292,11 +292,11 @@ pub(crate) async fn run(program: Program) -> anyhow::Result<()> {
         Command::Rm(rm) => materials::remove(&context, rm).await,
         Command::Spaces(command) => spaces::run(&context, command).await,
         Command::Nodes => cluster::nodes(&context).await,
-        Command::Cordon(act) => scaling::act(&context, Operation::Cordon, act).await,
-        Command::Uncordon(act) => scaling::act(&context, Operation::Uncordon, act).await,
+        Command::Cordon(action) => node_operations::act(&context, Operation::Cordon, action).await,
+        Command::Uncordon(action) => node_operations::act(&context, Operation::Uncordon, action).await,
         Command::Maintenance(options) => maintenance::maintain(&context, options).await,
-        Command::Drain(act) => scaling::act(&context, Operation::Drain, act).await,
-        Command::Remove(remove) => scaling::remove(&context, remove).await,
+        Command::Drain(action) => node_operations::act(&context, Operation::Drain, action).await,
+        Command::Remove(remove) => node_operations::remove(&context, remove).await,
         Command::Rebalance(options) => rebalance::run(&context, options).await,
         Command::Coordinators(command) => coordinators::run(&context, command).await,
         Command::Backup(options) => backup::run(&context, &options).await,
@@ -306,9 +306,9 @@ pub(crate) async fn run(program: Program) -> anyhow::Result<()> {
         Command::Run(run) => runs::run(&context, run).await,
         Command::Runs => runs::list(&context).await,
         Command::Logs(logs) => logs::show(&context, logs).await,
-        Command::Pause(runs) => runs::act(&context, runs, runs::Act::Pause).await,
-        Command::Resume(runs) => runs::act(&context, runs, runs::Act::Resume).await,
-        Command::Cancel(runs) => runs::act(&context, runs, runs::Act::Cancel).await,
+        Command::Pause(runs) => runs::act(&context, runs, runs::RunAction::Pause).await,
+        Command::Resume(runs) => runs::act(&context, runs, runs::RunAction::Resume).await,
+        Command::Cancel(runs) => runs::act(&context, runs, runs::RunAction::Cancel).await,
         Command::Pipeline(command) => Box::pin(pipelines::run(&context, command)).await,
         Command::Batches(command) => batches::run(&context, command).await,
         Command::Schedules(command) => schedules::run(&context, command).await,
@@ -321,7 +321,7 @@ pub(crate) async fn run(program: Program) -> anyhow::Result<()> {
         Command::Login(login) => accounts::log_in(&context, login).await,
         Command::Register(options) => accounts::register(&context, options).await,
         Command::Logout => accounts::log_out(&context).await,
-        Command::Whoami => accounts::who(&context).await,
+        Command::Whoami => accounts::whoami(&context).await,
         Command::Passwd(options) => accounts::passwd(&context, options).await,
         Command::Users(command) => accounts::users(&context, command).await,
         Command::Teams(command) => accounts::teams(&context, command).await,
@@ -332,7 +332,9 @@ pub(crate) async fn run(program: Program) -> anyhow::Result<()> {
 }
 
 /// Fetches all pages of a list.
-async fn every<T>(fetch: impl AsyncFn(PageQuery) -> Result<Page<T>, ClientError>) -> Result<Vec<T>, ClientError> {
+async fn fetch_all_pages<T>(
+    fetch: impl AsyncFn(PageQuery) -> Result<Page<T>, ClientError>,
+) -> Result<Vec<T>, ClientError> {
     let mut all = Vec::new();
     let mut query = PageQuery { limit: Some(microtome_proto::limits::PAGE_ITEMS_MAX), cursor: None };
     loop {
@@ -352,16 +354,16 @@ mod tests {
 
     #[test]
     fn the_command_line_is_well_formed() {
-        Program::command().debug_assert();
+        Cli::command().debug_assert();
     }
 
     #[test]
     fn global_flags_are_accepted_before_and_after_the_command() {
-        let program = Program::parse_from(["microtome", "ls", "--server", "a:7400,b:7400", "--json"]);
+        let program = Cli::parse_from(["microtome", "ls", "--server", "a:7400,b:7400", "--json"]);
         assert_eq!(program.global.server, ["http://a:7400", "http://b:7400"]);
         assert!(program.global.json);
-        assert!(Program::try_parse_from(["microtome", "--server", "no address", "ls"]).is_err());
-        let run = Program::try_parse_from(["microtome", "run", "tissue", "m-1", "--param", "level"]);
+        assert!(Cli::try_parse_from(["microtome", "--server", "no address", "ls"]).is_err());
+        let run = Cli::try_parse_from(["microtome", "run", "tissue", "m-1", "--param", "level"]);
         assert_eq!(run.unwrap_err().exit_code(), 2);
     }
 }

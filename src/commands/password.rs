@@ -18,38 +18,37 @@ const INTERRUPT: char = '\u{3}';
 pub(crate) fn get(file: Option<&Path>, prompt: &str) -> anyhow::Result<String> {
     match file {
         Some(path) => read(path),
-        None => ask(prompt),
+        None => read_from_terminal(prompt),
     }
 }
 
 /// Like [`get`], but prompts twice to confirm a new password.
 pub(crate) fn get_new(file: Option<&Path>, prompt: &str) -> anyhow::Result<String> {
     let password = get(file, prompt)?;
-    if file.is_none() && ask("confirm password: ")? != password {
+    if file.is_none() && read_from_terminal("confirm password: ")? != password {
         bail!("the passwords do not match");
     }
     Ok(password)
 }
 
 fn read(path: &Path) -> anyhow::Result<String> {
-    let shown = path.display();
-    if fs::metadata(path).with_context(|| format!("cannot read {shown}"))?.len() > FILE_LEN_MAX {
-        bail!("{shown} is too long for a password: at most {PASSWORD_LEN_MAX} bytes");
+    let display_path = path.display();
+    if fs::metadata(path).with_context(|| format!("cannot read {display_path}"))?.len() > FILE_LEN_MAX {
+        bail!("{display_path} is too long for a password: at most {PASSWORD_LEN_MAX} bytes");
     }
-    let bytes = fs::read(path).with_context(|| format!("cannot read {shown}"))?;
-    let text = text::decode(bytes).with_context(|| format!("cannot read {shown}"))?;
+    let bytes = fs::read(path).with_context(|| format!("cannot read {display_path}"))?;
+    let text = text::decode(bytes).with_context(|| format!("cannot read {display_path}"))?;
     Ok(text.trim_end_matches(['\r', '\n']).to_owned())
 }
 
-fn ask(prompt: &str) -> anyhow::Result<String> {
+fn read_from_terminal(prompt: &str) -> anyhow::Result<String> {
     let terminal = File::options().read(true).write(true).open("/dev/tty");
     let terminal = terminal.context("there is no terminal to prompt for a password: pass a password file")?;
     let before = tcgetattr(&terminal).context("cannot disable terminal echo")?;
     let mut silent = before.clone();
     silent.local_modes.remove(LocalModes::ECHO | LocalModes::ISIG);
-    tcsetattr(&terminal, OptionalActions::Flush, &silent)
-        .context("cannot disable terminal echo")?;
-    let _restored = Restored { terminal: &terminal, before };
+    tcsetattr(&terminal, OptionalActions::Flush, &silent).context("cannot disable terminal echo")?;
+    let _restored = TermiosGuard { terminal: &terminal, before };
     let mut writer = &terminal;
     write!(writer, "{prompt}")?;
     let mut line = String::new();
@@ -62,12 +61,12 @@ fn ask(prompt: &str) -> anyhow::Result<String> {
 }
 
 /// Restores the terminal settings on drop.
-struct Restored<'a> {
+struct TermiosGuard<'a> {
     terminal: &'a File,
     before: Termios,
 }
 
-impl Drop for Restored<'_> {
+impl Drop for TermiosGuard<'_> {
     fn drop(&mut self) {
         let _ = tcsetattr(self.terminal, OptionalActions::Flush, &self.before);
     }

@@ -15,10 +15,10 @@ use std::{
     time::Duration,
 };
 
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum Pipelines {
+pub(crate) enum PipelinesCommand {
     /// List pipelines
     Ls,
     /// Show a pipeline and its parameters
@@ -27,11 +27,11 @@ pub(crate) enum Pipelines {
         pipeline: String,
     },
     /// Create a pipeline folder from a working template
-    New(New),
+    New(NewPipelineArgs),
     /// Build a package from a pipeline folder
-    Pack(Pack),
+    Pack(PackArgs),
     /// Install a pipeline from a package or a folder
-    Install(Install),
+    Install(InstallArgs),
     /// Remove an installed pipeline and its package
     Rm {
         /// NAME@VERSION, NAME for the latest version, or a pipeline ID
@@ -40,7 +40,7 @@ pub(crate) enum Pipelines {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct New {
+pub(crate) struct NewPipelineArgs {
     /// Pipeline name: lower-case letters, digits and hyphens
     name: String,
     /// Folder to create; defaults to the pipeline name
@@ -49,7 +49,7 @@ pub(crate) struct New {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct Pack {
+pub(crate) struct PackArgs {
     /// Folder that contains pipeline.toml
     #[arg(default_value = ".")]
     folder: PathBuf,
@@ -59,26 +59,26 @@ pub(crate) struct Pack {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct Install {
+pub(crate) struct InstallArgs {
     /// A .zip, .tar.gz, .tar.xz or .tar.zst package, or a folder that contains pipeline.toml
     package: PathBuf,
 }
 
-pub(crate) async fn run(context: &Context, command: Pipelines) -> anyhow::Result<()> {
+pub(crate) async fn run(context: &Context, command: PipelinesCommand) -> anyhow::Result<()> {
     match command {
-        Pipelines::Ls => list(context).await,
-        Pipelines::Show { pipeline } => show(context, &context.cluster.pipeline(&pipeline).await?),
-        Pipelines::New(new) => make(context, new),
-        Pipelines::Pack(options) => {
-            let (packed, _) = packed(&options.folder, options.output)?;
+        PipelinesCommand::Ls => list(context).await,
+        PipelinesCommand::Show { pipeline } => show(context, &context.client.pipeline(&pipeline).await?),
+        PipelinesCommand::New(new) => create(context, new),
+        PipelinesCommand::Pack(options) => {
+            let (packed, _) = pack_folder(&options.folder, options.output)?;
             context.terminal.line(&packed.display().to_string())
         }
-        Pipelines::Install(options) => install(context, &options.package).await,
-        Pipelines::Rm { pipeline } => Ok(context.cluster.remove_pipeline(&pipeline).await?),
+        PipelinesCommand::Install(options) => install(context, &options.package).await,
+        PipelinesCommand::Rm { pipeline } => Ok(context.client.remove_pipeline(&pipeline).await?),
     }
 }
 
-fn make(context: &Context, New { name, folder }: New) -> anyhow::Result<()> {
+fn create(context: &Context, NewPipelineArgs { name, folder }: NewPipelineArgs) -> anyhow::Result<()> {
     let folder = folder.unwrap_or_else(|| PathBuf::from(&name));
     new_package(&folder, &name)?;
     context.terminal.line(&folder.display().to_string())?;
@@ -87,7 +87,7 @@ fn make(context: &Context, New { name, folder }: New) -> anyhow::Result<()> {
 }
 
 /// Packs a folder. Returns the package path and the pipeline's title.
-fn packed(folder: &Path, output: Option<PathBuf>) -> anyhow::Result<(PathBuf, String)> {
+fn pack_folder(folder: &Path, output: Option<PathBuf>) -> anyhow::Result<(PathBuf, String)> {
     let manifest = microtome_pipeline::Package::open(folder)?.manifest;
     let output = output.unwrap_or_else(|| PathBuf::from(format!("{}-{}.zip", manifest.name, manifest.version)));
     pack(folder, &output)?;
@@ -97,23 +97,23 @@ fn packed(folder: &Path, output: Option<PathBuf>) -> anyhow::Result<(PathBuf, St
 async fn install(context: &Context, package: &Path) -> anyhow::Result<()> {
     let temporary = tempfile::tempdir()?;
     let package = match package.is_dir() {
-        true => packed(package, Some(temporary.path().join("pipeline.zip")))?.0,
+        true => pack_folder(package, Some(temporary.path().join("pipeline.zip")))?.0,
         false => package.to_owned(),
     };
-    let material = put::one(context, &package).await?;
-    let mut pipeline = context.cluster.install_pipeline(&material.id).await?;
+    let material = put::upload_file(context, &package).await?;
+    let mut pipeline = context.client.install_pipeline(&material.id).await?;
     {
         let progress = Progress::of_fraction("installing");
         while matches!(pipeline.state, PipelineState::Initializing | PipelineState::Installing) {
             progress.set_fraction(pipeline.progress, &name_of(&pipeline.state));
-            tokio::time::sleep(LOOK_EVERY).await;
-            pipeline = context.cluster.pipeline(&pipeline.id).await?;
+            tokio::time::sleep(POLL_INTERVAL).await;
+            pipeline = context.client.pipeline(&pipeline.id).await?;
         }
     }
     if pipeline.state == PipelineState::Error {
         let reason = pipeline.reason.as_deref().unwrap_or("no reason was given");
         // Remove the failed installation. A fixed package is installed from scratch.
-        context.cluster.remove_pipeline(&pipeline.id).await?;
+        context.client.remove_pipeline(&pipeline.id).await?;
         bail!("the package cannot be used: {reason}");
     }
     match context.terminal.json {
@@ -145,21 +145,22 @@ fn show(context: &Context, pipeline: &Pipeline) -> anyhow::Result<()> {
     }
     let parameters = pipeline.form["properties"].as_object().into_iter().flatten();
     pairs.extend(parameters.map(|(name, form)| {
-        let told = [&form["description"], &form["title"], &form["type"]].into_iter().find_map(|text| text.as_str());
-        ("parameter", format!("{name}  {}", told.unwrap_or_default()))
+        let description =
+            [&form["description"], &form["title"], &form["type"]].into_iter().find_map(|text| text.as_str());
+        ("parameter", format!("{name}  {}", description.unwrap_or_default()))
     }));
     context.terminal.pairs(&pairs)
 }
 
 async fn list(context: &Context) -> anyhow::Result<()> {
-    let pipelines = context.cluster.pipelines().await?.items;
+    let pipelines = context.client.pipelines().await?.items;
     if context.terminal.json {
         return context.terminal.document(&pipelines);
     }
     let row = |pipeline: &Pipeline| {
         let name = if pipeline.name.is_empty() { &pipeline.id } else { &pipeline.name };
-        let told = pipeline.reason.as_ref().unwrap_or(&pipeline.description);
-        vec![Cell::new(name), state(&pipeline.state), Cell::new(told)]
+        let description = pipeline.reason.as_ref().unwrap_or(&pipeline.description);
+        vec![Cell::new(name), state(&pipeline.state), Cell::new(description)]
     };
     context.terminal.table(&["PIPELINE", "STATE", "WHAT IT DOES"], pipelines.iter().map(row).collect(), &[])
 }

@@ -1,21 +1,21 @@
 //! `rebalance`: evens out disk usage across nodes.
 
-use super::{Context, foresight, foresight::time};
+use super::{Context, operation_summary, operation_summary::time};
 use crate::{
     progress::Progress,
     terminal::{note, size},
 };
 use clap::Args;
-use microtome_client::Cluster;
-use microtome_proto::{cluster::Rebalance as Moving, operation::How};
+use microtome_client::Client;
+use microtome_proto::{cluster::Rebalance as RebalanceProgress, operation::OperationOptions};
 use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Moves replicas from the fullest nodes to the emptiest.
 #[derive(Debug, Args)]
-pub(crate) struct Rebalance {
+pub(crate) struct RebalanceArgs {
     /// Show what would be moved without changing anything
     #[arg(long)]
     dry_run: bool,
@@ -28,9 +28,9 @@ pub(crate) struct Rebalance {
 }
 
 /// Starts or cancels rebalancing, or prints a dry run.
-pub(crate) async fn run(context: &Context, options: Rebalance) -> anyhow::Result<()> {
+pub(crate) async fn run(context: &Context, options: RebalanceArgs) -> anyhow::Result<()> {
     if options.cancel {
-        context.cluster.stop_rebalance().await?;
+        context.client.stop_rebalance().await?;
         if context.terminal.json {
             // The response has no body, so print the value that `goes_on` would have.
             return context.terminal.document(&serde_json::json!({ "goes_on": false }));
@@ -39,10 +39,10 @@ pub(crate) async fn run(context: &Context, options: Rebalance) -> anyhow::Result
         return Ok(());
     }
     let mut interrupt = signal(SignalKind::interrupt())?;
-    let told = context.cluster.rebalance(How { dry_run: options.dry_run, force: false }).await?;
-    if options.wait && told.goes_on {
+    let reply = context.client.rebalance(OperationOptions { dry_run: options.dry_run, force: false }).await?;
+    if options.wait && reply.goes_on {
         tokio::select! {
-            ended = until_ended(&context.cluster) => ended?,
+            ended = wait_until_finished(&context.client) => ended?,
             _ = interrupt.recv() => {
                 note("rebalancing continues: monitor it with 'microtome cluster', stop it with 'microtome rebalance \
                      --cancel'");
@@ -51,35 +51,39 @@ pub(crate) async fn run(context: &Context, options: Rebalance) -> anyhow::Result
         }
     }
     // After waiting, show what is left to move. That is nothing unless the rebalance was cancelled.
-    let told = if options.wait { context.cluster.rebalance(How { dry_run: true, force: false }).await? } else { told };
+    let reply = if options.wait {
+        context.client.rebalance(OperationOptions { dry_run: true, force: false }).await?
+    } else {
+        reply
+    };
     if context.terminal.json {
-        return context.terminal.document(&told);
+        return context.terminal.document(&reply);
     }
-    context.terminal.line(&foresight::rebalanced(&told))
+    context.terminal.line(&operation_summary::describe_rebalance(&reply))
 }
 
-async fn until_ended(cluster: &Cluster) -> anyhow::Result<()> {
+async fn wait_until_finished(client: &Client) -> anyhow::Result<()> {
     let mut progress: Option<Progress> = None;
     let mut total = 0;
-    while let Some(moving) = cluster.cluster().await?.rebalance {
-        total = total.max(moving.bytes_left);
+    while let Some(status) = client.cluster().await?.rebalance {
+        total = total.max(status.bytes_left);
         let bar = progress.get_or_insert_with(|| Progress::of_bytes("rebalance", total));
         bar.grow(total);
-        bar.set(total - moving.bytes_left);
-        tokio::time::sleep(LOOK_EVERY).await;
+        bar.set(total - status.bytes_left);
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     Ok(())
 }
 
 /// Formats the bytes left to move, the rate and the ETA.
-pub(crate) fn left(moving: &Moving) -> String {
-    let seconds = moving.seconds_left.map(|seconds| format!(", {} left", time(seconds))).unwrap_or_default();
+pub(crate) fn format_progress(status: &RebalanceProgress) -> String {
+    let seconds = status.seconds_left.map(|seconds| format!(", {} left", time(seconds))).unwrap_or_default();
     format!(
         "{} moves in progress, {} to move at {}/s{seconds}; nodes are {:.1} % to {:.1} % full",
-        moving.copies,
-        size(moving.bytes_left),
-        size(moving.bytes_per_s as u64),
-        moving.emptiest * 100.0,
-        moving.fullest * 100.0
+        status.copies,
+        size(status.bytes_left),
+        size(status.bytes_per_s as u64),
+        status.emptiest * 100.0,
+        status.fullest * 100.0
     )
 }

@@ -2,7 +2,7 @@
 
 use super::Context;
 use crate::{
-    failure::{ExitStatus, NotAllDone},
+    failure::{ExitStatus, ItemsFailed},
     terminal::{self, note, size},
 };
 use clap::Args;
@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 /// Recovers files that exist on nodes but are missing from the cluster state, with their IDs, names, spaces and owners.
 /// Use it after restoring an older backup or recreating the cluster. It is safe to repeat.
 #[derive(Debug, Args)]
-pub(crate) struct Options {
+pub(crate) struct RecoverArgs {
     /// List the files and what would happen to them, without changing anything
     #[arg(long)]
     dry_run: bool,
@@ -28,7 +28,7 @@ pub(crate) struct Options {
 
 /// The `--json` output.
 #[derive(Debug, Default, Serialize)]
-struct Report {
+struct RecoveryReport {
     dry_run: bool,
     /// Files that were recovered, or would be.
     recovered: Vec<UnknownMaterial>,
@@ -41,20 +41,20 @@ struct Report {
 }
 
 /// Recovers, lists or deletes.
-pub(crate) async fn run(context: &Context, options: Options) -> anyhow::Result<()> {
-    let mut report = Report { dry_run: options.dry_run, ..Report::default() };
-    for some in options.delete.chunks(RECOVERY_PAGE_MAX) {
-        let wanted = Recover { delete: some.to_vec(), after: None };
-        report.deleted.extend(context.cluster.recover(&wanted).await?.items);
+pub(crate) async fn run(context: &Context, options: RecoverArgs) -> anyhow::Result<()> {
+    let mut report = RecoveryReport { dry_run: options.dry_run, ..RecoveryReport::default() };
+    for chunk in options.delete.chunks(RECOVERY_PAGE_MAX) {
+        let request = Recover { delete: chunk.to_vec(), after: None };
+        report.deleted.extend(context.client.recover(&request).await?.items);
     }
     let mut after = None;
     while options.delete.is_empty() {
         let page = match options.dry_run {
-            true => context.cluster.unknown_files(after.as_ref()).await?,
-            false => context.cluster.recover(&Recover { after: after.clone(), delete: Vec::new() }).await?,
+            true => context.client.unknown_files(after.as_ref()).await?,
+            false => context.client.recover(&Recover { after: after.clone(), delete: Vec::new() }).await?,
         };
         after = page.next.clone();
-        report.take(page);
+        report.add_page(page);
         if after.is_none() {
             break;
         }
@@ -67,8 +67,8 @@ pub(crate) async fn run(context: &Context, options: Options) -> anyhow::Result<(
     report.check_complete()
 }
 
-impl Report {
-    fn take(&mut self, page: RecoveryPage) {
+impl RecoveryReport {
+    fn add_page(&mut self, page: RecoveryPage) {
         let (recovered, left): (Vec<_>, Vec<_>) = page.items.into_iter().partition(|item| item.recoverable);
         self.recovered.extend(recovered);
         self.left.extend(left);
@@ -85,7 +85,7 @@ impl Report {
              back",
             nodes.join(", ")
         );
-        Err(NotAllDone { text, status: ExitStatus::PartlyDone }.into())
+        Err(ItemsFailed { text, status: ExitStatus::PartlyDone }.into())
     }
 
     fn show(&self, context: &Context) -> anyhow::Result<()> {
@@ -116,7 +116,7 @@ impl Report {
 }
 
 fn row(item: &UnknownMaterial) -> Vec<Cell> {
-    let place = match (&item.space, &item.key) {
+    let location = match (&item.space, &item.key) {
         (Some(space), Some(key)) => format!("{space}/{key}"),
         (Some(space), None) => space.clone(),
         (None, _) => "–".to_owned(),
@@ -127,7 +127,7 @@ fn row(item: &UnknownMaterial) -> Vec<Cell> {
         Cell::new(&item.name),
         Cell::new(size(item.size)),
         Cell::new(terminal::time(item.created_at)),
-        Cell::new(place),
+        Cell::new(location),
         Cell::new(nodes.join(", ")),
         Cell::new(item.notes.join("; ")),
     ]

@@ -2,12 +2,12 @@
 
 use super::backup::describe;
 use crate::{
-    config::{Flags, Layers},
+    config::{ConfigFlags, ConfigLayers},
     terminal::{Terminal, note},
 };
 use anyhow::Context as _;
 use clap::{ArgGroup, Args};
-use microtome_coordinator::backup::{Backup, NewFolder, found_for_nodes, keep_only, restore};
+use microtome_coordinator::backup::{Backup, RestoreTarget, keep_only, restore, restore_from_nodes};
 use microtome_proto::{ClusterId, CoordinatorId};
 use std::{
     fs,
@@ -19,7 +19,7 @@ use std::{
 /// Initialises the data folder of a cluster's first coordinator. The coordinator must be stopped.
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("source").required(true).args(["file", "cluster", "survivor"]))]
-pub(crate) struct Restore {
+pub(crate) struct RestoreArgs {
     /// Backup file written by 'microtome backup'
     file: Option<PathBuf>,
     /// Restore without a backup, using this cluster ID (c-…) from the nodes' logs or node.json
@@ -46,8 +46,8 @@ pub(crate) struct Restore {
 }
 
 /// Initialises the data folder and prints the next steps.
-pub(crate) fn run(terminal: Terminal, options: Restore) -> anyhow::Result<()> {
-    let Restore { file, cluster, config: path, id, data_dir, write_config, dry_run, .. } = options;
+pub(crate) fn run(terminal: Terminal, options: RestoreArgs) -> anyhow::Result<()> {
+    let RestoreArgs { file, cluster, config: path, id, data_dir, write_config, dry_run, .. } = options;
     let backup = file.as_deref().map(Backup::open).transpose()?;
     if let Some(backup) = &backup {
         // With `--json`, print exactly one document: this summary or the result.
@@ -64,7 +64,11 @@ pub(crate) fn run(terminal: Terminal, options: Restore) -> anyhow::Result<()> {
     let is_configured = path.is_some();
     // The configuration in the backup also specifies the data folder.
     let path = path.or(write_config);
-    let mut folder = Layers::load(path.as_deref())?.coordinator_folder(&Flags { id, data_dir, ..Flags::default() })?;
+    let mut folder = ConfigLayers::load(path.as_deref())?.coordinator_folder(&ConfigFlags {
+        id,
+        data_dir,
+        ..ConfigFlags::default()
+    })?;
     let done = match (&backup, &cluster) {
         (Some(backup), _) => {
             if is_configured && folder.cluster_name != backup.header.name {
@@ -79,7 +83,7 @@ pub(crate) fn run(terminal: Terminal, options: Restore) -> anyhow::Result<()> {
             "has the cluster state of the backup".to_owned()
         }
         (None, Some(cluster)) => {
-            found_for_nodes(&folder, cluster)?;
+            restore_from_nodes(&folder, cluster)?;
             format!("has an empty state of cluster {cluster}")
         }
         (None, None) => {
@@ -91,10 +95,10 @@ pub(crate) fn run(terminal: Terminal, options: Restore) -> anyhow::Result<()> {
         }
     };
     if terminal.json {
-        let NewFolder { path, id, .. } = &folder;
+        let RestoreTarget { path, id, .. } = &folder;
         return terminal.record(&serde_json::json!({ "coordinator": id, "data_dir": path, "done": done }));
     }
-    let NewFolder { path, id, .. } = &folder;
+    let RestoreTarget { path, id, .. } = &folder;
     note(&format!(
         "{} {done}. Start coordinator {id} with this folder, and the nodes will rejoin. Then run 'microtome recover' \
          to recover files missing from the cluster state, and 'microtome coordinators add' to add more coordinators",
@@ -105,7 +109,7 @@ pub(crate) fn run(terminal: Terminal, options: Restore) -> anyhow::Result<()> {
 
 fn write_configuration(path: &Path, text: &str) -> anyhow::Result<()> {
     // An earlier attempt may have written it and failed afterwards.
-    if fs::read_to_string(path).is_ok_and(|present| present == text) {
+    if fs::read_to_string(path).is_ok_and(|existing| existing == text) {
         return Ok(());
     }
     let failed = || format!("cannot write the configuration to {}", path.display());

@@ -1,6 +1,6 @@
 //! `run`, `runs`, `pause`, `resume` and `cancel`: starts and controls pipeline runs.
 
-use super::{Context, batches, every};
+use super::{Context, batches, fetch_all_pages};
 use crate::{
     config::parse_pair,
     progress::Progress,
@@ -9,7 +9,7 @@ use crate::{
 use anyhow::bail;
 use clap::Args;
 use comfy_table::Cell;
-use microtome_client::Cluster;
+use microtome_client::Client;
 use microtome_proto::{
     MaterialId, RunId,
     batch::CreateBatch,
@@ -19,17 +19,17 @@ use microtome_proto::{
 use serde_json::{Map, Value};
 use std::time::Duration;
 
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Runs a pipeline.
 #[derive(Debug, Args)]
-pub(crate) struct Run {
+pub(crate) struct RunArgs {
     /// Pipeline to run: tissue, stain, focus, nuclei, or an installed one (see 'microtome pipeline ls')
     pipeline: String,
     /// IDs of the input materials
     ids: Vec<MaterialId>,
     #[command(flatten)]
-    how: How,
+    how: CommonRunArgs,
     /// Split the run across at most this many nodes; 1 disables splitting
     #[arg(long, value_name = "N", conflicts_with = "many", value_parser = clap::value_parser!(u32).range(1..=i64::from(RUN_PARTS_MAX)))]
     parts: Option<u32>,
@@ -55,7 +55,7 @@ pub(crate) struct Run {
 
 /// Options shared by runs and batches.
 #[derive(Debug, Clone, Args)]
-pub(super) struct How {
+pub(super) struct CommonRunArgs {
     /// Pipeline parameter; the value is parsed as JSON if possible, otherwise used as a string
     #[arg(long = "param", value_name = "KEY=VALUE", value_parser = parse_pair)]
     parameters: Vec<(String, String)>,
@@ -76,7 +76,7 @@ pub(super) struct How {
     key: Option<String>,
 }
 
-impl How {
+impl CommonRunArgs {
     /// Returns the destination of the output files.
     pub(super) fn destination(&self) -> Option<Destination> {
         Some(Destination { space: self.to.clone()?, key: self.key.clone()? })
@@ -84,11 +84,11 @@ impl How {
 
     /// Parses the parameters using the pipeline's parameter schema, so that numeric-looking strings stay strings.
     pub(super) async fn parameters(&self, context: &Context, pipeline: &str) -> anyhow::Result<Value> {
-        let form = match self.parameters.is_empty() {
+        let schema = match self.parameters.is_empty() {
             true => Value::Null,
-            false => context.cluster.pipeline(pipeline).await?.form,
+            false => context.client.pipeline(pipeline).await?.form,
         };
-        let value = |key: &str, text: &String| match form["properties"][key]["type"] == "string" {
+        let value = |key: &str, text: &String| match schema["properties"][key]["type"] == "string" {
             true => Value::String(text.clone()),
             false => serde_json::from_str(text).unwrap_or_else(|_| Value::String(text.clone())),
         };
@@ -98,26 +98,26 @@ impl How {
 
 /// Selects runs by ID.
 #[derive(Debug, Args)]
-pub(crate) struct Runs {
+pub(crate) struct RunIdsArgs {
     /// Run IDs
     #[arg(required = true)]
     runs: Vec<RunId>,
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Act {
+pub(crate) enum RunAction {
     Pause,
     Resume,
     Cancel,
 }
 
 /// Pauses, resumes or cancels runs.
-pub(crate) async fn act(context: &Context, Runs { runs }: Runs, act: Act) -> anyhow::Result<()> {
+pub(crate) async fn act(context: &Context, RunIdsArgs { runs }: RunIdsArgs, act: RunAction) -> anyhow::Result<()> {
     for id in &runs {
         let run = match act {
-            Act::Pause => context.cluster.pause_run(id).await?,
-            Act::Resume => context.cluster.resume_run(id).await?,
-            Act::Cancel => context.cluster.cancel_run(id).await?,
+            RunAction::Pause => context.client.pause_run(id).await?,
+            RunAction::Resume => context.client.resume_run(id).await?,
+            RunAction::Cancel => context.client.cancel_run(id).await?,
         };
         match context.terminal.json {
             true => context.terminal.record(&run)?,
@@ -128,12 +128,12 @@ pub(crate) async fn act(context: &Context, Runs { runs }: Runs, act: Act) -> any
 }
 
 /// Starts a run, or a batch of them.
-pub(crate) async fn run(context: &Context, options: Run) -> anyhow::Result<()> {
+pub(crate) async fn run(context: &Context, options: RunArgs) -> anyhow::Result<()> {
     let to = options.how.destination();
-    let How { name, priority, notify, .. } = options.how.clone();
+    let CommonRunArgs { name, priority, notify, .. } = options.how.clone();
     let parameters = options.how.parameters(context, &options.pipeline).await?;
     if options.each || options.space.is_some() {
-        let wanted = CreateBatch {
+        let request = CreateBatch {
             pipeline: options.pipeline,
             name,
             inputs: options.ids,
@@ -147,9 +147,9 @@ pub(crate) async fn run(context: &Context, options: Run) -> anyhow::Result<()> {
             together: options.together,
             to,
         };
-        return batches::begin(context, &wanted, options.follow).await;
+        return batches::start(context, &request, options.follow).await;
     }
-    let wanted = CreateRun {
+    let request = CreateRun {
         pipeline: options.pipeline,
         name,
         inputs: options.ids,
@@ -159,10 +159,10 @@ pub(crate) async fn run(context: &Context, options: Run) -> anyhow::Result<()> {
         notify,
         to,
     };
-    let mut run = context.cluster.create_run(&wanted).await?;
+    let mut run = context.client.create_run(&request).await?;
     if options.follow {
         run = tokio::select! {
-            run = follow(&context.cluster, &run.id, &wanted.pipeline) => run?,
+            run = follow(&context.client, &run.id, &request.pipeline) => run?,
             signal = tokio::signal::ctrl_c() => {
                 signal?;
                 bail!("stopped following {}, which is still running: see 'microtome runs'", run.id);
@@ -176,26 +176,26 @@ pub(crate) async fn run(context: &Context, options: Run) -> anyhow::Result<()> {
     } else {
         context.terminal.line(run.id.as_str())?;
     }
-    ended_well(&run)
+    ensure_not_failed(&run)
 }
 
 /// Waits for a run to finish and shows its progress.
-pub(crate) async fn follow(cluster: &Cluster, id: &RunId, name: &str) -> anyhow::Result<RunInfo> {
+pub(crate) async fn follow(client: &Client, id: &RunId, name: &str) -> anyhow::Result<RunInfo> {
     let progress = Progress::of_fraction(name);
     loop {
-        let run = cluster.run(id).await?;
+        let run = client.run(id).await?;
         if run.state.is_final() {
             return Ok(run);
         }
         let node = run.node.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
         let label = if run.progress.label.is_empty() { name_of(&run.state) } else { run.progress.label.clone() };
         progress.set_fraction(run.progress.value, &format!("{label}{node}"));
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Returns an error if the run failed or was cancelled.
-pub(crate) fn ended_well(run: &RunInfo) -> anyhow::Result<()> {
+pub(crate) fn ensure_not_failed(run: &RunInfo) -> anyhow::Result<()> {
     let reason = run.reason.as_deref().unwrap_or("no reason was given");
     match run.state {
         RunState::Error if !run.logs.stderr.is_empty() => {
@@ -212,8 +212,8 @@ pub(crate) fn ended_well(run: &RunInfo) -> anyhow::Result<()> {
 }
 
 fn print(context: &Context, run: &RunInfo) -> anyhow::Result<()> {
-    let found = match &run.result {
-        Some(Value::Object(found)) => found.clone(),
+    let results = match &run.result {
+        Some(Value::Object(results)) => results.clone(),
         _ => Map::new(),
     };
     let mut pairs = vec![
@@ -227,8 +227,8 @@ fn print(context: &Context, run: &RunInfo) -> anyhow::Result<()> {
         pairs.push(("took", format!("{:.1} s", end.millis_since(start) as f64 / 1000.0)));
     }
     // Arrays and objects are only printed with `--json`.
-    let plain = found.iter().filter(|(_, value)| !value.is_array() && !value.is_object());
-    pairs.extend(plain.map(|(name, value)| (name.as_str(), value.to_string())));
+    let scalars = results.iter().filter(|(_, value)| !value.is_array() && !value.is_object());
+    pairs.extend(scalars.map(|(name, value)| (name.as_str(), value.to_string())));
     let outputs: Vec<_> =
         run.outputs.iter().map(|output| (output.name.as_str(), output.material.to_string())).collect();
     pairs.extend(outputs);
@@ -237,7 +237,7 @@ fn print(context: &Context, run: &RunInfo) -> anyhow::Result<()> {
 
 /// Lists the runs.
 pub(crate) async fn list(context: &Context) -> anyhow::Result<()> {
-    let runs = every(async |query| context.cluster.runs(&query).await).await?;
+    let runs = fetch_all_pages(async |query| context.client.runs(&query).await).await?;
     if context.terminal.json {
         return context.terminal.document(&runs);
     }

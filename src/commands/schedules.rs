@@ -1,6 +1,6 @@
 //! `schedules`: starts batches at set times or on events.
 
-use super::{Context, runs::How};
+use super::{Context, runs::CommonRunArgs};
 use crate::{
     failure::WrongUsage,
     terminal::{name_of, note, time},
@@ -13,11 +13,11 @@ use microtome_proto::{
 };
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum Schedules {
+pub(crate) enum SchedulesCommand {
     /// List schedules
     Ls,
     /// Create a schedule
-    Add(Box<Add>),
+    Add(Box<AddScheduleArgs>),
     /// Start a schedule's batch now
     Run {
         /// Schedule ID
@@ -44,7 +44,7 @@ pub(crate) enum Schedules {
 const ARRIVAL: &str = "arrival";
 
 #[derive(Debug, Args)]
-pub(crate) struct Add {
+pub(crate) struct AddScheduleArgs {
     /// Trigger: a cron expression in UTC such as '30 2 * * 1-5', 'arrival' for new files in the space, or another
     /// schedule's ID to start when its batch finishes
     #[arg(value_name = "WHEN")]
@@ -63,54 +63,54 @@ pub(crate) struct Add {
     #[arg(long)]
     together: bool,
     #[command(flatten)]
-    how: How,
+    how: CommonRunArgs,
     /// Send notifications only for failures
     #[arg(long, requires = "notify")]
     failures_only: bool,
     /// What to do if the previous batch is still running: skip this one, queue it, or cancel the previous one
     #[arg(long, value_enum, default_value = "skip")]
-    overlap: WhileBusy,
+    overlap: OverlapArg,
     /// Run once to catch up on times missed while the cluster had no leader
     #[arg(long)]
     make_up: bool,
 }
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
-enum WhileBusy {
+enum OverlapArg {
     Skip,
     Queue,
     Replace,
 }
 
-impl From<WhileBusy> for Overlap {
-    fn from(wanted: WhileBusy) -> Self {
-        match wanted {
-            WhileBusy::Skip => Self::Skip,
-            WhileBusy::Queue => Self::Queue,
-            WhileBusy::Replace => Self::Replace,
+impl From<OverlapArg> for Overlap {
+    fn from(arg: OverlapArg) -> Self {
+        match arg {
+            OverlapArg::Skip => Self::Skip,
+            OverlapArg::Queue => Self::Queue,
+            OverlapArg::Replace => Self::Replace,
         }
     }
 }
 
-pub(crate) async fn run(context: &Context, command: Schedules) -> anyhow::Result<()> {
-    let cluster = &context.cluster;
+pub(crate) async fn run(context: &Context, command: SchedulesCommand) -> anyhow::Result<()> {
+    let client = &context.client;
     let enabled = |enabled| PatchSchedule { enabled: Some(enabled) };
     let schedule = match command {
-        Schedules::Ls => return list(context).await,
-        Schedules::Rm { schedule } => return Ok(cluster.delete_schedule(&schedule).await?),
-        Schedules::Add(add) => cluster.create_schedule(&wanted(context, *add).await?).await?,
-        Schedules::Run { schedule } => cluster.run_schedule(&schedule).await?,
-        Schedules::Disable { schedule } => cluster.patch_schedule(&schedule, &enabled(false)).await?,
-        Schedules::Enable { schedule } => cluster.patch_schedule(&schedule, &enabled(true)).await?,
+        SchedulesCommand::Ls => return list(context).await,
+        SchedulesCommand::Rm { schedule } => return Ok(client.delete_schedule(&schedule).await?),
+        SchedulesCommand::Add(add) => client.create_schedule(&build_request(context, *add).await?).await?,
+        SchedulesCommand::Run { schedule } => client.run_schedule(&schedule).await?,
+        SchedulesCommand::Disable { schedule } => client.patch_schedule(&schedule, &enabled(false)).await?,
+        SchedulesCommand::Enable { schedule } => client.patch_schedule(&schedule, &enabled(true)).await?,
     };
     show(context, &schedule)
 }
 
-async fn wanted(context: &Context, add: Add) -> anyhow::Result<CreateSchedule> {
+async fn build_request(context: &Context, add: AddScheduleArgs) -> anyhow::Result<CreateSchedule> {
     // A pipeline may have no inputs and fetch its own data.
-    let works_on_nothing = add.ids.is_empty() && add.space.is_none();
-    if works_on_nothing {
-        let manifest = context.cluster.pipeline(&add.pipeline).await?.manifest;
+    let has_no_inputs = add.ids.is_empty() && add.space.is_none();
+    if has_no_inputs {
+        let manifest = context.client.pipeline(&add.pipeline).await?.manifest;
         if manifest.is_none_or(|manifest| manifest.inputs.min > 0) {
             return Err(WrongUsage("no inputs: pass material IDs or --space".to_owned()).into());
         }
@@ -135,7 +135,7 @@ async fn wanted(context: &Context, add: Add) -> anyhow::Result<CreateSchedule> {
             force: false,
             notify: add.how.notify,
             notify_failures_only: add.failures_only,
-            together: add.together || works_on_nothing,
+            together: add.together || has_no_inputs,
             to,
         },
         overlap: add.overlap.into(),
@@ -144,7 +144,7 @@ async fn wanted(context: &Context, add: Add) -> anyhow::Result<CreateSchedule> {
 }
 
 /// Formats the trigger.
-fn when(schedule: &Schedule) -> String {
+fn trigger(schedule: &Schedule) -> String {
     match (&schedule.after, schedule.on_arrival) {
         (Some(other), _) => format!("after {other}"),
         (None, true) => ARRIVAL.to_owned(),
@@ -169,7 +169,7 @@ fn show(context: &Context, schedule: &Schedule) -> anyhow::Result<()> {
         ("schedule", schedule.id.to_string()),
         ("name", schedule.name.clone()),
         ("pipeline", schedule.batch.pipeline.clone()),
-        ("when", when(schedule)),
+        ("when", trigger(schedule)),
         ("next", next(schedule)),
         ("while busy", name_of(&schedule.overlap)),
     ];
@@ -179,7 +179,7 @@ fn show(context: &Context, schedule: &Schedule) -> anyhow::Result<()> {
 }
 
 async fn list(context: &Context) -> anyhow::Result<()> {
-    let schedules = context.cluster.schedules().await?.items;
+    let schedules = context.client.schedules().await?.items;
     if context.terminal.json {
         return context.terminal.document(&schedules);
     }
@@ -192,7 +192,7 @@ async fn list(context: &Context) -> anyhow::Result<()> {
             Cell::new(&schedule.id),
             Cell::new(&schedule.name),
             Cell::new(&schedule.batch.pipeline),
-            Cell::new(when(schedule)),
+            Cell::new(trigger(schedule)),
             Cell::new(next(schedule)),
             Cell::new(schedule.last_batch.as_ref().map_or("–", |batch| batch.as_str())),
         ]

@@ -1,12 +1,12 @@
 //! `microtome coordinator` and `microtome node`: run a server until it receives a stop signal.
 
 use crate::{
-    config::{ConfigError, Flags, Layers, only_here, parse_pair},
+    config::{ConfigError, ConfigFlags, ConfigLayers, parse_pair, unreachable_loopback},
     terminal::Terminal,
 };
 use anyhow::Context as _;
 use clap::{Args, ValueEnum};
-use microtome_coordinator::{Config as CoordinatorConfig, create_private_files};
+use microtome_coordinator::{Config as CoordinatorConfig, set_private_umask};
 use microtome_proto::CoordinatorId;
 use std::{env, io, net::SocketAddr, path::PathBuf};
 use tokio::{
@@ -25,7 +25,7 @@ enum LogFormat {
 
 /// Options shared by coordinators and nodes.
 #[derive(Debug, Args)]
-struct Common {
+struct ServerArgs {
     /// Configuration file; the defaults suit a single machine
     #[arg(long, value_name = "FILE", env = "MICROTOME_CONFIG")]
     config: Option<PathBuf>,
@@ -51,7 +51,7 @@ struct Common {
 
 /// Runs a coordinator.
 #[derive(Debug, Args)]
-pub(crate) struct Coordinator {
+pub(crate) struct CoordinatorArgs {
     /// Numeric ID of this coordinator
     #[arg(long, value_name = "N")]
     id: Option<CoordinatorId>,
@@ -59,12 +59,12 @@ pub(crate) struct Coordinator {
     #[arg(long, value_name = "ID=URL")]
     coordinator: Vec<String>,
     #[command(flatten)]
-    common: Common,
+    common: ServerArgs,
 }
 
 /// Runs a storage node.
 #[derive(Debug, Args)]
-pub(crate) struct Node {
+pub(crate) struct NodeArgs {
     /// Node name; defaults to the host name
     #[arg(long)]
     name: Option<String>,
@@ -82,14 +82,14 @@ pub(crate) struct Node {
     #[arg(long)]
     new_identity: bool,
     #[command(flatten)]
-    common: Common,
+    common: ServerArgs,
 }
 
 /// Runs a coordinator until SIGTERM or SIGINT.
-pub(crate) async fn coordinator(terminal: Terminal, options: Coordinator) -> anyhow::Result<()> {
+pub(crate) async fn coordinator(terminal: Terminal, options: CoordinatorArgs) -> anyhow::Result<()> {
     let layers = prepare(&options.common)?;
     let saved = layers.saved();
-    let flags = Flags { id: options.id, coordinators: options.coordinator, ..options.common.into_flags() };
+    let flags = ConfigFlags { id: options.id, coordinators: options.coordinator, ..options.common.into_flags() };
     let config = CoordinatorConfig { configuration: saved, ..layers.coordinator(&flags)? };
     if config.coordinators.len().is_multiple_of(2) && !config.coordinators.is_empty() {
         tracing::warn!(
@@ -106,9 +106,9 @@ pub(crate) async fn coordinator(terminal: Terminal, options: Coordinator) -> any
 }
 
 /// Runs a node until SIGTERM or SIGINT.
-pub(crate) async fn node(terminal: Terminal, options: Node) -> anyhow::Result<()> {
+pub(crate) async fn node(terminal: Terminal, options: NodeArgs) -> anyhow::Result<()> {
     let layers = prepare(&options.common)?;
-    let flags = Flags {
+    let flags = ConfigFlags {
         name: options.name,
         zone: options.zone,
         labels: options.labels,
@@ -117,7 +117,7 @@ pub(crate) async fn node(terminal: Terminal, options: Node) -> anyhow::Result<()
         ..options.common.into_flags()
     };
     let config = layers.node(&flags)?;
-    if let Some((address, coordinator)) = only_here(&config) {
+    if let Some((address, coordinator)) = unreachable_loopback(&config) {
         tracing::warn!(
             address,
             coordinator,
@@ -133,30 +133,30 @@ pub(crate) async fn node(terminal: Terminal, options: Node) -> anyhow::Result<()
     served.context("node")
 }
 
-impl Common {
-    fn into_flags(self) -> Flags {
-        Flags {
+impl ServerArgs {
+    fn into_flags(self) -> ConfigFlags {
+        ConfigFlags {
             listen: self.listen,
             url: self.url,
             public_url: self.public_url,
             data_dir: self.data_dir,
-            ..Flags::default()
+            ..ConfigFlags::default()
         }
     }
 }
 
-fn prepare(common: &Common) -> anyhow::Result<Layers> {
+fn prepare(common: &ServerArgs) -> anyhow::Result<ConfigLayers> {
     // Keep materials, logs and passwords private from other local users.
-    create_private_files();
+    set_private_umask();
     if let Some(parent) = common.exit_with_parent {
         exit_with(parent)?;
     }
     log_to_stderr(common.log_format)?;
-    let layers = Layers::load(common.config.as_deref())?;
+    let layers = ConfigLayers::load(common.config.as_deref())?;
     Ok(layers)
 }
 
-fn log_warnings(layers: &Layers) {
+fn log_warnings(layers: &ConfigLayers) {
     for warning in layers.warnings() {
         tracing::warn!("{warning}");
     }
@@ -179,18 +179,18 @@ async fn announce(terminal: Terminal, name: &str, url: Option<String>, listening
 fn stop_on_signal() -> anyhow::Result<CancellationToken> {
     let stop = CancellationToken::new();
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
-    let told = stop.clone();
+    let trigger = stop.clone();
     tokio::spawn(async move {
-        for again in [false, true] {
+        for is_second in [false, true] {
             tokio::select! {
                 _ = terminate.recv() => {}
                 _ = interrupt.recv() => {}
             }
-            if again {
+            if is_second {
                 std::process::exit(1);
             }
             tracing::info!("stopping");
-            told.cancel();
+            trigger.cancel();
         }
     });
     Ok(stop)
@@ -198,8 +198,9 @@ fn stop_on_signal() -> anyhow::Result<CancellationToken> {
 
 fn log_to_stderr(format: LogFormat) -> Result<(), ConfigError> {
     let filter = match env::var("MICROTOME_LOG") {
-        Ok(text) if !text.is_empty() => EnvFilter::try_new(&text)
-            .map_err(|error| ConfigError::at("MICROTOME_LOG", format!("'{text}' is not a valid log filter: {error}")))?,
+        Ok(text) if !text.is_empty() => EnvFilter::try_new(&text).map_err(|error| {
+            ConfigError::at("MICROTOME_LOG", format!("'{text}' is not a valid log filter: {error}"))
+        })?,
         _ => EnvFilter::new("info,openraft=error"),
     };
     let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(io::stderr);

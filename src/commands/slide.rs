@@ -23,23 +23,23 @@ const QUALITY: u8 = 90;
 #[derive(Debug, Subcommand)]
 pub(crate) enum SlideCommand {
     /// Show the vendor, levels, tile sizes and associated images
-    Info(Info),
+    Info(InfoArgs),
     /// Extract a tile, as the stored JPEG bytes where possible, or as PNG
-    Tile(Tile),
+    Tile(TileArgs),
     /// Extract a region, like OpenSlide's read_region
-    Region(Region),
+    Region(RegionArgs),
 }
 
 /// Shows a slide's properties.
 #[derive(Debug, Args)]
-pub(crate) struct Info {
+pub(crate) struct InfoArgs {
     /// Slide file
     file: PathBuf,
 }
 
 /// Extracts a tile.
 #[derive(Debug, Args)]
-pub(crate) struct Tile {
+pub(crate) struct TileArgs {
     /// Slide file
     file: PathBuf,
     /// Pyramid level; 0 is the full resolution
@@ -55,7 +55,7 @@ pub(crate) struct Tile {
 
 /// Extracts a region.
 #[derive(Debug, Args)]
-pub(crate) struct Region {
+pub(crate) struct RegionArgs {
     /// Slide file
     file: PathBuf,
     /// Left edge in pixels of level 0
@@ -72,14 +72,14 @@ pub(crate) struct Region {
     height: u32,
     /// Output format; by default inferred from the file extension
     #[arg(long, value_enum)]
-    format: Option<Format>,
+    format: Option<FormatArg>,
     /// Output file, or '-' for standard output
     #[arg(short, long, value_name = "FILE")]
     output: PathBuf,
 }
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
-enum Format {
+enum FormatArg {
     Png,
     Jpg,
     /// 8-bit RGB in row-major order
@@ -95,12 +95,12 @@ pub(crate) fn run(terminal: Terminal, command: SlideCommand) -> anyhow::Result<(
 }
 
 fn open(path: &Path) -> anyhow::Result<(Slide, Arc<dyn ReadAt>)> {
-    let named = || path.display().to_string();
-    let source: Arc<dyn ReadAt> = Arc::new(FileSource::open(path).with_context(named)?);
-    Ok((Slide::open(Arc::clone(&source)).with_context(named)?, source))
+    let display_path = || path.display().to_string();
+    let source: Arc<dyn ReadAt> = Arc::new(FileSource::open(path).with_context(display_path)?);
+    Ok((Slide::open(Arc::clone(&source)).with_context(display_path)?, source))
 }
 
-fn info(terminal: Terminal, options: &Info) -> anyhow::Result<()> {
+fn info(terminal: Terminal, options: &InfoArgs) -> anyhow::Result<()> {
     let (slide, _) = open(&options.file)?;
     let first = slide.levels().first().context("the slide has no level")?;
     if terminal.json {
@@ -146,7 +146,7 @@ fn info(terminal: Terminal, options: &Info) -> anyhow::Result<()> {
     terminal.table(&["LEVEL", "PIXELS", "DOWNSAMPLE", "TILE", "TILES", "COMPRESSION", "ROAD"], rows, &[0, 1, 2, 3, 4])
 }
 
-fn tile(terminal: Terminal, options: &Tile) -> anyhow::Result<()> {
+fn tile(terminal: Terminal, options: &TileArgs) -> anyhow::Result<()> {
     let (slide, source) = open(&options.file)?;
     let decoded = extension(&options.output) == "png";
     let mut bytes = Vec::new();
@@ -156,26 +156,28 @@ fn tile(terminal: Terminal, options: &Tile) -> anyhow::Result<()> {
         bytes = if decoded { encode::png(&pixels)? } else { encode::jpeg(&pixels, QUALITY)? };
     }
     write(&options.output, &bytes)?;
-    told(terminal, &options.output, &json!({ "path": options.output, "bytes": bytes.len(), "native": native }))
+    print_result(terminal, &options.output, &json!({ "path": options.output, "bytes": bytes.len(), "native": native }))
 }
 
-fn region(terminal: Terminal, options: &Region) -> anyhow::Result<()> {
+fn region(terminal: Terminal, options: &RegionArgs) -> anyhow::Result<()> {
     let format = match (options.format, extension(&options.output).as_str()) {
         (Some(format), _) => format,
-        (None, "png") => Format::Png,
-        (None, "jpg" | "jpeg") => Format::Jpg,
-        (None, "raw" | "rgb") => Format::Raw,
-        (None, _) => return Err(WrongUsage("cannot infer the output format: pass --format png, jpg or raw".to_owned()).into()),
+        (None, "png") => FormatArg::Png,
+        (None, "jpg" | "jpeg") => FormatArg::Jpg,
+        (None, "raw" | "rgb") => FormatArg::Raw,
+        (None, _) => {
+            return Err(WrongUsage("cannot infer the output format: pass --format png, jpg or raw".to_owned()).into());
+        }
     };
     let (slide, _) = open(&options.file)?;
     let pixels: Rgb = slide.region(options.x, options.y, options.level, options.width, options.height)?;
     let bytes = match format {
-        Format::Png => encode::png(&pixels)?,
-        Format::Jpg => encode::jpeg(&pixels, QUALITY)?,
-        Format::Raw => pixels.data,
+        FormatArg::Png => encode::png(&pixels)?,
+        FormatArg::Jpg => encode::jpeg(&pixels, QUALITY)?,
+        FormatArg::Raw => pixels.data,
     };
     write(&options.output, &bytes)?;
-    told(terminal, &options.output, &json!({ "path": options.output, "bytes": bytes.len() }))
+    print_result(terminal, &options.output, &json!({ "path": options.output, "bytes": bytes.len() }))
 }
 
 fn extension(path: &Path) -> String {
@@ -195,7 +197,7 @@ fn write(path: &Path, bytes: &[u8]) -> anyhow::Result<()> {
 }
 
 /// Prints the result, unless the image itself went to standard output.
-fn told(terminal: Terminal, path: &Path, result: &serde_json::Value) -> anyhow::Result<()> {
+fn print_result(terminal: Terminal, path: &Path, result: &serde_json::Value) -> anyhow::Result<()> {
     match (terminal.json, is_stdout(path)) {
         (_, true) => Ok(()),
         (true, false) => terminal.document(result),

@@ -1,6 +1,6 @@
 //! `spaces`: manages spaces, their members and their quotas.
 
-use super::{Context, every};
+use super::{Context, fetch_all_pages};
 use crate::{
     config::{Size, parse_duration},
     failure::WrongUsage,
@@ -16,26 +16,26 @@ use std::time::Duration;
 
 /// Manages spaces, their permissions and their quotas.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Spaces {
+pub(crate) enum SpacesCommand {
     /// List the spaces that you have access to
     List,
     /// Show a space
-    Show(Named),
+    Show(SpaceNameArgs),
     /// Create or update a space; omitted settings are left unchanged
-    Set(Set),
+    Set(SetSpaceArgs),
     /// Delete a space, which must be empty
-    Rm(Named),
+    Rm(SpaceNameArgs),
 }
 
 /// Selects a space by name.
 #[derive(Debug, Args)]
-pub(crate) struct Named {
+pub(crate) struct SpaceNameArgs {
     /// Space name
     name: String,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum Seen {
+enum VisibilityArg {
     /// Members only
     Private,
     /// Anyone with a token that allows reading
@@ -46,12 +46,12 @@ enum Seen {
 
 /// See [`SpacesCommand::Set`].
 #[derive(Debug, Args)]
-pub(crate) struct Set {
+pub(crate) struct SetSpaceArgs {
     /// Space name
     name: String,
     /// Who can read the space's files
     #[arg(long, value_enum)]
-    visibility: Option<Seen>,
+    visibility: Option<VisibilityArg>,
     /// Set a member's role (dropper, reader, writer or manager), such as user:u-7=writer or team:t-2=reader
     #[arg(long = "member", value_name = "MEMBER=ROLE", value_parser = parse_member)]
     members: Vec<(Member, SpaceRole)>,
@@ -60,16 +60,16 @@ pub(crate) struct Set {
     no_members: Vec<Member>,
     /// Maximum total size, such as 500GiB, or 'none'
     #[arg(long, value_name = "SIZE", value_parser = or_none::<Size>)]
-    quota: Option<Limit<Size>>,
+    quota: Option<OptionalLimit<Size>>,
     /// Maximum total size per owner, or 'none'
     #[arg(long, value_name = "SIZE", value_parser = or_none::<Size>)]
-    quota_per_owner: Option<Limit<Size>>,
+    quota_per_owner: Option<OptionalLimit<Size>>,
     /// Delete materials after this time, such as 30m, 12h or 7d, or 'none'
     #[arg(long, value_name = "TIME", value_parser = span_or_none)]
-    expires_in: Option<Limit<Duration>>,
+    expires_in: Option<OptionalLimit<Duration>>,
     /// Delete materials that have not been read for this time, or 'none'
     #[arg(long, value_name = "TIME", value_parser = span_or_none)]
-    idle_expires_in: Option<Limit<Duration>>,
+    idle_expires_in: Option<OptionalLimit<Duration>>,
     /// URL path at which a previous system served the files, such as /v1/AUTH_lab/reports; requests below it are routed
     /// to this space; 'none' clears the list
     #[arg(long = "former-address", value_name = "PATH")]
@@ -78,54 +78,53 @@ pub(crate) struct Set {
 
 /// A limit, or `None` if the argument was 'none'.
 #[derive(Debug, Clone, Copy)]
-struct Limit<T>(Option<T>);
+struct OptionalLimit<T>(Option<T>);
 
-fn or_none<T: std::str::FromStr>(text: &str) -> Result<Limit<T>, T::Err> {
-    if text == "none" { Ok(Limit(None)) } else { text.parse().map(|value| Limit(Some(value))) }
+fn or_none<T: std::str::FromStr>(text: &str) -> Result<OptionalLimit<T>, T::Err> {
+    if text == "none" { Ok(OptionalLimit(None)) } else { text.parse().map(|value| OptionalLimit(Some(value))) }
 }
 
-fn span_or_none(text: &str) -> Result<Limit<Duration>, String> {
-    if text == "none" { Ok(Limit(None)) } else { parse_duration(text).map(|value| Limit(Some(value))) }
+fn span_or_none(text: &str) -> Result<OptionalLimit<Duration>, String> {
+    if text == "none" { Ok(OptionalLimit(None)) } else { parse_duration(text).map(|value| OptionalLimit(Some(value))) }
 }
 
 fn parse_member(text: &str) -> Result<(Member, SpaceRole), String> {
     let (member, role) = text.split_once('=').ok_or("expected MEMBER=ROLE, such as user:u-7=writer")?;
-    let role = serde_json::from_value(role.into()).map_err(|_| "the role must be dropper, reader, writer or manager")?;
+    let role =
+        serde_json::from_value(role.into()).map_err(|_| "the role must be dropper, reader, writer or manager")?;
     Ok((member.parse().map_err(|error: microtome_proto::space::InvalidMember| error.to_string())?, role))
 }
 
-pub(crate) async fn run(context: &Context, command: Spaces) -> anyhow::Result<()> {
+pub(crate) async fn run(context: &Context, command: SpacesCommand) -> anyhow::Result<()> {
     match command {
-        Spaces::List => list(context).await,
-        Spaces::Show(Named { name }) => shown(context, &context.cluster.space(&name).await?),
-        Spaces::Set(set) => {
+        SpacesCommand::List => list(context).await,
+        SpacesCommand::Show(SpaceNameArgs { name }) => print_space(context, &context.client.space(&name).await?),
+        SpacesCommand::Set(set) => {
             let patch = set.patch()?;
-            let changed = match context.cluster.patch_space(&set.name, &patch).await {
-                Err(error) if error.code() == Some(Code::NotFound) => {
-                    context.cluster.describe_space(&set.name, &patch).await
-                }
+            let changed = match context.client.patch_space(&set.name, &patch).await {
+                Err(error) if error.code() == Some(Code::NotFound) => context.client.put_space(&set.name, &patch).await,
                 other => other,
             };
-            shown(context, &changed?)
+            print_space(context, &changed?)
         }
-        Spaces::Rm(Named { name }) => {
-            context.cluster.forget_space(&name).await?;
+        SpacesCommand::Rm(SpaceNameArgs { name }) => {
+            context.client.delete_space(&name).await?;
             context.terminal.line(&format!("deleted the space '{name}'"))
         }
     }
 }
 
-impl Set {
+impl SetSpaceArgs {
     fn patch(&self) -> Result<PatchSpace, WrongUsage> {
-        let visibility = self.visibility.map(|seen| match seen {
-            Seen::Private => Visibility::Private,
-            Seen::Public => Visibility::Public,
-            Seen::Anonymous => Visibility::Anonymous,
+        let visibility = self.visibility.map(|arg| match arg {
+            VisibilityArg::Private => Visibility::Private,
+            VisibilityArg::Public => Visibility::Public,
+            VisibilityArg::Anonymous => Visibility::Anonymous,
         });
         let members = self.members.iter().map(|(member, role)| (member.clone(), Some(*role)));
         let members = members.chain(self.no_members.iter().map(|member| (member.clone(), None)));
-        let bytes = |limit: Option<Limit<Size>>| limit.map(|limit| limit.0.map(|size| size.0));
-        let seconds = |limit: Option<Limit<Duration>>| limit.map(|limit| limit.0.map(|span| span.as_secs()));
+        let bytes = |limit: Option<OptionalLimit<Size>>| limit.map(|limit| limit.0.map(|size| size.0));
+        let seconds = |limit: Option<OptionalLimit<Duration>>| limit.map(|limit| limit.0.map(|span| span.as_secs()));
         let patch = PatchSpace {
             visibility,
             members: members.collect(),
@@ -144,7 +143,7 @@ impl Set {
 }
 
 async fn list(context: &Context) -> anyhow::Result<()> {
-    let spaces = every(async |query| context.cluster.spaces(&query).await).await?;
+    let spaces = fetch_all_pages(async |query| context.client.spaces(&query).await).await?;
     if context.terminal.json {
         return context.terminal.document(&spaces);
     }
@@ -165,24 +164,24 @@ async fn list(context: &Context) -> anyhow::Result<()> {
     context.terminal.table(&["SPACE", "VISIBILITY", "MATERIALS", "SIZE", "QUOTA"], rows, &[2, 3, 4])
 }
 
-fn shown(context: &Context, space: &Space) -> anyhow::Result<()> {
+fn print_space(context: &Context, space: &Space) -> anyhow::Result<()> {
     if context.terminal.json {
         return context.terminal.document(space);
     }
-    let described = &space.description;
+    let settings = &space.description;
     let bytes = |quota: Option<u64>| quota.map_or_else(|| "none".to_owned(), size);
     let mut pairs = vec![
         ("space", space.name.clone()),
-        ("visibility", name_of(&described.visibility)),
+        ("visibility", name_of(&settings.visibility)),
         ("materials", format!("{}, {}", space.materials, size(space.bytes))),
-        ("quota", bytes(described.quota_bytes)),
-        ("quota per owner", bytes(described.quota_bytes_per_owner)),
+        ("quota", bytes(settings.quota_bytes)),
+        ("quota per owner", bytes(settings.quota_bytes_per_owner)),
     ];
-    pairs.extend(described.expires_in_s.map(|seconds| ("expires in", format!("{seconds} s"))));
-    pairs.extend(described.idle_expires_in_s.map(|seconds| ("idle expiry", format!("{seconds} s"))));
-    pairs.extend(described.former_addresses.iter().map(|address| ("former address", address.clone())));
+    pairs.extend(settings.expires_in_s.map(|seconds| ("expires in", format!("{seconds} s"))));
+    pairs.extend(settings.idle_expires_in_s.map(|seconds| ("idle expiry", format!("{seconds} s"))));
+    pairs.extend(settings.former_addresses.iter().map(|address| ("former address", address.clone())));
     pairs.extend(space.created_at.map(|at| ("described", time(at))));
-    pairs.extend(described.members.iter().map(|(member, role)| ("member", format!("{member}  {}", name_of(role)))));
+    pairs.extend(settings.members.iter().map(|(member, role)| ("member", format!("{member}  {}", name_of(role)))));
     context.terminal.pairs(&pairs)
 }
 

@@ -2,7 +2,7 @@
 
 use super::Context;
 use crate::{
-    config::{Layers, parse_duration},
+    config::{ConfigLayers, parse_duration},
     failure::WrongUsage,
     terminal::note,
 };
@@ -10,13 +10,13 @@ use anyhow::Context as _;
 use clap::{Args, Subcommand, ValueEnum};
 use microtome_proto::{
     MaterialId, Timestamp,
-    token::{Claims, MadeToken, Role, now_s},
+    token::{Claims, IssuedToken, Role, now_s},
 };
 use std::{io::Read as _, path::PathBuf, time::Duration};
 
 /// Role of a token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum For {
+enum RoleArg {
     /// Full access
     Administrator,
     /// Can upload to one space (--space) but cannot read
@@ -32,7 +32,7 @@ const TEXT_LEN_MAX: u64 = 16 << 10;
 
 /// Subcommands of `token`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Act {
+pub(crate) enum TokenCommand {
     /// Revoke a token
     Revoke {
         /// Token to revoke; '-' reads it from standard input, which keeps it out of the process list
@@ -44,12 +44,12 @@ pub(crate) enum Act {
 /// Creates a token.
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
-pub(crate) struct Token {
+pub(crate) struct TokenArgs {
     #[command(subcommand)]
-    pub(crate) act: Option<Act>,
+    pub(crate) act: Option<TokenCommand>,
     /// Role of the token; defaults to uploader with --space, viewer with --material, and administrator otherwise
     #[arg(long, value_enum)]
-    role: Option<For>,
+    role: Option<RoleArg>,
     /// Space that an uploader or member token is limited to
     #[arg(long, value_name = "NAME")]
     space: Option<String>,
@@ -71,20 +71,20 @@ pub(crate) struct Token {
 }
 
 /// Prints a new token or revokes an existing one.
-pub(crate) async fn run(context: &Context, options: &Token) -> anyhow::Result<()> {
+pub(crate) async fn run(context: &Context, options: &TokenArgs) -> anyhow::Result<()> {
     let terminal = context.terminal;
-    if let Some(Act::Revoke { taken_back }) = &options.act {
+    if let Some(TokenCommand::Revoke { taken_back }) = &options.act {
         let mut text = taken_back.clone();
         if text == "-" {
             text.clear();
             std::io::stdin().take(TEXT_LEN_MAX).read_to_string(&mut text)?;
         }
-        context.cluster.revoke_token(text.trim()).await?;
+        context.client.revoke_token(text.trim()).await?;
         note("token revoked; nodes will reject it after their next heartbeat");
         return Ok(());
     }
     let role = options.role()?;
-    let auth = Layers::load(options.config.as_deref())?.auth()?;
+    let auth = ConfigLayers::load(options.config.as_deref())?.auth()?;
     let signer = auth.signer()?.context(
         "there is no secret to sign with: pass the configuration file with --config, or set MICROTOME_AUTH_SECRET. A \
          cluster without a secret needs no token",
@@ -105,32 +105,32 @@ pub(crate) async fn run(context: &Context, options: &Token) -> anyhow::Result<()
     claims.material.clone_from(&options.material);
     let token = signer.sign(&claims)?;
     if terminal.json {
-        let ends = i64::try_from(claims.exp.saturating_mul(1000)).unwrap_or(i64::MAX);
-        return terminal.document(&MadeToken { token, expires_at: Timestamp::from_millis(ends) });
+        let expires_ms = i64::try_from(claims.exp.saturating_mul(1000)).unwrap_or(i64::MAX);
+        return terminal.document(&IssuedToken { token, expires_at: Timestamp::from_millis(expires_ms) });
     }
     terminal.line(&token)
 }
 
-impl Token {
+impl TokenArgs {
     fn role(&self) -> Result<Role, WrongUsage> {
-        let fitting = match (&self.space, &self.material) {
-            (Some(_), _) => For::Uploader,
-            (_, Some(_)) => For::Viewer,
-            _ => For::Administrator,
+        let implied = match (&self.space, &self.material) {
+            (Some(_), _) => RoleArg::Uploader,
+            (_, Some(_)) => RoleArg::Viewer,
+            _ => RoleArg::Administrator,
         };
         if self.space.as_ref().is_some_and(|space| space.is_empty() || space.len() > 255) {
             return Err(WrongUsage("a space name must be 1 to 255 bytes long".to_owned()));
         }
-        match (self.role.unwrap_or(fitting), fitting) {
-            (For::Uploader, For::Uploader) => Ok(Role::Uploader),
-            (For::Member, For::Uploader) => Ok(Role::Member),
-            (For::Viewer, For::Viewer) => Ok(Role::Viewer),
-            (For::Administrator, For::Administrator) => Ok(Role::Administrator),
-            (For::Uploader | For::Member, _) => {
+        match (self.role.unwrap_or(implied), implied) {
+            (RoleArg::Uploader, RoleArg::Uploader) => Ok(Role::Uploader),
+            (RoleArg::Member, RoleArg::Uploader) => Ok(Role::Member),
+            (RoleArg::Viewer, RoleArg::Viewer) => Ok(Role::Viewer),
+            (RoleArg::Administrator, RoleArg::Administrator) => Ok(Role::Administrator),
+            (RoleArg::Uploader | RoleArg::Member, _) => {
                 Err(WrongUsage("the uploader and member roles require --space".to_owned()))
             }
-            (For::Viewer, _) => Err(WrongUsage("the viewer role requires --material".to_owned())),
-            (For::Administrator, _) => {
+            (RoleArg::Viewer, _) => Err(WrongUsage("the viewer role requires --material".to_owned())),
+            (RoleArg::Administrator, _) => {
                 Err(WrongUsage("an administrator token cannot be limited to a space or a material".to_owned()))
             }
         }

@@ -1,10 +1,10 @@
 //! `[auth]` and `[accounts]`. Keys and files are validated here, so that errors can name the configuration line.
 
 use super::{
-    ConfigError, Layers, Setting,
-    file::{OneOrMore, Provider as Written, Value},
+    ConfigError, ConfigLayers, Setting,
+    file::{ConfigValue, OneOrMore, ProviderSection},
 };
-use microtome_coordinator::{Accounts, backup::is_unused};
+use microtome_coordinator::{AccountSettings, backup::is_unused};
 use microtome_proto::{
     limits::{PASSWORD_LEN_MAX, PASSWORD_LEN_MIN},
     text,
@@ -19,30 +19,30 @@ use toml::Spanned;
 /// Maximum size of a secret, key or key set file, in bytes.
 const FILE_LEN_MAX: u64 = 256 << 10;
 
-impl Layers {
+impl ConfigLayers {
     /// Resolves the settings for verifying tokens.
     pub(crate) fn auth(&self) -> Result<Settings, ConfigError> {
-        let written = &self.file.auth;
-        let secret = self.secret((&written.secret, "AUTH_SECRET"), (&written.secret_file, "AUTH_SECRET_FILE"))?;
+        let section = &self.file.auth;
+        let secret = self.secret((&section.secret, "AUTH_SECRET"), (&section.secret_file, "AUTH_SECRET_FILE"))?;
         let previous = self.secret(
-            (&written.previous_secret, "AUTH_PREVIOUS_SECRET"),
-            (&written.previous_secret_file, "AUTH_PREVIOUS_SECRET_FILE"),
+            (&section.previous_secret, "AUTH_PREVIOUS_SECRET"),
+            (&section.previous_secret_file, "AUTH_PREVIOUS_SECRET_FILE"),
         )?;
-        let signing_key = match self.get(&written.signing_key_file, None, "AUTH_SIGNING_KEY_FILE")? {
+        let signing_key = match self.get(&section.signing_key_file, None, "AUTH_SIGNING_KEY_FILE")? {
             None => None,
             Some(file) => {
                 let pem = read(&file)?;
-                Signer::from_pem(&pem).map_err(|error| file.wrong(format!("{}: {error}", file.value)))?;
+                Signer::from_pem(&pem).map_err(|error| file.invalid(format!("{}: {error}", file.value)))?;
                 Some(Secret::new(pem))
             }
         };
-        let verifying_keys = self.get(&written.verifying_keys_file, None, "AUTH_VERIFYING_KEYS_FILE")?;
-        let space_claim = self.get(&written.space_claim, None, "AUTH_SPACE_CLAIM")?;
+        let verifying_keys = self.get(&section.verifying_keys_file, None, "AUTH_VERIFYING_KEYS_FILE")?;
+        let space_claim = self.get(&section.space_claim, None, "AUTH_SPACE_CLAIM")?;
         if let Some(claim) = space_claim.as_ref().filter(|claim| claim.value.is_empty()) {
-            return Err(claim.wrong("space_claim is empty"));
+            return Err(claim.invalid("space_claim is empty"));
         }
         let space_claim = space_claim.map(|claim| claim.value);
-        let providers = written.providers.iter().map(|provider| self.provider(provider, space_claim.as_ref()));
+        let providers = section.providers.iter().map(|provider| self.provider(provider, space_claim.as_ref()));
         let providers = providers.collect::<Result<_, _>>()?;
         let settings = Settings {
             secret,
@@ -52,11 +52,11 @@ impl Layers {
             providers,
             space_claim,
         };
-        if let Some(pair) = same_issuer(&written.providers) {
+        if let Some(pair) = duplicate_issuer(&section.providers) {
             return Err(self.at(pair, format!("two providers have the issuer '{}'", pair.get_ref())));
         }
         // The only remaining error is that the servers have no signing secret or key.
-        settings.check().map_err(|error| match written.providers.first() {
+        settings.check().map_err(|error| match section.providers.first() {
             Some(provider) => self.at(&provider.issuer, error),
             None => ConfigError::at("[auth]", error),
         })?;
@@ -64,19 +64,19 @@ impl Layers {
     }
 
     /// Resolves `[accounts]`.
-    pub(super) fn accounts(&self) -> Result<Accounts, ConfigError> {
+    pub(super) fn accounts(&self) -> Result<AccountSettings, ConfigError> {
         fn parsed<T: Default + std::str::FromStr<Err = String>>(
             text: Option<Setting<String>>,
         ) -> Result<T, ConfigError> {
-            text.map_or_else(|| Ok(T::default()), |text| text.value.parse().map_err(|error| text.wrong(error)))
+            text.map_or_else(|| Ok(T::default()), |text| text.value.parse().map_err(|error| text.invalid(error)))
         }
-        let written = &self.file.accounts;
-        Ok(Accounts {
-            registration: parsed(self.get(&written.registration, None, "ACCOUNTS_REGISTRATION")?)?,
-            mail_domains: self.get_or(&written.mail_domains, None, "ACCOUNTS_MAIL_DOMAINS", Vec::new())?.value,
-            url: self.get(&written.url, None, "ACCOUNTS_URL")?.map(|url| url.value),
-            unused_after: self.get(&written.unused_after, None, "ACCOUNTS_UNUSED_AFTER")?.map(|after| after.value.0),
-            unused: parsed(self.get(&written.unused, None, "ACCOUNTS_UNUSED")?)?,
+        let section = &self.file.accounts;
+        Ok(AccountSettings {
+            registration: parsed(self.get(&section.registration, None, "ACCOUNTS_REGISTRATION")?)?,
+            mail_domains: self.get_or(&section.mail_domains, None, "ACCOUNTS_MAIL_DOMAINS", Vec::new())?.value,
+            url: self.get(&section.url, None, "ACCOUNTS_URL")?.map(|url| url.value),
+            unused_after: self.get(&section.unused_after, None, "ACCOUNTS_UNUSED_AFTER")?.map(|after| after.value.0),
+            unused: parsed(self.get(&section.unused, None, "ACCOUNTS_UNUSED")?)?,
         })
     }
 
@@ -93,7 +93,7 @@ impl Layers {
         let password = read(&file)?.trim_end_matches(['\r', '\n']).to_owned();
         match password.len() {
             PASSWORD_LEN_MIN..=PASSWORD_LEN_MAX => Ok(Some(Secret::new(password))),
-            len => Err(file.wrong(format!(
+            len => Err(file.invalid(format!(
                 "{} has a password of {len} bytes: it must have {PASSWORD_LEN_MIN} to {PASSWORD_LEN_MAX}",
                 file.value
             ))),
@@ -103,21 +103,21 @@ impl Layers {
     /// Resolves and validates a secret for signing tokens.
     fn secret(
         &self,
-        value: (&Value<String>, &str),
-        file: (&Value<String>, &str),
+        value: (&ConfigValue<String>, &str),
+        file: (&ConfigValue<String>, &str),
     ) -> Result<Option<Secret>, ConfigError> {
         let checked = |secret: Setting<String>| match Key::from_secret(&secret.value) {
             Ok(_) => Ok(Secret::new(secret.value)),
-            Err(error) => Err(secret.wrong(error)),
+            Err(error) => Err(secret.invalid(error)),
         };
-        self.private(value, file)?.map(checked).transpose()
+        self.confidential(value, file)?.map(checked).transpose()
     }
 
     /// Resolves a confidential value that is given either inline or in a file.
-    pub(super) fn private(
+    pub(super) fn confidential(
         &self,
-        (value, variable): (&Value<String>, &str),
-        (file, file_variable): (&Value<String>, &str),
+        (value, variable): (&ConfigValue<String>, &str),
+        (file, file_variable): (&ConfigValue<String>, &str),
     ) -> Result<Option<Setting<String>>, ConfigError> {
         let secret = self.get(value, None, variable)?;
         let file = self.get(file, None, file_variable)?;
@@ -128,40 +128,40 @@ impl Layers {
                 (false, true) => (None, Some(file)),
                 _ => {
                     let name = variable.rsplit('_').next().unwrap_or_default().to_lowercase();
-                    return Err(file.wrong(format!("'{name}' is set too: set only one of the two")));
+                    return Err(file.invalid(format!("'{name}' is set too: set only one of the two")));
                 }
             },
             one => one,
         };
         Ok(match file {
             None => secret,
-            Some(file) => Some(self.secret_in(file)?),
+            Some(file) => Some(self.read_secret(file)?),
         })
     }
 
     /// Reads a secret from a file. Invisible characters are kept, because all servers must agree on every byte.
-    fn secret_in(&self, file: Setting<String>) -> Result<Setting<String>, ConfigError> {
+    fn read_secret(&self, file: Setting<String>) -> Result<Setting<String>, ConfigError> {
         let bytes = read_bytes(&file)?;
         let mark = if bytes.starts_with(text::UTF8_MARK) { "\u{feff}" } else { "" };
         let secret = format!("{mark}{}", decode(&file, bytes)?.trim_end());
         if let Some((_, name)) = text::find_invisible(&secret) {
-            let what = format!(
+            let message = format!(
                 "{} contains {name}, which is treated as part of the secret: remove it on every server",
                 file.value
             );
-            self.doubt(file.place.as_ref(), &what);
+            self.warn(file.origin.as_ref(), &message);
         }
-        Ok(Setting { value: secret, place: file.place })
+        Ok(Setting { value: secret, origin: file.origin })
     }
 
-    fn provider(&self, written: &Written, space_claim: Option<&String>) -> Result<Provider, ConfigError> {
-        let required = |text: &Spanned<String>, what: &str| match text.get_ref().is_empty() {
-            true => Err(self.at(text, format!("{what} is empty"))),
+    fn provider(&self, section: &ProviderSection, space_claim: Option<&String>) -> Result<Provider, ConfigError> {
+        let required = |text: &Spanned<String>, key: &str| match text.get_ref().is_empty() {
+            true => Err(self.at(text, format!("{key} is empty"))),
             false => Ok(text.get_ref().clone()),
         };
         let setting =
-            |value: &Spanned<String>| Setting { value: value.get_ref().clone(), place: Some(self.file.place(value)) };
-        let keys = match (&written.jwks_url, &written.jwks_file) {
+            |value: &Spanned<String>| Setting { value: value.get_ref().clone(), origin: Some(self.file.origin(value)) };
+        let keys = match (&section.jwks_url, &section.jwks_file) {
             (Some(url), None) => {
                 KeysAt::url(url.get_ref()).map_err(|error| self.at(url, error))?;
                 KeysAt::Url(url.get_ref().clone())
@@ -169,24 +169,24 @@ impl Layers {
             (None, Some(file)) => KeysAt::File(key_set(&setting(file))?),
             (Some(_), Some(file)) => return Err(self.at(file, "'jwks_url' is set too: set only one of the two")),
             (None, None) => {
-                return Err(self.at(&written.issuer, "the provider has no keys: set 'jwks_url' or 'jwks_file'"));
+                return Err(self.at(&section.issuer, "the provider has no keys: set 'jwks_url' or 'jwks_file'"));
             }
         };
-        let audiences = match written.audience.get_ref() {
+        let audiences = match section.audience.get_ref() {
             OneOrMore::One(audience) => vec![audience.clone()],
             OneOrMore::More(all) => all.clone(),
         };
         if audiences.is_empty() || audiences.iter().any(String::is_empty) {
             return Err(self.at(
-                &written.audience,
+                &section.audience,
                 "an audience is needed, so that this issuer's tokens for other services are rejected",
             ));
         }
-        let role = |value: &Value<String>, what| value.as_ref().map(|text| required(text, what)).transpose();
-        let role_claim = role(&written.role_claim, "role_claim")?;
-        let administrator_role = role(&written.administrator_role, "administrator_role")?;
-        let member_role = role(&written.member_role, "member_role")?;
-        match (&written.role_claim, written.administrator_role.as_ref().or(written.member_role.as_ref())) {
+        let role = |value: &ConfigValue<String>, key| value.as_ref().map(|text| required(text, key)).transpose();
+        let role_claim = role(&section.role_claim, "role_claim")?;
+        let administrator_role = role(&section.administrator_role, "administrator_role")?;
+        let member_role = role(&section.member_role, "member_role")?;
+        match (&section.role_claim, section.administrator_role.as_ref().or(section.member_role.as_ref())) {
             (Some(_), Some(_)) | (None, None) => {}
             (Some(claim), None) => {
                 return Err(self.at(claim, "'role_claim' requires 'administrator_role' or 'member_role'"));
@@ -194,25 +194,25 @@ impl Layers {
             (None, Some(role)) => return Err(self.at(role, "this role requires 'role_claim'")),
         }
         let policy = Policy {
-            issuer: required(&written.issuer, "issuer")?,
+            issuer: required(&section.issuer, "issuer")?,
             audiences,
-            administrators: written.administrators.as_ref().map(|all| all.get_ref().clone()).unwrap_or_default(),
+            administrators: section.administrators.as_ref().map(|all| all.get_ref().clone()).unwrap_or_default(),
             role_claim,
             administrator_role,
             member_role,
-            all_are_members: written.all_are_members.as_ref().is_some_and(|all| *all.get_ref()),
-            space_claim: role(&written.space_claim, "space_claim")?.or_else(|| space_claim.cloned()),
+            all_are_members: section.all_are_members.as_ref().is_some_and(|all| *all.get_ref()),
+            space_claim: role(&section.space_claim, "space_claim")?.or_else(|| space_claim.cloned()),
         };
         Ok(Provider { policy, keys })
     }
 
-    fn at<T>(&self, value: &Spanned<T>, what: impl std::fmt::Display) -> ConfigError {
-        Setting { value: (), place: Some(self.file.place(value)) }.wrong(what)
+    fn at<T>(&self, value: &Spanned<T>, message: impl std::fmt::Display) -> ConfigError {
+        Setting { value: (), origin: Some(self.file.origin(value)) }.invalid(message)
     }
 }
 
 /// Returns the first issuer that repeats an earlier one.
-fn same_issuer(all: &[Written]) -> Option<&Spanned<String>> {
+fn duplicate_issuer(all: &[ProviderSection]) -> Option<&Spanned<String>> {
     let issuers: Vec<_> = all.iter().map(|provider| &provider.issuer).collect();
     let twice = |at: usize| issuers[..at].iter().any(|other| other.get_ref() == issuers[at].get_ref());
     (0..issuers.len()).find(|&at| twice(at)).map(|at| issuers[at])
@@ -220,10 +220,10 @@ fn same_issuer(all: &[Written]) -> Option<&Spanned<String>> {
 
 /// Validates a JWKS file at startup. Servers reload it when it changes.
 fn key_set(file: &Setting<String>) -> Result<PathBuf, ConfigError> {
-    let wrong = |error: InvalidKey| file.wrong(format!("{}: {error}", file.value));
-    let set = Jwks::read(&read_bytes(file)?).map_err(wrong)?;
+    let invalid = |error: InvalidKey| file.invalid(format!("{}: {error}", file.value));
+    let set = Jwks::read(&read_bytes(file)?).map_err(invalid)?;
     match set.left_out.first() {
-        Some(why) if set.keys.is_empty() => Err(wrong(InvalidKey::new(why.clone()))),
+        Some(reason) if set.keys.is_empty() => Err(invalid(InvalidKey::new(reason.clone()))),
         _ => Ok(PathBuf::from(&file.value)),
     }
 }
@@ -233,13 +233,13 @@ fn read(file: &Setting<String>) -> Result<String, ConfigError> {
 }
 
 fn decode(file: &Setting<String>, bytes: Vec<u8>) -> Result<String, ConfigError> {
-    text::decode(bytes).map_err(|error| file.wrong(format!("cannot read {}: {error}", file.value)))
+    text::decode(bytes).map_err(|error| file.invalid(format!("cannot read {}: {error}", file.value)))
 }
 
 fn read_bytes(file: &Setting<String>) -> Result<Vec<u8>, ConfigError> {
-    let failed = |error: std::io::Error| file.wrong(format!("cannot read {}: {error}", file.value));
+    let failed = |error: std::io::Error| file.invalid(format!("cannot read {}: {error}", file.value));
     if fs::metadata(&file.value).map_err(failed)?.len() > FILE_LEN_MAX {
-        return Err(file.wrong(format!("{} is longer than {FILE_LEN_MAX} bytes", file.value)));
+        return Err(file.invalid(format!("{} is longer than {FILE_LEN_MAX} bytes", file.value)));
     }
     fs::read(&file.value).map_err(failed)
 }

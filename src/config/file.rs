@@ -1,10 +1,10 @@
 //! The structure of `cluster.toml`, with the source position of each value.
 
 use super::{
-    ConfigError, Place,
+    ConfigError, SettingOrigin,
     mount::MountSetting,
-    programs::WrittenGrant,
-    size::{Size, Span},
+    programs::GrantSection,
+    size::{ConfigDuration, Size},
 };
 use microtome_proto::text;
 use serde::Deserialize;
@@ -15,28 +15,28 @@ use toml::Spanned;
 const FILE_LEN_MAX: u64 = 1 << 20;
 
 /// An optional value with its source position.
-pub(crate) type Value<T> = Option<Spanned<T>>;
+pub(crate) type ConfigValue<T> = Option<Spanned<T>>;
 
 /// The whole file.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub(crate) struct File {
-    pub(crate) cluster: Cluster,
-    pub(crate) auth: Auth,
-    pub(crate) accounts: Accounts,
-    pub(crate) tls: Tls,
-    pub(crate) coordinators: Vec<Coordinator>,
-    pub(crate) node: Node,
-    pub(crate) checks: Checks,
-    pub(crate) programs: Programs,
-    pub(crate) messages: Messages,
+pub(crate) struct ConfigFile {
+    pub(crate) cluster: ClusterSection,
+    pub(crate) auth: AuthSection,
+    pub(crate) accounts: AccountsSection,
+    pub(crate) tls: TlsSection,
+    pub(crate) coordinators: Vec<CoordinatorSection>,
+    pub(crate) node: NodeSection,
+    pub(crate) checks: ChecksSection,
+    pub(crate) programs: ProgramsSection,
+    pub(crate) messages: MessagesSection,
     /// The file's name and text, for line numbers in errors.
     #[serde(skip)]
-    source: Source,
+    source: ConfigSource,
 }
 
 #[derive(Debug, Default)]
-struct Source {
+struct ConfigSource {
     name: String,
     text: String,
 }
@@ -44,70 +44,70 @@ struct Source {
 /// `[cluster]`: the same on every server.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub(crate) struct Cluster {
-    pub(crate) name: Value<String>,
-    pub(crate) population: Value<u32>,
-    pub(crate) copies_max: Value<usize>,
-    pub(crate) copies_per_node_max: Value<usize>,
-    pub(crate) runs_per_user_max: Value<usize>,
-    pub(crate) heartbeat_ms: Value<u64>,
-    pub(crate) unreachable_after_ms: Value<u64>,
-    pub(crate) down_after_ms: Value<u64>,
-    pub(crate) repair_after_ms: Value<u64>,
-    pub(crate) trusted_proxies: Value<Vec<String>>,
-    pub(crate) election_timeout_ms: Value<u64>,
+pub(crate) struct ClusterSection {
+    pub(crate) name: ConfigValue<String>,
+    pub(crate) population: ConfigValue<u32>,
+    pub(crate) copies_max: ConfigValue<usize>,
+    pub(crate) copies_per_node_max: ConfigValue<usize>,
+    pub(crate) runs_per_user_max: ConfigValue<usize>,
+    pub(crate) heartbeat_ms: ConfigValue<u64>,
+    pub(crate) unreachable_after_ms: ConfigValue<u64>,
+    pub(crate) down_after_ms: ConfigValue<u64>,
+    pub(crate) repair_after_ms: ConfigValue<u64>,
+    pub(crate) trusted_proxies: ConfigValue<Vec<String>>,
+    pub(crate) election_timeout_ms: ConfigValue<u64>,
 }
 
 /// `[auth]`: the same on every server.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub(crate) struct Auth {
-    pub(crate) secret: Value<String>,
-    pub(crate) secret_file: Value<String>,
-    pub(crate) previous_secret: Value<String>,
-    pub(crate) previous_secret_file: Value<String>,
-    pub(crate) signing_key_file: Value<String>,
-    pub(crate) verifying_keys_file: Value<String>,
-    pub(crate) first_password_file: Value<String>,
-    pub(crate) space_claim: Value<String>,
-    pub(crate) providers: Vec<Provider>,
+pub(crate) struct AuthSection {
+    pub(crate) secret: ConfigValue<String>,
+    pub(crate) secret_file: ConfigValue<String>,
+    pub(crate) previous_secret: ConfigValue<String>,
+    pub(crate) previous_secret_file: ConfigValue<String>,
+    pub(crate) signing_key_file: ConfigValue<String>,
+    pub(crate) verifying_keys_file: ConfigValue<String>,
+    pub(crate) first_password_file: ConfigValue<String>,
+    pub(crate) space_claim: ConfigValue<String>,
+    pub(crate) providers: Vec<ProviderSection>,
 }
 
 /// `[accounts]`: the same on all coordinators.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub(crate) struct Accounts {
-    pub(crate) registration: Value<String>,
-    pub(crate) mail_domains: Value<Vec<String>>,
-    pub(crate) url: Value<String>,
-    pub(crate) unused_after: Value<Span>,
-    pub(crate) unused: Value<String>,
+pub(crate) struct AccountsSection {
+    pub(crate) registration: ConfigValue<String>,
+    pub(crate) mail_domains: ConfigValue<Vec<String>>,
+    pub(crate) url: ConfigValue<String>,
+    pub(crate) unused_after: ConfigValue<ConfigDuration>,
+    pub(crate) unused: ConfigValue<String>,
 }
 
 /// `[tls]`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub(crate) struct Tls {
-    pub(crate) certificate_file: Value<String>,
-    pub(crate) key_file: Value<String>,
-    pub(crate) ca_file: Value<String>,
-    pub(crate) between_servers: Value<String>,
+pub(crate) struct TlsSection {
+    pub(crate) certificate_file: ConfigValue<String>,
+    pub(crate) key_file: ConfigValue<String>,
+    pub(crate) ca_file: ConfigValue<String>,
+    pub(crate) between_servers: ConfigValue<String>,
 }
 
 /// One `[[auth.providers]]`.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Provider {
+pub(crate) struct ProviderSection {
     pub(crate) issuer: Spanned<String>,
     pub(crate) audience: Spanned<OneOrMore>,
-    pub(crate) jwks_url: Value<String>,
-    pub(crate) jwks_file: Value<String>,
-    pub(crate) administrators: Value<Vec<String>>,
-    pub(crate) role_claim: Value<String>,
-    pub(crate) administrator_role: Value<String>,
-    pub(crate) member_role: Value<String>,
-    pub(crate) all_are_members: Value<bool>,
-    pub(crate) space_claim: Value<String>,
+    pub(crate) jwks_url: ConfigValue<String>,
+    pub(crate) jwks_file: ConfigValue<String>,
+    pub(crate) administrators: ConfigValue<Vec<String>>,
+    pub(crate) role_claim: ConfigValue<String>,
+    pub(crate) administrator_role: ConfigValue<String>,
+    pub(crate) member_role: ConfigValue<String>,
+    pub(crate) all_are_members: ConfigValue<bool>,
+    pub(crate) space_claim: ConfigValue<String>,
 }
 
 /// A string or a list of strings.
@@ -121,71 +121,71 @@ pub(crate) enum OneOrMore {
 /// One `[[coordinators]]`.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Coordinator {
+pub(crate) struct CoordinatorSection {
     pub(crate) id: Spanned<u64>,
     pub(crate) url: Spanned<String>,
-    pub(crate) public_url: Value<String>,
-    pub(crate) listen: Value<String>,
-    pub(crate) data_dir: Value<String>,
-    pub(crate) require_mount: Value<MountSetting>,
+    pub(crate) public_url: ConfigValue<String>,
+    pub(crate) listen: ConfigValue<String>,
+    pub(crate) data_dir: ConfigValue<String>,
+    pub(crate) require_mount: ConfigValue<MountSetting>,
 }
 
 /// `[node]`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub(crate) struct Node {
-    pub(crate) listen: Value<String>,
-    pub(crate) url: Value<String>,
-    pub(crate) public_url: Value<String>,
-    pub(crate) data_dir: Value<String>,
-    pub(crate) name: Value<String>,
-    pub(crate) require_mount: Value<MountSetting>,
-    pub(crate) zone: Value<String>,
-    pub(crate) labels: Value<BTreeMap<String, String>>,
-    pub(crate) reserve: Value<Size>,
-    pub(crate) uploads_expire_after: Value<Span>,
-    pub(crate) runs_max: Value<usize>,
-    pub(crate) scrub_rate: Value<Size>,
-    pub(crate) scrub_every: Value<Span>,
-    pub(crate) coordinators: Value<Vec<String>>,
+pub(crate) struct NodeSection {
+    pub(crate) listen: ConfigValue<String>,
+    pub(crate) url: ConfigValue<String>,
+    pub(crate) public_url: ConfigValue<String>,
+    pub(crate) data_dir: ConfigValue<String>,
+    pub(crate) name: ConfigValue<String>,
+    pub(crate) require_mount: ConfigValue<MountSetting>,
+    pub(crate) zone: ConfigValue<String>,
+    pub(crate) labels: ConfigValue<BTreeMap<String, String>>,
+    pub(crate) reserve: ConfigValue<Size>,
+    pub(crate) uploads_expire_after: ConfigValue<ConfigDuration>,
+    pub(crate) runs_max: ConfigValue<usize>,
+    pub(crate) scrub_rate: ConfigValue<Size>,
+    pub(crate) scrub_every: ConfigValue<ConfigDuration>,
+    pub(crate) coordinators: ConfigValue<Vec<String>>,
 }
 
 /// `[checks]`: used by nodes.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub(crate) struct Checks {
-    pub(crate) program: Value<Vec<String>>,
-    pub(crate) refuse_on: Value<Vec<u8>>,
-    pub(crate) not_scanned: Value<String>,
-    pub(crate) url: Value<String>,
-    pub(crate) within: Value<Span>,
-    pub(crate) at_once: Value<usize>,
+pub(crate) struct ChecksSection {
+    pub(crate) program: ConfigValue<Vec<String>>,
+    pub(crate) refuse_on: ConfigValue<Vec<u8>>,
+    pub(crate) not_scanned: ConfigValue<String>,
+    pub(crate) url: ConfigValue<String>,
+    pub(crate) within: ConfigValue<ConfigDuration>,
+    pub(crate) at_once: ConfigValue<usize>,
 }
 
 /// `[programs]`: used by nodes.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub(crate) struct Programs {
-    pub(crate) read: Value<Vec<String>>,
-    pub(crate) unconfined: Value<bool>,
-    pub(crate) grants: BTreeMap<String, WrittenGrant>,
+pub(crate) struct ProgramsSection {
+    pub(crate) read: ConfigValue<Vec<String>>,
+    pub(crate) unconfined: ConfigValue<bool>,
+    pub(crate) grants: BTreeMap<String, GrantSection>,
 }
 
 /// `[messages]`: the same on all coordinators.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub(crate) struct Messages {
-    pub(crate) smtp: Value<String>,
-    pub(crate) smtp_file: Value<String>,
-    pub(crate) smtp_from: Value<String>,
-    pub(crate) smtp_hello: Value<String>,
-    pub(crate) mail_domains: Value<Vec<String>>,
-    pub(crate) webhooks: Value<Vec<String>>,
-    pub(crate) subject: Value<String>,
-    pub(crate) text: Value<String>,
+pub(crate) struct MessagesSection {
+    pub(crate) smtp: ConfigValue<String>,
+    pub(crate) smtp_file: ConfigValue<String>,
+    pub(crate) smtp_from: ConfigValue<String>,
+    pub(crate) smtp_hello: ConfigValue<String>,
+    pub(crate) mail_domains: ConfigValue<Vec<String>>,
+    pub(crate) webhooks: ConfigValue<Vec<String>>,
+    pub(crate) subject: ConfigValue<String>,
+    pub(crate) text: ConfigValue<String>,
 }
 
-impl File {
+impl ConfigFile {
     /// Reads and parses a file.
     pub(crate) fn read(path: &Path) -> Result<Self, ConfigError> {
         let name = path.display().to_string();
@@ -202,18 +202,18 @@ impl File {
     /// Parses `text`. Errors refer to it as `name`.
     pub(crate) fn parse(name: &str, text: String) -> Result<Self, ConfigError> {
         match toml::from_str::<Self>(&text) {
-            Ok(file) => Ok(Self { source: Source { name: name.to_owned(), text }, ..file }),
+            Ok(file) => Ok(Self { source: ConfigSource { name: name.to_owned(), text }, ..file }),
             Err(error) => {
                 let span = error.span();
-                let place = span.as_ref().map_or_else(|| name.to_owned(), |span| line_of(name, &text, span));
-                let mut message = plain(error.message());
+                let origin = span.as_ref().map_or_else(|| name.to_owned(), |span| line_of(name, &text, span));
+                let mut message = reword_serde_error(error.message());
                 // Text pasted from a web page or an e-mail may contain invisible characters.
                 if let Some(name) = span.as_ref().and_then(|span| invisible_in_line(&text, span.start)) {
                     message = format!("this line contains {name}: replace it with a plain space ({message})");
                 }
                 Err(match span.and_then(|span| key_before(&text, span.start)) {
-                    Some(key) => ConfigError::at(place, format!("{key}: {message}")),
-                    None => ConfigError::at(place, message),
+                    Some(key) => ConfigError::at(origin, format!("{key}: {message}")),
+                    None => ConfigError::at(origin, message),
                 })
             }
         }
@@ -225,13 +225,13 @@ impl File {
     }
 
     /// Returns the source text of a value.
-    pub(crate) fn written<T>(&self, value: &Spanned<T>) -> &str {
+    pub(crate) fn source_text<T>(&self, value: &Spanned<T>) -> &str {
         self.source.text.get(value.span()).unwrap_or_default()
     }
 
     /// Returns the file name and line of a value.
-    pub(crate) fn place<T>(&self, value: &Spanned<T>) -> Place {
-        Place::new(line_of(&self.source.name, &self.source.text, &value.span()))
+    pub(crate) fn origin<T>(&self, value: &Spanned<T>) -> SettingOrigin {
+        SettingOrigin::new(line_of(&self.source.name, &self.source.text, &value.span()))
     }
 }
 
@@ -242,8 +242,8 @@ fn line_of(name: &str, text: &str, span: &Range<usize>) -> String {
 
 /// Returns the name of an invisible character on the line that contains offset `at`.
 fn invisible_in_line(text: &str, at: usize) -> Option<&'static str> {
-    let begin = text.get(..at)?.rfind('\n').map_or(0, |end| end + 1);
-    text::find_invisible(text[begin..].lines().next()?).map(|(_, name)| name)
+    let start = text.get(..at)?.rfind('\n').map_or(0, |end| end + 1);
+    text::find_invisible(text[start..].lines().next()?).map(|(_, name)| name)
 }
 
 /// Returns the key of the value at offset `at`, if both are on one line.
@@ -253,7 +253,7 @@ fn key_before(text: &str, at: usize) -> Option<&str> {
 }
 
 /// Rewrites a serde error in terms of the configuration file.
-fn plain(message: &str) -> String {
+fn reword_serde_error(message: &str) -> String {
     if let Some(described) = super::unknown::describe_unknown_key(message.trim()) {
         return described;
     }

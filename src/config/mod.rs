@@ -16,17 +16,17 @@ mod tls;
 mod unknown;
 mod validate;
 
-pub(crate) use checks::only_here;
+pub(crate) use checks::unreachable_loopback;
 pub(crate) use effective::EffectiveValue;
 use effective::EffectiveValues;
-use file::{File, Value};
+use file::{ConfigFile, ConfigValue};
 use microtome_coordinator::{
     Config as CoordinatorConfig,
-    backup::{NewFolder, SavedConfiguration},
+    backup::{RestoreTarget, SavedConfiguration},
 };
 use microtome_node::{CheckConfig, Config as NodeConfig, FolderOptions};
 use microtome_proto::CoordinatorId;
-use size::Span;
+use size::ConfigDuration;
 pub(crate) use size::{Size, parse_duration};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -45,9 +45,9 @@ const UPLOADS_EXPIRE_AFTER: Duration = Duration::from_secs(3 * 86_400);
 /// A scrub reads 2.7 TB a day.
 const SCRUB_RATE: u64 = 32 << 20;
 /// A virus scanner reads a 25 GB slide in a few minutes.
-const CHECK_WITHIN: Duration = Duration::from_secs(600);
-const CHECKS_AT_ONCE: usize = 2;
-const SCRUB_EVERY: Duration = Duration::from_secs(7 * 86_400);
+const CHECK_TIMEOUT: Duration = Duration::from_secs(600);
+const CHECK_CONCURRENCY: usize = 2;
+const SCRUB_INTERVAL: Duration = Duration::from_secs(7 * 86_400);
 
 /// An invalid setting. The message names the value and its origin.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -55,8 +55,8 @@ const SCRUB_EVERY: Duration = Duration::from_secs(7 * 86_400);
 pub(crate) struct ConfigError(String);
 
 impl ConfigError {
-    pub(crate) fn at(place: impl fmt::Display, what: impl fmt::Display) -> Self {
-        Self(format!("{place}: {what}"))
+    pub(crate) fn at(origin: impl fmt::Display, message: impl fmt::Display) -> Self {
+        Self(format!("{origin}: {message}"))
     }
 
     pub(crate) fn plain(text: &str) -> Self {
@@ -66,9 +66,9 @@ impl ConfigError {
 
 /// Where a value was set: a line of the file, a variable or a flag.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Place(String);
+pub(crate) struct SettingOrigin(String);
 
-impl Place {
+impl SettingOrigin {
     fn new(text: impl Into<String>) -> Self {
         Self(text.into())
     }
@@ -78,38 +78,38 @@ impl Place {
 #[derive(Debug, Clone)]
 struct Setting<T> {
     value: T,
-    place: Option<Place>,
+    origin: Option<SettingOrigin>,
 }
 
 impl<T> Setting<T> {
     fn is_variable(&self) -> bool {
-        self.place.as_ref().is_some_and(|place| place.0.starts_with("MICROTOME_"))
+        self.origin.as_ref().is_some_and(|origin| origin.0.starts_with("MICROTOME_"))
     }
 
-    fn wrong(&self, what: impl fmt::Display) -> ConfigError {
-        ConfigError::at(self.place.as_ref().map_or("the configuration", |place| place.0.as_str()), what)
+    fn invalid(&self, message: impl fmt::Display) -> ConfigError {
+        ConfigError::at(self.origin.as_ref().map_or("the configuration", |origin| origin.0.as_str()), message)
     }
 }
 
 /// An entry of the coordinator list.
-struct Listed {
+struct CoordinatorEntry {
     id: Setting<CoordinatorId>,
     url: Setting<String>,
 }
 
-impl Listed {
+impl CoordinatorEntry {
     /// Reads `ID=URL`.
-    fn parse(text: &str, place: &str) -> Result<Self, ConfigError> {
-        let wrong = || {
-            let what = format!("'{text}' is not of the form ID=URL, 1=http://127.0.0.1:7400 for example");
-            ConfigError::at(place, what)
+    fn parse(text: &str, origin: &str) -> Result<Self, ConfigError> {
+        let invalid = || {
+            let message = format!("'{text}' is not of the form ID=URL, 1=http://127.0.0.1:7400 for example");
+            ConfigError::at(origin, message)
         };
-        let (id, url) = text.split_once('=').ok_or_else(wrong)?;
-        let id: CoordinatorId = id.trim().parse().map_err(|_| wrong())?;
-        let place = Some(Place::new(place));
+        let (id, url) = text.split_once('=').ok_or_else(invalid)?;
+        let id: CoordinatorId = id.trim().parse().map_err(|_| invalid())?;
+        let origin = Some(SettingOrigin::new(origin));
         Ok(Self {
-            id: Setting { value: id, place: place.clone() },
-            url: Setting { value: url.trim().to_owned(), place },
+            id: Setting { value: id, origin: origin.clone() },
+            url: Setting { value: url.trim().to_owned(), origin },
         })
     }
 }
@@ -185,7 +185,7 @@ const VARIABLES: [&str; 65] = [
 
 /// Per-machine settings from the command line.
 #[derive(Debug, Default, Clone)]
-pub(crate) struct Flags {
+pub(crate) struct ConfigFlags {
     pub(crate) id: Option<CoordinatorId>,
     pub(crate) listen: Option<String>,
     pub(crate) url: Option<String>,
@@ -201,19 +201,19 @@ pub(crate) struct Flags {
 }
 
 /// The configuration file and the environment variables.
-pub(crate) struct Layers {
-    file: File,
+pub(crate) struct ConfigLayers {
+    file: ConfigFile,
     variables: BTreeMap<String, String>,
     /// The values resolved so far.
     effective: EffectiveValues,
     /// Warnings about these values.
-    doubts: Mutex<BTreeSet<String>>,
+    value_warnings: Mutex<BTreeSet<String>>,
 }
 
-impl Layers {
+impl ConfigLayers {
     /// Loads the file, if any, and the process environment.
     pub(crate) fn load(path: Option<&Path>) -> Result<Self, ConfigError> {
-        let file = path.map(File::read).transpose()?.unwrap_or_default();
+        let file = path.map(ConfigFile::read).transpose()?.unwrap_or_default();
         let variables = env::vars_os().filter_map(|(name, value)| {
             let name = name.into_string().ok().filter(|name| name.starts_with("MICROTOME_"))?;
             Some((name, value.to_string_lossy().into_owned()))
@@ -222,31 +222,31 @@ impl Layers {
             file,
             variables: variables.collect(),
             effective: EffectiveValues::default(),
-            doubts: Mutex::default(),
+            value_warnings: Mutex::default(),
         })
     }
 
     #[cfg(test)]
     fn of(text: &str, variables: &[(&str, &str)]) -> Result<Self, ConfigError> {
         let variables = variables.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-        let file = File::parse("cluster.toml", text.to_owned())?;
-        Ok(Self { file, variables, effective: EffectiveValues::default(), doubts: Mutex::default() })
+        let file = ConfigFile::parse("cluster.toml", text.to_owned())?;
+        Ok(Self { file, variables, effective: EffectiveValues::default(), value_warnings: Mutex::default() })
     }
 
     /// Returns warnings about unknown variables and about the settings resolved so far.
     pub(crate) fn warnings(&self) -> Vec<String> {
         let unknown = self.variables.keys().filter_map(|name| UnknownVariable::of(name));
-        let doubts = self.doubts.lock().unwrap_or_else(PoisonError::into_inner);
-        unknown.map(|variable| variable.describe()).chain(doubts.iter().cloned()).collect()
+        let value_warnings = self.value_warnings.lock().unwrap_or_else(PoisonError::into_inner);
+        unknown.map(|variable| variable.describe()).chain(value_warnings.iter().cloned()).collect()
     }
 
-    fn doubt(&self, place: Option<&Place>, what: &str) {
-        let place = place.map_or("the configuration", |place| place.0.as_str());
-        self.doubts.lock().unwrap_or_else(PoisonError::into_inner).insert(format!("{place}: {what}"));
+    fn warn(&self, origin: Option<&SettingOrigin>, message: &str) {
+        let origin = origin.map_or("the configuration", |origin| origin.0.as_str());
+        self.value_warnings.lock().unwrap_or_else(PoisonError::into_inner).insert(format!("{origin}: {message}"));
     }
 
     /// Resolves only the settings needed to initialise a coordinator's data folder.
-    pub(crate) fn coordinator_folder(&self, flags: &Flags) -> Result<NewFolder, ConfigError> {
+    pub(crate) fn coordinator_folder(&self, flags: &ConfigFlags) -> Result<RestoreTarget, ConfigError> {
         let all = checks::coordinators(self.all_coordinators(&flags.coordinators)?)?;
         let id = self.own_id(flags.id, &all)?;
         let own = self.file.coordinators.iter().find(|one| *one.id.get_ref() == id);
@@ -255,20 +255,20 @@ impl Layers {
                 format!("microtome-data/coordinator-{id}")
             })?;
         let name = self.get_or(&self.file.cluster.name, None, "CLUSTER_NAME", "microtome".to_owned())?;
-        Ok(NewFolder { id, path: PathBuf::from(data_dir.value), cluster_name: checks::name(name)? })
+        Ok(RestoreTarget { id, path: PathBuf::from(data_dir.value), cluster_name: checks::name(name)? })
     }
 
     /// Resolves a coordinator's configuration.
-    pub(crate) fn coordinator(&self, flags: &Flags) -> Result<CoordinatorConfig, ConfigError> {
+    pub(crate) fn coordinator(&self, flags: &ConfigFlags) -> Result<CoordinatorConfig, ConfigError> {
         let all = checks::coordinators(self.all_coordinators(&flags.coordinators)?)?;
-        let NewFolder { id, path: data_dir, cluster_name } = self.coordinator_folder(flags)?;
+        let RestoreTarget { id, path: data_dir, cluster_name } = self.coordinator_folder(flags)?;
         let own = self.file.coordinators.iter().find(|one| *one.id.get_ref() == id);
         let listed = all.get(&id).map(String::as_str);
         let listen =
             self.get_or_else(own.map(|own| &own.listen), flags.listen.as_deref(), "COORDINATOR_LISTEN", || {
                 listed.and_then(checks::authority).unwrap_or_else(|| "127.0.0.1:7400".to_owned())
             })?;
-        let url = self.over(None, flags.url.as_deref(), "COORDINATOR_URL")?;
+        let url = self.apply_overrides(None, flags.url.as_deref(), "COORDINATOR_URL")?;
         let url = checks::own_url(url.as_ref(), id, listed)?;
         let require_mount = self.get(own.map_or(&None, |own| &own.require_mount), None, "COORDINATOR_REQUIRE_MOUNT")?;
         let cluster = &self.file.cluster;
@@ -315,7 +315,7 @@ impl Layers {
     }
 
     /// Resolves a node's configuration.
-    pub(crate) fn node(&self, flags: &Flags) -> Result<NodeConfig, ConfigError> {
+    pub(crate) fn node(&self, flags: &ConfigFlags) -> Result<NodeConfig, ConfigError> {
         let node = &self.file.node;
         let listen = self.get_or(&node.listen, flags.listen.as_deref(), "NODE_LISTEN", "127.0.0.1:7500".to_owned())?;
         let url = self.get(&node.url, flags.url.as_deref(), "NODE_URL")?;
@@ -325,11 +325,15 @@ impl Layers {
         let name = self.get(&node.name, flags.name.as_deref(), "NODE_NAME")?;
         let zone = self.get(&node.zone, flags.zone.as_deref(), "NODE_ZONE")?;
         let reserve = self.get(&node.reserve, None, "NODE_RESERVE")?;
-        let expire_after =
-            self.get_or(&node.uploads_expire_after, None, "NODE_UPLOADS_EXPIRE_AFTER", Span(UPLOADS_EXPIRE_AFTER))?;
+        let expire_after = self.get_or(
+            &node.uploads_expire_after,
+            None,
+            "NODE_UPLOADS_EXPIRE_AFTER",
+            ConfigDuration(UPLOADS_EXPIRE_AFTER),
+        )?;
         let runs_max = self.get_or(&node.runs_max, None, "NODE_RUNS_MAX", 2)?;
         let scrub_rate = self.get_or(&node.scrub_rate, None, "NODE_SCRUB_RATE", Size(SCRUB_RATE))?;
-        let scrub_every = self.get_or(&node.scrub_every, None, "NODE_SCRUB_EVERY", Span(SCRUB_EVERY))?;
+        let scrub_every = self.get_or(&node.scrub_every, None, "NODE_SCRUB_EVERY", ConfigDuration(SCRUB_INTERVAL))?;
         let auth = self.auth()?;
         Ok(NodeConfig {
             listen: checks::listen(listen)?,
@@ -358,49 +362,50 @@ impl Layers {
 
     /// Resolves `[checks]`. Returns `None` if neither a program nor a service is configured.
     fn checks(&self) -> Result<Option<CheckConfig>, ConfigError> {
-        let written = &self.file.checks;
-        let program = self.get(&written.program, None, "CHECKS_PROGRAM")?;
-        let url = self.get(&written.url, None, "CHECKS_URL")?;
-        let within = self.get_or(&written.within, None, "CHECKS_WITHIN", Span(CHECK_WITHIN))?;
-        let at_once = self.get_or(&written.at_once, None, "CHECKS_AT_ONCE", CHECKS_AT_ONCE)?;
-        let within = checks::check_within(&within)?;
-        let at_once = checks::checks_at_once(&at_once)?;
+        let configured = &self.file.checks;
+        let program = self.get(&configured.program, None, "CHECKS_PROGRAM")?;
+        let url = self.get(&configured.url, None, "CHECKS_URL")?;
+        let within = self.get_or(&configured.within, None, "CHECKS_WITHIN", ConfigDuration(CHECK_TIMEOUT))?;
+        let at_once = self.get_or(&configured.at_once, None, "CHECKS_AT_ONCE", CHECK_CONCURRENCY)?;
+        let within = checks::check_timeout(&within)?;
+        let at_once = checks::check_concurrency(&at_once)?;
         if program.is_none() && url.is_none() {
             return Ok(None);
         }
         let url = url.map(checks::check_url).transpose()?;
         let program = program.map(checks::check_program).transpose()?.unwrap_or_default();
-        let refuse_on = self.get_or(&written.refuse_on, None, "CHECKS_REFUSE_ON", Vec::new())?;
+        let refuse_on = self.get_or(&configured.refuse_on, None, "CHECKS_REFUSE_ON", Vec::new())?;
         let refuse_on = checks::check_refuse_on(refuse_on)?;
-        let not_scanned = self.get(&written.not_scanned, None, "CHECKS_NOT_SCANNED")?;
+        let not_scanned = self.get(&configured.not_scanned, None, "CHECKS_NOT_SCANNED")?;
         let not_scanned = not_scanned.map(|text| text.value).filter(|text| !text.is_empty());
-        Ok(Some(CheckConfig { program, refuse_on, not_scanned, url, within, at_once }))
+        Ok(Some(CheckConfig { program, refuse_on, not_scanned, url, timeout: within, concurrency: at_once }))
     }
 
     /// The value from the flag, the variable `MICROTOME_…` or the file, in this order.
     fn get<T: Clone + FromText>(
         &self,
-        value: &Value<T>,
+        value: &ConfigValue<T>,
         flag: Option<&str>,
         variable: &str,
     ) -> Result<Option<Setting<T>>, ConfigError> {
-        let written =
-            value.as_ref().map(|value| Setting { value: value.get_ref().clone(), place: Some(self.file.place(value)) });
+        let configured = value
+            .as_ref()
+            .map(|value| Setting { value: value.get_ref().clone(), origin: Some(self.file.origin(value)) });
         let text = flag.or_else(|| self.variables.get(&format!("MICROTOME_{variable}")).map(String::as_str));
-        let text = text.or_else(|| value.as_ref().map(|value| self.file.written(value)));
-        let found = self.over(written, flag, variable)?;
+        let text = text.or_else(|| value.as_ref().map(|value| self.file.source_text(value)));
+        let found = self.apply_overrides(configured, flag, variable)?;
         if let Some((setting, text)) = found.as_ref().zip(text)
-            && let Some(what) = setting.value.doubt(text)
+            && let Some(message) = setting.value.warning(text)
         {
-            self.doubt(setting.place.as_ref(), &what);
+            self.warn(setting.origin.as_ref(), &message);
         }
         Ok(found)
     }
 
     /// Overrides `fallback` with the flag or the variable, if either is set.
-    fn over<T: FromText>(
+    fn apply_overrides<T: FromText>(
         &self,
-        below: Option<Setting<T>>,
+        fallback: Option<Setting<T>>,
         flag: Option<&str>,
         variable: &str,
     ) -> Result<Option<Setting<T>>, ConfigError> {
@@ -412,11 +417,11 @@ impl Layers {
             (None, None) => None,
         };
         let found = match found {
-            Some((place, text)) => {
-                let value = T::from_text(text).map_err(|what| ConfigError::at(&place, what))?;
-                Some(Setting { value, place: Some(Place(place)) })
+            Some((origin, text)) => {
+                let value = T::from_text(text).map_err(|message| ConfigError::at(&origin, message))?;
+                Some(Setting { value, origin: Some(SettingOrigin(origin)) })
             }
-            None => below,
+            None => fallback,
         };
         if let Some(setting) = &found {
             self.record(name, setting);
@@ -425,8 +430,8 @@ impl Layers {
     }
 
     fn record<T: FromText>(&self, variable: &str, setting: &Setting<T>) {
-        let place = setting.place.as_ref().map(|place| place.0.as_str());
-        self.effective.record(variable, setting.value.describe(), place);
+        let origin = setting.origin.as_ref().map(|origin| origin.0.as_str());
+        self.effective.record(variable, setting.value.describe(), origin);
     }
 
     fn or_default<T: FromText>(
@@ -436,7 +441,7 @@ impl Layers {
         default: impl FnOnce() -> T,
     ) -> Setting<T> {
         found.unwrap_or_else(|| {
-            let setting = Setting { value: default(), place: None };
+            let setting = Setting { value: default(), origin: None };
             self.record(variable, &setting);
             setting
         })
@@ -444,36 +449,38 @@ impl Layers {
 
     fn get_or<T: Clone + FromText>(
         &self,
-        written: &Value<T>,
+        configured: &ConfigValue<T>,
         flag: Option<&str>,
         variable: &str,
         default: T,
     ) -> Result<Setting<T>, ConfigError> {
-        Ok(self.or_default(self.get(written, flag, variable)?, variable, || default))
+        Ok(self.or_default(self.get(configured, flag, variable)?, variable, || default))
     }
 
     fn get_or_else(
         &self,
-        written: Option<&Value<String>>,
+        configured: Option<&ConfigValue<String>>,
         flag: Option<&str>,
         variable: &str,
         default: impl FnOnce() -> String,
     ) -> Result<Setting<String>, ConfigError> {
-        let found = self.get(written.unwrap_or(&None), flag, variable)?;
+        let found = self.get(configured.unwrap_or(&None), flag, variable)?;
         Ok(self.or_default(found, variable, default))
     }
 
     /// Returns the IDs and URLs of all coordinators, from the flags, `MICROTOME_COORDINATORS` or the file.
-    fn all_coordinators(&self, flags: &[String]) -> Result<Vec<Listed>, ConfigError> {
+    fn all_coordinators(&self, flags: &[String]) -> Result<Vec<CoordinatorEntry>, ConfigError> {
         match self.variables.get("MICROTOME_COORDINATORS") {
-            _ if !flags.is_empty() => flags.iter().map(|text| Listed::parse(text, "--coordinator")).collect(),
-            Some(text) => comma_list(text).iter().map(|one| Listed::parse(one, "MICROTOME_COORDINATORS")).collect(),
+            _ if !flags.is_empty() => flags.iter().map(|text| CoordinatorEntry::parse(text, "--coordinator")).collect(),
+            Some(text) => {
+                comma_list(text).iter().map(|one| CoordinatorEntry::parse(one, "MICROTOME_COORDINATORS")).collect()
+            }
             None => {
-                let written = self.file.coordinators.iter().map(|one| Listed {
-                    id: Setting { value: *one.id.get_ref(), place: Some(self.file.place(&one.id)) },
-                    url: Setting { value: one.url.get_ref().clone(), place: Some(self.file.place(&one.url)) },
+                let configured = self.file.coordinators.iter().map(|one| CoordinatorEntry {
+                    id: Setting { value: *one.id.get_ref(), origin: Some(self.file.origin(&one.id)) },
+                    url: Setting { value: one.url.get_ref().clone(), origin: Some(self.file.origin(&one.url)) },
                 });
-                Ok(written.collect())
+                Ok(configured.collect())
             }
         }
     }
@@ -481,19 +488,19 @@ impl Layers {
     /// Determines this coordinator's ID.
     fn own_id(&self, flag: Option<CoordinatorId>, all: &BTreeMap<u64, String>) -> Result<CoordinatorId, ConfigError> {
         let flag = flag.map(|id| id.to_string());
-        let found: Option<Setting<CoordinatorId>> = self.over(None, flag.as_deref(), "COORDINATOR_ID")?;
+        let found: Option<Setting<CoordinatorId>> = self.apply_overrides(None, flag.as_deref(), "COORDINATOR_ID")?;
         let listed = || all.keys().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         match found {
             Some(id) if all.is_empty() || all.contains_key(&id.value) => Ok(id.value),
             Some(id) => {
-                Err(id.wrong(format!("there is no coordinator {}: the configuration has {}", id.value, listed())))
+                Err(id.invalid(format!("there is no coordinator {}: the configuration has {}", id.value, listed())))
             }
             None => match all.first_key_value() {
                 None => Ok(1),
                 Some((only, _)) if all.len() == 1 => Ok(*only),
                 Some(_) => {
-                    let what = format!("several coordinators are configured ({}): select one with --id", listed());
-                    Err(ConfigError(what))
+                    let message = format!("several coordinators are configured ({}): select one with --id", listed());
+                    Err(ConfigError(message))
                 }
             },
         }
@@ -507,21 +514,21 @@ impl Layers {
                 let default = || vec!["http://127.0.0.1:7400".to_owned()];
                 return Ok(if all.is_empty() { default() } else { all.into_values().collect() });
             }
-            (flags, _) => Setting { value: flags.to_vec(), place: Some(Place::new("--coordinator")) },
+            (flags, _) => Setting { value: flags.to_vec(), origin: Some(SettingOrigin::new("--coordinator")) },
         };
         if found.value.is_empty() {
-            return Err(found.wrong("at least one coordinator's address is needed"));
+            return Err(found.invalid("at least one coordinator's address is needed"));
         }
-        let place = found.place;
-        found.value.into_iter().map(|value| checks::url(&Setting { value, place: place.clone() })).collect()
+        let origin = found.origin;
+        found.value.into_iter().map(|value| checks::url(&Setting { value, origin: origin.clone() })).collect()
     }
 
     fn labels(&self, flags: &[(String, String)]) -> Result<BTreeMap<String, String>, ConfigError> {
         let found = self.get_or(&self.file.node.labels, None, "NODE_LABELS", BTreeMap::new())?;
-        let place = if flags.is_empty() { found.place } else { Some(Place::new("--label")) };
+        let origin = if flags.is_empty() { found.origin } else { Some(SettingOrigin::new("--label")) };
         let mut value = found.value;
         value.extend(flags.iter().cloned());
-        checks::labels(Setting { value, place })
+        checks::labels(Setting { value, origin })
     }
 }
 

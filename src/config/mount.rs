@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 /// `true`, `false` or a mount point.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-#[serde(try_from = "Written")]
+#[serde(try_from = "RawMountSetting")]
 pub(crate) enum MountSetting {
     Flag(bool),
     Point(PathBuf),
@@ -16,18 +16,18 @@ pub(crate) enum MountSetting {
 /// Booleans may also be strings, as in environment variables.
 #[derive(Deserialize)]
 #[serde(untagged, expecting = "true, false or the path of a mount point")]
-enum Written {
+enum RawMountSetting {
     Flag(bool),
     Text(String),
 }
 
-impl TryFrom<Written> for MountSetting {
+impl TryFrom<RawMountSetting> for MountSetting {
     type Error = String;
 
-    fn try_from(written: Written) -> Result<Self, String> {
-        match written {
-            Written::Flag(flag) => Ok(Self::Flag(flag)),
-            Written::Text(text) => Self::from_text(&text),
+    fn try_from(raw: RawMountSetting) -> Result<Self, String> {
+        match raw {
+            RawMountSetting::Flag(flag) => Ok(Self::Flag(flag)),
+            RawMountSetting::Text(text) => Self::from_text(&text),
         }
     }
 }

@@ -1,26 +1,26 @@
 //! Reverse proxy settings: trusted proxies and public URLs.
 
-use super::{ConfigError, Layers, Setting, checks, file::Value};
+use super::{ConfigError, ConfigLayers, Setting, checks, file::ConfigValue};
 use microtome_proto::proxy::{Settings, TrustedProxies};
 
-impl Layers {
+impl ConfigLayers {
     /// Resolves the proxy settings. The server's public URL comes from `flag`, `variable` or `configured`.
     pub(super) fn proxy(
         &self,
-        written: &Value<String>,
+        configured: &ConfigValue<String>,
         flag: Option<&str>,
         variable: &str,
     ) -> Result<Settings, ConfigError> {
         let trusted = self.get(&self.file.cluster.trusted_proxies, None, "CLUSTER_TRUSTED_PROXIES")?;
         let parse = |all: Setting<Vec<String>>| {
-            TrustedProxies::parse(all.value.iter().map(String::as_str)).map_err(|error| all.wrong(error))
+            TrustedProxies::parse(all.value.iter().map(String::as_str)).map_err(|error| all.invalid(error))
         };
-        let public_url = self.get(written, flag, variable)?;
+        let public_url = self.get(configured, flag, variable)?;
         let listed = self.file.coordinators.iter().filter_map(|one| Some((&one.url, one.public_url.as_ref()?)));
         let listed = listed.map(|(url, public_url)| {
             let setting = |value: &toml::Spanned<String>| Setting {
                 value: value.get_ref().clone(),
-                place: Some(self.file.place(value)),
+                origin: Some(self.file.origin(value)),
             };
             Ok((checks::url(&setting(url))?, public(&setting(public_url))?))
         });
@@ -38,7 +38,8 @@ fn public(url: &Setting<String>) -> Result<String, ConfigError> {
     let host = address.split_once("://").map_or(address.as_str(), |(_, host)| host);
     match host.contains(['/', '?', '#']) {
         true => {
-            Err(url.wrong(format!("'{}' has a path: a public URL must be https://HOST or https://HOST:PORT", url.value)))
+            Err(url
+                .invalid(format!("'{}' has a path: a public URL must be https://HOST or https://HOST:PORT", url.value)))
         }
         false => Ok(address),
     }

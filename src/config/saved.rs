@@ -1,16 +1,16 @@
 //! The configuration as stored in backups: with comments, without secrets.
 
 use super::{
-    Layers,
+    ConfigLayers,
     effective::SECRETS,
-    file::{File, Value},
+    file::{ConfigFile, ConfigValue},
 };
 use microtome_coordinator::backup::SavedConfiguration;
 
 /// Replaces secrets. It is invalid for all of them, so a server rejects it and names the key.
 const PLACEHOLDER: &str = "\"LEFT OUT\"";
 
-impl Layers {
+impl ConfigLayers {
     /// Returns the configuration that a coordinator includes in backups.
     pub(crate) fn saved(&self) -> SavedConfiguration {
         let mut saved = without_secrets(&self.file);
@@ -23,24 +23,23 @@ impl Layers {
             }
         }
         if !lines.is_empty() {
-            saved.text =
-                format!("# Set by environment variables, which override this file:\n{lines}\n{}", saved.text);
+            saved.text = format!("# Set by environment variables, which override this file:\n{lines}\n{}", saved.text);
         }
         saved
     }
 }
 
-fn without_secrets(file: &File) -> SavedConfiguration {
-    let File { auth, tls, messages, .. } = file;
+fn without_secrets(file: &ConfigFile) -> SavedConfiguration {
+    let ConfigFile { auth, tls, messages, .. } = file;
     let mut text = file.text().to_owned();
     let mut left_out = Vec::new();
-    let values: [&Value<String>; SECRETS.len()] = [&auth.secret, &auth.previous_secret, &messages.smtp];
+    let values: [&ConfigValue<String>; SECRETS.len()] = [&auth.secret, &auth.previous_secret, &messages.smtp];
     let mut secrets: Vec<_> =
         SECRETS.iter().zip(values).filter_map(|(name, value)| Some((name, value.as_ref()?.span()))).collect();
     // Replace from the end, so that earlier spans stay valid.
-    secrets.sort_by_key(|(_, place)| std::cmp::Reverse(place.start));
-    for (name, place) in secrets {
-        text.replace_range(place, PLACEHOLDER);
+    secrets.sort_by_key(|(_, span)| std::cmp::Reverse(span.start));
+    for (name, span) in secrets {
+        text.replace_range(span, PLACEHOLDER);
         left_out.push(name.to_lowercase().replacen('_', ".", 1));
     }
     let files =
@@ -63,7 +62,7 @@ mod tests {
         let path = folder.path().join("cluster.toml");
         std::fs::write(&path, format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>())
             .unwrap();
-        let saved = without_secrets(&File::read(&path).unwrap());
+        let saved = without_secrets(&ConfigFile::read(&path).unwrap());
         assert!(!saved.text.contains("0123456789abcdef") && !saved.text.contains("u:p"), "{}", saved.text);
         assert!(
             saved.text.starts_with("# Ours\n[auth]\nprevious_secret = \"LEFT OUT\" # until May\n"),

@@ -12,8 +12,12 @@ impl FromStr for Size {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let wrong = |_| format!("'{text}' is not a valid size: expected a number of bytes, or a number with a unit such as \"10 GiB\"");
-        text.trim().parse::<ByteSize>().map(|size| Self(size.as_u64())).map_err(wrong)
+        let invalid = |_| {
+            format!(
+                "'{text}' is not a valid size: expected a number of bytes, or a number with a unit such as \"10 GiB\""
+            )
+        };
+        text.trim().parse::<ByteSize>().map(|size| Self(size.as_u64())).map_err(invalid)
     }
 }
 
@@ -46,9 +50,9 @@ impl<'de> Deserialize<'de> for Size {
 /// A duration in the format of [`parse_duration`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "String")]
-pub(crate) struct Span(pub(crate) Duration);
+pub(crate) struct ConfigDuration(pub(crate) Duration);
 
-impl TryFrom<String> for Span {
+impl TryFrom<String> for ConfigDuration {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
@@ -58,17 +62,17 @@ impl TryFrom<String> for Span {
 
 /// Parses a duration such as `90s`, `30m`, `12h` or `7d`.
 pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
-    let wrong = || format!("'{text}' is not a valid duration: expected a value such as 90s, 30m, 12h or 7d");
-    let (number, unit) = text.split_at_checked(text.len().saturating_sub(1)).ok_or_else(wrong)?;
+    let invalid = || format!("'{text}' is not a valid duration: expected a value such as 90s, 30m, 12h or 7d");
+    let (number, unit) = text.split_at_checked(text.len().saturating_sub(1)).ok_or_else(invalid)?;
     let seconds = match unit {
         "s" => 1,
         "m" => 60,
         "h" => 3600,
         "d" => 86_400,
-        _ => return Err(wrong()),
+        _ => return Err(invalid()),
     };
-    let number: u64 = number.parse().map_err(|_| wrong())?;
-    number.checked_mul(seconds).map(Duration::from_secs).ok_or_else(wrong)
+    let number: u64 = number.parse().map_err(|_| invalid())?;
+    number.checked_mul(seconds).map(Duration::from_secs).ok_or_else(invalid)
 }
 
 #[cfg(test)]

@@ -4,13 +4,13 @@ use super::*;
 use microtome_node::RequireMount;
 use std::time::Instant;
 
-fn refused(text: &str, variables: &[(&str, &str)]) -> String {
-    let layers = match Layers::of(text, variables) {
+fn error_message(text: &str, variables: &[(&str, &str)]) -> String {
+    let layers = match ConfigLayers::of(text, variables) {
         Ok(layers) => layers,
         Err(error) => return error.to_string(),
     };
-    let flags = Flags { id: Some(1), ..Flags::default() };
-    match (layers.coordinator(&flags), layers.node(&Flags::default())) {
+    let flags = ConfigFlags { id: Some(1), ..ConfigFlags::default() };
+    match (layers.coordinator(&flags), layers.node(&ConfigFlags::default())) {
         (Err(error), _) | (_, Err(error)) => error.to_string(),
         _ => panic!("accepted: {text} {variables:?}"),
     }
@@ -39,16 +39,19 @@ fn the_key_and_the_line_are_named() {
         ("[auth]\nprevious_secret = 'short'\n", "cluster.toml, line 2: the secret has 5 bytes"),
         ("[auth]\nprevious_secret = 'long enough to be one'\n", "[auth]: servers have to sign"),
         ("[auth]\nsigning_key_file = '/nowhere/at/all'\n", "cluster.toml, line 2: cannot read /nowhere/at/all"),
-        ("[auth]\nsigning_key_file = 'Cargo.toml'\n", "cluster.toml, line 2: Cargo.toml: it is no Ed25519 key"),
-        ("[auth]\nverifying_keys_file = 'Cargo.toml'\n", "cluster.toml, line 2: Cargo.toml: it is no JWKS"),
+        ("[auth]\nsigning_key_file = 'Cargo.toml'\n", "cluster.toml, line 2: Cargo.toml: not an Ed25519 key"),
+        ("[auth]\nverifying_keys_file = 'Cargo.toml'\n", "cluster.toml, line 2: Cargo.toml: not a JWKS"),
         ("[[auth.providers]]\nissuer = 'https://x'\n", "cluster.toml, line 1: missing key 'audience'"),
         ("[[auth.providers]]\nissuer = 'https://x'\naudience = 7\n", "cluster.toml, line 3: audience: a string or"),
-        ("[[auth.providers]]\nissuer = 'https://x'\naudience = 'x'\n", "cluster.toml, line 2: the provider has no keys"),
+        (
+            "[[auth.providers]]\nissuer = 'https://x'\naudience = 'x'\n",
+            "cluster.toml, line 2: the provider has no keys",
+        ),
         ("[tls]\ncertificate_file = 'Cargo.toml'\n", "cluster.toml, line 2: 'certificate_file' and 'key_file' belong"),
         ("[tls]\nca_file = 'Cargo.toml'\n", "cluster.toml, line 2: Cargo.toml has no 'BEGIN CERTIFICATE'"),
         ("[tls]\nca_file = '/nowhere/at/all'\n", "cluster.toml, line 2: cannot read /nowhere/at/all"),
-        ("[tls]\nbetween_servers = 'yes'\n", "cluster.toml, line 2: 'yes' is none of 'on', 'prefer' and 'off'"),
-        ("[tls]\n\nbetween_servers = 'on'\n", "cluster.toml, line 3: servers that encrypt"),
+        ("[tls]\nbetween_servers = 'yes'\n", "cluster.toml, line 2: 'yes' is not valid: use 'on', 'prefer' or 'off'"),
+        ("[tls]\n\nbetween_servers = 'on'\n", "cluster.toml, line 3: TLS between servers"),
         ("[[coordinators]]\nid = 1\n", "cluster.toml, line 1: missing key 'url'"),
         (
             "[[coordinators]]\nid = 1\nurl = 'nonsense here'\n",
@@ -69,7 +72,7 @@ fn the_key_and_the_line_are_named() {
         ("[messages]\nsmtp = 'smtp://mail'\n", "cluster.toml, line 2: 'smtp_from' is missing"),
     ];
     for (text, expected) in wrong {
-        let message = refused(text, &[]);
+        let message = error_message(text, &[]);
         assert!(message.starts_with(expected), "{text}\n  {message}\n  {expected}");
         assert!(!message.contains('\n'), "{message}");
     }
@@ -94,7 +97,7 @@ fn a_wrong_variable_is_named() {
         ("MICROTOME_COORDINATOR_URL", "nonsense here"),
     ];
     for (variable, value) in wrong {
-        let message = refused("", &[(variable, value)]);
+        let message = error_message("", &[(variable, value)]);
         assert!(message.starts_with(variable), "{message}");
     }
 }
@@ -103,8 +106,8 @@ fn a_wrong_variable_is_named() {
 fn flags_override_variables_and_variables_override_the_file() {
     let text = "[node]\nlisten = '127.0.0.1:1'\ndata_dir = 'file'\nname = 'file'\nreserve = '1 KiB'\n";
     let variables = [("MICROTOME_NODE_NAME", "variable"), ("MICROTOME_NODE_DATA_DIR", "variable")];
-    let layers = Layers::of(text, &variables).unwrap();
-    let node = layers.node(&Flags { data_dir: Some("flag".to_owned()), ..Flags::default() }).unwrap();
+    let layers = ConfigLayers::of(text, &variables).unwrap();
+    let node = layers.node(&ConfigFlags { data_dir: Some("flag".to_owned()), ..ConfigFlags::default() }).unwrap();
     assert_eq!(node.listen, "127.0.0.1:1");
     assert_eq!(node.name.as_deref(), Some("variable"));
     assert_eq!(node.data_dir, Path::new("flag"));
@@ -113,13 +116,13 @@ fn flags_override_variables_and_variables_override_the_file() {
 
 #[test]
 fn an_empty_configuration_uses_the_defaults() {
-    let layers = Layers::of("", &[]).unwrap();
-    let coordinator = layers.coordinator(&Flags::default()).unwrap();
+    let layers = ConfigLayers::of("", &[]).unwrap();
+    let coordinator = layers.coordinator(&ConfigFlags::default()).unwrap();
     assert_eq!((coordinator.id, coordinator.listen.as_str(), coordinator.population), (1, "127.0.0.1:7400", 2));
     assert_eq!((coordinator.heartbeat_ms, coordinator.down_after_ms), (1000, 10_000));
     assert_eq!(coordinator.data_dir, Path::new("microtome-data/coordinator-1"));
     assert!(coordinator.coordinators.is_empty() && !coordinator.auth.is_on());
-    let node = layers.node(&Flags::default()).unwrap();
+    let node = layers.node(&ConfigFlags::default()).unwrap();
     assert_eq!((node.listen.as_str(), node.runs_max), ("127.0.0.1:7500", 2));
     assert_eq!((node.scrub_bytes_per_s, node.scrub_every.as_secs()), (32 << 20, 604_800));
     assert_eq!(node.uploads_expire_after.map(|after| after.as_secs()), Some(259_200));
@@ -129,18 +132,18 @@ fn an_empty_configuration_uses_the_defaults() {
 #[test]
 fn the_example_configuration_is_valid() {
     let text = include_str!("../../cluster.toml");
-    let layers = Layers::of(text, &[]).unwrap();
+    let layers = ConfigLayers::of(text, &[]).unwrap();
     for id in 1..=3 {
-        let config = layers.coordinator(&Flags { id: Some(id), ..Flags::default() }).unwrap();
+        let config = layers.coordinator(&ConfigFlags { id: Some(id), ..ConfigFlags::default() }).unwrap();
         assert_eq!(config.coordinators.len(), 3);
         assert_eq!(config.listen, format!("127.0.0.1:740{}", id - 1));
         assert_eq!(config.url.as_deref(), Some(format!("http://127.0.0.1:740{}", id - 1).as_str()));
     }
-    let node = layers.node(&Flags::default()).unwrap();
+    let node = layers.node(&ConfigFlags::default()).unwrap();
     assert_eq!(node.coordinators.len(), 3);
-    let which = layers.coordinator(&Flags::default()).unwrap_err().to_string();
+    let which = layers.coordinator(&ConfigFlags::default()).unwrap_err().to_string();
     assert!(which.contains("1, 2, 3") && which.contains("--id"), "{which}");
-    let none = layers.coordinator(&Flags { id: Some(7), ..Flags::default() }).unwrap_err().to_string();
+    let none = layers.coordinator(&ConfigFlags { id: Some(7), ..ConfigFlags::default() }).unwrap_err().to_string();
     assert!(none.contains("no coordinator 7"), "{none}");
 }
 
@@ -153,18 +156,19 @@ fn the_commented_lines_of_the_example_are_right() {
         // Skip settings that name files, because these would be read.
         .filter(|line| !line.contains("_file = "))
         .collect();
-    let layers = Layers::of(&text, &[]).unwrap();
-    layers.node(&Flags::default()).unwrap();
-    layers.coordinator(&Flags { id: Some(1), ..Flags::default() }).unwrap();
+    let layers = ConfigLayers::of(&text, &[]).unwrap();
+    layers.node(&ConfigFlags::default()).unwrap();
+    layers.coordinator(&ConfigFlags { id: Some(1), ..ConfigFlags::default() }).unwrap();
 }
 
 #[test]
 fn coordinators_can_be_listed_without_a_file() {
-    let layers = Layers::of("", &[("MICROTOME_COORDINATORS", "1=http://a:7400, 2=b:7400,3=http://c:7400")]).unwrap();
-    let config = layers.coordinator(&Flags { id: Some(2), ..Flags::default() }).unwrap();
+    let layers =
+        ConfigLayers::of("", &[("MICROTOME_COORDINATORS", "1=http://a:7400, 2=b:7400,3=http://c:7400")]).unwrap();
+    let config = layers.coordinator(&ConfigFlags { id: Some(2), ..ConfigFlags::default() }).unwrap();
     assert_eq!(config.coordinators[&2], "http://b:7400");
     assert_eq!(config.listen, "b:7400");
-    let flags = Flags { coordinators: vec!["7=http://x:1".to_owned()], ..Flags::default() };
+    let flags = ConfigFlags { coordinators: vec!["7=http://x:1".to_owned()], ..ConfigFlags::default() };
     assert_eq!(layers.coordinator(&flags).unwrap().id, 7);
 }
 
@@ -172,17 +176,17 @@ fn coordinators_can_be_listed_without_a_file() {
 #[test]
 fn a_listed_coordinator_has_no_other_url() {
     let text = "[[coordinators]]\nid = 1\nurl = 'http://a:7400'\n";
-    let layers = Layers::of(text, &[]).unwrap();
-    let with = |url: &str| layers.coordinator(&Flags { url: Some(url.to_owned()), ..Flags::default() });
+    let layers = ConfigLayers::of(text, &[]).unwrap();
+    let with = |url: &str| layers.coordinator(&ConfigFlags { url: Some(url.to_owned()), ..ConfigFlags::default() });
     let message = with("http://b:7400").unwrap_err().to_string();
     let expected = "'http://b:7400' on the command line: coordinator 1 is listed with the url http://a:7400";
     assert!(message.starts_with(expected) && message.contains("leave"), "{message}");
     assert_eq!(with("a:7400/").unwrap().url.as_deref(), Some("http://a:7400"));
-    let message = refused(text, &[("MICROTOME_COORDINATOR_URL", "http://b:7400")]);
+    let message = error_message(text, &[("MICROTOME_COORDINATOR_URL", "http://b:7400")]);
     assert!(message.starts_with("MICROTOME_COORDINATOR_URL: coordinator 1 is listed"), "{message}");
 
-    let alone = Layers::of("", &[("MICROTOME_COORDINATOR_URL", "http://b:7400")]).unwrap();
-    assert_eq!(alone.coordinator(&Flags::default()).unwrap().url.as_deref(), Some("http://b:7400"));
+    let alone = ConfigLayers::of("", &[("MICROTOME_COORDINATOR_URL", "http://b:7400")]).unwrap();
+    assert_eq!(alone.coordinator(&ConfigFlags::default()).unwrap().url.as_deref(), Some("http://b:7400"));
 }
 
 /// `listen` is under `[[coordinators]]`, but its variable is singular. The plural must not be ignored silently.
@@ -191,7 +195,7 @@ fn unknown_variables_cause_warnings() {
     let known = ["MICROTOME_COORDINATORS", "MICROTOME_COORDINATOR_LISTEN", "MICROTOME_NODE_ZONE", "MICROTOME_SERVER"];
     let unknown = ["MICROTOME_CLUSTER_POPULACE", "MICROTOME_COORDINATORS_LISTEN", "MICROTOME_VERBOSE"];
     let all: Vec<_> = known.iter().chain(&unknown).map(|name| (*name, "x")).collect();
-    let warnings = Layers::of("", &all).unwrap().warnings();
+    let warnings = ConfigLayers::of("", &all).unwrap().warnings();
     assert_eq!(warnings.len(), unknown.len(), "{warnings:?}");
     assert!(warnings[1].ends_with("did you mean MICROTOME_COORDINATOR_LISTEN?"), "{warnings:?}");
 }
@@ -199,13 +203,13 @@ fn unknown_variables_cause_warnings() {
 #[test]
 fn a_small_size_without_a_unit_causes_a_warning() {
     let warnings = |text: &str, variables: &[(&str, &str)]| {
-        let layers = Layers::of(text, variables).unwrap();
-        layers.node(&Flags::default()).unwrap();
+        let layers = ConfigLayers::of(text, variables).unwrap();
+        layers.node(&ConfigFlags::default()).unwrap();
         layers.warnings()
     };
-    let doubt = "cluster.toml, line 2: 10 is taken as 10 bytes: write a unit, \"10 GiB\" for example";
-    assert_eq!(warnings("[node]\nreserve = 10\n", &[]), [doubt]);
-    assert_eq!(warnings("[node]\nreserve = '10'\n", &[]), [doubt]);
+    let warning = "cluster.toml, line 2: 10 is taken as 10 bytes: write a unit, \"10 GiB\" for example";
+    assert_eq!(warnings("[node]\nreserve = 10\n", &[]), [warning]);
+    assert_eq!(warnings("[node]\nreserve = '10'\n", &[]), [warning]);
     assert!(warnings("", &[("MICROTOME_NODE_RESERVE", "10")])[0].starts_with("MICROTOME_NODE_RESERVE: 10 is taken"));
     for clear in ["'10 GiB'", "10737418240", "0"] {
         assert!(warnings(&format!("[node]\nreserve = {clear}\n"), &[]).is_empty(), "{clear}");
@@ -224,16 +228,16 @@ fn files_are_read_as_editors_write_them() {
         [format!("\u{feff}{text}").into_bytes(), text.into(), little, units().flat_map(u16::to_be_bytes).collect()]
     {
         std::fs::write(&path, bytes).unwrap();
-        let node = Layers::load(Some(&path)).unwrap().node(&Flags::default()).unwrap();
+        let node = ConfigLayers::load(Some(&path)).unwrap().node(&ConfigFlags::default()).unwrap();
         assert_eq!(node.name.as_deref(), Some("Süd"));
     }
-    let message = refused("[node]\nname\u{a0}= 'x'\n", &[]);
+    let message = error_message("[node]\nname\u{a0}= 'x'\n", &[]);
     assert!(message.starts_with("cluster.toml, line 2: this line contains a no-break space (U+00A0)"), "{message}");
 
     // Other servers may have the secret without the mark. It is reported but not removed.
     let secret = folder.path().join("secret");
     std::fs::write(&secret, "\u{feff}a secret of some length\r\n").unwrap();
-    let layers = Layers::of("", &[("MICROTOME_AUTH_SECRET_FILE", secret.to_str().unwrap())]).unwrap();
+    let layers = ConfigLayers::of("", &[("MICROTOME_AUTH_SECRET_FILE", secret.to_str().unwrap())]).unwrap();
     assert_eq!(layers.auth().unwrap().secret.unwrap().as_str(), "\u{feff}a secret of some length");
     assert!(layers.warnings()[0].contains("a byte-order mark"), "{:?}", layers.warnings());
 }
@@ -242,14 +246,14 @@ fn files_are_read_as_editors_write_them() {
 fn a_configuration_is_validated_for_all_its_servers() {
     let text = "[[coordinators]]\nid = 1\nurl = 'http://192.0.2.1:7400'\n[[coordinators]]\nid = 2\nurl = 'http://192.0.2.2:7400'\n\
                 [node]\nreserve = '10 GiB'\n[auth]\nsecret = 'a secret of some length'\n";
-    let validated = Layers::of(text, &[]).unwrap().validate();
+    let validated = ConfigLayers::of(text, &[]).unwrap().validate();
     assert_eq!(validated.errors, Vec::<String>::new());
     let value = |name: &str| (validated.settings[name].value.as_str(), validated.settings[name].from.as_str());
     assert_eq!(value("node.reserve"), ("10.0 GiB", "cluster.toml, line 8"));
     assert_eq!(value("coordinator 2.listen"), ("192.0.2.2:7400", "default"));
     assert_eq!(value("cluster.population"), ("2", "default"));
     assert!(!format!("{validated:?}").contains("a secret of some length"));
-    let wrong = Layers::of("[cluster]\npopulation = 0\n[node]\nlisten = 'x'\n", &[]).unwrap().validate();
+    let wrong = ConfigLayers::of("[cluster]\npopulation = 0\n[node]\nlisten = 'x'\n", &[]).unwrap().validate();
     assert_eq!(wrong.errors.len(), 2, "{:?}", wrong.errors);
     // Errors from the servers' startup checks.
     for (text, expected) in [
@@ -257,11 +261,11 @@ fn a_configuration_is_validated_for_all_its_servers() {
         ("[messages]\nsmtp = 'mail'\nsmtp_from = 'a@lab.example'\n", "smtp must be smtp://"),
         (
             "[[coordinators]]\nid = 1\nurl = 'http://192.0.2.1:7400'\n",
-            "without a secret everybody who reaches 192.0.2.1",
+            "without a secret, anyone who can reach 192.0.2.1",
         ),
-        ("[node]\nlisten = '0.0.0.0:7500'\n[auth]\nsecret = 'a secret of some length'\n", "name it with --url"),
+        ("[node]\nlisten = '0.0.0.0:7500'\n[auth]\nsecret = 'a secret of some length'\n", "set it with --url"),
     ] {
-        let errors = Layers::of(text, &[]).unwrap().validate().errors;
+        let errors = ConfigLayers::of(text, &[]).unwrap().validate().errors;
         assert!(matches!(errors.as_slice(), [error] if error.contains(expected)), "{text}: {errors:?}");
     }
 }
@@ -270,8 +274,8 @@ fn a_configuration_is_validated_for_all_its_servers() {
 #[test]
 fn require_mount_accepts_a_boolean_or_a_path() {
     let required = |value: &str| {
-        let layers = Layers::of(&format!("[node]\nrequire_mount = {value}\n"), &[])?;
-        Ok::<_, ConfigError>(layers.node(&Flags::default())?.folder.require_mount)
+        let layers = ConfigLayers::of(&format!("[node]\nrequire_mount = {value}\n"), &[])?;
+        Ok::<_, ConfigError>(layers.node(&ConfigFlags::default())?.folder.require_mount)
     };
     assert_eq!(required("true"), required("'true'"));
     assert_eq!(required("'false'"), Ok(Some(RequireMount::No)));
@@ -285,24 +289,24 @@ fn require_mount_accepts_a_boolean_or_a_path() {
 fn an_address_that_no_other_machine_reaches_is_noticed() {
     let noticed = |listen: &str, url: Option<&str>, coordinators: &[&str]| {
         let owned = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect::<Vec<_>>();
-        let flags = Flags {
+        let flags = ConfigFlags {
             listen: Some(listen.to_owned()),
             url: url.map(str::to_owned),
             coordinators: owned(coordinators),
-            ..Flags::default()
+            ..ConfigFlags::default()
         };
-        let node = Layers::of("", &[]).unwrap().node(&flags).unwrap();
-        only_here(&node).map(|(address, coordinator)| (address.to_owned(), coordinator.to_owned()))
+        let node = ConfigLayers::of("", &[]).unwrap().node(&flags).unwrap();
+        unreachable_loopback(&node).map(|(address, coordinator)| (address.to_owned(), coordinator.to_owned()))
     };
-    let (here, there) = ("http://127.0.0.1:7400", "http://lab.example:7400");
+    let (here, present) = ("http://127.0.0.1:7400", "http://lab.example:7400");
     assert_eq!(noticed("127.0.0.1:7500", None, &[here]), None);
     assert_eq!(noticed("127.0.0.1:7500", None, &["localhost", "http://[::1]", "http://[::1]:7400/"]), None);
-    assert_eq!(noticed("0.0.0.0:7500", Some("http://storage.example:7500"), &[there]), None);
-    assert_eq!(noticed("127.0.0.1:7500", Some("http://storage.example:7500"), &[there]), None);
-    let found = |address: &str| Some((address.to_owned(), there.to_owned()));
-    assert_eq!(noticed("127.0.0.1:7500", None, &[here, there]), found("127.0.0.1:7500"));
-    assert_eq!(noticed("[::1]:7500", None, &[there]), found("[::1]:7500"));
-    assert_eq!(noticed("0.0.0.0:7500", Some("http://localhost:7500"), &[there]), found("http://localhost:7500"));
+    assert_eq!(noticed("0.0.0.0:7500", Some("http://storage.example:7500"), &[present]), None);
+    assert_eq!(noticed("127.0.0.1:7500", Some("http://storage.example:7500"), &[present]), None);
+    let found = |address: &str| Some((address.to_owned(), present.to_owned()));
+    assert_eq!(noticed("127.0.0.1:7500", None, &[here, present]), found("127.0.0.1:7500"));
+    assert_eq!(noticed("[::1]:7500", None, &[present]), found("[::1]:7500"));
+    assert_eq!(noticed("0.0.0.0:7500", Some("http://localhost:7500"), &[present]), found("http://localhost:7500"));
 }
 
 const PROVIDER: &str = "[auth]\nsecret = 'a secret of some length'\n[[auth.providers]]\nissuer = 'https://login.lab.example'\n\
@@ -329,18 +333,18 @@ fn provider_errors_name_their_line() {
         ),
         (
             "[[auth.providers]]\nissuer = 'y'\naudience = 'x'\njwks_url = 'http://login.lab.example/y'\n",
-            "cluster.toml, line 10: 'http://login.lab.example/y' is no address of keys",
+            "cluster.toml, line 10: 'http://login.lab.example/y' is not a valid key URL",
         ),
     ];
     for (more, expected) in wrong {
-        let message = refused(&format!("{PROVIDER}{more}"), &[]);
+        let message = error_message(&format!("{PROVIDER}{more}"), &[]);
         assert!(message.starts_with(expected), "{more}\n  {message}\n  {expected}");
     }
     let alone = PROVIDER.lines().filter(|line| !line.starts_with("secret")).map(|line| format!("{line}\n"));
-    let message = refused(&alone.collect::<String>(), &[]);
+    let message = error_message(&alone.collect::<String>(), &[]);
     assert!(message.starts_with("cluster.toml, line 3: servers have to sign"), "{message}");
-    let layers = Layers::of(&format!("{PROVIDER}administrators = ['ada']\n"), &[]).unwrap();
-    let auth = layers.node(&Flags::default()).unwrap().auth;
+    let layers = ConfigLayers::of(&format!("{PROVIDER}administrators = ['ada']\n"), &[]).unwrap();
+    let auth = layers.node(&ConfigFlags::default()).unwrap().auth;
     assert_eq!(auth.providers[0].policy.administrators, ["ada"]);
     assert_eq!(auth.providers[0].policy.audiences, ["microtome"]);
 }
@@ -364,17 +368,17 @@ fn secrets_and_keys_come_from_files_and_variables_too() {
         ("MICROTOME_AUTH_FIRST_PASSWORD_FILE", secret.as_str()),
     ];
     let (empty, used) = (folder.path().join("empty"), folder.path());
-    let first = Layers::of("", &variables).unwrap().first_password(&empty).unwrap();
+    let first = ConfigLayers::of("", &variables).unwrap().first_password(&empty).unwrap();
     assert_eq!(first.unwrap().as_str(), "a secret of some length");
     let first = |file: &str, folder| {
-        Layers::of("", &[("MICROTOME_AUTH_FIRST_PASSWORD_FILE", file)]).unwrap().first_password(folder)
+        ConfigLayers::of("", &[("MICROTOME_AUTH_FIRST_PASSWORD_FILE", file)]).unwrap().first_password(folder)
     };
     assert!(first(&file("short", "short\n"), used).unwrap_err().to_string().contains("10 to 1024"));
     // The file may be deleted once the first user exists.
     std::fs::create_dir_all(empty.join("lost+found")).unwrap();
     assert!(first("/nowhere", &empty).unwrap_err().to_string().contains("cannot read /nowhere"));
     assert!(first("/nowhere", used).unwrap().is_none());
-    let auth = Layers::of("", &variables).unwrap().auth().unwrap();
+    let auth = ConfigLayers::of("", &variables).unwrap().auth().unwrap();
     assert_eq!(auth.previous_secret.unwrap().as_str(), "a secret of some length");
     assert!(auth.secret.is_none() && auth.signing_key.is_some());
     assert_eq!(auth.verifying_keys, Some(keys.into()));
@@ -382,22 +386,24 @@ fn secrets_and_keys_come_from_files_and_variables_too() {
 
 #[test]
 fn malformed_input_is_rejected_quickly() {
-    let begin = Instant::now();
+    let start = Instant::now();
     for text in ["[".repeat(10_000), "a=".repeat(1000), "[[node]]\n".to_owned(), "\u{0}".to_owned()] {
-        assert!(Layers::of(&text, &[]).is_err());
+        assert!(ConfigLayers::of(&text, &[]).is_err());
     }
-    assert!(begin.elapsed().as_secs() < 5);
+    assert!(start.elapsed().as_secs() < 5);
 }
 
 #[test]
 fn check_settings_are_parsed_and_validated() {
-    let node = |text: &str, variables: &[(&str, &str)]| Layers::of(text, variables).unwrap().node(&Flags::default());
+    let node = |text: &str, variables: &[(&str, &str)]| {
+        ConfigLayers::of(text, variables).unwrap().node(&ConfigFlags::default())
+    };
     assert_eq!(node("", &[]).unwrap().checks, None);
     let written =
         "[checks]\nprogram = [\"/usr/bin/clamdscan\", \"{file}\"]\nurl = \"https://scanner/\"\nwithin = \"90s\"";
     let checks = node(written, &[]).unwrap().checks.unwrap();
-    assert_eq!((checks.program.len(), checks.url.as_deref(), checks.at_once), (2, Some("https://scanner/"), 2));
-    assert_eq!(checks.within, Duration::from_secs(90));
+    assert_eq!((checks.program.len(), checks.url.as_deref(), checks.concurrency), (2, Some("https://scanner/"), 2));
+    assert_eq!(checks.timeout, Duration::from_secs(90));
     let checks = node("", &[("MICROTOME_CHECKS_PROGRAM", "/bin/check,-x")]).unwrap().checks.unwrap();
     assert_eq!((checks.program, checks.url), (vec!["/bin/check".to_owned(), "-x".to_owned()], None));
     for (wrong, word) in [

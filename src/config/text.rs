@@ -1,6 +1,6 @@
 //! Parses settings from environment variables and flags.
 
-use super::size::{Size, Span};
+use super::size::{ConfigDuration, Size};
 use crate::terminal::{size, span};
 use std::{collections::BTreeMap, fmt::Debug};
 
@@ -14,7 +14,7 @@ pub(super) trait FromText: Sized + Debug {
     }
 
     /// Returns a warning if the value, written as `text`, looks like a mistake.
-    fn doubt(&self, _text: &str) -> Option<String> {
+    fn warning(&self, _text: &str) -> Option<String> {
         None
     }
 }
@@ -49,7 +49,7 @@ impl FromText for Size {
         size(self.0)
     }
 
-    fn doubt(&self, text: &str) -> Option<String> {
+    fn warning(&self, text: &str) -> Option<String> {
         let number = text.trim_matches(['"', '\'', ' ']);
         let is_plain = !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit() || byte == b'_');
         (is_plain && (1..PLAIN_SIZE_MIN).contains(&self.0))
@@ -57,7 +57,7 @@ impl FromText for Size {
     }
 }
 
-impl FromText for Span {
+impl FromText for ConfigDuration {
     fn from_text(text: &str) -> Result<Self, String> {
         Self::try_from(text.to_owned())
     }

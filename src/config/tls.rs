@@ -1,19 +1,19 @@
 //! `[tls]`. Checks that the files are readable PEM, so that errors can name the configuration line. The server
 //! validates their contents.
 
-use super::{ConfigError, Layers, Setting};
+use super::{ConfigError, ConfigLayers, Setting};
 use microtome_proto::tls::{CertificateFiles, Settings};
 use std::{fs, path::PathBuf};
 
 /// Maximum size of a certificate or key file, in bytes.
 const FILE_LEN_MAX: u64 = 4 << 20;
 
-impl Layers {
+impl ConfigLayers {
     /// Resolves the TLS settings. `has_secret` says whether the cluster has a secret.
     pub(crate) fn tls(&self, has_secret: bool) -> Result<Settings, ConfigError> {
-        let written = &self.file.tls;
-        let certificate = self.get(&written.certificate_file, None, "TLS_CERTIFICATE_FILE")?;
-        let key = self.get(&written.key_file, None, "TLS_KEY_FILE")?;
+        let section = &self.file.tls;
+        let certificate = self.get(&section.certificate_file, None, "TLS_CERTIFICATE_FILE")?;
+        let key = self.get(&section.key_file, None, "TLS_KEY_FILE")?;
         let certificate = match (certificate, key) {
             (Some(certificate), Some(key)) => Some(CertificateFiles {
                 certificate: pem(&certificate, "BEGIN CERTIFICATE")?,
@@ -21,19 +21,19 @@ impl Layers {
             }),
             (None, None) => None,
             (Some(one), None) | (None, Some(one)) => {
-                return Err(one.wrong("'certificate_file' and 'key_file' belong together: set both"));
+                return Err(one.invalid("'certificate_file' and 'key_file' belong together: set both"));
             }
         };
-        let ca = self.get(&written.ca_file, None, "TLS_CA_FILE")?;
-        let between = self.get(&written.between_servers, None, "TLS_BETWEEN_SERVERS")?;
-        let parsed = |between: &Setting<String>| between.value.parse().map_err(|error| between.wrong(error));
+        let ca = self.get(&section.ca_file, None, "TLS_CA_FILE")?;
+        let between = self.get(&section.between_servers, None, "TLS_BETWEEN_SERVERS")?;
+        let parsed = |between: &Setting<String>| between.value.parse().map_err(|error| between.invalid(error));
         let settings = Settings {
             certificate,
             ca_file: ca.as_ref().map(|ca| pem(ca, "BEGIN CERTIFICATE")).transpose()?,
             between_servers: between.as_ref().map(parsed).transpose()?,
         };
         match (settings.check(has_secret), between) {
-            (Err(error), Some(between)) => Err(between.wrong(error)),
+            (Err(error), Some(between)) => Err(between.invalid(error)),
             (Err(error), None) => Err(ConfigError::at("[tls]", error)),
             (Ok(()), _) => Ok(settings),
         }
@@ -42,12 +42,12 @@ impl Layers {
 
 /// Checks that a file contains a PEM block of this kind and returns its path.
 fn pem(file: &Setting<String>, kind: &str) -> Result<PathBuf, ConfigError> {
-    let failed = |error: std::io::Error| file.wrong(format!("cannot read {}: {error}", file.value));
+    let failed = |error: std::io::Error| file.invalid(format!("cannot read {}: {error}", file.value));
     if fs::metadata(&file.value).map_err(failed)?.len() > FILE_LEN_MAX {
-        return Err(file.wrong(format!("{} is longer than {FILE_LEN_MAX} bytes", file.value)));
+        return Err(file.invalid(format!("{} is longer than {FILE_LEN_MAX} bytes", file.value)));
     }
     match fs::read_to_string(&file.value).map_err(failed)?.contains(kind) {
         true => Ok(PathBuf::from(&file.value)),
-        false => Err(file.wrong(format!("{} has no '{kind}' in it: it must be PEM", file.value))),
+        false => Err(file.invalid(format!("{} has no '{kind}' in it: it must be PEM", file.value))),
     }
 }

@@ -4,19 +4,19 @@ use super::VARIABLES;
 use std::env;
 
 /// Variables that the command line itself reads.
-const OF_COMMANDS: [&str; 5] = ["SERVER", "TOKEN", "CA", "CONFIG", "LOG"];
+const CLI_VARIABLES: [&str; 5] = ["SERVER", "TOKEN", "CA", "CONFIG", "LOG"];
 /// Variables that servers set for their child programs, which may in turn run this binary.
-const OF_PROGRAMS: [&str; 12] =
+const PROGRAM_VARIABLES: [&str; 12] =
     ["FILE", "ID", "NAME", "SIZE", "MEDIA_TYPE", "BLAKE3", "SPACE", "CASE", "RUN", "API", "ROOT", "NOTIFY"];
 /// Maximum edit distance of a suggestion.
-const ERRORS_MAX: usize = 3;
+const DISTANCE_MAX: usize = 3;
 
 /// Returns the most similar known name, if one is close enough.
 pub(crate) fn find_nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let lower = name.to_lowercase();
     let distance = |other: &str| strsim::damerau_levenshtein(&lower, &other.to_lowercase());
     let nearest = known.into_iter().map(|other| (distance(other), other)).min()?;
-    (nearest.0 <= ERRORS_MAX.min(name.len() / 3)).then_some(nearest.1)
+    (nearest.0 <= DISTANCE_MAX.min(name.len() / 3)).then_some(nearest.1)
 }
 
 /// An unrecognised `MICROTOME_` variable.
@@ -30,8 +30,8 @@ impl UnknownVariable {
     /// Returns `None` if the variable is known or belongs to another program.
     pub(super) fn of(name: &str) -> Option<Self> {
         let short = name.strip_prefix("MICROTOME_")?;
-        let mut known = VARIABLES.iter().chain(&OF_COMMANDS).copied();
-        if known.clone().chain(OF_PROGRAMS).any(|known| known == short) || is_of_orchestrator(short) {
+        let mut known = VARIABLES.iter().chain(&CLI_VARIABLES).copied();
+        if known.clone().chain(PROGRAM_VARIABLES).any(|known| known == short) || is_orchestrator_variable(short) {
             return None;
         }
         // Edit distance does not catch a missing or extra suffix.
@@ -47,7 +47,7 @@ impl UnknownVariable {
 }
 
 /// Whether Kubernetes or Docker links generated this variable, for a service with a name like `microtome-node`.
-fn is_of_orchestrator(name: &str) -> bool {
+fn is_orchestrator_variable(name: &str) -> bool {
     let parts: Vec<_> = name.split('_').collect();
     let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     let is_port = |window: &[&str]| window[0] == "PORT" && is_number(window[1]) && matches!(window[2], "TCP" | "UDP");
@@ -61,11 +61,11 @@ fn is_of_orchestrator(name: &str) -> bool {
 /// Returns misspelt variables of the command-line client. Servers report misspelt server settings.
 pub(crate) fn find_misspelt_variables() -> Vec<UnknownVariable> {
     let names = env::vars_os().filter_map(|(name, _)| name.into_string().ok());
-    let of_commands = |unknown: &UnknownVariable| {
+    let is_cli_variable = |unknown: &UnknownVariable| {
         let nearest = unknown.nearest.as_deref().and_then(|name| name.strip_prefix("MICROTOME_"));
-        nearest.is_some_and(|nearest| OF_COMMANDS.contains(&nearest))
+        nearest.is_some_and(|nearest| CLI_VARIABLES.contains(&nearest))
     };
-    names.filter_map(|name| UnknownVariable::of(&name)).filter(of_commands).collect()
+    names.filter_map(|name| UnknownVariable::of(&name)).filter(is_cli_variable).collect()
 }
 
 /// Rewrites serde's "unknown field" error, which lists the valid keys, and adds a suggestion.
@@ -73,8 +73,8 @@ pub(super) fn describe_unknown_key(message: &str) -> Option<String> {
     let mut quoted = message.strip_prefix("unknown field ")?.split('`').skip(1).step_by(2);
     let (key, known): (_, Vec<_>) = (quoted.next()?, quoted.collect());
     let section = || {
-        let ending = format!("_{}", key.to_uppercase());
-        let section = VARIABLES.iter().find_map(|name| name.strip_suffix(ending.as_str()))?;
+        let suffix = format!("_{}", key.to_uppercase());
+        let section = VARIABLES.iter().find_map(|name| name.strip_suffix(suffix.as_str()))?;
         Some(if section == "COORDINATOR" {
             "[[coordinators]]".to_owned()
         } else {
@@ -110,15 +110,15 @@ mod tests {
 
     #[test]
     fn an_unknown_key_gets_a_suggested_name_or_section() {
-        let told = |key: &str| {
+        let describe = |key: &str| {
             describe_unknown_key(&format!("unknown field `{key}`, expected one of `name`, `population`")).unwrap()
         };
         assert_eq!(
-            told("popluation"),
+            describe("popluation"),
             "unknown key 'popluation': did you mean 'population'? Valid keys: 'name', 'population'"
         );
-        assert!(told("reserve").contains("it belongs under [node]"));
-        assert!(told("nonsense").starts_with("unknown key 'nonsense'. Valid keys"));
+        assert!(describe("reserve").contains("it belongs under [node]"));
+        assert!(describe("nonsense").starts_with("unknown key 'nonsense'. Valid keys"));
         assert_eq!(describe_unknown_key("invalid type"), None);
     }
 }

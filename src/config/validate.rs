@@ -1,13 +1,13 @@
 //! Validates a configuration for all its servers without starting any.
 
-use super::{Flags, Layers, checks, effective::EffectiveValue, only_here};
+use super::{ConfigFlags, ConfigLayers, checks, effective::EffectiveValue, unreachable_loopback};
 use microtome_proto::CoordinatorId;
 use serde::Serialize;
 use std::{collections::BTreeMap, fmt::Display};
 
 /// Effective settings, warnings and errors.
 #[derive(Debug, Default, Serialize)]
-pub(crate) struct Validated {
+pub(crate) struct ValidationReport {
     /// Values by `section.key`. Per-coordinator values use sections such as `coordinator 1`.
     pub(crate) settings: BTreeMap<String, EffectiveValue>,
     pub(crate) warnings: Vec<String>,
@@ -15,17 +15,17 @@ pub(crate) struct Validated {
     pub(crate) errors: Vec<String>,
 }
 
-impl Layers {
+impl ConfigLayers {
     /// Reads all settings as each coordinator and a node would.
-    pub(crate) fn validate(&self) -> Validated {
-        let mut validated = Validated::default();
+    pub(crate) fn validate(&self) -> ValidationReport {
+        let mut validated = ValidationReport::default();
         let listed = self.all_coordinators(&[]).and_then(checks::coordinators);
         let ids: Vec<CoordinatorId> = match &listed {
             Ok(all) if !all.is_empty() => all.keys().copied().collect(),
             _ => vec![1],
         };
         for id in ids {
-            match self.coordinator(&Flags { id: Some(id), ..Flags::default() }) {
+            match self.coordinator(&ConfigFlags { id: Some(id), ..ConfigFlags::default() }) {
                 Ok(config) => {
                     config.check_start().unwrap_or_else(|error| validated.add_error(&error));
                     let issuers: Vec<_> = config.auth.providers.iter().map(|one| one.policy.issuer.as_str()).collect();
@@ -40,12 +40,12 @@ impl Layers {
             }
             validated.add_settings(self.effective.take(), id);
         }
-        match self.node(&Flags::default()) {
+        match self.node(&ConfigFlags::default()) {
             Ok(config) => {
                 config.check_start().unwrap_or_else(|error| validated.add_error(&error));
                 let coordinators = config.coordinators.join(", ");
                 self.effective.record_derived("NODE_COORDINATORS", coordinators, "[[coordinators]]");
-                if let Some((address, coordinator)) = only_here(&config) {
+                if let Some((address, coordinator)) = unreachable_loopback(&config) {
                     validated.warnings.push(format!(
                         "coordinators at {coordinator} cannot reach a node at {address}: set 'listen' and 'url' under [node]"
                     ));
@@ -59,7 +59,7 @@ impl Layers {
     }
 }
 
-impl Validated {
+impl ValidationReport {
     /// Skips duplicates, since the same error occurs once per server.
     fn add_error(&mut self, error: &dyn Display) {
         let text = error.to_string();

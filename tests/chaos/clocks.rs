@@ -1,6 +1,6 @@
 //! Skews the wall clocks of servers.
 
-use crate::{harness::Place, preload};
+use crate::{harness::ServerSpec, preload};
 use std::{fs::File, os::unix::fs::FileExt as _, path::PathBuf};
 
 /// One clock for each server.
@@ -11,15 +11,15 @@ pub struct Clocks {
 
 impl Clocks {
     /// Returns `None` if the preload library cannot be built.
-    pub fn new(places: &mut [Place]) -> Option<Self> {
+    pub fn new(specs: &mut [ServerSpec]) -> Option<Self> {
         let dir = tempfile::tempdir().unwrap();
         let clocks = Self { preload: preload::build("tests/chaos/clock.c", dir.path())?, dir };
-        for (nth, place) in places.iter_mut().enumerate() {
+        for (nth, spec) in specs.iter_mut().enumerate() {
             let path = clocks.path(nth);
             File::create(&path).unwrap();
             clocks.set(nth, 0);
             let path = path.to_str().unwrap().to_owned();
-            place.environment.extend([clocks.preload.clone(), ("MICROTOME_CLOCK".to_owned(), path)]);
+            spec.environment.extend([clocks.preload.clone(), ("MICROTOME_CLOCK".to_owned(), path)]);
         }
         Some(clocks)
     }

@@ -34,10 +34,10 @@ const JUMP_S: i64 = 3600;
 
 /// Active faults and counts of past ones.
 pub struct Faults<'a> {
-    chance: StdRng,
+    rng: StdRng,
     network: Option<&'a Network>,
     clocks: Option<&'a Clocks>,
-    lasting: Vec<(Instant, Fault)>,
+    active: Vec<(Instant, Fault)>,
     /// The one node on which each material is corrupted, so that an intact replica remains.
     damaged: BTreeMap<MaterialId, usize>,
     counts: BTreeMap<&'static str, u32>,
@@ -60,32 +60,32 @@ fn server(cluster: &mut Cluster, nth: usize) -> &mut Server {
 
 impl<'a> Faults<'a> {
     pub fn new(seed: u64, network: Option<&'a Network>, clocks: Option<&'a Clocks>) -> Self {
-        let chance = StdRng::seed_from_u64(seed);
-        Self { chance, network, clocks, lasting: Vec::new(), damaged: BTreeMap::new(), counts: BTreeMap::new() }
+        let rng = StdRng::seed_from_u64(seed);
+        Self { rng, network, clocks, active: Vec::new(), damaged: BTreeMap::new(), counts: BTreeMap::new() }
     }
 
     /// Injects faults for a while. Leaders are killed regardless of the seed.
-    pub async fn go_on(&mut self, cluster: &mut Cluster, load: &Load, how_long: Duration) {
-        let (start, until) = (Instant::now(), Instant::now() + how_long);
+    pub async fn run_for(&mut self, cluster: &mut Cluster, load: &Load, duration: Duration) {
+        let (start, until) = (Instant::now(), Instant::now() + duration);
         let mut leaders_killed = 0;
         while Instant::now() < until {
-            tokio::time::sleep(Duration::from_millis(self.chance.random_range(200..1200))).await;
+            tokio::time::sleep(Duration::from_millis(self.rng.random_range(200..1200))).await;
             let over = |(end, _): &mut (Instant, Fault)| *end < Instant::now();
-            for (_, fault) in self.lasting.extract_if(.., over).collect::<Vec<_>>() {
+            for (_, fault) in self.active.extract_if(.., over).collect::<Vec<_>>() {
                 self.undo(cluster, fault);
             }
-            let is_due = start.elapsed() > how_long * (leaders_killed + 1) / (LEADERS_KILLED + 1);
+            let is_due = start.elapsed() > duration * (leaders_killed + 1) / (LEADERS_KILLED + 1);
             if is_due && self.kill_the_leader(cluster, load).await {
                 leaders_killed += 1;
             } else {
-                self.another(cluster, load);
+                self.inject_random(cluster, load);
             }
         }
     }
 
     /// Undoes all faults.
     pub async fn end(&mut self, cluster: &mut Cluster) {
-        for (_, fault) in std::mem::take(&mut self.lasting) {
+        for (_, fault) in std::mem::take(&mut self.active) {
             self.undo(cluster, fault);
         }
         cluster.wait_for_nodes(cluster.nodes.len()).await;
@@ -95,35 +95,35 @@ impl<'a> Faults<'a> {
     async fn kill_the_leader(&mut self, cluster: &mut Cluster, load: &Load) -> bool {
         let Ok(info) = load.client.cluster().await else { return false };
         let fault = Fault::Killed(info.leader as usize - 1);
-        let is_done = self.allows(cluster, fault) && self.inflict(cluster, fault);
+        let is_done = self.allows(cluster, fault) && self.inject(cluster, fault);
         if is_done {
             *self.counts.entry("leaders killed").or_default() += 1;
-            self.lasting.push((Instant::now() + Duration::from_secs(2), fault));
+            self.active.push((Instant::now() + Duration::from_secs(2), fault));
         }
         is_done
     }
 
-    fn another(&mut self, cluster: &mut Cluster, load: &Load) {
+    fn inject_random(&mut self, cluster: &mut Cluster, load: &Load) {
         let servers = cluster.coordinators.len() + cluster.nodes.len();
-        let nth = self.chance.random_range(0..servers);
-        let other = self.chance.random_range(0..servers);
-        let fault = match self.chance.random_range(0..13) {
+        let nth = self.rng.random_range(0..servers);
+        let other = self.rng.random_range(0..servers);
+        let fault = match self.rng.random_range(0..13) {
             0..3 => Fault::Killed(nth),
             3 | 4 => Fault::Stopped(nth),
-            5 | 6 => return self.change_a_byte(cluster, load),
+            5 | 6 => return self.corrupt_byte(cluster, load),
             7 | 8 if self.clocks.is_some() => {
-                Fault::Clock(nth, if self.chance.random_bool(0.5) { JUMP_S } else { -JUMP_S })
+                Fault::Clock(nth, if self.rng.random_bool(0.5) { JUMP_S } else { -JUMP_S })
             }
             9 if self.network.is_some() => Fault::Cut(Cut::Host(nth)),
             10 if self.network.is_some() => Fault::Cut(Cut::OneWay(nth, other)),
             11 if self.network.is_some() => Fault::Cut(Cut::Slow(nth)),
             12 if self.network.is_some() => Fault::Cut(Cut::Lossy(nth)),
-            _ => return self.change_a_byte(cluster, load),
+            _ => return self.corrupt_byte(cluster, load),
         };
         if self.allows(cluster, fault) {
-            let seconds = self.chance.random_range(1.0..8.0);
-            if self.inflict(cluster, fault) {
-                self.lasting.push((Instant::now() + Duration::from_secs_f64(seconds), fault));
+            let seconds = self.rng.random_range(1.0..8.0);
+            if self.inject(cluster, fault) {
+                self.active.push((Instant::now() + Duration::from_secs_f64(seconds), fault));
             }
         }
     }
@@ -137,7 +137,7 @@ impl<'a> Faults<'a> {
             | Fault::Cut(Cut::Host(nth) | Cut::Slow(nth) | Cut::Lossy(nth)) => vec![nth],
             Fault::Cut(Cut::OneWay(from, to)) => vec![from, to],
         };
-        let now: BTreeSet<usize> = self.lasting.iter().flat_map(|(_, fault)| hit(fault)).collect();
+        let now: BTreeSet<usize> = self.active.iter().flat_map(|(_, fault)| hit(fault)).collect();
         let new: BTreeSet<usize> = hit(&fault).into_iter().collect();
         let is_own = matches!(fault, Fault::Cut(Cut::OneWay(from, to)) if from == to);
         let coordinators = now.union(&new).filter(|nth| **nth < cluster.coordinators.len()).count();
@@ -146,7 +146,7 @@ impl<'a> Faults<'a> {
     }
 
     /// Returns whether the fault was injected.
-    fn inflict(&mut self, cluster: &mut Cluster, fault: Fault) -> bool {
+    fn inject(&mut self, cluster: &mut Cluster, fault: Fault) -> bool {
         let name = match fault {
             Fault::Killed(nth) => {
                 server(cluster, nth).kill();
@@ -180,25 +180,25 @@ impl<'a> Faults<'a> {
         match fault {
             Fault::Killed(nth) => server(cluster, nth).start(),
             Fault::Stopped(nth) => server(cluster, nth).signal("CONT"),
-            Fault::Cut(cut) => self.network.expect("a network").mend(cut),
+            Fault::Cut(cut) => self.network.expect("a network").restore(cut),
             Fault::Clock(nth, _) => self.clocks.expect("skewable clocks").set(nth, 0),
         }
     }
 
     /// Corrupts one byte of a material that has at least two replicas.
-    fn change_a_byte(&mut self, cluster: &Cluster, load: &Load) {
-        let ids: Vec<_> = load.ledger.files.lock().unwrap().keys().cloned().collect();
-        let Some(id) = ids.choose(&mut self.chance) else { return };
+    fn corrupt_byte(&mut self, cluster: &Cluster, load: &Load) {
+        let ids: Vec<_> = load.history.files.lock().unwrap().keys().cloned().collect();
+        let Some(id) = ids.choose(&mut self.rng) else { return };
         let folder = |nth: usize| cluster.nodes[nth].data_dir.join("materials").join(id.as_str());
         let holders: Vec<_> =
             (0..cluster.nodes.len()).filter(|&nth| folder(nth).join("manifest.json").exists()).collect();
-        let Some(&nth) = holders.choose(&mut self.chance) else { return };
+        let Some(&nth) = holders.choose(&mut self.rng) else { return };
         if holders.len() < 2 || self.damaged.get(id).is_some_and(|damaged| *damaged != nth) {
             return;
         }
-        let name = if self.chance.random_range(0..4) == 0 { "leaves" } else { "file" };
-        let place = self.chance.random_range(0.0..1.0);
-        if change_on_disk(&folder(nth).join(name), place).is_ok() {
+        let name = if self.rng.random_range(0..4) == 0 { "leaves" } else { "file" };
+        let position = self.rng.random_range(0.0..1.0);
+        if corrupt_on_disk(&folder(nth).join(name), position).is_ok() {
             self.damaged.insert(id.clone(), nth);
             *self.counts.entry("bytes changed").or_default() += 1;
         }
@@ -208,11 +208,11 @@ impl<'a> Faults<'a> {
 const BLOCK: usize = 4096;
 
 /// Corrupts a byte below the page cache, like a failing disk. Cached pages are invalidated, not modified.
-fn change_on_disk(path: &Path, place: f64) -> io::Result<()> {
+fn corrupt_on_disk(path: &Path, position: f64) -> io::Result<()> {
     let direct = OFlags::DIRECT.bits().cast_signed();
     let file = fs::File::options().read(true).write(true).custom_flags(direct).open(path)?;
     let len = file.metadata()?.len();
-    let at = ((len as f64 * place) as u64).min(len.saturating_sub(1));
+    let at = ((len as f64 * position) as u64).min(len.saturating_sub(1));
     let start = at / BLOCK as u64 * BLOCK as u64;
     // Direct writes need whole blocks in aligned memory.
     let mut memory = vec![0; 2 * BLOCK];

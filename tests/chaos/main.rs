@@ -7,14 +7,14 @@
 //! MICROTOME_CHAOS_SECONDS=600 MICROTOME_CHAOS_SEEDS=1,2,3 cargo test --test chaos -- --nocapture
 //! ```
 //! A seed fixes the faults and their order. Their exact timing depends on the machine.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr, missing_docs, unreachable_pub)]
+#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr, unreachable_pub)]
 
-mod books;
 mod clocks;
 mod faults;
 #[path = "../cluster/harness.rs"]
 #[allow(dead_code)]
 mod harness;
+mod invariants;
 mod load;
 mod network;
 mod parts;
@@ -29,7 +29,7 @@ mod verdict;
 
 use clocks::Clocks;
 use faults::Faults;
-use harness::{Cluster, Place, loopback};
+use harness::{Cluster, ServerSpec, loopback};
 use load::Load;
 use network::Network;
 use registers::Registers;
@@ -42,39 +42,39 @@ const NODES: usize = 4;
 const SECRET: &str = "a secret for stories about faults";
 
 fn seconds() -> Duration {
-    let asked = env::var("MICROTOME_CHAOS_SECONDS").ok().and_then(|text| text.parse().ok());
-    Duration::from_secs(asked.unwrap_or(20))
+    let configured = env::var("MICROTOME_CHAOS_SECONDS").ok().and_then(|text| text.parse().ok());
+    Duration::from_secs(configured.unwrap_or(20))
 }
 
 fn seeds(default: &[u64]) -> Vec<u64> {
-    let asked = env::var("MICROTOME_CHAOS_SEEDS").ok();
-    let asked = asked.map(|text| text.split(',').filter_map(|seed| seed.trim().parse().ok()).collect());
-    asked.unwrap_or_else(|| default.to_vec())
+    let configured = env::var("MICROTOME_CHAOS_SEEDS").ok();
+    let configured = configured.map(|text| text.split(',').filter_map(|seed| seed.trim().parse().ok()).collect());
+    configured.unwrap_or_else(|| default.to_vec())
 }
 
-async fn story(seed: u64, mut places: Vec<Place>, network: Option<&Network>) {
-    let clocks = Clocks::new(&mut places);
-    let (coordinators, nodes) = places.split_at(COORDINATORS);
+async fn run_scenario(seed: u64, mut specs: Vec<ServerSpec>, network: Option<&Network>) {
+    let clocks = Clocks::new(&mut specs);
+    let (coordinators, nodes) = specs.split_at(COORDINATORS);
     let mut cluster = Cluster::start_at(coordinators, nodes, Some(SECRET)).await;
     let registers = Registers::start(&cluster, SECRET, seed).await;
     let runs = Runs::start(&cluster, SECRET).await;
     let load = Load::start(&cluster, SECRET, seed);
     let mut faults = Faults::new(seed, network, clocks.as_ref());
-    faults.go_on(&mut cluster, &load, seconds()).await;
+    faults.run_for(&mut cluster, &load, seconds()).await;
     faults.end(&mut cluster).await;
-    let ledger = load.stop().await;
-    let (calls, unanswered) = registers.judge(seed).await;
+    let history = load.stop().await;
+    let (calls, unanswered) = registers.verify(seed).await;
     eprintln!("seed {seed}: {calls} control API calls ({unanswered} without a response) are linearizable");
-    let runs = runs.judge(seed).await;
+    let runs = runs.verify(seed).await;
     eprintln!("seed {seed}: {runs} runs submitted, each done once, with the same result");
-    verdict::judge(&cluster, SECRET, seed, &ledger, &faults).await;
+    verdict::verify(&cluster, SECRET, seed, &history, &faults).await;
 }
 
 /// Killed and frozen processes, disk corruption, and clocks that are off by an hour.
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_data_survives_process_faults() {
     for seed in seeds(&[1, 2]) {
-        story(seed, loopback(COORDINATORS + NODES), None).await;
+        run_scenario(seed, loopback(COORDINATORS + NODES), None).await;
     }
 }
 
@@ -83,6 +83,6 @@ async fn acknowledged_data_survives_process_faults() {
 async fn acknowledged_data_survives_network_faults() {
     for seed in seeds(&[3, 4]) {
         let Some(network) = Network::new(COORDINATORS + NODES) else { return };
-        story(seed, network.places(), Some(&network)).await;
+        run_scenario(seed, network.specs(), Some(&network)).await;
     }
 }

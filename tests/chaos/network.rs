@@ -1,6 +1,6 @@
 //! Network fault injection, with one network namespace per server on a bridge.
 
-use crate::harness::Place;
+use crate::harness::ServerSpec;
 use std::{
     process::{self, Command, Stdio},
     sync::atomic::{AtomicU8, Ordering},
@@ -28,16 +28,16 @@ pub enum Cut {
 }
 
 /// BPF bytecode for `tc`: drops a packet if a random 32-bit number is in the lowest fifth of its range.
-const LOSE: &str = "4,32 0 0 4294963256,53 0 1 858993459,6 0 0 4294967295,6 0 0 2";
+const DROP_FILTER: &str = "4,32 0 0 4294963256,53 0 1 858993459,6 0 0 4294967295,6 0 0 2";
 
-fn done(program: &str, words: &[&str]) -> bool {
+fn succeeds(program: &str, args: &[&str]) -> bool {
     let mut command = Command::new(program);
-    command.args(words).stdout(Stdio::null()).stderr(Stdio::null());
+    command.args(args).stdout(Stdio::null()).stderr(Stdio::null());
     command.status().is_ok_and(|status| status.success())
 }
 
-fn ip(words: &[&str]) -> bool {
-    done("ip", words)
+fn ip(args: &[&str]) -> bool {
+    succeeds("ip", args)
 }
 
 impl Network {
@@ -55,29 +55,30 @@ impl Network {
 
     fn build(&self) -> bool {
         let bridge = &self.name;
-        let made = ip(&["link", "add", bridge, "type", "bridge"])
+        let created = ip(&["link", "add", bridge, "type", "bridge"])
             && ip(&["addr", "add", &format!("{}/24", self.address(254)), "dev", bridge])
             && ip(&["link", "set", bridge, "up"]);
-        made && (0..self.hosts).all(|host| {
-            let (space, outer) = (self.space(host), self.outer(host));
-            let inside = |words: &[&str]| ip(&[&["-n", &space], words].concat());
-            ip(&["netns", "add", &space])
-                && ip(&["link", "add", &outer, "type", "veth", "peer", "name", "eth0", "netns", &space])
-                && ip(&["link", "set", &outer, "master", bridge, "up"])
-                && inside(&["addr", "add", &format!("{}/24", self.address(host)), "dev", "eth0"])
-                && inside(&["link", "set", "eth0", "up"])
-                && inside(&["link", "set", "lo", "up"])
-        })
+        created
+            && (0..self.hosts).all(|host| {
+                let (namespace, outer) = (self.namespace(host), self.outer(host));
+                let inside = |args: &[&str]| ip(&[&["-n", &namespace], args].concat());
+                ip(&["netns", "add", &namespace])
+                    && ip(&["link", "add", &outer, "type", "veth", "peer", "name", "eth0", "netns", &namespace])
+                    && ip(&["link", "set", &outer, "master", bridge, "up"])
+                    && inside(&["addr", "add", &format!("{}/24", self.address(host)), "dev", "eth0"])
+                    && inside(&["link", "set", "eth0", "up"])
+                    && inside(&["link", "set", "lo", "up"])
+            })
     }
 
     /// Returns one server spec per host.
-    pub fn places(&self) -> Vec<Place> {
-        let place = |host| Place {
+    pub fn specs(&self) -> Vec<ServerSpec> {
+        let spec = |host| ServerSpec {
             address: format!("{}:{PORT}", self.address(host)),
-            prefix: ["ip", "netns", "exec", &self.space(host)].map(str::to_owned).to_vec(),
-            ..Place::default()
+            prefix: ["ip", "netns", "exec", &self.namespace(host)].map(str::to_owned).to_vec(),
+            ..ServerSpec::default()
         };
-        (0..self.hosts).map(place).collect()
+        (0..self.hosts).map(spec).collect()
     }
 
     /// Returns whether the fault was applied. Not every kernel supports slow or lossy links.
@@ -90,7 +91,7 @@ impl Network {
         is_cut
     }
 
-    pub fn mend(&self, cut: Cut) {
+    pub fn restore(&self, cut: Cut) {
         assert!(self.change(cut, false), "{cut:?}");
     }
 
@@ -99,23 +100,24 @@ impl Network {
             Cut::Host(host) => ip(&["link", "set", &self.outer(host), if broken { "down" } else { "up" }]),
             Cut::OneWay(from, to) => {
                 let route = format!("{}/32", self.address(to));
-                ip(&["-n", &self.space(from), "route", if broken { "add" } else { "del" }, "blackhole", &route])
+                ip(&["-n", &self.namespace(from), "route", if broken { "add" } else { "del" }, "blackhole", &route])
             }
             Cut::Slow(host) => {
                 let outer = self.outer(host);
                 let limit = ["root", "tbf", "rate", "2mbit", "burst", "32kbit", "latency", "400ms"];
-                let words = match broken {
+                let args = match broken {
                     true => [&["qdisc", "add", "dev", outer.as_str()][..], &limit].concat(),
                     false => vec!["qdisc", "del", "dev", outer.as_str(), "root"],
                 };
-                done("tc", &words)
+                succeeds("tc", &args)
             }
             Cut::Lossy(host) => {
                 let outer = self.outer(host);
-                let queue = |act| done("tc", &["qdisc", act, "dev", &outer, "clsact"]);
-                let lose = |way| {
-                    let words = ["filter", "add", "dev", &outer, way, "bpf", "direct-action", "bytecode", LOSE];
-                    done("tc", &words)
+                let queue = |action| succeeds("tc", &["qdisc", action, "dev", &outer, "clsact"]);
+                let lose = |direction| {
+                    let args =
+                        ["filter", "add", "dev", &outer, direction, "bpf", "direct-action", "bytecode", DROP_FILTER];
+                    succeeds("tc", &args)
                 };
                 match broken {
                     true => queue("add") && lose("ingress") && lose("egress"),
@@ -129,7 +131,7 @@ impl Network {
         format!("10.77.{}.{}", self.subnet, if host == 254 { 254 } else { host + 1 })
     }
 
-    fn space(&self, host: usize) -> String {
+    fn namespace(&self, host: usize) -> String {
         format!("{}h{host}", self.name)
     }
 
@@ -141,7 +143,7 @@ impl Network {
 impl Drop for Network {
     fn drop(&mut self) {
         for host in 0..self.hosts {
-            ip(&["netns", "del", &self.space(host)]);
+            ip(&["netns", "del", &self.namespace(host)]);
         }
         ip(&["link", "del", &self.name]);
     }

@@ -2,9 +2,9 @@
 
 use crate::{
     harness::{Cluster, token},
-    load::{File, LEN_MAX, Ledger, PATIENCE},
+    load::{History, LEN_MAX, REQUEST_TIMEOUT, UploadedFile},
 };
-use microtome_client::Cluster as Client;
+use microtome_client::Client;
 use microtome_proto::{Code, MaterialId};
 use rand::{Rng as _, SeedableRng as _, rngs::StdRng};
 use reqwest::{RequestBuilder, Response};
@@ -16,54 +16,54 @@ use std::{
 const PARTS_MAX: usize = 4;
 const PAUSE: Duration = Duration::from_millis(100);
 
-pub struct Sender {
+pub struct PartUploader {
     http: reqwest::Client,
     coordinators: Vec<String>,
     token: String,
-    ledger: Arc<Ledger>,
+    history: Arc<History>,
 }
 
-impl Sender {
-    pub fn new(cluster: &Cluster, secret: &str, ledger: Arc<Ledger>) -> Self {
+impl PartUploader {
+    pub fn new(cluster: &Cluster, secret: &str, history: Arc<History>) -> Self {
         Self {
-            http: reqwest::Client::builder().no_proxy().tls_certs_only([]).timeout(PATIENCE).build().unwrap(),
+            http: reqwest::Client::builder().no_proxy().tls_certs_only([]).timeout(REQUEST_TIMEOUT).build().unwrap(),
             coordinators: cluster.coordinators.iter().map(|server| server.url.clone()).collect(),
             token: token(secret),
-            ledger,
+            history,
         }
     }
 
-    pub async fn go_on(self, seed: u64) {
-        let mut chance = StdRng::seed_from_u64(seed);
+    pub async fn run(self, seed: u64) {
+        let mut rng = StdRng::seed_from_u64(seed);
         for nth in 0.. {
-            let len = chance.random_range(1..LEN_MAX) >> chance.random_range(0..8);
-            let file = File { seed: seed * 100_000 + nth, len, deleting: false, deleted: false };
-            let parts = chance.random_range(1..=PARTS_MAX);
+            let len = rng.random_range(1..LEN_MAX) >> rng.random_range(0..8);
+            let file = UploadedFile { seed: seed * 100_000 + nth, len, deleting: false, deleted: false };
+            let parts = rng.random_range(1..=PARTS_MAX);
             match self.send(&file, parts).await {
-                Some(id) => drop(self.ledger.files.lock().unwrap().insert(id, file)),
-                None => drop(self.ledger.failed_uploads.fetch_add(1, Ordering::Relaxed)),
+                Some(id) => drop(self.history.files.lock().unwrap().insert(id, file)),
+                None => drop(self.history.failed_uploads.fetch_add(1, Ordering::Relaxed)),
             }
-            tokio::time::sleep(Duration::from_millis(chance.random_range(0..300))).await;
+            tokio::time::sleep(Duration::from_millis(rng.random_range(0..300))).await;
         }
     }
 
     /// Returns the material id once the upload is acknowledged.
-    async fn send(&self, file: &File, parts: usize) -> Option<MaterialId> {
+    async fn send(&self, file: &UploadedFile, parts: usize) -> Option<MaterialId> {
         let bytes = file.bytes();
         let mut addresses = Vec::new();
         for piece in bytes.chunks(bytes.len().div_ceil(parts)) {
             let length = piece.len().to_string();
-            let place = self.create(&[("Upload-Concat", "partial"), ("Upload-Length", &length)]).await?;
-            self.ledger.parts.lock().unwrap().insert(id(&place));
-            self.fill(&place, piece).await?;
-            addresses.push(place);
+            let url = self.create(&[("Upload-Concat", "partial"), ("Upload-Length", &length)]).await?;
+            self.history.parts.lock().unwrap().insert(id(&url));
+            self.fill(&url, piece).await?;
+            addresses.push(url);
         }
         let (concat, key) = (format!("final;{}", addresses.join(" ")), format!("chaos-{}", file.seed));
         // The idempotency key makes it safe to retry after a lost response.
         let headers =
             [("Upload-Concat", concat.as_str()), ("Upload-Metadata", "population Mg=="), ("Idempotency-Key", &key)];
         let whole = id(&self.create(&headers).await?);
-        self.ledger.made(&whole);
+        self.history.record_created(&whole);
         Some(whole)
     }
 
@@ -73,12 +73,12 @@ impl Sender {
         for coordinator in self.coordinators.iter().cycle() {
             let creation = self.http.post(format!("{coordinator}/v1/uploads"));
             let creation = headers.iter().fold(creation, |creation, (name, value)| creation.header(*name, *value));
-            match self.ask(creation).await {
-                Some(answer) if answer.status() == 201 => {
-                    return Some(answer.headers()["location"].to_str().unwrap().to_owned());
+            match self.send_request(creation).await {
+                Some(response) if response.status() == 201 => {
+                    return Some(response.headers()["location"].to_str().unwrap().to_owned());
                 }
-                Some(answer) if answer.status().is_client_error() => return None,
-                _ if started.elapsed() > PATIENCE => return None,
+                Some(response) if response.status().is_client_error() => return None,
+                _ if started.elapsed() > REQUEST_TIMEOUT => return None,
                 _ => tokio::time::sleep(PAUSE).await,
             }
         }
@@ -86,34 +86,35 @@ impl Sender {
     }
 
     /// Uploads a part, resuming from the server's offset.
-    async fn fill(&self, place: &str, bytes: &[u8]) -> Option<()> {
+    async fn fill(&self, url: &str, bytes: &[u8]) -> Option<()> {
         let (started, mut offset) = (Instant::now(), 0);
-        while offset < bytes.len() && started.elapsed() < PATIENCE {
-            let patch = self.http.patch(place).header("Upload-Offset", offset);
+        while offset < bytes.len() && started.elapsed() < REQUEST_TIMEOUT {
+            let patch = self.http.patch(url).header("Upload-Offset", offset);
             let patch = patch.header("Content-Type", "application/offset+octet-stream").body(bytes[offset..].to_vec());
-            if self.ask(patch).await.is_some_and(|answer| answer.status() == 204) {
+            if self.send_request(patch).await.is_some_and(|response| response.status() == 204) {
                 return Some(());
             }
             tokio::time::sleep(PAUSE).await;
-            let told = self.ask(self.http.head(place)).await.filter(|answer| answer.status() == 200);
-            let told = told.and_then(|answer| answer.headers().get("upload-offset")?.to_str().ok()?.parse().ok());
-            offset = told.unwrap_or(offset);
+            let reported = self.send_request(self.http.head(url)).await.filter(|response| response.status() == 200);
+            let reported =
+                reported.and_then(|response| response.headers().get("upload-offset")?.to_str().ok()?.parse().ok());
+            offset = reported.unwrap_or(offset);
         }
         (offset == bytes.len()).then_some(())
     }
 
-    async fn ask(&self, request: RequestBuilder) -> Option<Response> {
+    async fn send_request(&self, request: RequestBuilder) -> Option<Response> {
         request.header("Tus-Resumable", "1.0.0").bearer_auth(&self.token).send().await.ok()
     }
 }
 
-fn id(place: &str) -> MaterialId {
-    place.rsplit('/').next().unwrap().parse().unwrap()
+fn id(url: &str) -> MaterialId {
+    url.rsplit('/').next().unwrap().parse().unwrap()
 }
 
 /// Deletes leftover parts. Parts claimed by a final upload are deleted when its concatenation ends.
-pub async fn tidy(client: &Client, ledger: &Ledger, until: Instant) {
-    let parts = ledger.parts.lock().unwrap().clone();
+pub async fn clean_up(client: &Client, history: &History, until: Instant) {
+    let parts = history.parts.lock().unwrap().clone();
     for part in parts {
         loop {
             match client.delete_material(&part).await {

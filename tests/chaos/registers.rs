@@ -21,7 +21,7 @@ const CLIENTS: u64 = 5;
 const REGISTERS: u32 = 4;
 /// Calls per register. The cost of the check grows with the number of calls without a response.
 const CALLS_MAX: usize = 150;
-const ANSWER_WITHIN: Duration = Duration::from_millis(1500);
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(1500);
 const FIRST: u32 = 1;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,7 +34,7 @@ enum Call {
 #[derive(Debug, Clone, Copy)]
 struct Record {
     call: Call,
-    begin: u64,
+    start: u64,
     end: Option<u64>,
 }
 
@@ -58,19 +58,22 @@ impl Registers {
         let mut tasks = JoinSet::new();
         for nth in 0..CLIENTS {
             let (urls, histories, token) = (urls.clone(), histories.clone(), token(secret));
-            let chance = StdRng::seed_from_u64(seed * 1000 + 300 + nth);
-            tasks.spawn(work(urls, token, histories, chance, zero));
+            let rng = StdRng::seed_from_u64(seed * 1000 + 300 + nth);
+            tasks.spawn(run_client(urls, token, histories, rng, zero));
         }
         Self { histories, tasks }
     }
 
     /// Returns the number of calls and how many got no response. Panics if a history is not linearizable.
-    pub async fn judge(mut self, seed: u64) -> (usize, usize) {
+    pub async fn verify(mut self, seed: u64) -> (usize, usize) {
         self.tasks.shutdown().await;
         let (mut calls, mut unknown) = (0, 0);
         for (id, history) in self.histories {
             let history = history.lock().unwrap().clone();
-            assert!(is_linearizable(&history, FIRST), "seed {seed}: the history of {id} is not linearizable: {history:#?}");
+            assert!(
+                is_linearizable(&history, FIRST),
+                "seed {seed}: the history of {id} is not linearizable: {history:#?}"
+            );
             calls += history.len();
             unknown += history.iter().filter(|record| record.end.is_none()).count();
         }
@@ -78,24 +81,24 @@ impl Registers {
     }
 }
 
-async fn work(
+async fn run_client(
     urls: Vec<String>,
     token: String,
     histories: Vec<(MaterialId, History)>,
-    mut chance: StdRng,
+    mut rng: StdRng,
     zero: Instant,
 ) {
-    let http = reqwest::Client::builder().no_proxy().tls_certs_only([]).timeout(ANSWER_WITHIN).build().unwrap();
+    let http = reqwest::Client::builder().no_proxy().tls_certs_only([]).timeout(RESPONSE_TIMEOUT).build().unwrap();
     let now = || zero.elapsed().as_micros() as u64;
     loop {
-        tokio::time::sleep(Duration::from_millis(chance.random_range(0..150))).await;
-        let (id, history) = &histories[chance.random_range(0..histories.len())];
+        tokio::time::sleep(Duration::from_millis(rng.random_range(0..150))).await;
+        let (id, history) = &histories[rng.random_range(0..histories.len())];
         if history.lock().unwrap().len() >= CALLS_MAX {
             continue;
         }
-        let url = format!("{}/v1/materials/{id}", urls[chance.random_range(0..urls.len())]);
-        let value = chance.random_range(1..=3);
-        let (request, set) = match chance.random_range(0..3) {
+        let url = format!("{}/v1/materials/{id}", urls[rng.random_range(0..urls.len())]);
+        let value = rng.random_range(1..=3);
+        let (request, set) = match rng.random_range(0..3) {
             0 => {
                 let patch = PatchMaterial { population: Some(value), ..PatchMaterial::default() };
                 (http.patch(url).json(&patch), true)
@@ -103,23 +106,23 @@ async fn work(
             _ => (http.get(url), false),
         };
         // Record a write before sending it, because the task may be cancelled before the response.
-        let begin = now();
-        let place = set.then(|| {
+        let start = now();
+        let index = set.then(|| {
             let mut history = history.lock().unwrap();
-            history.push(Record { call: Call::Set(value), begin, end: None });
+            history.push(Record { call: Call::Set(value), start, end: None });
             history.len() - 1
         });
-        let answer = request.bearer_auth(&token).send().await;
-        let Ok(answer) = answer else { continue };
-        if answer.status() != 200 {
+        let response = request.bearer_auth(&token).send().await;
+        let Ok(response) = response else { continue };
+        if response.status() != 200 {
             continue;
         }
-        let Ok(material) = answer.json::<Material>().await else { continue };
+        let Ok(material) = response.json::<Material>().await else { continue };
         let end = Some(now());
         let mut history = history.lock().unwrap();
-        match place {
-            Some(place) => history[place].end = end,
-            None => history.push(Record { call: Call::Read(material.population), begin, end }),
+        match index {
+            Some(index) => history[index].end = end,
+            None => history.push(Record { call: Call::Read(material.population), start, end }),
         }
     }
 }
@@ -127,14 +130,14 @@ async fn work(
 /// Wing and Gong's search, with memoisation.
 fn is_linearizable(history: &[Record], first: u32) -> bool {
     let mut history = history.to_vec();
-    history.sort_by_key(|record| record.begin);
+    history.sort_by_key(|record| record.start);
     let mut tried = HashSet::new();
     let mut stack = vec![(vec![false; history.len()], first)];
     while let Some((done, value)) = stack.pop() {
         let open = || (0..history.len()).filter(|&nth| !done[nth]);
         // Calls without a response need not have taken effect.
         let Some(soonest_end) = open().filter_map(|nth| history[nth].end).min() else { return true };
-        for nth in open().take_while(|&nth| history[nth].begin <= soonest_end) {
+        for nth in open().take_while(|&nth| history[nth].start <= soonest_end) {
             let next = match history[nth].call {
                 Call::Set(next) => next,
                 Call::Read(read) if read == value => value,
@@ -156,7 +159,7 @@ mod tests {
 
     fn history(calls: &[(Call, u64, u64)]) -> Vec<Record> {
         let end = |end: u64| (end > 0).then_some(end);
-        calls.iter().map(|&(call, begin, last)| Record { call, begin, end: end(last) }).collect()
+        calls.iter().map(|&(call, start, last)| Record { call, start, end: end(last) }).collect()
     }
 
     #[test]

@@ -1,11 +1,10 @@
 //! Runs under faults. Every submitted run must finish, match the fault-free result and be published exactly once.
 
 use crate::{
-    books,
-    harness::{Bytes, Cluster, PATIENCE, eventually},
-    load, slides,
+    harness::{Bytes, Cluster, TEST_TIMEOUT, eventually},
+    invariants, load, slides,
 };
-use microtome_client::Cluster as Client;
+use microtome_client::Client;
 use microtome_proto::{
     MaterialId, RunId,
     material::{CreateMaterial, MaterialState},
@@ -25,7 +24,7 @@ const MASK: &str = "mask";
 /// Submits runs on one slide until stopped.
 pub struct Runs {
     client: Client,
-    undisturbed: Run,
+    baseline: Run,
     mask: Option<String>,
     submitted: Arc<Mutex<Vec<RunId>>>,
     submitting: JoinHandle<()>,
@@ -34,9 +33,9 @@ pub struct Runs {
 impl Runs {
     /// Uploads a slide to most nodes and records a baseline run before any fault.
     pub async fn start(cluster: &Cluster, secret: &str) -> Self {
-        let client = books::client(cluster, secret);
-        let (_, bytes) = slides::drawn(cluster.dir.path(), 1200, 900);
-        let wanted = CreateMaterial {
+        let client = invariants::client(cluster, secret);
+        let (_, bytes) = slides::generate(cluster.dir.path(), 1200, 900);
+        let request = CreateMaterial {
             name: "slide.svs".to_owned(),
             size: bytes.len() as u64,
             media_type: None,
@@ -44,51 +43,51 @@ impl Runs {
             population: Some(3),
             ..CreateMaterial::default()
         };
-        let slide = client.create_material(&wanted).await.unwrap();
+        let slide = client.create_material(&request).await.unwrap();
         client.upload(&slide, Arc::new(Bytes(bytes)), &|_| ()).await.unwrap();
         eventually("the slide on three nodes", || async {
             (client.material(&slide.id).await.ok()?.state == MaterialState::Ready).then_some(())
         })
         .await;
         let run = client.create_run(&tissue(&slide.id)).await.unwrap();
-        let undisturbed = eventually("a run before all faults", || ended(&client, &run.id)).await;
-        assert_eq!(undisturbed.state, RunState::Done, "{:?}", undisturbed.reason);
-        let mask = mask(&client, &undisturbed).await;
+        let baseline = eventually("a run before all faults", || ended(&client, &run.id)).await;
+        assert_eq!(baseline.state, RunState::Done, "{:?}", baseline.reason);
+        let mask = mask(&client, &baseline).await;
         let submitted = Arc::<Mutex<Vec<RunId>>>::default();
-        let (asking, kept) = (client.clone(), Arc::clone(&submitted));
+        let (submitter, kept) = (client.clone(), Arc::clone(&submitted));
         let submitting = tokio::spawn(async move {
             loop {
-                if let Ok(run) = asking.create_run(&tissue(&slide.id)).await {
+                if let Ok(run) = submitter.create_run(&tissue(&slide.id)).await {
                     kept.lock().unwrap().push(run.id);
                 }
                 tokio::time::sleep(PAUSE).await;
             }
         });
-        Self { client, undisturbed, mask, submitted, submitting }
+        Self { client, baseline, mask, submitted, submitting }
     }
 
     /// Checks all runs after the last fault and returns their number.
-    pub async fn judge(self, seed: u64) -> usize {
+    pub async fn verify(self, seed: u64) -> usize {
         self.submitting.abort();
         let submitted = self.submitted.lock().unwrap().clone();
         // Includes runs whose submission got no response.
-        let all = eventually("all runs", || async { books::runs(&self.client).await.ok() }).await;
+        let all = eventually("all runs", || async { invariants::runs(&self.client).await.ok() }).await;
         assert!(submitted.iter().all(|id| all.contains(id)), "seed {seed}: submitted {submitted:?}, found {all:?}");
-        let begin = Instant::now();
+        let start = Instant::now();
         for id in &all {
             let run = loop {
                 match self.client.run(id).await {
                     Ok(run) if run.state.is_final() => break run,
-                    told => assert!(begin.elapsed() < PATIENCE, "seed {seed}: {id} does not end: {told:?}"),
+                    result => assert!(start.elapsed() < TEST_TIMEOUT, "seed {seed}: {id} does not end: {result:?}"),
                 }
-                tokio::time::sleep(load::PATIENCE / 100).await;
+                tokio::time::sleep(load::REQUEST_TIMEOUT / 100).await;
             };
             assert_eq!(run.state, RunState::Done, "seed {seed}: {run:?}");
-            assert_eq!(run.result, self.undisturbed.result, "seed {seed}: {id} has a different result");
+            assert_eq!(run.result, self.baseline.result, "seed {seed}: {id} has a different result");
             assert_eq!(mask(&self.client, &run).await, self.mask, "seed {seed}: {id} has a different mask");
         }
         // Outputs of unfinished attempts must be deleted.
-        for material in eventually("all materials", || async { books::materials(&self.client).await.ok() }).await {
+        for material in eventually("all materials", || async { invariants::materials(&self.client).await.ok() }).await {
             let Some(origin) = material.origin.filter(|_| material.state != MaterialState::Deleting) else { continue };
             let run = eventually("a run", || async { self.client.run(&origin.run).await.ok() }).await;
             let is_published = run.outputs.iter().any(|output| output.material == material.id);

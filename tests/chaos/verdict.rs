@@ -1,13 +1,13 @@
 //! Final checks: acknowledged files are intact and fully replicated, and deleted files are gone.
 
 use crate::{
-    books,
     faults::Faults,
-    harness::{Cluster, PATIENCE, token},
-    load::Ledger,
+    harness::{Cluster, TEST_TIMEOUT, token},
+    invariants,
+    load::History,
     parts,
 };
-use microtome_client::Cluster as Client;
+use microtome_client::Client;
 use microtome_proto::{
     Code, MaterialId,
     material::{Material, MaterialState},
@@ -19,12 +19,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-pub async fn judge(cluster: &Cluster, secret: &str, seed: u64, ledger: &Ledger, faults: &Faults<'_>) {
+pub async fn verify(cluster: &Cluster, secret: &str, seed: u64, history: &History, faults: &Faults<'_>) {
     let start = Instant::now();
-    let client = books::client(cluster, secret);
-    let broken = ledger.broken.lock().unwrap().clone();
-    assert!(broken.is_empty(), "seed {seed}: {broken:#?}; {faults}");
-    let files = ledger.files.lock().unwrap().clone();
+    let client = invariants::client(cluster, secret);
+    let violations = history.violations.lock().unwrap().clone();
+    assert!(violations.is_empty(), "seed {seed}: {violations:#?}; {faults}");
+    let files = history.files.lock().unwrap().clone();
     let mut materials = BTreeMap::new();
     for (id, file) in &files {
         let settled = loop {
@@ -32,13 +32,13 @@ pub async fn judge(cluster: &Cluster, secret: &str, seed: u64, ledger: &Ledger, 
                 Ok(settled) => break settled,
                 Err(reason) => reason,
             };
-            assert!(start.elapsed() < PATIENCE, "seed {seed}: {id} did not recover: {reason}; {faults}");
+            assert!(start.elapsed() < TEST_TIMEOUT, "seed {seed}: {id} did not recover: {reason}; {faults}");
             tokio::time::sleep(Duration::from_millis(50)).await;
         };
         match settled {
             Some(material) => drop(materials.insert(id.clone(), material)),
             None if file.deleting => {}
-            None => ledger.lost.lock().unwrap().push(format!("{id}: not found")),
+            None => history.lost.lock().unwrap().push(format!("{id}: not found")),
         }
     }
     let healed = start.elapsed();
@@ -53,43 +53,46 @@ pub async fn judge(cluster: &Cluster, secret: &str, seed: u64, ledger: &Ledger, 
                 bytes.extend_from_slice(&piece);
             }
             if bytes != file.bytes() {
-                ledger.wrong.lock().unwrap().push(format!("{id} on {}", replica.node));
+                history.wrong.lock().unwrap().push(format!("{id} on {}", replica.node));
             }
         }
     }
-    parts::tidy(&client, ledger, start + 2 * PATIENCE).await;
+    parts::clean_up(&client, history, start + 2 * TEST_TIMEOUT).await;
     loop {
         let orphans = orphans(cluster).await;
         if orphans.is_empty() {
             break;
         }
-        assert!(start.elapsed() < 2 * PATIENCE, "seed {seed}: on disk but not in the cluster state: {orphans:?}; {faults}");
+        assert!(
+            start.elapsed() < 2 * TEST_TIMEOUT,
+            "seed {seed}: on disk but not in the cluster state: {orphans:?}; {faults}"
+        );
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
-    let (wrong, lost) = (ledger.wrong.lock().unwrap().clone(), ledger.lost.lock().unwrap().clone());
+    let (wrong, lost) = (history.wrong.lock().unwrap().clone(), history.lost.lock().unwrap().clone());
     eprintln!(
         "seed {seed}: acknowledged uploads {}, lost {}; wrong bytes served {}; reads {}, refused {}; uploads refused {}; \
          {faults}; recovered after {:.1} s",
-        ledger.acknowledged(),
+        history.acknowledged(),
         lost.len(),
         wrong.len(),
-        ledger.reads.load(Ordering::Relaxed),
-        ledger.refused_reads.load(Ordering::Relaxed),
-        ledger.failed_uploads.load(Ordering::Relaxed),
+        history.reads.load(Ordering::Relaxed),
+        history.refused_reads.load(Ordering::Relaxed),
+        history.failed_uploads.load(Ordering::Relaxed),
         healed.as_secs_f64(),
     );
     assert!(wrong.is_empty() && lost.is_empty(), "seed {seed}: wrong {wrong:?}, lost {lost:?}");
-    assert!(ledger.acknowledged() > 0, "seed {seed}: nothing was acknowledged");
+    assert!(history.acknowledged() > 0, "seed {seed}: nothing was acknowledged");
 }
 
 /// Returns the material if it is fully replicated, `None` if it does not exist, and otherwise the reason to wait.
 async fn settled(client: &Client, id: &MaterialId) -> Result<Option<Material>, String> {
     match client.material(id).await {
         Ok(material) => {
-            let is_whole = material.state == MaterialState::Ready
+            let is_replicated = material.state == MaterialState::Ready
                 && material.replicas.len() == material.population as usize
                 && material.population_live == material.population;
-            if is_whole { Ok(Some(material)) } else { Err(format!("{material:?}")) }
+            if is_replicated { Ok(Some(material)) } else { Err(format!("{material:?}")) }
         }
         Err(error) if error.code() == Some(Code::NotFound) => Ok(None),
         Err(error) => Err(error.to_string()),
@@ -99,7 +102,7 @@ async fn settled(client: &Client, id: &MaterialId) -> Result<Option<Material>, S
 /// Replicas on disk that the cluster state does not list for that node.
 async fn orphans(cluster: &Cluster) -> BTreeSet<String> {
     let mut counted = BTreeSet::new();
-    for material in books::materials(&cluster.client).await.unwrap() {
+    for material in invariants::materials(&cluster.client).await.unwrap() {
         let urls = material.replicas.iter().map(|replica| replica.url.clone());
         counted.extend(urls.map(|url| format!("{url} {}", material.id)));
     }

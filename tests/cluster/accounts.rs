@@ -4,10 +4,10 @@ mod people;
 mod providers;
 
 use crate::{
-    harness::{Cluster, PATIENCE, Place, Server, eventually, loopback, noise, token},
+    harness::{Cluster, Server, ServerSpec, TEST_TIMEOUT, eventually, loopback, noise, token},
     slides,
 };
-use microtome_client::Cluster as Client;
+use microtome_client::Client;
 use microtome_proto::{Code, MaterialId, page::PageQuery};
 use reqwest::Response;
 use serde_json::{Value, json};
@@ -17,26 +17,26 @@ const SECRET: &str = "a secret for stories about accounts";
 const PASSWORD: &str = "correct horse battery";
 
 /// Starts a cluster with authentication whose first user has `PASSWORD`.
-async fn guarded(coordinators: usize, nodes: usize) -> Cluster {
-    let places = loopback(coordinators + nodes);
-    guarded_at(&places[..coordinators], &places[coordinators..], "").await
+async fn start_with_auth(coordinators: usize, nodes: usize) -> Cluster {
+    let specs = loopback(coordinators + nodes);
+    start_with_auth_at(&specs[..coordinators], &specs[coordinators..], "").await
 }
 
 /// Like `start_with_auth`, with server specs and extra configuration that continues the `[auth]` section.
-async fn guarded_at(coordinators: &[Place], nodes: &[Place], more: &str) -> Cluster {
+async fn start_with_auth_at(coordinators: &[ServerSpec], nodes: &[ServerSpec], more: &str) -> Cluster {
     let folder = tempfile::tempdir().unwrap();
     let password = folder.path().join("password");
     fs::write(&password, PASSWORD).unwrap();
     let auth = format!("secret = \"{SECRET}\"\nfirst_password_file = \"{}\"\n{more}", password.display());
     let cluster = Cluster::start_with(coordinators, nodes, &auth, Some(token(SECRET))).await;
-    first_user(&cluster).await;
+    wait_for_first_user(&cluster).await;
     // The password file is only read at startup.
     drop(folder);
     cluster
 }
 
 /// Waits for the first user. Earlier logins would count as failed attempts.
-async fn first_user(cluster: &Cluster) {
+async fn wait_for_first_user(cluster: &Cluster) {
     eventually("the first user", || async {
         let users = cluster.client.users(&PageQuery::default()).await.ok()?;
         (!users.items.is_empty()).then_some(())
@@ -44,144 +44,148 @@ async fn first_user(cluster: &Cluster) {
     .await;
 }
 
-async fn verdict(answer: Response) -> (u16, String) {
-    let status = answer.status().as_u16();
-    let code = answer.json::<Value>().await.ok().and_then(|body| body["code"].as_str().map(str::to_owned));
+async fn status_and_code(response: Response) -> (u16, String) {
+    let status = response.status().as_u16();
+    let code = response.json::<Value>().await.ok().and_then(|body| body["code"].as_str().map(str::to_owned));
     (status, code.unwrap_or_default())
 }
 
 async fn get(cluster: &Cluster, url: &str, token: &str) -> (u16, String) {
-    verdict(cluster.send(&cluster.http.get(url).bearer_auth(token)).await).await
+    status_and_code(cluster.send(&cluster.http.get(url).bearer_auth(token)).await).await
 }
 
-fn refusal(status: u16, code: &str) -> (u16, String) {
+fn rejection(status: u16, code: &str) -> (u16, String) {
     (status, code.to_owned())
 }
 
-async fn ask(cluster: &Cluster, token: &str, line: &str, body: Value) -> Value {
+async fn call_api(cluster: &Cluster, token: &str, line: &str, body: Value) -> Value {
     let (method, path) = line.split_once(' ').unwrap();
     let request = cluster.http.request(method.parse().unwrap(), format!("{}{path}", cluster.coordinators[0].url));
-    let answer = cluster.send(&request.bearer_auth(token).json(&body)).await;
-    let status = answer.status();
-    let text = answer.text().await.unwrap();
+    let response = cluster.send(&request.bearer_auth(token).json(&body)).await;
+    let status = response.status();
+    let text = response.text().await.unwrap();
     assert!(status.is_success(), "{line}: {status} {text}");
     serde_json::from_str(&text).unwrap_or_default()
 }
 
 /// Creates a user and returns an access token.
-async fn joined(cluster: &Cluster, name: &str) -> String {
-    ask(cluster, &token(SECRET), "POST /v1/users", json!({ "name": name, "password": PASSWORD })).await;
-    let login = ask(cluster, "", "POST /v1/login", json!({ "name": name, "password": PASSWORD })).await;
+async fn new_user(cluster: &Cluster, name: &str) -> String {
+    call_api(cluster, &token(SECRET), "POST /v1/users", json!({ "name": name, "password": PASSWORD })).await;
+    let login = call_api(cluster, "", "POST /v1/login", json!({ "name": name, "password": PASSWORD })).await;
     login["access_token"].as_str().unwrap().to_owned()
 }
 
 /// Uploads with the given token.
-async fn put(cluster: &Cluster, who: &str, wanted: Value, bytes: &[u8]) -> MaterialId {
-    let material = ask(cluster, who, "POST /v1/materials", wanted).await;
+async fn put(cluster: &Cluster, bearer: &str, params: Value, bytes: &[u8]) -> MaterialId {
+    let material = call_api(cluster, bearer, "POST /v1/materials", params).await;
     let url = material["upload_url"].as_str().unwrap();
-    let request = cluster.http.patch(url).bearer_auth(who).header("Tus-Resumable", "1.0.0");
+    let request = cluster.http.patch(url).bearer_auth(bearer).header("Tus-Resumable", "1.0.0");
     let request = request.header("Upload-Offset", 0).header("Content-Type", "application/offset+octet-stream");
-    let answer = request.body(bytes.to_vec()).send().await.unwrap();
-    assert_eq!(answer.status(), 204, "{}", answer.text().await.unwrap());
+    let response = request.body(bytes.to_vec()).send().await.unwrap();
+    assert_eq!(response.status(), 204, "{}", response.text().await.unwrap());
     material["id"].as_str().unwrap().parse().unwrap()
 }
 
 /// A removed member loses tile access on every server. Deleting a case deletes all its replicas.
 #[tokio::test(flavor = "multi_thread")]
 async fn team_members_can_read_its_cases_until_removed() {
-    let cluster = guarded(3, 2).await;
-    let (head, member, stranger) =
-        (joined(&cluster, "ada").await, joined(&cluster, "bob").await, joined(&cluster, "eve").await);
-    let team = ask(&cluster, &head, "POST /v1/teams", json!({ "name": "pathology" })).await;
+    let cluster = start_with_auth(3, 2).await;
+    let (team_admin, member, stranger) =
+        (new_user(&cluster, "ada").await, new_user(&cluster, "bob").await, new_user(&cluster, "eve").await);
+    let team = call_api(&cluster, &team_admin, "POST /v1/teams", json!({ "name": "pathology" })).await;
     let members = format!("/v1/teams/{}/members", team["id"].as_str().unwrap());
-    ask(&cluster, &head, &format!("PUT {members}/bob"), json!({ "role": "member" })).await;
-    let case = ask(&cluster, &member, "POST /v1/cases", json!({ "team": team["id"], "name": "B-17" })).await;
-    let (_, slide) = slides::drawn(cluster.dir.path(), 700, 500);
-    let wanted = json!({ "name": "drawn.svs", "size": slide.len(), "population": 2, "case": case["id"] });
-    let id = put(&cluster, &member, wanted, &slide).await;
-    cluster.wait_until_whole(&id).await;
+    call_api(&cluster, &team_admin, &format!("PUT {members}/bob"), json!({ "role": "member" })).await;
+    let case = call_api(&cluster, &member, "POST /v1/cases", json!({ "team": team["id"], "name": "B-17" })).await;
+    let (_, slide) = slides::generate(cluster.dir.path(), 700, 500);
+    let params = json!({ "name": "drawn.svs", "size": slide.len(), "population": 2, "case": case["id"] });
+    let id = put(&cluster, &member, params, &slide).await;
+    cluster.wait_until_replicated(&id).await;
     let servers: Vec<&Server> = cluster.coordinators.iter().chain(&cluster.nodes).collect();
     // API clients keep their token across redirects.
-    let tile = async |server: &Server, who: &str| {
-        let client = Client::new(vec![server.url.clone()], Some(who.to_owned())).with_deadline(PATIENCE);
+    let tile = async |server: &Server, bearer: &str| {
+        let client = Client::new(vec![server.url.clone()], Some(bearer.to_owned())).with_deadline(TEST_TIMEOUT);
         client.tile(Some(&server.url), &id, 0, 0, 0).await.map(|_| ()).map_err(|error| error.code())
     };
     // Browsers drop it.
     let plain = reqwest::Client::builder().no_proxy().tls_certs_only([]).build().unwrap();
-    let looked = async |server: &Server, who: &str| {
+    let browser_tile = async |server: &Server, bearer: &str| {
         let tile = format!("{}/tiles/{id}/0/0_0.jpg", server.url);
-        verdict(plain.get(tile).bearer_auth(who).send().await.unwrap()).await
+        status_and_code(plain.get(tile).bearer_auth(bearer).send().await.unwrap()).await
     };
     let forbidden = Err(Some(Code::Forbidden));
     for server in &servers {
-        for who in [&head, &member] {
-            assert_eq!(tile(server, who).await, Ok(()), "{}", server.name);
-            assert_eq!(looked(server, who).await.0, 200, "{}", server.name);
+        for bearer in [&team_admin, &member] {
+            assert_eq!(tile(server, bearer).await, Ok(()), "{}", server.name);
+            assert_eq!(browser_tile(server, bearer).await.0, 200, "{}", server.name);
         }
-        assert_eq!(looked(server, &stranger).await, refusal(403, "forbidden"), "{}", server.name);
+        assert_eq!(browser_tile(server, &stranger).await, rejection(403, "forbidden"), "{}", server.name);
         assert_eq!(tile(server, &stranger).await, forbidden, "{}", server.name);
     }
     // Nodes verify the viewer's URL tokens locally until they expire, so these are short-lived.
-    let short = ask(&cluster, &member, &format!("POST /v1/materials/{id}/tokens"), json!({ "expires_in_s": 1 })).await;
+    let short =
+        call_api(&cluster, &member, &format!("POST /v1/materials/{id}/tokens"), json!({ "expires_in_s": 1 })).await;
     let short = format!("{}/tiles/{id}/0/0_0.jpg?token={}", cluster.nodes[0].url, short["token"].as_str().unwrap());
-    let shown = async || verdict(cluster.ask(&short).await).await;
-    assert_eq!(shown().await.0, 200);
-    ask(&cluster, &head, &format!("DELETE {members}/bob"), Value::Null).await;
+    let url_token_tile = async || status_and_code(cluster.get_response(&short).await).await;
+    assert_eq!(url_token_tile().await.0, 200);
+    call_api(&cluster, &team_admin, &format!("DELETE {members}/bob"), Value::Null).await;
     for server in &servers {
         // Nodes cache access decisions briefly.
         eventually("the next tile is refused", || async {
-            (looked(server, &member).await == refusal(403, "forbidden")).then_some(())
+            (browser_tile(server, &member).await == rejection(403, "forbidden")).then_some(())
         })
         .await;
         assert_eq!(tile(server, &member).await, forbidden, "{}", server.name);
-        assert_eq!(tile(server, &head).await, Ok(()), "{}", server.name);
+        assert_eq!(tile(server, &team_admin).await, Ok(()), "{}", server.name);
     }
     let again = format!("{}/v1/materials/{id}/tokens", cluster.coordinators[0].url);
     let again = cluster.send(&cluster.http.post(again).bearer_auth(&member)).await;
-    assert_eq!(verdict(again).await, refusal(403, "forbidden"));
+    assert_eq!(status_and_code(again).await, rejection(403, "forbidden"));
     eventually("the tile's token has expired", || async {
-        let told = shown().await;
-        assert!(told.0 == 200 || told == refusal(403, "material_token_expired"), "{told:?}");
-        (told.0 == 403).then_some(())
+        let result = url_token_tile().await;
+        assert!(result.0 == 200 || result == rejection(403, "material_token_expired"), "{result:?}");
+        (result.0 == 403).then_some(())
     })
     .await;
     // Deleting the case deletes its materials and all their replicas.
-    ask(&cluster, &head, &format!("DELETE /v1/cases/{}", case["id"].as_str().unwrap()), Value::Null).await;
+    call_api(&cluster, &team_admin, &format!("DELETE /v1/cases/{}", case["id"].as_str().unwrap()), Value::Null).await;
     cluster.wait_until_gone(&id).await;
 }
 
 /// The audit log names the user, not the node that acted for them.
 #[tokio::test(flavor = "multi_thread")]
 async fn audit_log_names_the_user_who_terminates_an_upload_at_a_node() {
-    let cluster = guarded(1, 1).await;
-    let ada = joined(&cluster, "ada").await;
-    let material = ask(&cluster, &ada, "POST /v1/materials", json!({ "name": "half.bin", "size": 1000 })).await;
+    let cluster = start_with_auth(1, 1).await;
+    let ada = new_user(&cluster, "ada").await;
+    let material = call_api(&cluster, &ada, "POST /v1/materials", json!({ "name": "half.bin", "size": 1000 })).await;
     let end = cluster.http.delete(material["upload_url"].as_str().unwrap()).bearer_auth(&ada);
     assert_eq!(end.header("Tus-Resumable", "1.0.0").send().await.unwrap().status(), 204);
-    let me = ask(&cluster, &ada, "GET /v1/me", Value::Null).await;
-    let trail = ask(&cluster, &token(SECRET), "GET /v1/audit", Value::Null).await;
-    let deed = &trail["items"][0];
-    assert_eq!((&deed["act"], &deed["object"]), (&json!("delete_material"), &material["id"]));
-    assert_eq!(deed["by"], me["user"]["id"]);
+    let me = call_api(&cluster, &ada, "GET /v1/me", Value::Null).await;
+    let audit_log = call_api(&cluster, &token(SECRET), "GET /v1/audit", Value::Null).await;
+    let event = &audit_log["items"][0];
+    assert_eq!((&event["act"], &event["object"]), (&json!("delete_material"), &material["id"]));
+    assert_eq!(event["by"], me["user"]["id"]);
 }
 
 /// Coordinators reject a revoked token at once, nodes after their next heartbeat.
 #[tokio::test(flavor = "multi_thread")]
 async fn coordinators_and_nodes_reject_a_revoked_token() {
-    let mut cluster = guarded(1, 1).await;
+    let mut cluster = start_with_auth(1, 1).await;
     let administrator = token(SECRET);
-    let (_, slide) = slides::drawn(cluster.dir.path(), 300, 200);
-    let wanted = json!({ "name": "drawn.svs", "size": slide.len(), "population": 1 });
-    let id = put(&cluster, &administrator, wanted, &slide).await;
+    let (_, slide) = slides::generate(cluster.dir.path(), 300, 200);
+    let params = json!({ "name": "drawn.svs", "size": slide.len(), "population": 1 });
+    let id = put(&cluster, &administrator, params, &slide).await;
     cluster.wait_until_arrived(&id).await;
-    let make = format!("POST /v1/materials/{id}/tokens");
-    let made = async || {
-        ask(&cluster, &administrator, &make, json!({ "expires_in_s": 900 })).await["token"].as_str().unwrap().to_owned()
+    let route = format!("POST /v1/materials/{id}/tokens");
+    let create_token = async || {
+        call_api(&cluster, &administrator, &route, json!({ "expires_in_s": 900 })).await["token"]
+            .as_str()
+            .unwrap()
+            .to_owned()
     };
-    let (stolen, other) = (made().await, made().await);
+    let (stolen, other) = (create_token().await, create_token().await);
     // Tokens created in the same second are identical.
     let other = if other == stolen {
-        eventually("another", || async { Some(made().await).filter(|new| *new != stolen) }).await
+        eventually("another", || async { Some(create_token().await).filter(|new| *new != stolen) }).await
     } else {
         other
     };
@@ -195,10 +199,10 @@ async fn coordinators_and_nodes_reject_a_revoked_token() {
     let revoked =
         cluster.program(&["token", "revoke", &stolen]).env("MICROTOME_TOKEN", &administrator).output().unwrap();
     assert!(revoked.status.success(), "{}", String::from_utf8_lossy(&revoked.stderr));
-    assert_eq!(get(&cluster, &control, &stolen).await, refusal(403, "token_revoked"));
+    assert_eq!(get(&cluster, &control, &stolen).await, rejection(403, "token_revoked"));
     eventually("the node rejects the token", || async {
-        let told = get(&cluster, &tile, &stolen).await;
-        (told == refusal(403, "token_revoked")).then_some(())
+        let result = get(&cluster, &tile, &stolen).await;
+        (result == rejection(403, "token_revoked")).then_some(())
     })
     .await;
     assert_eq!(get(&cluster, &tile, &other).await.0, 200);
@@ -207,7 +211,7 @@ async fn coordinators_and_nodes_reject_a_revoked_token() {
     cluster.nodes[0].start();
     cluster.wait_for_nodes(1).await;
     eventually("the restarted node rejects the token", || async {
-        (get(&cluster, &tile, &stolen).await == refusal(403, "token_revoked")).then_some(())
+        (get(&cluster, &tile, &stolen).await == rejection(403, "token_revoked")).then_some(())
     })
     .await;
     assert_eq!(get(&cluster, &tile, &other).await.0, 200);
@@ -216,7 +220,7 @@ async fn coordinators_and_nodes_reject_a_revoked_token() {
 /// From the first password to a case with a file, using only the command line.
 #[tokio::test(flavor = "multi_thread")]
 async fn accounts_work_from_the_command_line() {
-    let cluster = guarded(1, 1).await;
+    let cluster = start_with_auth(1, 1).await;
     let file = |name: &str, text: &[u8]| {
         let path = cluster.dir.path().join(name);
         fs::write(&path, text).unwrap();
@@ -231,12 +235,12 @@ async fn accounts_work_from_the_command_line() {
             false => Err(err.trim().to_owned()),
         }
     };
-    let as_user = |home: &str, words: &[&str]| {
+    let as_user = |home: &str, args: &[&str]| {
         let home = cluster.dir.path().join(home);
-        run(cluster.program(words).env("HOME", home))
+        run(cluster.program(args).env("HOME", home))
     };
-    let admin = |words: &[&str]| as_user("admin", words);
-    let ada = |words: &[&str]| as_user("ada", words);
+    let admin = |args: &[&str]| as_user("admin", args);
+    let ada = |args: &[&str]| as_user("ada", args);
     assert!(ada(&["whoami"]).unwrap_err().contains("unauthorized"));
     admin(&["login", "admin", "--password-file", &password]).unwrap();
     let kept = cluster.dir.path().join("admin/.config/microtome/credentials.json");
@@ -287,15 +291,15 @@ async fn accounts_work_from_the_command_line() {
 /// Despite repeated leader kills there is exactly one first user, and the password file is theirs.
 #[tokio::test(flavor = "multi_thread")]
 async fn first_user_is_created_once_despite_leader_kills() {
-    let places = loopback(3);
+    let specs = loopback(3);
     let auth = format!("secret = \"{SECRET}\"\n");
-    let mut cluster = Cluster::start_with(&places, &[], &auth, Some(token(SECRET))).await;
+    let mut cluster = Cluster::start_with(&specs, &[], &auth, Some(token(SECRET))).await;
     for at in 0..3 {
         cluster.coordinators[at].kill();
         cluster.coordinators[at].start();
     }
     let paths: Vec<_> = cluster.coordinators.iter().map(|one| one.data_dir.join("first-password")).collect();
-    first_user(&cluster).await;
+    wait_for_first_user(&cluster).await;
     // Unused password files are deleted.
     let password = eventually("one password is left", || async {
         let kept: Vec<_> = paths.iter().filter_map(|path| fs::read_to_string(path).ok()).collect();

@@ -1,6 +1,6 @@
 //! Recovery after losing coordinator data: from a backup, from one survivor, or from the nodes only.
 
-use crate::harness::{Cluster, PATIENCE, eventually, loopback, noise, token};
+use crate::harness::{Cluster, TEST_TIMEOUT, eventually, loopback, noise, token};
 use microtome_proto::{MaterialId, page::PageQuery};
 use serde_json::{Value, json};
 use std::{
@@ -13,10 +13,10 @@ use std::{
 const SECRET: &str = "a secret for stories about backups";
 const PASSWORD: &str = "correct horse battery";
 
-async fn guarded(coordinators: usize, nodes: usize) -> Cluster {
-    let places = loopback(coordinators + nodes);
+async fn start_with_auth(coordinators: usize, nodes: usize) -> Cluster {
+    let specs = loopback(coordinators + nodes);
     let auth = format!("secret = \"{SECRET}\"\n");
-    Cluster::start_with(&places[..coordinators], &places[coordinators..], &auth, Some(token(SECRET))).await
+    Cluster::start_with(&specs[..coordinators], &specs[coordinators..], &auth, Some(token(SECRET))).await
 }
 
 /// Runs a command as an administrator.
@@ -26,7 +26,7 @@ fn run(cluster: &Cluster, arguments: &[&str]) -> Output {
     output
 }
 
-fn refusal(cluster: &Cluster, arguments: &[&str]) -> String {
+fn run_failing(cluster: &Cluster, arguments: &[&str]) -> String {
     let output = cluster.program(arguments).env("MICROTOME_TOKEN", token(SECRET)).output().unwrap();
     assert!(!output.status.success(), "{arguments:?} succeeded");
     String::from_utf8_lossy(&output.stderr).into_owned()
@@ -38,16 +38,16 @@ async fn post(cluster: &Cluster, path: &str, body: Value) -> reqwest::Response {
 }
 
 /// Arguments that restore coordinator 1 from `source`.
-fn founding(cluster: &Cluster, source: &[&str]) -> Vec<String> {
+fn restore_args(cluster: &Cluster, source: &[&str]) -> Vec<String> {
     let config = cluster.dir.path().join("cluster.toml");
     let folder = &cluster.coordinators[0].data_dir;
-    let place = ["--config", config.to_str().unwrap(), "--id", "1", "--data-dir", folder.to_str().unwrap()];
-    ["restore"].iter().chain(source).chain(&place).map(|word| (*word).to_owned()).collect()
+    let target = ["--config", config.to_str().unwrap(), "--id", "1", "--data-dir", folder.to_str().unwrap()];
+    ["restore"].iter().chain(source).chain(&target).map(|word| (*word).to_owned()).collect()
 }
 
-fn found(cluster: &Cluster, source: &[&str]) {
-    let words = founding(cluster, source);
-    run(cluster, &words.iter().map(String::as_str).collect::<Vec<_>>());
+fn restore(cluster: &Cluster, source: &[&str]) {
+    let args = restore_args(cluster, source);
+    run(cluster, &args.iter().map(String::as_str).collect::<Vec<_>>());
 }
 
 fn lose_coordinators(cluster: &mut Cluster) {
@@ -59,13 +59,13 @@ fn lose_coordinators(cluster: &mut Cluster) {
 
 /// Uploads a file with two replicas.
 async fn upload(cluster: &Cluster, bytes: &[u8]) -> MaterialId {
-    let wanted = json!({ "name": "slide", "size": bytes.len(), "population": 2 });
-    let made: Value = post(cluster, "/v1/materials", wanted).await.json().await.unwrap();
-    let upload = cluster.http.patch(made["upload_url"].as_str().unwrap()).bearer_auth(token(SECRET));
+    let params = json!({ "name": "slide", "size": bytes.len(), "population": 2 });
+    let created: Value = post(cluster, "/v1/materials", params).await.json().await.unwrap();
+    let upload = cluster.http.patch(created["upload_url"].as_str().unwrap()).bearer_auth(token(SECRET));
     let upload = upload.header("Tus-Resumable", "1.0.0").header("Upload-Offset", 0);
     let sent = upload.header("Content-Type", "application/offset+octet-stream").body(bytes.to_vec()).send().await;
     assert_eq!(sent.unwrap().status(), 204);
-    made["id"].as_str().unwrap().parse().unwrap()
+    created["id"].as_str().unwrap().parse().unwrap()
 }
 
 fn mode(path: &Path) -> u32 {
@@ -76,10 +76,10 @@ fn mode(path: &Path) -> u32 {
 /// coordinators rejoin with empty folders.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_is_restored_from_a_backup_and_its_nodes_join_with_their_files() {
-    let mut cluster = guarded(2, 2).await;
+    let mut cluster = start_with_auth(2, 2).await;
     let bytes = [noise(300_000, 1), noise(200_000, 2)];
     let id = upload(&cluster, &bytes[0]).await;
-    cluster.wait_until_whole(&id).await;
+    cluster.wait_until_replicated(&id).await;
     let user: Value =
         post(&cluster, "/v1/users", json!({ "name": "ada", "password": PASSWORD })).await.json().await.unwrap();
     let team = post(&cluster, "/v1/teams", json!({ "name": "pathology", "administrator": user["id"] })).await;
@@ -95,20 +95,20 @@ async fn a_cluster_is_restored_from_a_backup_and_its_nodes_join_with_their_files
     assert_eq!(mode(Path::new(file)), 0o600);
     let piped = run(&cluster, &["backup", "-"]).stdout;
     assert!(piped.starts_with(b"mtbackup") && !String::from_utf8_lossy(&piped).contains(SECRET));
-    assert!(refusal(&cluster, &["restore", file, "--data-dir", "coordinator-1"]).contains("not empty"));
+    assert!(run_failing(&cluster, &["restore", file, "--data-dir", "coordinator-1"]).contains("not empty"));
 
     let newer = upload(&cluster, &bytes[1]).await;
-    cluster.wait_until_whole(&newer).await;
+    cluster.wait_until_replicated(&newer).await;
 
     lose_coordinators(&mut cluster);
-    let told = run(&cluster, &["restore", file, "--dry-run", "--json"]).stdout;
-    let told: Value = serde_json::from_slice(&told).unwrap();
-    assert_eq!((&told["materials"], &told["cluster"]), (&json!(1), &json!(before.id)));
+    let report = run(&cluster, &["restore", file, "--dry-run", "--json"]).stdout;
+    let report: Value = serde_json::from_slice(&report).unwrap();
+    assert_eq!((&report["materials"], &report["cluster"]), (&json!(1), &json!(before.id)));
     assert!(!cluster.coordinators[0].data_dir.exists());
     // An empty coordinator that starts first waits for one that may have the state.
     cluster.coordinators[1].start();
     let config = cluster.dir.path().join("restored.toml");
-    found(&cluster, &[file, "--write-config", config.to_str().unwrap()]);
+    restore(&cluster, &[file, "--write-config", config.to_str().unwrap()]);
     let config = fs::read_to_string(config).unwrap();
     assert!(config.contains("[[coordinators]]") && config.contains("LEFT OUT") && !config.contains(SECRET), "{config}");
     cluster.coordinators[0].start();
@@ -120,7 +120,7 @@ async fn a_cluster_is_restored_from_a_backup_and_its_nodes_join_with_their_files
     assert_eq!(again.status(), 401);
     let login = post(&cluster, "/v1/login", json!({ "name": "ada", "password": PASSWORD })).await;
     assert!(login.status().is_success(), "{}", login.text().await.unwrap());
-    let material = cluster.wait_until_whole(&id).await;
+    let material = cluster.wait_until_replicated(&id).await;
     assert_eq!(material.replicas.len(), 2);
     for (path, name) in [("teams", "pathology"), ("schedules", "nightly")] {
         let list = cluster.http.get(format!("{}/v1/{path}", cluster.coordinators[0].url)).bearer_auth(token(SECRET));
@@ -134,7 +134,7 @@ async fn a_cluster_is_restored_from_a_backup_and_its_nodes_join_with_their_files
     })
     .await;
     run(&cluster, &["recover"]);
-    cluster.wait_until_whole(&newer).await;
+    cluster.wait_until_replicated(&newer).await;
     for (id, bytes) in [&id, &newer].into_iter().zip(&bytes) {
         let file = format!("{}/v1/materials/{id}/file", cluster.nodes[0].url);
         let read = cluster.http.get(file).bearer_auth(token(SECRET));
@@ -151,7 +151,7 @@ async fn without_a_backup_nodes_join_an_empty_state_of_their_cluster_and_keep_th
     let material = cluster.put("slide", &noise(100_000, 1), 1).await;
     let before = cluster.client.cluster().await.unwrap();
     lose_coordinators(&mut cluster);
-    found(&cluster, &["--cluster", before.id.as_str()]);
+    restore(&cluster, &["--cluster", before.id.as_str()]);
     cluster.coordinators[0].start();
     cluster.wait_for_nodes(1).await;
     assert_eq!(cluster.client.cluster().await.unwrap().id, before.id);
@@ -173,7 +173,7 @@ async fn the_survivor_of_a_lost_majority_becomes_the_only_coordinator_and_loses_
     })
     .await;
     cluster.coordinators.iter_mut().for_each(|coordinator| coordinator.kill());
-    found(&cluster, &["--survivor"]);
+    restore(&cluster, &["--survivor"]);
     cluster.coordinators[0].start();
     cluster.wait_for_nodes(1).await;
     let after = cluster.client.cluster().await.unwrap();
@@ -186,8 +186,8 @@ async fn the_survivor_of_a_lost_majority_becomes_the_only_coordinator_and_loses_
     let address = loopback(1).remove(0).address;
     let (first, fourth) = (format!("1={}", cluster.coordinators[0].url), format!("4=http://{address}"));
     let own = std::process::id().to_string();
-    let words = ["coordinator", "--id", "4", "--coordinator", &first, "--coordinator", &fourth];
-    let mut new = cluster.program(&[&words[..], &["--data-dir", "coordinator-4", "--exit-with-parent", &own]].concat());
+    let args = ["coordinator", "--id", "4", "--coordinator", &first, "--coordinator", &fourth];
+    let mut new = cluster.program(&[&args[..], &["--data-dir", "coordinator-4", "--exit-with-parent", &own]].concat());
     let mut new = new.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
     eventually("another coordinator is added", || async {
         cluster.command(&["coordinators", "add", "4", &format!("http://{address}")]).status.success().then_some(())
@@ -199,10 +199,10 @@ async fn the_survivor_of_a_lost_majority_becomes_the_only_coordinator_and_loses_
     cluster.coordinators[1].start();
     cluster.coordinators[2].start();
     eventually("the old ones are refused", || async {
-        cluster.coordinators[0].log().contains("a coordinator with another state was refused").then_some(())
+        cluster.coordinators[0].log().contains("rejected a coordinator with a different state").then_some(())
     })
     .await;
-    let ready = cluster.http.get(format!("{}/readyz", cluster.coordinators[0].url)).timeout(PATIENCE).send().await;
+    let ready = cluster.http.get(format!("{}/readyz", cluster.coordinators[0].url)).timeout(TEST_TIMEOUT).send().await;
     assert_eq!(ready.unwrap().status(), 200);
     new.kill().unwrap();
     new.wait().unwrap();

@@ -1,9 +1,9 @@
 //! Malformed, absurd and hostile input gets a clear error.
 
-mod claims;
-mod crowd;
+mod connections;
 mod heads;
 mod names;
+mod numbers;
 mod slow;
 mod wire;
 
@@ -18,7 +18,7 @@ use std::{fs, process::Command};
 #[tokio::test(flavor = "multi_thread")]
 async fn broken_slides_are_kept_and_their_pixels_refused() {
     let cluster = Cluster::start(1, 1).await;
-    let (_, whole) = slides::drawn(cluster.dir.path(), 1500, 1000);
+    let (_, whole) = slides::generate(cluster.dir.path(), 1500, 1000);
     let mut looped = whole.clone();
     // The first directory's link to the next one points at itself.
     let (first, link) = first_directory(&looped);
@@ -42,7 +42,7 @@ async fn broken_slides_are_kept_and_their_pixels_refused() {
             format!("dzi/{}.dzi", material.id),
             format!("regions/{}?level=0&x=0&y=0&w=9&h=9", material.id),
         ] {
-            let (status, problem) = cluster.refused(&format!("{base}/{path}")).await;
+            let (status, problem) = cluster.get_problem(&format!("{base}/{path}")).await;
             assert_eq!(status, 422, "{case}: {path}: {problem}");
             let code = problem["code"].as_str().unwrap();
             assert!(["not_a_slide", "unsupported_slide", "damaged_slide"].contains(&code), "{case}: {problem}");
@@ -63,24 +63,24 @@ fn first_directory(tiff: &[u8]) -> (u32, usize) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_truncated_slide_is_never_black() {
     let cluster = Cluster::start(1, 1).await;
-    let (slide, whole) = slides::drawn(cluster.dir.path(), 1500, 1000);
+    let (slide, whole) = slides::generate(cluster.dir.path(), 1500, 1000);
     let material = cluster.put("cut.svs", &whole[..whole.len() / 2], 1).await;
     let level = &slide.levels()[0];
-    let mut refused = 0;
+    let mut rejected = 0;
     for (column, row) in (0..level.rows).flat_map(|row| (0..level.columns).map(move |column| (column, row))) {
         let url = format!("{}/tiles/{}/0/{column}_{row}.jpg", cluster.coordinators[0].url, material.id);
-        let answer = cluster.ask(&url).await;
-        match answer.status().as_u16() {
+        let response = cluster.get_response(&url).await;
+        match response.status().as_u16() {
             200 => {
-                let mut own = Vec::new();
-                slide.native_tile(&whole.clone(), 0, column, row, &mut own).unwrap();
-                assert_eq!(answer.bytes().await.unwrap(), own);
+                let mut expected = Vec::new();
+                slide.native_tile(&whole.clone(), 0, column, row, &mut expected).unwrap();
+                assert_eq!(response.bytes().await.unwrap(), expected);
             }
-            422 => refused += 1,
+            422 => rejected += 1,
             status => panic!("{url}: {status}"),
         }
     }
-    assert!(refused > 0);
+    assert!(rejected > 0);
 }
 
 /// A byte flips on the disk of one holder: no reader ever gets it.
@@ -101,9 +101,9 @@ async fn a_flipped_byte_is_never_served() {
     assert_eq!(before.bytes().await.unwrap(), bytes[..100_000]);
     let damaged = cluster.http.get(&url).header("Range", "bytes=1234000-1235000").send().await;
     // An error or a truncated body is acceptable. Wrong bytes are not.
-    if let Ok(answer) = damaged
-        && answer.status().is_success()
-        && let Ok(body) = answer.bytes().await
+    if let Ok(response) = damaged
+        && response.status().is_success()
+        && let Ok(body) = response.bytes().await
     {
         assert_eq!(body, bytes[1_234_000..=1_235_000]);
     }

@@ -16,18 +16,18 @@ use std::{
 #[tokio::test(flavor = "multi_thread")]
 async fn basic_commands_work() {
     let cluster = Cluster::start(1, 2).await;
-    let (_, bytes) = slides::drawn(cluster.dir.path(), 1500, 1000);
+    let (_, bytes) = slides::generate(cluster.dir.path(), 1500, 1000);
     let put = cluster.command(&["put", "drawn.svs", "--population", "2"]);
     assert!(put.status.success(), "{}", String::from_utf8_lossy(&put.stderr));
     let printed = String::from_utf8(put.stdout).unwrap();
     let id = printed.split_whitespace().find(|word| word.starts_with("m-")).expect("an id").to_owned();
     assert!(printed.contains(&format!("/view/{id}")), "{printed}");
-    cluster.wait_until_whole(&id.parse().unwrap()).await;
+    cluster.wait_until_replicated(&id.parse().unwrap()).await;
 
     let list = cluster.command_json(&["ls"]);
     assert!(list.to_string().contains(&id), "{list}");
-    let shown = cluster.command_json(&["show", &id]);
-    assert_eq!(shown["name"], "drawn.svs");
+    let details = cluster.command_json(&["show", &id]);
+    assert_eq!(details["name"], "drawn.svs");
     eventually("both replicas are shown", || async {
         let human = String::from_utf8(cluster.command(&["show", &id]).stdout).unwrap();
         (human.contains("drawn.svs") && human.contains("copies      2 of 2")).then_some(())
@@ -93,13 +93,13 @@ async fn failures_have_distinct_exit_statuses_and_json_output() {
     let mut cluster = Cluster::start(1, 1).await;
     fs::write(cluster.dir.path().join("a.txt"), "a").unwrap();
     fs::create_dir(cluster.dir.path().join("folder")).unwrap();
-    let run = |words: &[&str]| {
-        let output = cluster.command(words);
+    let run = |args: &[&str]| {
+        let output = cluster.command(args);
         let (out, err) = (String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap());
         (output.status.code().unwrap(), out, err)
     };
-    let error = |words: &[&str]| {
-        let (status, _, err) = run(&[words, &["--json"]].concat());
+    let error = |args: &[&str]| {
+        let (status, _, err) = run(&[args, &["--json"]].concat());
         let lines: Vec<Value> = err.lines().map(|line| serde_json::from_str(line).expect(line)).collect();
         let last = lines.last().expect("an error").clone();
         assert_eq!(last["exit_status"], status, "{last}");
@@ -131,7 +131,7 @@ async fn failures_have_distinct_exit_statuses_and_json_output() {
     eventually("the node is named", || async {
         let output = cluster.command(&["recover", "--dry-run"]);
         let err = String::from_utf8(output.stderr).unwrap();
-        (output.status.code() == Some(6) && err.contains("do not answer: n-")).then_some(())
+        (output.status.code() == Some(6) && err.contains("not examined: n-")).then_some(())
     })
     .await;
 }
@@ -139,7 +139,7 @@ async fn failures_have_distinct_exit_statuses_and_json_output() {
 #[test]
 fn the_slide_reader_needs_no_cluster() {
     let dir = tempfile::tempdir().unwrap();
-    let (slide, bytes) = slides::drawn(dir.path(), 1500, 1000);
+    let (slide, bytes) = slides::generate(dir.path(), 1500, 1000);
     let run = |arguments: &[&str]| {
         let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_microtome"));
         let output = command.arg("slide").args(arguments).current_dir(dir.path()).output().unwrap();
@@ -160,7 +160,7 @@ fn the_slide_reader_needs_no_cluster() {
 #[test]
 fn the_demonstration_checks_itself() {
     let dir = tempfile::tempdir().unwrap();
-    slides::drawn(dir.path(), 3000, 2400);
+    slides::generate(dir.path(), 3000, 2400);
     let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_microtome"));
     let output = command
         .args(["demo", "--check", "--slide", "drawn.svs"])

@@ -15,12 +15,12 @@ async fn create_part(cluster: &Cluster, coordinator: usize, len: usize) -> Strin
     location(&cluster.send(&creation.header("Upload-Length", len)).await)
 }
 
-fn location(answer: &reqwest::Response) -> String {
-    assert_eq!(answer.status(), 201);
-    answer.headers()["location"].to_str().unwrap().to_owned()
+fn location(response: &reqwest::Response) -> String {
+    assert_eq!(response.status(), 201);
+    response.headers()["location"].to_str().unwrap().to_owned()
 }
 
-async fn join(cluster: &Cluster, coordinator: usize, parts: &[String]) -> String {
+async fn concatenate(cluster: &Cluster, coordinator: usize, parts: &[String]) -> String {
     let creation = cluster.http.post(format!("{}/v1/uploads", cluster.coordinators[coordinator].url));
     let creation = creation.header("Upload-Concat", format!("final;{}", parts.join(" ")));
     // Population 2, as for a single-part upload.
@@ -34,24 +34,24 @@ fn id(url: &str) -> MaterialId {
 
 /// Returns the upload's offset, or `None` while its node does not respond.
 async fn offset(cluster: &Cluster, url: &str) -> Option<usize> {
-    let answer = cluster.http.head(url).header("Tus-Resumable", "1.0.0").send().await.ok()?;
-    (answer.status() == 200).then(|| answer.headers()["upload-offset"].to_str().unwrap().parse().unwrap())
+    let response = cluster.http.head(url).header("Tus-Resumable", "1.0.0").send().await.ok()?;
+    (response.status() == 200).then(|| response.headers()["upload-offset"].to_str().unwrap().parse().unwrap())
 }
 
 /// Asserts that the file is intact on two nodes and that its parts are deleted.
-async fn is_whole(cluster: &Cluster, whole: &MaterialId, bytes: &[u8], parts: &[String]) {
-    let material: Material = cluster.wait_until_whole(whole).await;
+async fn assert_concatenated(cluster: &Cluster, whole: &MaterialId, bytes: &[u8], parts: &[String]) {
+    let material: Material = cluster.wait_until_replicated(whole).await;
     assert_eq!(material.blake3.as_deref(), Some(blake3(bytes).as_str()));
     assert_eq!((material.state, material.population), (MaterialState::Ready, 2));
     for replica in &material.replicas {
         assert!(cluster.get(&format!("{}/v1/materials/{whole}/file", replica.url)).await == bytes);
     }
-    are_freed(cluster, parts).await;
+    wait_until_deleted(cluster, parts).await;
     let listed = cluster.client.materials(&PageQuery::default()).await.unwrap().items;
     assert!(listed.iter().all(|material| parts.iter().all(|part| material.id != id(part))), "{listed:?}");
 }
 
-async fn are_freed(cluster: &Cluster, parts: &[String]) {
+async fn wait_until_deleted(cluster: &Cluster, parts: &[String]) {
     for part in parts {
         let is_left = || cluster.nodes.iter().any(|node| Cluster::holds(node, &id(part)));
         eventually("the parts are deleted", || async { (!is_left()).then_some(()) }).await;
@@ -81,7 +81,7 @@ async fn acknowledged_concatenation_survives_crashes() {
         assert!(at <= piece.len() / 2);
         assert_eq!(cluster.patch(part, at as u64, piece[at..].to_vec()).await.status(), 204);
     }
-    let whole = join(&cluster, 1, &parts).await;
+    let whole = concatenate(&cluster, 1, &parts).await;
     let folder = cluster.node_at(&base).data_dir.clone();
     let joined = folder.join("incoming").join(id(&whole).as_str()).join("file");
     let published = folder.join("materials").join(id(&whole).as_str());
@@ -93,7 +93,7 @@ async fn acknowledged_concatenation_survives_crashes() {
     // The acknowledgement is in the replicated state, so it outlives this coordinator.
     cluster.coordinators[1].kill();
     cluster.node_at(&base).start();
-    is_whole(&cluster, &id(&whole), &bytes, &parts).await;
+    assert_concatenated(&cluster, &id(&whole), &bytes, &parts).await;
     let head = cluster.http.head(&whole).header("Tus-Resumable", "1.0.0").send().await.unwrap();
     let header = |name: &str| head.headers()[name].to_str().unwrap().to_owned();
     assert_eq!(header("upload-concat"), format!("final;{}", parts.join(" ")));
@@ -114,11 +114,11 @@ async fn parts_on_two_nodes_are_concatenated() {
     assert_eq!(cluster.patch(&parts[1], 0, second.to_vec()).await.status(), 204);
     assert_ne!(parts[0].split("/v1/").next(), parts[1].split("/v1/").next());
     // Only the second node accepts new work, so the first part has to move there.
-    let whole = join(&cluster, 0, &parts).await;
+    let whole = concatenate(&cluster, 0, &parts).await;
     let material = cluster.wait_until_arrived(&id(&whole)).await;
     assert_eq!(material.blake3.as_deref(), Some(blake3(&bytes).as_str()));
     assert!(cluster.command(&["uncordon", &on]).status.success());
-    is_whole(&cluster, &id(&whole), &bytes, &parts).await;
+    assert_concatenated(&cluster, &id(&whole), &bytes, &parts).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -130,9 +130,9 @@ async fn deleting_a_final_upload_deletes_its_parts() {
         parts.push(create_part(&cluster, 0, piece.len()).await);
         assert_eq!(cluster.patch(parts.last().unwrap(), 0, piece.to_vec()).await.status(), 204);
     }
-    let whole = join(&cluster, 0, &parts).await;
+    let whole = concatenate(&cluster, 0, &parts).await;
     let delete = cluster.http.delete(&whole).header("Tus-Resumable", "1.0.0").send().await.unwrap();
     assert_eq!(delete.status(), 204);
     cluster.wait_until_gone(&id(&whole)).await;
-    are_freed(&cluster, &parts).await;
+    wait_until_deleted(&cluster, &parts).await;
 }

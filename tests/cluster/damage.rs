@@ -22,16 +22,16 @@ async fn a_damaged_hash_tree_is_repaired_from_another_replica() {
     let mut cluster = Cluster::start(1, 2).await;
     let bytes = noise(500_000, 34);
     let id = cluster.put("slide.bin", &bytes, 2).await.id;
-    cluster.wait_until_whole(&id).await;
+    cluster.wait_until_replicated(&id).await;
     let node = &mut cluster.nodes[0];
     node.kill();
     flip(node, &id, "leaves", 32 * 10);
     flip(node, &id, "file", 10);
     node.start();
     cluster.wait_for_nodes(2).await;
-    let answer = cluster.http.get(file(&cluster.nodes[0].url, &id)).send().await.unwrap();
-    assert!(answer.bytes().await.unwrap() == bytes);
-    cluster.wait_until_whole(&id).await;
+    let response = cluster.http.get(file(&cluster.nodes[0].url, &id)).send().await.unwrap();
+    assert!(response.bytes().await.unwrap() == bytes);
+    cluster.wait_until_replicated(&id).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -39,7 +39,7 @@ async fn a_damaged_replica_is_repaired_transparently_on_read() {
     let mut cluster = Cluster::start(1, 2).await;
     let bytes = noise(3_000_000, 31);
     let id = cluster.put("slide.bin", &bytes, 2).await.id;
-    cluster.wait_until_whole(&id).await;
+    cluster.wait_until_replicated(&id).await;
     // Different offsets, so that each replica can repair the other.
     for (nth, node) in cluster.nodes.iter_mut().enumerate() {
         node.kill();
@@ -48,12 +48,12 @@ async fn a_damaged_replica_is_repaired_transparently_on_read() {
     }
     cluster.wait_for_nodes(2).await;
     for node in &cluster.nodes {
-        let answer = cluster.http.get(file(&node.url, &id)).send().await.unwrap();
-        assert_eq!(answer.status(), 200);
-        assert!(answer.bytes().await.unwrap() == bytes, "{}", node.name);
+        let response = cluster.http.get(file(&node.url, &id)).send().await.unwrap();
+        assert_eq!(response.status(), 200);
+        assert!(response.bytes().await.unwrap() == bytes, "{}", node.name);
         assert!(fs::read(node.data_dir.join("materials").join(id.as_str()).join("file")).unwrap() == bytes);
     }
-    cluster.wait_until_whole(&id).await;
+    cluster.wait_until_replicated(&id).await;
 }
 
 /// While the other replica is down, damage is reported to the reader and the operator, and intact ranges are served.
@@ -63,7 +63,7 @@ async fn damage_is_reported_until_it_can_be_repaired() {
     let mut cluster = Cluster::start(1, 2).await;
     let bytes = noise(1_000_000, 32);
     let id = cluster.put("slide.bin", &bytes, 2).await.id;
-    cluster.wait_until_whole(&id).await;
+    cluster.wait_until_replicated(&id).await;
     cluster.nodes.iter_mut().for_each(Server::kill);
     flip(&cluster.nodes[0], &id, "file", 999_999);
     cluster.nodes[0].start();
@@ -71,21 +71,21 @@ async fn damage_is_reported_until_it_can_be_repaired() {
     let url = file(&cluster.nodes[0].url, &id);
     let part = |range: &str| cluster.http.get(&url).header("Range", range.to_owned()).send();
     // The reader is redirected to the other node until that is marked as down.
-    let answer = eventually("an error response", || async { part("bytes=999000-").await.ok() }).await;
-    assert_eq!(answer.status(), 503, "no wrong byte");
+    let response = eventually("an error response", || async { part("bytes=999000-").await.ok() }).await;
+    assert_eq!(response.status(), 503, "no wrong byte");
     let replica = eventually("the replica is marked as damaged", || async {
         let material = cluster.client.material(&id).await.ok()?;
         material.replicas.into_iter().find(|replica| replica.state == ReplicaState::Damaged)
     })
     .await;
     assert_eq!(replica.url, cluster.nodes[0].url);
-    let told = cluster.command(&["show", id.as_str()]);
-    assert!(String::from_utf8_lossy(&told.stdout).contains("damaged"), "{told:?}");
+    let output = cluster.command(&["show", id.as_str()]);
+    assert!(String::from_utf8_lossy(&output.stdout).contains("damaged"), "{output:?}");
     let rest = part("bytes=0-899999").await.unwrap();
     assert!(rest.bytes().await.unwrap() == bytes[..900_000]);
 
     cluster.nodes[1].start();
-    cluster.wait_until_whole(&id).await;
+    cluster.wait_until_replicated(&id).await;
     assert!(cluster.get(&url).await == bytes);
 }
 
@@ -95,7 +95,7 @@ async fn a_replica_with_a_damaged_manifest_is_set_aside_and_cloned_again() {
     let mut cluster = Cluster::start(1, 2).await;
     let bytes = noise(400_000, 33);
     let id = cluster.put("slide.bin", &bytes, 2).await.id;
-    let before = cluster.wait_until_whole(&id).await;
+    let before = cluster.wait_until_replicated(&id).await;
     cluster.nodes[0].kill();
     flip(&cluster.nodes[0], &id, "manifest.json", 0);
     cluster.nodes[0].start();

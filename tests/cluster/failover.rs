@@ -1,15 +1,15 @@
 //! Acknowledged writes survive coordinator failures.
 
 use crate::harness::{Cluster, client, eventually, noise};
-use microtome_client::{ClientError, Cluster as Client};
+use microtome_client::{Client, ClientError};
 use microtome_proto::{MaterialId, page::PageQuery};
 use std::collections::BTreeSet;
 
 pub(super) async fn leader(cluster: &Cluster) -> usize {
     eventually("a leader", || async {
         let info = cluster.client.cluster().await.ok()?;
-        let led = usize::try_from(info.leader).ok()? - 1;
-        cluster.coordinators[led].runs().then_some(led)
+        let index = usize::try_from(info.leader).ok()? - 1;
+        cluster.coordinators[index].runs().then_some(index)
     })
     .await
 }
@@ -20,7 +20,7 @@ async fn names(client: &Client) -> Result<BTreeSet<String>, ClientError> {
 }
 
 /// Waits until every coordinator is live and has the whole log.
-async fn all_have_the_log(cluster: &Cluster) {
+async fn wait_until_caught_up(cluster: &Cluster) {
     eventually("every coordinator has the whole log", || async {
         let info = cluster.client.cluster().await.ok()?;
         let whole = info.coordinators.iter().filter(|one| one.live && (one.leader || one.lag == Some(0)));
@@ -36,23 +36,23 @@ async fn no_acknowledged_write_is_lost_when_leaders_die() {
     let mut cluster = Cluster::start(3, 1).await;
     let mut written = BTreeSet::new();
     for round in 0..3 {
-        let led = leader(&cluster).await;
+        let index = leader(&cluster).await;
         for i in 0..5 {
             let name = format!("write-{round}-{i}.bin");
             cluster.put(&name, &noise(1000, i), 1).await;
             written.insert(name);
         }
-        cluster.coordinators[led].kill();
+        cluster.coordinators[index].kill();
         // The two that are left elect a new leader and take writes.
         let name = format!("orphan-{round}.bin");
         cluster.put(&name, &noise(1000, 9), 1).await;
         written.insert(name);
-        cluster.coordinators[led].start();
+        cluster.coordinators[index].start();
     }
     assert_eq!(names(&cluster.client).await.unwrap(), written);
     // Followers forward reads to the leader, so test each coordinator's data by stopping each in turn.
     for missing in 0..cluster.coordinators.len() {
-        all_have_the_log(&cluster).await;
+        wait_until_caught_up(&cluster).await;
         cluster.coordinators[missing].kill();
         let others = cluster.coordinators.iter().filter(|server| server.runs()).map(|server| server.url.clone());
         let others = client(others.collect(), None);
@@ -73,7 +73,7 @@ async fn state_survives_a_restart_of_all_coordinators() {
     let mut cluster = Cluster::start(3, 2).await;
     let bytes = noise(50_000, 5);
     let material = cluster.put("kept.bin", &bytes, 2).await;
-    cluster.wait_until_whole(&material.id).await;
+    cluster.wait_until_replicated(&material.id).await;
     let id = cluster.client.cluster().await.unwrap().id;
     cluster.coordinators.iter_mut().for_each(|server| server.kill());
     // Nodes need no coordinator to serve what they hold.
@@ -81,7 +81,7 @@ async fn state_survives_a_restart_of_all_coordinators() {
         assert_eq!(cluster.get(&format!("{}/v1/materials/{}/file", node.url, material.id)).await, bytes);
     }
     cluster.coordinators.iter_mut().for_each(|server| server.start());
-    let same = cluster.wait_until_whole(&material.id).await;
+    let same = cluster.wait_until_replicated(&material.id).await;
     assert_eq!((same.name.as_str(), same.blake3), ("kept.bin", material.blake3));
     assert_eq!(cluster.client.cluster().await.unwrap().id, id);
     // Ids are not reused.

@@ -45,12 +45,12 @@ async fn a_folder_is_stored_by_path_and_only_changes_are_uploaded_again() {
     let first = cluster.command_json(&["put", "scans", "--space", "lab"]);
     assert_eq!((&first["stored"], &first["already_there"], &first["failed"]), (&4.into(), &0.into(), &0.into()));
     assert_eq!(first["left_out"].as_object().unwrap().values().filter_map(|count| count.as_u64()).sum::<u64>(), 3);
-    let wanted = [("a b.svs", 5), ("caf\u{e9}.txt", 18), ("deep/er/empty", 0), ("M\u{fc}ller/\u{fc}.txt", 21)];
-    let wanted: BTreeMap<_, _> = wanted.iter().map(|(key, size)| (format!("scans/{key}"), *size)).collect();
-    assert_eq!(keys(&cluster, "lab").await, wanted);
+    let expected = [("a b.svs", 5), ("caf\u{e9}.txt", 18), ("deep/er/empty", 0), ("M\u{fc}ller/\u{fc}.txt", 21)];
+    let expected: BTreeMap<_, _> = expected.iter().map(|(key, size)| (format!("scans/{key}"), *size)).collect();
+    assert_eq!(keys(&cluster, "lab").await, expected);
 
-    let again = |words: &[&str]| {
-        let report = cluster.command_json(&[&["put", "scans", "--space", "lab"], words].concat());
+    let again = |args: &[&str]| {
+        let report = cluster.command_json(&[&["put", "scans", "--space", "lab"], args].concat());
         (report["stored"].as_u64().unwrap(), report["already_there"].as_u64().unwrap())
     };
     assert_eq!(again(&[]), (0, 4));
@@ -95,14 +95,14 @@ async fn an_interrupted_folder_upload_resumes_without_duplicates() {
         fs::write(folder.join(format!("{i:03}.txt")), i.to_string()).unwrap();
     }
     fs::write(folder.join("large.svs"), noise(40_000_000, 1)).unwrap();
-    let words = ["put", "many", "--space", "lab"];
-    let put = cluster.program(&words).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let args = ["put", "many", "--space", "lab"];
+    let put = cluster.program(&args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     eventually("some are stored", || async { (keys(&cluster, "lab").await.len() > 20).then_some(()) }).await;
     signal(put.id(), "INT");
     let output = tokio::task::spawn_blocking(|| put.wait_with_output()).await.unwrap().unwrap();
     let err = String::from_utf8(output.stderr).unwrap();
-    assert!(!output.status.success() && err.contains("the same command goes on from there"), "{err}");
-    let report = cluster.command_json(&words);
+    assert!(!output.status.success() && err.contains("run the same command to resume"), "{err}");
+    let report = cluster.command_json(&args);
     assert!(report["already_there"].as_u64().unwrap() >= 20, "{report}");
     assert_eq!(report["stored"].as_u64().unwrap() + report["already_there"].as_u64().unwrap(), 301);
     assert_eq!(keys(&cluster, "lab").await.len(), 301);

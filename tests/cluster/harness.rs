@@ -1,6 +1,6 @@
 //! Starts, kills and queries a cluster of real processes.
 
-use microtome_client::{Cluster as Client, Source};
+use microtome_client::{Client, Source};
 use microtome_proto::{
     Code, MaterialId,
     material::{CreateMaterial, Material, MaterialState, ReplicaState},
@@ -23,7 +23,7 @@ use std::{
 };
 
 /// Timeout for expected events. Generous, because test machines are busy.
-pub const PATIENCE: Duration = Duration::from_secs(240);
+pub const TEST_TIMEOUT: Duration = Duration::from_secs(240);
 
 /// The binary under test.
 const PROGRAM: &str = env!("CARGO_BIN_EXE_microtome");
@@ -34,7 +34,7 @@ pub struct Server {
     pub url: String,
     pub data_dir: PathBuf,
     /// Command line, including any wrapper.
-    words: Vec<String>,
+    args: Vec<String>,
     environment: Vec<(String, String)>,
     log: PathBuf,
     /// Pre-bound socket, handed over at the first start.
@@ -44,7 +44,7 @@ pub struct Server {
 
 /// Where and how a server runs.
 #[derive(Default)]
-pub struct Place {
+pub struct ServerSpec {
     /// `HOST:PORT` to listen on.
     pub address: String,
     /// Socket already bound to `address`, so that no other process takes the port.
@@ -66,8 +66,8 @@ impl Server {
         assert!(self.child.is_none(), "{} is already running", self.name);
         let log = File::options().create(true).append(true).open(&self.log).unwrap();
         let stdin = self.listener.take().map_or_else(Stdio::null, |listener| Stdio::from(OwnedFd::from(listener)));
-        let child = Command::new(&self.words[0])
-            .args(&self.words[1..])
+        let child = Command::new(&self.args[0])
+            .args(&self.args[1..])
             .envs(self.environment.iter().map(|(name, value)| (name, value)))
             .stdin(stdin)
             .stdout(Stdio::from(log.try_clone().unwrap()))
@@ -92,8 +92,8 @@ impl Server {
 
     /// Changes the data folder for later starts.
     pub fn moved_to(&mut self, data_dir: PathBuf) {
-        let place = self.words.iter().position(|word| word == "--data-dir").unwrap() + 1;
-        self.words[place] = data_dir.to_str().unwrap().to_owned();
+        let index = self.args.iter().position(|arg| arg == "--data-dir").unwrap() + 1;
+        self.args[index] = data_dir.to_str().unwrap().to_owned();
         self.data_dir = data_dir;
     }
 
@@ -109,11 +109,11 @@ impl Server {
 
     /// Uses the current binary for later starts.
     pub fn upgraded(&mut self) {
-        PROGRAM.clone_into(&mut self.words[0]);
+        PROGRAM.clone_into(&mut self.args[0]);
     }
 
     /// Panics if the server exited unexpectedly, so that tests fail without waiting for a timeout.
-    fn must_run(&self) {
+    fn assert_running(&self) {
         let Some(child) = &self.child else { return };
         let status = fs::read_to_string(format!("/proc/{}/stat", child.id())).unwrap_or_default();
         let has_ended = status.rsplit(')').next().is_some_and(|rest| rest.trim_start().starts_with('Z'));
@@ -134,7 +134,8 @@ impl Server {
     /// Resident memory in bytes.
     pub fn memory_bytes(&self) -> u64 {
         let status =
-            fs::read_to_string(format!("/proc/{}/status", self.child.as_ref().expect("the server is running").id())).unwrap();
+            fs::read_to_string(format!("/proc/{}/status", self.child.as_ref().expect("the server is running").id()))
+                .unwrap();
         let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap();
         resident.trim().trim_end_matches(" kB").parse::<u64>().unwrap() << 10
     }
@@ -156,63 +157,68 @@ pub struct Cluster {
 impl Cluster {
     /// Starts `coordinators` and `nodes` with quick timings and waits until all nodes are up.
     pub async fn start(coordinators: usize, nodes: usize) -> Self {
-        let places = loopback(coordinators + nodes);
-        Self::start_at(&places[..coordinators], &places[coordinators..], None).await
+        let specs = loopback(coordinators + nodes);
+        Self::start_at(&specs[..coordinators], &specs[coordinators..], None).await
     }
 
     /// Starts the servers from specs. Non-loopback addresses require a secret.
-    pub async fn start_at(coordinators: &[Place], nodes: &[Place], secret: Option<&str>) -> Self {
+    pub async fn start_at(coordinators: &[ServerSpec], nodes: &[ServerSpec], secret: Option<&str>) -> Self {
         let auth = secret.map(|secret| format!("secret = \"{secret}\"\n")).unwrap_or_default();
         Self::start_with(coordinators, nodes, &auth, secret.map(token)).await
     }
 
     /// Starts the servers with the given `[auth]` section and administrator token.
-    pub async fn start_with(coordinators: &[Place], nodes: &[Place], auth: &str, token: Option<String>) -> Self {
+    pub async fn start_with(
+        coordinators: &[ServerSpec],
+        nodes: &[ServerSpec],
+        auth: &str,
+        token: Option<String>,
+    ) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let places: Vec<&Place> = coordinators.iter().chain(nodes).collect();
+        let specs: Vec<&ServerSpec> = coordinators.iter().chain(nodes).collect();
         let (coordinators, nodes) = (coordinators.len(), nodes.len());
-        let urls: Vec<String> = places.iter().map(|place| format!("http://{}", place.address)).collect();
-        let told = |place: &&Place| format!("http://{}", place.through.as_ref().unwrap_or(&place.address));
-        let told: Vec<String> = places.iter().map(told).collect();
+        let urls: Vec<String> = specs.iter().map(|spec| format!("http://{}", spec.address)).collect();
+        let advertised = |spec: &&ServerSpec| format!("http://{}", spec.through.as_ref().unwrap_or(&spec.address));
+        let advertised: Vec<String> = specs.iter().map(advertised).collect();
         let config = dir.path().join("cluster.toml");
-        fs::write(&config, configuration(&told[..coordinators], auth)).unwrap();
+        fs::write(&config, configuration(&advertised[..coordinators], auth)).unwrap();
         let server = |name: String, at: usize, arguments: Vec<String>| {
-            let data_dir = places[at].data_dir.clone().unwrap_or_else(|| dir.path().join(&name));
-            let mut words = places[at].prefix.clone();
-            let program = places[at].program.as_deref().unwrap_or(Path::new(PROGRAM));
-            words.push(program.to_str().unwrap().to_owned());
-            words.extend(arguments);
+            let data_dir = specs[at].data_dir.clone().unwrap_or_else(|| dir.path().join(&name));
+            let mut args = specs[at].prefix.clone();
+            let program = specs[at].program.as_deref().unwrap_or(Path::new(PROGRAM));
+            args.push(program.to_str().unwrap().to_owned());
+            args.extend(arguments);
             for (flag, value) in [
                 ("--config", config.to_str().unwrap()),
-                ("--listen", &places[at].address),
+                ("--listen", &specs[at].address),
                 ("--data-dir", data_dir.to_str().unwrap()),
             ] {
-                words.extend([flag.to_owned(), value.to_owned()]);
+                args.extend([flag.to_owned(), value.to_owned()]);
             }
             let log = dir.path().join(format!("{name}.log"));
-            let environment = places[at].environment.clone();
+            let environment = specs[at].environment.clone();
             // Other versions do not accept an inherited socket.
-            let listener = places[at].listener.lock().unwrap().take().filter(|_| places[at].program.is_none());
-            Server { name, url: urls[at].clone(), data_dir, words, environment, log, listener, child: None }
+            let listener = specs[at].listener.lock().unwrap().take().filter(|_| specs[at].program.is_none());
+            Server { name, url: urls[at].clone(), data_dir, args, environment, log, listener, child: None }
         };
-        let words = |words: &[&str]| words.iter().map(|word| (*word).to_owned()).collect::<Vec<_>>();
+        let args = |args: &[&str]| args.iter().map(|arg| (*arg).to_owned()).collect::<Vec<_>>();
         let mut cluster = Self {
             coordinators: (0..coordinators)
                 .map(|i| {
-                    server(format!("coordinator-{}", i + 1), i, words(&["coordinator", "--id", &(i + 1).to_string()]))
+                    server(format!("coordinator-{}", i + 1), i, args(&["coordinator", "--id", &(i + 1).to_string()]))
                 })
                 .collect(),
             // A node knows one coordinator only and learns the others.
             nodes: (0..nodes)
                 .map(|i| {
                     let name = format!("node-{}", i + 1);
-                    let known = &told[i % coordinators];
-                    let own = &told[coordinators + i];
-                    let arguments = words(&["node", "--name", &name, "--coordinator", known, "--url", own]);
+                    let coordinator_url = &advertised[i % coordinators];
+                    let own = &advertised[coordinators + i];
+                    let arguments = args(&["node", "--name", &name, "--coordinator", coordinator_url, "--url", own]);
                     server(name, coordinators + i, arguments)
                 })
                 .collect(),
-            client: Client::new(urls[..coordinators].to_vec(), token).with_deadline(PATIENCE),
+            client: Client::new(urls[..coordinators].to_vec(), token).with_deadline(TEST_TIMEOUT),
             http: Self::fresh_http(),
             dir,
         };
@@ -223,7 +229,7 @@ impl Cluster {
 
     /// A client without pooled connections.
     pub fn fresh_http() -> reqwest::Client {
-        reqwest::Client::builder().no_proxy().tls_certs_only([]).timeout(PATIENCE).build().unwrap()
+        reqwest::Client::builder().no_proxy().tls_certs_only([]).timeout(TEST_TIMEOUT).build().unwrap()
     }
 
     /// Waits until all running nodes respond and `count` nodes are up and accept uploads.
@@ -232,7 +238,7 @@ impl Cluster {
             // A restarted node may still be listed as up from before the restart.
             let health = format!("{}/healthz", node.url);
             eventually(&format!("{} responds", node.name), || async {
-                node.must_run();
+                node.assert_running();
                 self.http.get(&health).send().await.ok()
             })
             .await;
@@ -251,7 +257,7 @@ impl Cluster {
     /// Uploads a new material by tus and waits until the coordinators know about its replica. The node acknowledges a
     /// durable upload even if its report is delayed.
     pub async fn put(&self, name: &str, bytes: &[u8], population: u32) -> Material {
-        let wanted = CreateMaterial {
+        let request = CreateMaterial {
             name: name.to_owned(),
             size: bytes.len() as u64,
             media_type: None,
@@ -259,11 +265,11 @@ impl Cluster {
             population: Some(population),
             ..CreateMaterial::default()
         };
-        let material = self.client.create_material(&wanted).await.unwrap();
+        let material = self.client.create_material(&request).await.unwrap();
         // An empty material is complete on creation.
         if !bytes.is_empty() {
-            let answer = self.patch(material.upload_url.as_ref().unwrap(), 0, bytes.to_vec()).await;
-            assert_eq!(answer.status(), 204, "{}", answer.text().await.unwrap());
+            let response = self.patch(material.upload_url.as_ref().unwrap(), 0, bytes.to_vec()).await;
+            assert_eq!(response.status(), 204, "{}", response.text().await.unwrap());
         }
         self.wait_until_arrived(&material.id).await
     }
@@ -291,7 +297,7 @@ impl Cluster {
     }
 
     /// Waits until the material is `ready` with exactly `population` replicas, all verified.
-    pub async fn wait_until_whole(&self, id: &MaterialId) -> Material {
+    pub async fn wait_until_replicated(&self, id: &MaterialId) -> Material {
         eventually(&format!("{id} is fully replicated"), || async {
             let material = self.client.material(id).await.ok()?;
             let settled = material.replicas.len() == material.population as usize
@@ -311,34 +317,34 @@ impl Cluster {
     }
 
     /// GET that retries on 503.
-    pub async fn ask(&self, url: &str) -> reqwest::Response {
+    pub async fn get_response(&self, url: &str) -> reqwest::Response {
         self.send(&self.http.get(url)).await
     }
 
     /// Sends a request, retrying on 503.
     pub async fn send(&self, request: &reqwest::RequestBuilder) -> reqwest::Response {
         eventually("a response other than 503", || async {
-            let answer = request.try_clone().unwrap().send().await.unwrap();
-            (answer.status() != 503).then_some(answer)
+            let response = request.try_clone().unwrap().send().await.unwrap();
+            (response.status() != 503).then_some(response)
         })
         .await
     }
 
     /// GET that must return 200.
     pub async fn get(&self, url: &str) -> Vec<u8> {
-        let answer = self.ask(url).await;
-        let status = answer.status();
-        let bytes = answer.bytes().await.unwrap();
+        let response = self.get_response(url).await;
+        let status = response.status();
+        let bytes = response.bytes().await.unwrap();
         assert_eq!(status, 200, "{url}: {}", String::from_utf8_lossy(&bytes));
         bytes.to_vec()
     }
 
     /// GET that must be rejected. Returns the status and the problem document.
-    pub async fn refused(&self, url: &str) -> (u16, Value) {
-        let answer = self.ask(url).await;
-        let status = answer.status().as_u16();
-        let kind = answer.headers()["content-type"].to_str().unwrap().to_owned();
-        let body = answer.text().await.unwrap();
+    pub async fn get_problem(&self, url: &str) -> (u16, Value) {
+        let response = self.get_response(url).await;
+        let status = response.status().as_u16();
+        let kind = response.headers()["content-type"].to_str().unwrap().to_owned();
+        let body = response.text().await.unwrap();
         assert_eq!(kind, "application/problem+json", "{url}: {status} {body}");
         (status, serde_json::from_str(&body).unwrap())
     }
@@ -409,7 +415,7 @@ impl Drop for Cluster {
 
 /// A client with the long test timeout.
 pub fn client(coordinators: Vec<String>, secret: Option<&str>) -> Client {
-    Client::new(coordinators, secret.map(token)).with_deadline(PATIENCE)
+    Client::new(coordinators, secret.map(token)).with_deadline(TEST_TIMEOUT)
 }
 
 /// An administrator token that outlasts any test.
@@ -432,13 +438,13 @@ pub fn configuration(coordinators: &[String], auth: &str) -> String {
 }
 
 /// Returns specs for `count` servers on loopback.
-pub fn loopback(count: usize) -> Vec<Place> {
-    let place = |listener: TcpListener| Place {
+pub fn loopback(count: usize) -> Vec<ServerSpec> {
+    let spec = |listener: TcpListener| ServerSpec {
         address: listener.local_addr().unwrap().to_string(),
         listener: Mutex::new(Some(listener)),
-        ..Place::default()
+        ..ServerSpec::default()
     };
-    (0..count).map(|_| place(listen_on_free_port())).collect()
+    (0..count).map(|_| spec(listen_on_free_port())).collect()
 }
 
 /// Binds a port below the ephemeral range, so that it is still free when a server restarts.
@@ -454,13 +460,13 @@ pub fn signal(process: u32, name: &str) {
 }
 
 /// Polls until it gets a value. Panics on timeout.
-pub async fn eventually<T, F: Future<Output = Option<T>>>(what: &str, mut ask: impl FnMut() -> F) -> T {
+pub async fn eventually<T, F: Future<Output = Option<T>>>(what: &str, mut poll: impl FnMut() -> F) -> T {
     let start = Instant::now();
     loop {
-        if let Some(answer) = ask().await {
-            return answer;
+        if let Some(value) = poll().await {
+            return value;
         }
-        assert!(start.elapsed() < PATIENCE, "timed out after {} s: {what}", PATIENCE.as_secs());
+        assert!(start.elapsed() < TEST_TIMEOUT, "timed out after {} s: {what}", TEST_TIMEOUT.as_secs());
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }

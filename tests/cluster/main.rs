@@ -3,7 +3,7 @@
 //! Each test starts a separate cluster on free ports in a temporary folder, so all can run in parallel. Tests wait for
 //! conditions, never for a fixed time. [`harness::Cluster`] kills its processes on drop and prints the tails of their
 //! logs if the test failed.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr, missing_docs, unreachable_pub)]
+#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr, unreachable_pub)]
 
 #[path = "../../proto/src/token/tests/forge.rs"]
 mod forge;
@@ -24,16 +24,15 @@ mod accounts;
 mod analysis;
 mod backup;
 mod bad_input;
+mod bootstrap;
 mod command_line;
 mod concat;
 mod damage;
-mod description;
-mod encryption;
 mod failover;
 mod folders;
-mod founding;
 mod import;
-mod life;
+mod lifecycle;
+mod openapi;
 mod operation;
 mod pixels;
 mod population;
@@ -44,6 +43,7 @@ mod runs;
 mod scaling;
 mod spaces;
 mod systems;
+mod tls;
 mod tokens;
 mod upgrade;
 mod upload;

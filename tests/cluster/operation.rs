@@ -17,7 +17,7 @@ fn holders(material: &Material) -> BTreeSet<NodeId> {
     material.replicas.iter().map(|replica| replica.node.clone()).collect()
 }
 
-async fn availability(cluster: &Cluster, node: &NodeId, wanted: Availability) {
+async fn wait_for_availability(cluster: &Cluster, node: &NodeId, wanted: Availability) {
     eventually(&format!("{node} is {wanted:?}"), || async {
         (cluster.client.node(node).await.ok()?.availability == wanted).then_some(())
     })
@@ -32,14 +32,14 @@ async fn a_briefly_frozen_node_keeps_its_replicas() {
         cluster.put("thrice.bin", &noise(100_000, 1), 3).await.id,
         cluster.put("twice.bin", &noise(100_000, 2), 2).await.id,
     );
-    let before =
-        [cluster.wait_until_whole(&thrice).await, cluster.wait_until_whole(&twice).await].map(|it| holders(&it));
-    let away = before[0].intersection(&before[1]).next().expect("three and two of four have one in common").clone();
-    let url = cluster.client.node(&away).await.unwrap().url;
+    let before = [cluster.wait_until_replicated(&thrice).await, cluster.wait_until_replicated(&twice).await]
+        .map(|it| holders(&it));
+    let offline = before[0].intersection(&before[1]).next().expect("three and two of four have one in common").clone();
+    let url = cluster.client.node(&offline).await.unwrap().url;
     let server = cluster.nodes.iter().find(|node| node.url == url).unwrap();
 
     server.signal("STOP");
-    availability(&cluster, &away, Availability::Down).await;
+    wait_for_availability(&cluster, &offline, Availability::Down).await;
     eventually("the sole replica is cloned", || async {
         let verified = cluster.client.material(&twice).await.ok()?.population_live;
         (verified == 2).then_some(())
@@ -47,38 +47,38 @@ async fn a_briefly_frozen_node_keeps_its_replicas() {
     .await;
     let waiting = cluster.client.material(&thrice).await.unwrap();
     assert_eq!(holders(&waiting), before[0], "with two replicas left, repair waits for the third");
-    assert!(cluster.client.node(&away).await.unwrap().repair_starts_at.is_some());
+    assert!(cluster.client.node(&offline).await.unwrap().repair_starts_at.is_some());
 
     server.signal("CONT");
-    availability(&cluster, &away, Availability::Up).await;
+    wait_for_availability(&cluster, &offline, Availability::Up).await;
     for (id, before) in [&thrice, &twice].into_iter().zip(&before) {
-        let after = cluster.wait_until_whole(id).await;
+        let after = cluster.wait_until_replicated(id).await;
         assert_eq!(holders(&after), *before, "the replacement replica is deleted again");
         assert!(Cluster::holds(server, id));
     }
     let log = cluster.coordinators[0].log();
-    assert!(log.contains("is down: ") && log.contains("answers again after "), "{log}");
+    assert!(log.contains("is down: ") && log.contains("is up again after "), "{log}");
 }
 
 async fn put_for_ten_minutes(cluster: &Cluster) -> MaterialId {
-    let wanted = CreateMaterial {
+    let request = CreateMaterial {
         name: "expires.bin".to_owned(),
         size: 4,
         population: Some(1),
         expires_in_s: Some(600),
         ..CreateMaterial::default()
     };
-    let material = cluster.client.create_material(&wanted).await.unwrap();
-    let answer = cluster.patch(material.upload_url.as_ref().unwrap(), 0, b"data".to_vec()).await;
-    assert_eq!(answer.status(), 204);
+    let material = cluster.client.create_material(&request).await.unwrap();
+    let response = cluster.patch(material.upload_url.as_ref().unwrap(), 0, b"data".to_vec()).await;
+    assert_eq!(response.status(), 204);
     cluster.wait_until_arrived(&material.id).await.id
 }
 
 #[tokio::test]
 async fn a_coordinator_whose_clock_jumps_ahead_deletes_nothing() {
-    let mut places = loopback(3);
-    let Some(clocks) = Clocks::new(&mut places) else { return };
-    let cluster = Cluster::start_at(&places[..1], &places[1..], None).await;
+    let mut specs = loopback(3);
+    let Some(clocks) = Clocks::new(&mut specs) else { return };
+    let cluster = Cluster::start_at(&specs[..1], &specs[1..], None).await;
     let id = put_for_ten_minutes(&cluster).await;
     clocks.set(0, 3_600);
     let coordinator = &cluster.coordinators[0];
@@ -89,7 +89,7 @@ async fn a_coordinator_whose_clock_jumps_ahead_deletes_nothing() {
     .await;
     clocks.set(0, 0);
     eventually("the clock is reported as correct", || async {
-        coordinator.log().contains("the clock of coordinator 1 is right again").then_some(())
+        coordinator.log().contains("the clock of coordinator 1 is in sync again").then_some(())
     })
     .await;
     assert!(cluster.client.material(&id).await.is_ok());
@@ -99,39 +99,39 @@ async fn a_coordinator_whose_clock_jumps_ahead_deletes_nothing() {
 async fn no_repair_starts_for_a_node_in_maintenance() {
     let cluster = Cluster::start(1, 3).await;
     let id = cluster.put("slide.bin", &noise(100_000, 3), 2).await.id;
-    let before = holders(&cluster.wait_until_whole(&id).await);
-    let away = before.first().unwrap();
-    let begun = cluster.command_json(&["maintenance", away.as_str(), "--for", "2h"]);
-    assert_eq!((begun["node"].as_str(), begun["only_here"]["copies"].as_u64()), (Some(away.as_str()), Some(0)));
-    let url = cluster.client.node(away).await.unwrap().url;
+    let before = holders(&cluster.wait_until_replicated(&id).await);
+    let offline = before.first().unwrap();
+    let started = cluster.command_json(&["maintenance", offline.as_str(), "--for", "2h"]);
+    assert_eq!((started["node"].as_str(), started["only_here"]["copies"].as_u64()), (Some(offline.as_str()), Some(0)));
+    let url = cluster.client.node(offline).await.unwrap().url;
     let server = cluster.nodes.iter().find(|node| node.url == url).unwrap();
     server.signal("STOP");
-    availability(&cluster, away, Availability::Down).await;
+    wait_for_availability(&cluster, offline, Availability::Down).await;
     // Cloning another material proves that the planner has run.
     let other = cluster.put("other.bin", &noise(100_000, 4), 2).await.id;
-    assert!(!holders(&cluster.wait_until_whole(&other).await).contains(away));
+    assert!(!holders(&cluster.wait_until_replicated(&other).await).contains(offline));
     assert_eq!(holders(&cluster.client.material(&id).await.unwrap()), before);
 
-    cluster.command_json(&["maintenance", away.as_str(), "--end"]);
+    cluster.command_json(&["maintenance", offline.as_str(), "--end"]);
     eventually("the sole replica is cloned", || async {
         (cluster.client.material(&id).await.ok()?.population_live == 2).then_some(())
     })
     .await;
     server.signal("CONT");
-    assert_eq!(holders(&cluster.wait_until_whole(&id).await), before);
+    assert_eq!(holders(&cluster.wait_until_replicated(&id).await), before);
 }
 
 /// The others reject its tokens until it adopts their time.
 #[tokio::test]
 async fn a_coordinator_whose_clock_is_an_hour_ahead_takes_part_in_a_new_cluster() {
-    let mut places = loopback(3);
-    let Some(clocks) = Clocks::new(&mut places) else { return };
+    let mut specs = loopback(3);
+    let Some(clocks) = Clocks::new(&mut specs) else { return };
     clocks.set(2, 3_600);
-    let cluster = Cluster::start_at(&places, &[], Some("a secret of some length")).await;
-    let wrong = &cluster.coordinators[2];
+    let cluster = Cluster::start_at(&specs, &[], Some("a secret of some length")).await;
+    let skewed = &cluster.coordinators[2];
     eventually("it follows a leader", || async {
-        let answer = cluster.http.get(format!("{}/readyz", wrong.url)).send().await.ok()?;
-        answer.status().is_success().then_some(())
+        let response = cluster.http.get(format!("{}/readyz", skewed.url)).send().await.ok()?;
+        response.status().is_success().then_some(())
     })
     .await;
 }
@@ -140,10 +140,10 @@ async fn a_coordinator_whose_clock_is_an_hour_ahead_takes_part_in_a_new_cluster(
 #[tokio::test]
 async fn a_node_whose_clock_is_two_minutes_behind_takes_part() {
     const SECRET: &str = "a secret of some length";
-    let mut places = loopback(4);
-    let Some(clocks) = Clocks::new(&mut places) else { return };
+    let mut specs = loopback(4);
+    let Some(clocks) = Clocks::new(&mut specs) else { return };
     clocks.set(3, -120);
-    let cluster = Cluster::start_at(&places[..1], &places[1..], Some(SECRET)).await;
+    let cluster = Cluster::start_at(&specs[..1], &specs[1..], Some(SECRET)).await;
     let file = cluster.dir.path().join("slide.bin");
     std::fs::write(&file, noise(100_000, 5)).unwrap();
     let put =
@@ -151,11 +151,11 @@ async fn a_node_whose_clock_is_two_minutes_behind_takes_part() {
     let put = put.unwrap();
     assert!(put.status.success(), "{}", String::from_utf8_lossy(&put.stderr));
     let materials = cluster.client.materials(&PageQuery::default()).await.unwrap();
-    let id = cluster.wait_until_whole(&materials.items[0].id).await.id;
-    let wrong = &cluster.nodes[2];
-    let read = cluster.http.get(format!("{}/v1/materials/{id}/file", wrong.url)).bearer_auth(token(SECRET));
-    assert_eq!(cluster.send(&read).await.status(), 200, "{}", wrong.log());
-    assert!(wrong.log().contains("this machine's clock is 1"), "{}", wrong.log());
+    let id = cluster.wait_until_replicated(&materials.items[0].id).await.id;
+    let skewed = &cluster.nodes[2];
+    let read = cluster.http.get(format!("{}/v1/materials/{id}/file", skewed.url)).bearer_auth(token(SECRET));
+    assert_eq!(cluster.send(&read).await.status(), 200, "{}", skewed.log());
+    assert!(skewed.log().contains("this machine's clock is 1"), "{}", skewed.log());
     eventually("the offset is reported", || async {
         let nodes = cluster.client.nodes(&PageQuery::default()).await.ok()?.items;
         let worst = nodes.iter().filter_map(|node| node.clock_offset_ms).min()?;

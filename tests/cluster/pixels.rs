@@ -18,11 +18,11 @@ async fn info(cluster: &Cluster, id: &str) -> SlideInfo {
 #[tokio::test(flavor = "multi_thread")]
 async fn native_tiles_are_the_files_own_bytes() {
     let cluster = Cluster::start(1, 2).await;
-    let (slide, bytes) = slides::drawn(cluster.dir.path(), 3000, 2000);
+    let (slide, bytes) = slides::generate(cluster.dir.path(), 3000, 2000);
     let material = cluster.put("drawn.svs", &bytes, 1).await;
-    let told = info(&cluster, material.id.as_str()).await;
-    assert_eq!((told.width, told.height, told.vendor.as_str()), (3000, 2000, "aperio"));
-    assert_eq!(told.levels.len(), slide.levels().len());
+    let slide_info = info(&cluster, material.id.as_str()).await;
+    assert_eq!((slide_info.width, slide_info.height, slide_info.vendor.as_str()), (3000, 2000, "aperio"));
+    assert_eq!(slide_info.levels.len(), slide.levels().len());
     check_native(&cluster, material.id.as_str(), &slide, &bytes).await;
 }
 
@@ -32,27 +32,27 @@ async fn check_native(cluster: &Cluster, id: &str, slide: &Slide, file: &[u8]) {
         assert!(grid.native);
         for (column, row) in [(0, 0), (grid.columns - 1, 0), (0, grid.rows - 1), (grid.columns - 1, grid.rows - 1)] {
             let url = format!("{}/tiles/{id}/{level}/{column}_{row}.jpg", cluster.coordinators[0].url);
-            let answer = cluster.ask(&url).await;
-            assert_eq!(answer.status(), 200, "{url}");
-            assert_eq!(answer.headers()["microtome-tile"], "native");
-            assert_eq!(answer.headers()["content-type"], "image/jpeg");
-            let etag = answer.headers()["etag"].clone();
-            let node = answer.url().clone();
-            let tile = answer.bytes().await.unwrap();
+            let response = cluster.get_response(&url).await;
+            assert_eq!(response.status(), 200, "{url}");
+            assert_eq!(response.headers()["microtome-tile"], "native");
+            assert_eq!(response.headers()["content-type"], "image/jpeg");
+            let etag = response.headers()["etag"].clone();
+            let node = response.url().clone();
+            let tile = response.bytes().await.unwrap();
             // The entropy-coded data appears unchanged in the file.
             let scan = &tile[tile.windows(2).position(|pair| pair == [0xff, 0xda]).expect("a scan")..];
             assert!(file.windows(scan.len()).any(|window| window == scan), "{url}");
-            let mut own = Vec::new();
-            assert!(slide.native_tile(&file.to_vec(), level, column, row, &mut own).unwrap());
-            assert_eq!(tile, own);
+            let mut expected = Vec::new();
+            assert!(slide.native_tile(&file.to_vec(), level, column, row, &mut expected).unwrap());
+            assert_eq!(tile, expected);
             let again = cluster.http.get(node).header("If-None-Match", etag).send().await.unwrap();
             assert_eq!(again.status(), 304);
         }
         let beyond = format!("{}/tiles/{id}/{level}/{}_0.jpg", cluster.coordinators[0].url, grid.columns);
-        assert_eq!(cluster.refused(&beyond).await.0, 404);
+        assert_eq!(cluster.get_problem(&beyond).await.0, 404);
     }
     let beyond = format!("{}/tiles/{id}/{}/0_0.jpg", cluster.coordinators[0].url, slide.levels().len());
-    let (status, problem) = cluster.refused(&beyond).await;
+    let (status, problem) = cluster.get_problem(&beyond).await;
     assert_eq!((status, &problem["code"]), (404, &Value::from("outside_slide")));
 }
 
@@ -60,7 +60,7 @@ async fn check_native(cluster: &Cluster, id: &str, slide: &Slide, file: &[u8]) {
 #[tokio::test(flavor = "multi_thread")]
 async fn regions_match_the_slide_reader() {
     let cluster = Cluster::start(1, 1).await;
-    let (slide, bytes) = slides::drawn(cluster.dir.path(), 2500, 1800);
+    let (slide, bytes) = slides::generate(cluster.dir.path(), 2500, 1800);
     let material = cluster.put("drawn.svs", &bytes, 1).await;
     let base = format!("{}/regions/{}", cluster.coordinators[0].url, material.id);
     for (level, x, y) in [(0, 100, 50), (0, 2400, 1700), (1, 400, 400)] {
@@ -78,7 +78,7 @@ async fn regions_match_the_slide_reader() {
         ("level=0&x=0&y=0&w=100000&h=100000", 413),
         ("level=0&x=0&y=0&w=10&h=10&format=bmp", 400),
     ] {
-        assert_eq!(cluster.refused(&format!("{base}?{query}")).await.0, status, "{query}");
+        assert_eq!(cluster.get_problem(&format!("{base}?{query}")).await.0, status, "{query}");
     }
 }
 
@@ -86,7 +86,7 @@ async fn regions_match_the_slide_reader() {
 #[tokio::test(flavor = "multi_thread")]
 async fn deep_zoom_is_served() {
     let cluster = Cluster::start(1, 1).await;
-    let (slide, bytes) = slides::drawn(cluster.dir.path(), 2500, 1800);
+    let (slide, bytes) = slides::generate(cluster.dir.path(), 2500, 1800);
     let id = cluster.put("drawn.svs", &bytes, 1).await.id;
     let base = &cluster.coordinators[0].url;
     let descriptor = String::from_utf8(cluster.get(&format!("{base}/dzi/{id}.dzi")).await).unwrap();
@@ -101,8 +101,8 @@ async fn deep_zoom_is_served() {
         let bytes = cluster.get(&format!("{base}/dzi/{id}_files/{level}/0_0.jpg")).await;
         assert_eq!(jpeg_size(&bytes), size, "level {level}");
     }
-    assert_eq!(cluster.refused(&format!("{base}/dzi/{id}_files/13/0_0.jpg")).await.0, 404);
-    assert_eq!(cluster.refused(&format!("{base}/dzi/{id}_files/12/99_0.jpg")).await.0, 404);
+    assert_eq!(cluster.get_problem(&format!("{base}/dzi/{id}_files/13/0_0.jpg")).await.0, 404);
+    assert_eq!(cluster.get_problem(&format!("{base}/dzi/{id}_files/12/99_0.jpg")).await.0, 404);
 }
 
 fn jpeg_size(bytes: &[u8]) -> (u32, u32) {
@@ -122,9 +122,12 @@ async fn a_real_slide_matches_its_reference_values() {
     let material = cluster.put(name, &bytes, 2).await;
     let id = material.id.as_str();
     let base = &cluster.coordinators[0].url;
-    let told = info(&cluster, id).await;
-    assert_eq!((told.width, told.height, told.mpp_x, told.objective_power), (2220, 2967, Some(0.499), Some(20.0)));
-    let mut names: Vec<_> = told.associated.iter().map(|image| image.name.as_str()).collect();
+    let slide_info = info(&cluster, id).await;
+    assert_eq!(
+        (slide_info.width, slide_info.height, slide_info.mpp_x, slide_info.objective_power),
+        (2220, 2967, Some(0.499), Some(20.0))
+    );
+    let mut names: Vec<_> = slide_info.associated.iter().map(|image| image.name.as_str()).collect();
     names.sort_unstable();
     assert_eq!(names, ["label", "macro", "thumbnail"]);
     check_native(&cluster, id, &slides::open(&folder.join(name)), &bytes).await;
@@ -139,8 +142,8 @@ async fn a_real_slide_matches_its_reference_values() {
         for channel in 0..3 {
             let sum: u64 = raw.iter().skip(channel).step_by(3).map(|&value| u64::from(value)).sum();
             let mean = sum as f64 / (w * h) as f64;
-            let wanted = region["mean_rgb"][channel].as_f64().unwrap();
-            assert!((mean - wanted).abs() < 0.5, "{region}: channel {channel} is {mean}");
+            let expected = region["mean_rgb"][channel].as_f64().unwrap();
+            assert!((mean - expected).abs() < 0.5, "{region}: channel {channel} is {mean}");
         }
     }
 }

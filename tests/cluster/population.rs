@@ -14,7 +14,7 @@ async fn a_lost_replica_is_replaced_and_a_surplus_one_is_trimmed() {
     let mut cluster = Cluster::start(1, 3).await;
     let bytes = noise(5_000_000, 1);
     let material = cluster.put("tissue.bin", &bytes, 2).await;
-    let before = cluster.wait_until_whole(&material.id).await;
+    let before = cluster.wait_until_replicated(&material.id).await;
     assert_eq!(before.population_live, 2);
     assert_eq!(before.blake3.as_deref(), Some(blake3(&bytes).as_str()));
 
@@ -23,10 +23,10 @@ async fn a_lost_replica_is_replaced_and_a_surplus_one_is_trimmed() {
     let file = format!("{}/v1/materials/{}/file", cluster.coordinators[0].url, material.id);
     let healed = eventually("two live replicas without the dead node", || async {
         // A new reader is redirected to a live replica or has to retry.
-        if let Ok(answer) = cluster.http.get(&file).send().await
-            && answer.status() == 200
+        if let Ok(response) = cluster.http.get(&file).send().await
+            && response.status() == 200
         {
-            assert_eq!(answer.bytes().await.unwrap(), bytes);
+            assert_eq!(response.bytes().await.unwrap(), bytes);
         }
         let now = cluster.client.material(&material.id).await.ok()?;
         // The dead node counts as live until its failure is detected.
@@ -58,8 +58,8 @@ async fn a_silent_node_is_unreachable_then_down_then_back() {
     let silent = silent.iter().find(|node| node.url == cluster.nodes[0].url).unwrap().id.clone();
     let availability = || async { Some(cluster.client.node(&silent).await.ok()?.availability) };
     cluster.nodes[0].signal("STOP");
-    for wanted in [Availability::Unreachable, Availability::Down] {
-        eventually(&format!("{wanted:?}"), || async { (availability().await? == wanted).then_some(()) }).await;
+    for expected in [Availability::Unreachable, Availability::Down] {
+        eventually(&format!("{expected:?}"), || async { (availability().await? == expected).then_some(()) }).await;
     }
     cluster.nodes[0].signal("CONT");
     eventually("up", || async { (availability().await? == Availability::Up).then_some(()) }).await;
@@ -69,12 +69,12 @@ async fn a_silent_node_is_unreachable_then_down_then_back() {
 async fn replicas_follow_population_changes_and_deletion() {
     let cluster = Cluster::start(1, 3).await;
     let material = cluster.put("a.bin", &noise(300_000, 2), 1).await;
-    for wanted in [3, 2] {
-        let patch = PatchMaterial { population: Some(wanted), ..PatchMaterial::default() };
+    for expected in [3, 2] {
+        let patch = PatchMaterial { population: Some(expected), ..PatchMaterial::default() };
         cluster.client.patch_material(&material.id, &patch).await.unwrap();
-        eventually(&format!("{wanted} replicas"), || async {
+        eventually(&format!("{expected} replicas"), || async {
             let now = cluster.client.material(&material.id).await.ok()?;
-            (now.replicas.len() == wanted as usize && now.population_live == wanted).then_some(())
+            (now.replicas.len() == expected as usize && now.population_live == expected).then_some(())
         })
         .await;
     }
@@ -87,7 +87,7 @@ async fn replicas_follow_population_changes_and_deletion() {
 async fn a_deleted_material_does_not_return_with_its_node() {
     let mut cluster = Cluster::start(1, 2).await;
     let material = cluster.put("gone.bin", &noise(200_000, 3), 2).await;
-    cluster.wait_until_whole(&material.id).await;
+    cluster.wait_until_replicated(&material.id).await;
     cluster.nodes[1].kill();
     cluster.client.delete_material(&material.id).await.unwrap();
     eventually("deleted on the running node", || async {

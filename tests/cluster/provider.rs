@@ -26,7 +26,7 @@ pub struct Provider {
     pub url: String,
     /// Path of the CA certificate.
     pub authority: PathBuf,
-    asked: Arc<AtomicUsize>,
+    requests: Arc<AtomicUsize>,
     serving: tokio::task::JoinHandle<()>,
 }
 
@@ -36,7 +36,8 @@ impl Provider {
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let authority = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
         let key = KeyPair::generate().unwrap();
-        let own = CertificateParams::new(vec!["localhost".to_owned()]).unwrap().signed_by(&key, &authority).unwrap();
+        let certificate =
+            CertificateParams::new(vec!["localhost".to_owned()]).unwrap().signed_by(&key, &authority).unwrap();
         let path = folder.join("authority.pem");
         std::fs::write(&path, authority.pem()).unwrap();
 
@@ -45,13 +46,13 @@ impl Provider {
             .with_safe_default_protocol_versions()
             .unwrap()
             .with_no_client_auth()
-            .with_single_cert(vec![own.der().clone()], key)
+            .with_single_cert(vec![certificate.der().clone()], key)
             .unwrap();
         let acceptor = TlsAcceptor::from(Arc::new(config));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("https://localhost:{}/keys", listener.local_addr().unwrap().port());
-        let asked = Arc::<AtomicUsize>::default();
-        let count = Arc::clone(&asked);
+        let requests = Arc::<AtomicUsize>::default();
+        let count = Arc::clone(&requests);
         let serving = tokio::spawn(async move {
             loop {
                 let (stream, _) = listener.accept().await.unwrap();
@@ -63,18 +64,18 @@ impl Provider {
                     assert!(head[..len].starts_with(b"GET /keys HTTP/1.1\r\n"));
                     count.fetch_add(1, Ordering::SeqCst);
                     let keys = forge.jwks().to_string();
-                    let answer = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{keys}", keys.len());
-                    let _ = stream.write_all(answer.as_bytes()).await;
+                    let response = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{keys}", keys.len());
+                    let _ = stream.write_all(response.as_bytes()).await;
                     let _ = stream.shutdown().await;
                 });
             }
         });
-        Self { url, authority: path, asked, serving }
+        Self { url, authority: path, requests, serving }
     }
 
     /// Number of key requests received.
-    pub fn asked(&self) -> usize {
-        self.asked.load(Ordering::SeqCst)
+    pub fn requests(&self) -> usize {
+        self.requests.load(Ordering::SeqCst)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Reverse proxies: forwarded headers, and the examples of docs/proxies.md run with the real programs.
 
 use crate::{
-    harness::{Cluster, PATIENCE, eventually, loopback, noise, token},
+    harness::{Cluster, TEST_TIMEOUT, eventually, loopback, noise, token},
     slides,
 };
 use microtome_proto::page::PageQuery;
@@ -25,18 +25,18 @@ const STRANGER: &str = "127.0.0.9";
 
 /// A coordinator and a node that trust the proxy, with public addresses.
 async fn behind_a_proxy(public: [&str; 2]) -> Cluster {
-    let mut places = loopback(2);
+    let mut specs = loopback(2);
     let names = ["MICROTOME_COORDINATOR_PUBLIC_URL", "MICROTOME_NODE_PUBLIC_URL"];
-    for ((place, name), url) in places.iter_mut().zip(names).zip(public) {
-        place.environment.push(("MICROTOME_CLUSTER_TRUSTED_PROXIES".to_owned(), format!("{PROXY}/32, fd00::/64")));
-        place.environment.push((name.to_owned(), url.to_owned()));
+    for ((spec, name), url) in specs.iter_mut().zip(names).zip(public) {
+        spec.environment.push(("MICROTOME_CLUSTER_TRUSTED_PROXIES".to_owned(), format!("{PROXY}/32, fd00::/64")));
+        spec.environment.push((name.to_owned(), url.to_owned()));
     }
     let folder = tempfile::tempdir().unwrap();
     let password = folder.path().join("password");
     fs::write(&password, PASSWORD).unwrap();
     let auth = format!("secret = \"{SECRET}\"\nfirst_password_file = \"{}\"\n", password.display());
     // Nothing listens on the public URLs, so the harness client is only used for lists.
-    let cluster = Cluster::start_with(&places[..1], &places[1..], &auth, Some(token(SECRET))).await;
+    let cluster = Cluster::start_with(&specs[..1], &specs[1..], &auth, Some(token(SECRET))).await;
     eventually("the first user", || async {
         let users = cluster.client.users(&PageQuery::default()).await.ok()?;
         (!users.items.is_empty()).then_some(())
@@ -48,8 +48,8 @@ async fn behind_a_proxy(public: [&str; 2]) -> Cluster {
 /// The coordinator's folder is lost, and its state comes back from a backup.
 async fn restore_coordinator(cluster: &mut Cluster) {
     let folder = cluster.coordinators[0].data_dir.clone();
-    let place = ["--config", "cluster.toml", "--id", "1", "--data-dir", folder.to_str().unwrap()];
-    for arguments in [&["backup", "state.backup"][..], &[&["restore", "state.backup"][..], &place].concat()] {
+    let target = ["--config", "cluster.toml", "--id", "1", "--data-dir", folder.to_str().unwrap()];
+    for arguments in [&["backup", "state.backup"][..], &[&["restore", "state.backup"][..], &target].concat()] {
         if arguments[0] == "restore" {
             cluster.coordinators[0].kill();
             fs::remove_dir_all(&folder).unwrap();
@@ -62,22 +62,26 @@ async fn restore_coordinator(cluster: &mut Cluster) {
 }
 
 /// A client with this source address.
-fn from(address: &str) -> ClientBuilder {
-    Client::builder().no_proxy().tls_certs_only([]).timeout(PATIENCE).local_address(address.parse::<IpAddr>().unwrap())
+fn client_from(address: &str) -> ClientBuilder {
+    Client::builder()
+        .no_proxy()
+        .tls_certs_only([])
+        .timeout(TEST_TIMEOUT)
+        .local_address(address.parse::<IpAddr>().unwrap())
 }
 
 /// Creates an upload with proxy headers. Returns its `Location` and the material.
 async fn created(client: &Client, base: &str, headers: &[(&str, &str)]) -> (String, Value) {
-    let asked = |method, path: &str| {
+    let build = |method, path: &str| {
         let request = client.request(method, format!("{base}{path}")).bearer_auth(token(SECRET));
         headers.iter().fold(request, |request, (name, value)| request.header(*name, *value))
     };
-    let answer = asked(Method::POST, "/v1/uploads").header("Tus-Resumable", "1.0.0").header("Upload-Length", 9);
-    let answer = answer.send().await.unwrap();
-    assert_eq!(answer.status(), 201, "{}", answer.text().await.unwrap());
-    let location = answer.headers()["location"].to_str().unwrap().to_owned();
+    let response = build(Method::POST, "/v1/uploads").header("Tus-Resumable", "1.0.0").header("Upload-Length", 9);
+    let response = response.send().await.unwrap();
+    assert_eq!(response.status(), 201, "{}", response.text().await.unwrap());
+    let location = response.headers()["location"].to_str().unwrap().to_owned();
     let id = location.rsplit('/').next().unwrap();
-    let material = asked(Method::GET, &format!("/v1/materials/{id}")).send().await.unwrap();
+    let material = build(Method::GET, &format!("/v1/materials/{id}")).send().await.unwrap();
     (location, material.json().await.unwrap())
 }
 
@@ -87,21 +91,21 @@ async fn forwarded_headers_are_accepted_only_from_trusted_proxies() {
     let (base, node) = (&cluster.coordinators[0].url, "https://node.example:7501");
     let headers =
         [("X-Forwarded-For", "192.0.2.7"), ("X-Forwarded-Proto", "https"), ("X-Forwarded-Host", "other.example:8443")];
-    let client = |address| from(address).redirect(Policy::none()).build().unwrap();
+    let client = |address| client_from(address).redirect(Policy::none()).build().unwrap();
     let (proxy, stranger) = (client(PROXY), client(STRANGER));
     let (location, material) = created(&proxy, base, &headers).await;
     assert!(location.starts_with(&format!("{node}/v1/uploads/")), "{location}");
     assert_eq!(material["upload_url"].as_str(), Some(location.as_str()));
     assert_eq!(material["replicas"][0]["url"], node);
 
-    let asked = async |client: &Client, base: &str| -> Value {
+    let cluster_info = async |client: &Client, base: &str| -> Value {
         let request = client.get(format!("{base}/v1/cluster")).bearer_auth(token(SECRET));
         let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
         request.send().await.unwrap().json().await.unwrap()
     };
     // The responding server is listed under the URL that the client used.
-    assert_eq!(asked(&proxy, base).await["coordinators"][0]["url"], "https://other.example:8443");
-    assert_eq!(asked(&stranger, base).await["coordinators"][0]["url"], "https://slides.example");
+    assert_eq!(cluster_info(&proxy, base).await["coordinators"][0]["url"], "https://other.example:8443");
+    assert_eq!(cluster_info(&stranger, base).await["coordinators"][0]["url"], "https://slides.example");
 
     // Nodes redirect to the coordinator's public URL.
     let page = proxy.get(format!("{}/docs", cluster.nodes[0].url)).send().await.unwrap();
@@ -114,17 +118,17 @@ async fn forwarded_headers_are_accepted_only_from_trusted_proxies() {
     };
     assert_eq!(login(&proxy, "admin", PASSWORD, "203.0.113.1, 192.0.2.7").await, 200);
     assert_eq!(login(&stranger, "admin", PASSWORD, "192.0.2.8").await, 200);
-    let trail = proxy.get(format!("{base}/v1/audit")).bearer_auth(token(SECRET)).send().await.unwrap();
-    let trail = trail.text().await.unwrap();
-    assert!(trail.contains("\"192.0.2.7\"") && trail.contains(&format!("\"{STRANGER}\"")), "{trail}");
-    assert!(!trail.contains("203.0.113.1") && !trail.contains("192.0.2.8"), "{trail}");
+    let audit_log = proxy.get(format!("{base}/v1/audit")).bearer_auth(token(SECRET)).send().await.unwrap();
+    let audit_log = audit_log.text().await.unwrap();
+    assert!(audit_log.contains("\"192.0.2.7\"") && audit_log.contains(&format!("\"{STRANGER}\"")), "{audit_log}");
+    assert!(!audit_log.contains("203.0.113.1") && !audit_log.contains("192.0.2.8"), "{audit_log}");
 }
 
 /// Wrong passwords are counted for each client's address, not for the proxy's.
 #[tokio::test(flavor = "multi_thread")]
 async fn login_lockout_behind_a_proxy_is_per_client() {
     let cluster = behind_a_proxy(["https://slides.example", "https://node.example"]).await;
-    let client = from(PROXY).build().unwrap();
+    let client = client_from(PROXY).build().unwrap();
     let login = async |name: &str, password: &str, from: &str| {
         let request = client.post(format!("{}/v1/login", cluster.coordinators[0].url)).header("X-Forwarded-For", from);
         request.json(&json!({ "name": name, "password": password })).send().await.unwrap().status().as_u16()
@@ -165,14 +169,14 @@ fn has(program: &str) -> bool {
 }
 
 /// Starts a program with the page's examples, in which addresses and files are replaced by `changes`.
-fn start(folder: &Path, examples: &[(&str, String)], changes: &[(&str, String)], words: &[&str]) -> Proxy {
+fn start(folder: &Path, examples: &[(&str, String)], changes: &[(&str, String)], args: &[&str]) -> Proxy {
     for (name, text) in examples {
         let changed = changes.iter().fold(text.clone(), |text, (old, new)| text.replace(old, new));
         fs::write(folder.join(name), changed).unwrap();
     }
     let log = fs::File::create(folder.join("proxy.log")).unwrap();
-    let child = Command::new(words[0])
-        .args(&words[1..])
+    let child = Command::new(args[0])
+        .args(&args[1..])
         .current_dir(folder)
         .env("HOME", folder)
         .env("XDG_DATA_HOME", folder)
@@ -186,7 +190,7 @@ fn start(folder: &Path, examples: &[(&str, String)], changes: &[(&str, String)],
 }
 
 /// Tests a restored cluster behind a real proxy: login, tus and PUT uploads, tiles, events and a run.
-async fn works_through(begin: impl FnOnce(&Path, &[(&str, String)]) -> Proxy) {
+async fn check_proxy(start_proxy: impl FnOnce(&Path, &[(&str, String)]) -> Proxy) {
     // Dropping the sockets frees the ports for the proxy.
     let addresses = [(); 2].map(|()| loopback(1).remove(0).address);
     let [front, storage] = addresses.each_ref().map(|address| format!("https://{address}"));
@@ -198,7 +202,7 @@ async fn works_through(begin: impl FnOnce(&Path, &[(&str, String)]) -> Proxy) {
     fs::write(folder.join("slides.pem"), certificate.pem()).unwrap();
     fs::write(folder.join("slides.key"), key.serialize_pem()).unwrap();
     let upstream = |url: &str| url.trim_start_matches("http://").to_owned();
-    let proxy = begin(
+    let proxy = start_proxy(
         folder,
         &[
             ("/etc/ssl/", format!("{}/", folder.display())),
@@ -216,10 +220,10 @@ async fn works_through(begin: impl FnOnce(&Path, &[(&str, String)]) -> Proxy) {
     let log = folder.join("proxy.log");
     let authority = Certificate::from_pem(certificate.pem().as_bytes()).unwrap();
     // Like most clients, it drops its token on a redirect to another port.
-    let client = from("127.0.0.2").tls_certs_only([authority]).build().unwrap();
+    let client = client_from("127.0.0.2").tls_certs_only([authority]).build().unwrap();
     eventually("the proxy responds", || async {
-        let answer = client.get(format!("{front}/healthz")).send().await;
-        answer.ok().filter(|answer| answer.status() == 200)
+        let response = client.get(format!("{front}/healthz")).send().await;
+        response.ok().filter(|response| response.status() == 200)
     })
     .await;
 
@@ -234,20 +238,20 @@ async fn works_through(begin: impl FnOnce(&Path, &[(&str, String)]) -> Proxy) {
     let mut events = client.get(format!("{front}/v1/events")).bearer_auth(user).send().await.unwrap();
     assert_eq!(events.status(), 200);
     let create = client.post(format!("{front}/v1/uploads")).bearer_auth(user).header("Tus-Resumable", "1.0.0");
-    let (_, mut slide) = slides::drawn(folder, 700, 500);
+    let (_, mut slide) = slides::generate(folder, 700, 500);
     // Pad the file beyond 1 MB. The slide reader ignores trailing bytes.
     slide.extend(noise(3 << 20, 1));
     let created = create.header("Upload-Length", slide.len()).send().await.unwrap();
     let upload = created.headers()["location"].to_str().unwrap().to_owned();
     assert!(upload.starts_with(&format!("{storage}/v1/uploads/")), "{upload}");
-    let begun = Instant::now();
-    let heard = tokio::time::timeout(Duration::from_secs(60), async {
+    let started = Instant::now();
+    let event = tokio::time::timeout(Duration::from_secs(60), async {
         let mut all = String::new();
         while !all.contains("material") {
             all += &String::from_utf8_lossy(&events.chunk().await.unwrap().unwrap());
         }
     });
-    heard.await.unwrap_or_else(|_| panic!("no event within {:?}", begun.elapsed()));
+    event.await.unwrap_or_else(|_| panic!("no event within {:?}", started.elapsed()));
 
     let patch = client.patch(&upload).bearer_auth(user).header("Tus-Resumable", "1.0.0").header("Upload-Offset", 0);
     let patch = patch.header("Content-Type", "application/offset+octet-stream").body(slide.clone());
@@ -280,8 +284,9 @@ async fn works_through(begin: impl FnOnce(&Path, &[(&str, String)]) -> Proxy) {
         let internal = client.get(format!("{base}/internal/v1/materials/{id}")).bearer_auth(token(SECRET));
         assert_eq!(internal.send().await.unwrap().status(), 404, "{base}");
     }
-    let trail = client.get(format!("{front}/v1/audit")).bearer_auth(user).send().await.unwrap().text().await.unwrap();
-    assert!(trail.contains("\"127.0.0.2\""), "{trail}");
+    let audit_log =
+        client.get(format!("{front}/v1/audit")).bearer_auth(user).send().await.unwrap().text().await.unwrap();
+    assert!(audit_log.contains("\"127.0.0.2\""), "{audit_log}");
     drop(proxy);
 }
 
@@ -290,13 +295,13 @@ async fn the_example_for_nginx_works() {
     if !has("nginx") {
         return;
     }
-    works_through(|folder, changes| {
+    check_proxy(|folder, changes| {
         let temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
         let temporary = temporary.map(|kind| format!("{kind}_temp_path {}/{kind};\n", folder.display())).concat();
         let config = example("nginx", 0).replace("http {", &format!("http {{\naccess_log off;\n{temporary}"));
         let own = format!("daemon off; master_process off; pid {}/nginx.pid;", folder.display());
-        let words = ["nginx", "-e", "stderr", "-p", ".", "-c", "nginx.conf", "-g", &own];
-        start(folder, &[("nginx.conf", config)], changes, &words)
+        let args = ["nginx", "-e", "stderr", "-p", ".", "-c", "nginx.conf", "-g", &own];
+        start(folder, &[("nginx.conf", config)], changes, &args)
     })
     .await;
 }
@@ -306,7 +311,7 @@ async fn the_example_for_caddy_works() {
     if !has("caddy") {
         return;
     }
-    works_through(|folder, changes| {
+    check_proxy(|folder, changes| {
         let config = format!("{{\n\tadmin off\n\tauto_https disable_redirects\n}}\n{}", example("caddyfile", 0));
         start(folder, &[("Caddyfile", config)], changes, &["caddy", "run", "--config", "Caddyfile"])
     })
@@ -318,7 +323,7 @@ async fn the_example_for_traefik_works() {
     if !has("traefik") {
         return;
     }
-    works_through(|folder, changes| {
+    check_proxy(|folder, changes| {
         let examples = [("traefik.yml", example("yaml", 0)), ("microtome.yml", example("yaml", 1))];
         start(folder, &examples, changes, &["traefik", "--configFile=traefik.yml"])
     })
@@ -339,12 +344,12 @@ async fn a_proxy_rejection_names_the_proxy_and_its_setting() {
                 let _ = stream.read(&mut [0; 64 << 10]);
                 let page = "<html><h1>413 Request Entity Too Large</h1></html>";
                 let head = "HTTP/1.1 413 Request Entity Too Large\r\nServer: nginx/1.22.1\r\nConnection: close\r\n";
-                let answer = format!("{head}Content-Type: text/html\r\nContent-Length: {}\r\n\r\n{page}", page.len());
-                let _ = std::io::Write::write_all(&mut stream, answer.as_bytes());
+                let response = format!("{head}Content-Type: text/html\r\nContent-Length: {}\r\n\r\n{page}", page.len());
+                let _ = std::io::Write::write_all(&mut stream, response.as_bytes());
             });
         }
     });
-    let client = microtome_client::Cluster::new(vec![format!("http://{address}")], None);
+    let client = microtome_client::Client::new(vec![format!("http://{address}")], None);
     let error = client.cluster().await.unwrap_err().to_string();
     for part in ["nginx/1.22.1", "413", "client_max_body_size"] {
         assert!(error.contains(part), "{error}");

@@ -10,14 +10,14 @@ use tokio::{
 };
 
 /// Bytes sent in one direction of a connection.
-type Said = Arc<Mutex<Vec<u8>>>;
+type Capture = Arc<Mutex<Vec<u8>>>;
 
 pub struct Recorder {
     /// `HOST:PORT` that the proxy listens on.
     pub address: String,
     /// Client and server bytes of each connection.
-    heard: Arc<Mutex<Vec<(Said, Said)>>>,
-    passing: tokio::task::JoinHandle<()>,
+    connections: Arc<Mutex<Vec<(Capture, Capture)>>>,
+    task: tokio::task::JoinHandle<()>,
 }
 
 impl Recorder {
@@ -25,55 +25,59 @@ impl Recorder {
     pub async fn start(server: &str) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
-        let heard: Arc<Mutex<Vec<(Said, Said)>>> = Arc::default();
-        let (all, server) = (Arc::clone(&heard), server.to_owned());
-        let passing = tokio::spawn(async move {
+        let connections: Arc<Mutex<Vec<(Capture, Capture)>>> = Arc::default();
+        let (all, server) = (Arc::clone(&connections), server.to_owned());
+        let task = tokio::spawn(async move {
             loop {
                 let (caller, _) = listener.accept().await.unwrap();
                 let (all, server) = (Arc::clone(&all), server.clone());
                 tokio::spawn(async move {
-                    let Ok(called) = TcpStream::connect(server).await else { return };
-                    let said = (Said::default(), Said::default());
-                    all.lock().unwrap().push(said.clone());
+                    let Ok(upstream) = TcpStream::connect(server).await else { return };
+                    let capture = (Capture::default(), Capture::default());
+                    all.lock().unwrap().push(capture.clone());
                     let (from_caller, to_caller) = caller.into_split();
-                    let (from_called, to_called) = called.into_split();
-                    let asked = pass(from_caller, to_called, said.0);
-                    let _ = tokio::join!(asked, pass(from_called, to_caller, said.1));
+                    let (from_upstream, to_upstream) = upstream.into_split();
+                    let sent = forward(from_caller, to_upstream, capture.0);
+                    let _ = tokio::join!(sent, forward(from_upstream, to_caller, capture.1));
                 });
             }
         });
-        Self { address, heard, passing }
+        Self { address, connections, task }
     }
 
     /// Returns the first bytes that the client sent on each connection.
-    pub fn beginnings(&self) -> Vec<Vec<u8>> {
-        let all = self.heard.lock().unwrap();
-        let begun = all.iter().map(|(asked, _)| asked.lock().unwrap().iter().take(3).copied().collect::<Vec<u8>>());
-        begun.filter(|begun| !begun.is_empty()).collect()
+    pub fn prefixes(&self) -> Vec<Vec<u8>> {
+        let all = self.connections.lock().unwrap();
+        let prefix = all.iter().map(|(sent, _)| sent.lock().unwrap().iter().take(3).copied().collect::<Vec<u8>>());
+        prefix.filter(|prefix| !prefix.is_empty()).collect()
     }
 
     /// Whether any stream contains these bytes.
-    pub fn heard(&self, words: &[u8]) -> bool {
-        let all = self.heard.lock().unwrap();
-        let mut said = all.iter().flat_map(|(asked, answered)| [asked, answered]);
-        said.any(|said| said.lock().unwrap().windows(words.len()).any(|part| part == words))
+    pub fn contains(&self, needle: &[u8]) -> bool {
+        let all = self.connections.lock().unwrap();
+        let mut capture = all.iter().flat_map(|(sent, received)| [sent, received]);
+        capture.any(|capture| capture.lock().unwrap().windows(needle.len()).any(|part| part == needle))
     }
 }
 
-async fn pass(mut from: impl AsyncRead + Unpin, mut to: impl AsyncWrite + Unpin, said: Said) -> io::Result<()> {
+async fn forward(
+    mut from: impl AsyncRead + Unpin,
+    mut to: impl AsyncWrite + Unpin,
+    capture: Capture,
+) -> io::Result<()> {
     let mut bytes = vec![0; 64 << 10];
     loop {
         let len = from.read(&mut bytes).await?;
         if len == 0 {
             return to.shutdown().await;
         }
-        said.lock().unwrap().extend_from_slice(&bytes[..len]);
+        capture.lock().unwrap().extend_from_slice(&bytes[..len]);
         to.write_all(&bytes[..len]).await?;
     }
 }
 
 impl Drop for Recorder {
     fn drop(&mut self) {
-        self.passing.abort();
+        self.task.abort();
     }
 }

@@ -9,7 +9,7 @@ use microtome_proto::{
 use serde_json::Value;
 use std::{collections::BTreeSet, fs, path::Path, process::Command};
 
-async fn speaks_recovery(cluster: &Cluster) {
+async fn wait_for_recovery_protocol(cluster: &Cluster) {
     eventually("the protocol that supports recovery", || async {
         (cluster.client.cluster().await.ok()?.protocol >= RECOVERY).then_some(())
     })
@@ -38,8 +38,8 @@ async fn unknown_files(cluster: &Cluster, count: usize) -> Value {
     .await
 }
 
-async fn has_bytes(cluster: &Cluster, material: &Material, bytes: &[u8]) {
-    let whole = cluster.wait_until_whole(&material.id).await;
+async fn assert_contents(cluster: &Cluster, material: &Material, bytes: &[u8]) {
+    let whole = cluster.wait_until_replicated(&material.id).await;
     assert_eq!(whole.blake3, material.blake3);
     for replica in &whole.replicas {
         let url = format!("{}/v1/materials/{}/file", replica.url, material.id);
@@ -52,16 +52,16 @@ async fn has_bytes(cluster: &Cluster, material: &Material, bytes: &[u8]) {
 #[tokio::test(flavor = "multi_thread")]
 async fn files_that_are_newer_than_a_restored_coordinator_are_kept_and_recovered() {
     let mut cluster = Cluster::start(1, 2).await;
-    speaks_recovery(&cluster).await;
+    wait_for_recovery_protocol(&cluster).await;
     let mut old = Vec::new();
     for seed in 0..3 {
         let bytes = noise(100_000, seed);
         let material = cluster.put(&format!("old-{seed}.bin"), &bytes, 2).await;
-        cluster.wait_until_whole(&material.id).await;
+        cluster.wait_until_replicated(&material.id).await;
         old.push((material, bytes));
     }
     let deleted = cluster.put("deleted.bin", &noise(100_000, 9), 2).await;
-    cluster.wait_until_whole(&deleted.id).await;
+    cluster.wait_until_replicated(&deleted.id).await;
     // One node misses the deletion until after the backup.
     cluster.nodes[1].kill();
     cluster.client.delete_material(&deleted.id).await.unwrap();
@@ -76,7 +76,7 @@ async fn files_that_are_newer_than_a_restored_coordinator_are_kept_and_recovered
     for seed in 10..12 {
         let bytes = noise(100_000, seed);
         let material = cluster.put(&format!("new-{seed}.bin"), &bytes, 2).await;
-        cluster.wait_until_whole(&material.id).await;
+        cluster.wait_until_replicated(&material.id).await;
         new.push((material, bytes));
     }
     let renamed = PatchMaterial { name: Some("renamed.bin".to_owned()), ..PatchMaterial::default() };
@@ -103,7 +103,7 @@ async fn files_that_are_newer_than_a_restored_coordinator_are_kept_and_recovered
     let later = cluster.put("later.bin", &bytes, 2).await;
     let earlier = old.iter().chain(&new).map(|(material, _)| &material.id).chain([&deleted.id, &dropped.id]);
     assert!(!earlier.collect::<BTreeSet<_>>().contains(&later.id), "the id {} is used twice", later.id);
-    has_bytes(&cluster, &later, &bytes).await;
+    assert_contents(&cluster, &later, &bytes).await;
 
     let report = unknown_files(&cluster, 2).await;
     assert_eq!(ids(&report["recovered"]), new.iter().map(|(material, _)| material.id.clone()).collect());
@@ -115,7 +115,7 @@ async fn files_that_are_newer_than_a_restored_coordinator_are_kept_and_recovered
     let report = cluster.command_json(&["recover"]);
     assert_eq!((ids(&report["recovered"]).len(), &report["left"]), (2, &Value::Array(Vec::new())));
     for (material, bytes) in old.iter().chain(&new) {
-        has_bytes(&cluster, material, bytes).await;
+        assert_contents(&cluster, material, bytes).await;
     }
     assert_eq!(cluster.client.material(&new[0].0.id).await.unwrap().name, "renamed.bin");
     assert_eq!(cluster.client.material(&new[1].0.id).await.unwrap().name, "new-11.bin");
@@ -127,12 +127,12 @@ async fn files_that_are_newer_than_a_restored_coordinator_are_kept_and_recovered
 #[tokio::test(flavor = "multi_thread")]
 async fn all_files_are_recovered_from_the_nodes_alone() {
     let mut cluster = Cluster::start(1, 2).await;
-    speaks_recovery(&cluster).await;
+    wait_for_recovery_protocol(&cluster).await;
     let mut stored = Vec::new();
     for seed in 0..3 {
         let bytes = noise(100_000, seed);
         let material = cluster.put(&format!("{seed}.bin"), &bytes, 2).await;
-        cluster.wait_until_whole(&material.id).await;
+        cluster.wait_until_replicated(&material.id).await;
         stored.push((material, bytes));
     }
     let file = format!("{}/v1/spaces/lab/files/a/b.bin", cluster.coordinators[0].url);
@@ -146,7 +146,7 @@ async fn all_files_are_recovered_from_the_nodes_alone() {
     let folder = cluster.coordinators[0].data_dir.clone();
     fs::remove_dir_all(&folder).unwrap();
     let config = cluster.dir.path().join("cluster.toml");
-    let founded = cluster.command(&[
+    let restored = cluster.command(&[
         "restore",
         "--cluster",
         id.as_str(),
@@ -157,7 +157,7 @@ async fn all_files_are_recovered_from_the_nodes_alone() {
         "--data-dir",
         folder.to_str().unwrap(),
     ]);
-    assert!(founded.status.success(), "{}", String::from_utf8_lossy(&founded.stderr));
+    assert!(restored.status.success(), "{}", String::from_utf8_lossy(&restored.stderr));
     for server in cluster.coordinators.iter_mut().chain(&mut cluster.nodes) {
         server.start();
     }
@@ -169,7 +169,7 @@ async fn all_files_are_recovered_from_the_nodes_alone() {
     .await;
     cluster.command_json(&["recover"]);
     for (material, bytes) in &stored {
-        has_bytes(&cluster, material, bytes).await;
+        assert_contents(&cluster, material, bytes).await;
         assert_eq!(cluster.client.material(&material.id).await.unwrap().name, material.name);
     }
     assert!(cluster.get(&file).await == bytes, "the file is under its key again");

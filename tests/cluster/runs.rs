@@ -9,7 +9,7 @@ use microtome_proto::{
     run::{CreateRun, Run, RunState},
 };
 
-async fn ended(cluster: &Cluster, run: &Run) -> Run {
+async fn wait_for_end(cluster: &Cluster, run: &Run) -> Run {
     eventually("the run ends", || async {
         let now = cluster.client.run(&run.id).await.ok()?;
         now.state.is_final().then_some(now)
@@ -31,7 +31,7 @@ async fn tissue_is_found_where_the_slide_is() {
     let truth = microtome_slide::synthetic::write(&path, &options, &mut |_| {}).unwrap();
     let material = cluster.put("truth.svs", &std::fs::read(&path).unwrap(), 1).await;
     let run = cluster.client.create_run(&tissue(&material.id)).await.unwrap();
-    let done = ended(&cluster, &run).await;
+    let done = wait_for_end(&cluster, &run).await;
     assert_eq!(done.state, RunState::Done, "{:?}", done.reason);
     assert_eq!(done.bytes_moved, 0);
     assert_eq!(done.node.as_ref(), Some(&material.replicas[0].node));
@@ -39,7 +39,7 @@ async fn tissue_is_found_where_the_slide_is() {
     assert!((fraction - truth.tissue_fraction).abs() < 0.1, "{fraction}, drawn {}", truth.tissue_fraction);
 
     let mask = done.outputs.iter().find(|output| output.name == "mask").expect("a mask");
-    let mask = cluster.wait_until_whole(&mask.material).await;
+    let mask = cluster.wait_until_replicated(&mask.material).await;
     assert_eq!(mask.origin.unwrap().run, run.id);
     let png = cluster.get(&format!("{}/v1/materials/{}/file", cluster.coordinators[0].url, mask.id)).await;
     assert_eq!(&png[..8], b"\x89PNG\r\n\x1a\n");
@@ -49,8 +49,8 @@ async fn tissue_is_found_where_the_slide_is() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_run_waits_for_its_input() {
     let cluster = Cluster::start(1, 1).await;
-    let (_, bytes) = slides::drawn(cluster.dir.path(), 1500, 1200);
-    let wanted = CreateMaterial {
+    let (_, bytes) = slides::generate(cluster.dir.path(), 1500, 1200);
+    let request = CreateMaterial {
         name: "late.svs".to_owned(),
         size: bytes.len() as u64,
         media_type: None,
@@ -58,20 +58,20 @@ async fn a_run_waits_for_its_input() {
         population: Some(1),
         ..CreateMaterial::default()
     };
-    let material = cluster.client.create_material(&wanted).await.unwrap();
+    let material = cluster.client.create_material(&request).await.unwrap();
     let run = cluster.client.create_run(&tissue(&material.id)).await.unwrap();
     assert_eq!(run.state, RunState::Waiting);
     cluster.patch(&material.upload_url.unwrap(), 0, bytes).await;
-    assert_eq!(ended(&cluster, &run).await.state, RunState::Done);
+    assert_eq!(wait_for_end(&cluster, &run).await.state, RunState::Done);
 }
 
 /// The run's node is killed. Another node with a replica retries, and the outputs are published once.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_run_outlives_its_node() {
     let mut cluster = Cluster::start(1, 3).await;
-    let (_, bytes) = slides::drawn(cluster.dir.path(), 9000, 7000);
+    let (_, bytes) = slides::generate(cluster.dir.path(), 9000, 7000);
     let material = cluster.put("run.svs", &bytes, 2).await;
-    cluster.wait_until_whole(&material.id).await;
+    cluster.wait_until_replicated(&material.id).await;
     let (run, first) = loop {
         let run = cluster.client.create_run(&tissue(&material.id)).await.unwrap();
         let first = eventually("the run is assigned", || async { cluster.client.run(&run.id).await.ok()?.node }).await;
@@ -84,18 +84,18 @@ async fn a_run_outlives_its_node() {
         cluster.node_at(&url).start();
         cluster.wait_for_nodes(3).await;
     };
-    let done = ended(&cluster, &run).await;
+    let done = wait_for_end(&cluster, &run).await;
     assert_eq!(done.state, RunState::Done, "{:?}", done.reason);
     assert_ne!(done.node, Some(first));
     assert_eq!(done.attempts, 2);
     assert_eq!(done.bytes_moved, 0);
     let page = cluster.client.materials(&microtome_proto::page::PageQuery::default()).await.unwrap();
     // Partial outputs of the killed node stay in `Deleting` until it returns.
-    let is_made = |m: &&Material| {
+    let is_output = |m: &&Material| {
         m.state != MaterialState::Deleting && m.origin.as_ref().is_some_and(|origin| origin.run == run.id)
     };
-    let made: Vec<_> = page.items.iter().filter(is_made).collect();
-    assert_eq!(made.len(), done.outputs.len(), "published once: {made:?}");
+    let outputs: Vec<_> = page.items.iter().filter(is_output).collect();
+    assert_eq!(outputs.len(), done.outputs.len(), "published once: {outputs:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -103,7 +103,7 @@ async fn a_run_on_a_non_slide_fails_with_a_reason() {
     let cluster = Cluster::start(1, 1).await;
     let material = cluster.put("notes.txt", b"no slide at all", 1).await;
     let run = cluster.client.create_run(&tissue(&material.id)).await.unwrap();
-    let failed = ended(&cluster, &run).await;
+    let failed = wait_for_end(&cluster, &run).await;
     assert_eq!(failed.state, RunState::Error);
     assert!(failed.reason.unwrap().contains("slide"));
 }

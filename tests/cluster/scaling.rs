@@ -3,7 +3,7 @@
 mod node_start;
 
 use crate::{
-    harness::{Cluster, Place, eventually, loopback, noise, signal},
+    harness::{Cluster, ServerSpec, eventually, loopback, noise, signal},
     slides,
     small_disk::SmallDisk,
 };
@@ -24,7 +24,7 @@ use std::{
 };
 
 /// Runs a command that must succeed and returns its standard output and standard error.
-fn done(cluster: &Cluster, arguments: &[&str]) -> String {
+fn run_ok(cluster: &Cluster, arguments: &[&str]) -> String {
     let output = cluster.command(arguments);
     let (out, err) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     assert!(output.status.success(), "{arguments:?}: {out}{err}");
@@ -32,7 +32,7 @@ fn done(cluster: &Cluster, arguments: &[&str]) -> String {
 }
 
 /// Runs a command that must fail and returns its standard error.
-fn refused(cluster: &Cluster, arguments: &[&str]) -> String {
+fn run_failing(cluster: &Cluster, arguments: &[&str]) -> String {
     let output = cluster.command(arguments);
     assert!(!output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stdout));
     String::from_utf8_lossy(&output.stderr).into_owned()
@@ -54,26 +54,26 @@ async fn id_of(cluster: &Cluster, name: &str) -> NodeId {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_is_drained_during_reads_then_removed_and_rejoins() {
     let mut cluster = Cluster::start(1, 3).await;
-    let (_, slide_bytes) = slides::drawn(cluster.dir.path(), 3000, 2000);
+    let (_, slide_bytes) = slides::generate(cluster.dir.path(), 3000, 2000);
     let only_bytes = noise(3_000_000, 1);
     for name in ["node-2", "node-3"] {
-        assert!(done(&cluster, &["cordon", name]).contains("nothing new goes there"));
+        assert!(run_ok(&cluster, &["cordon", name]).contains("it receives no new data"));
     }
     let slide = cluster.put("drawn.svs", &slide_bytes, 2).await.id;
     let only = cluster.put("only.bin", &only_bytes, 1).await.id;
     for name in ["node-2", "node-3"] {
-        done(&cluster, &["uncordon", name]);
+        run_ok(&cluster, &["uncordon", name]);
     }
-    cluster.wait_until_whole(&slide).await;
+    cluster.wait_until_replicated(&slide).await;
     let first = id_of(&cluster, "node-1").await;
 
-    let message = refused(&cluster, &["remove", "node-1"]);
+    let message = run_failing(&cluster, &["remove", "node-1"]);
     assert!(message.contains("exist on no other node") && message.contains("drain"), "{message}");
-    let foreseen = done(&cluster, &["remove", "node-1", "--dry-run"]);
-    assert!(foreseen.contains("would be refused") && foreseen.contains(only.as_str()), "{foreseen}");
-    let foreseen = cluster.command_json(&["drain", first.as_str(), "--dry-run"]);
+    let preview = run_ok(&cluster, &["remove", "node-1", "--dry-run"]);
+    assert!(preview.contains("would be rejected") && preview.contains(only.as_str()), "{preview}");
+    let preview = cluster.command_json(&["drain", first.as_str(), "--dry-run"]);
     assert_eq!(
-        (&foreseen["departure"]["to_copy"]["copies"], &foreseen["dry_run"]),
+        (&preview["departure"]["to_copy"]["copies"], &preview["dry_run"]),
         (&Value::from(2), &Value::Bool(true))
     );
 
@@ -83,30 +83,33 @@ async fn a_node_is_drained_during_reads_then_removed_and_rejoins() {
         let url = format!("{}/tiles/{slide}/0/1_1.jpg", cluster.coordinators[0].url);
         tokio::spawn(async move {
             while !is_over.load(Ordering::SeqCst) {
-                let answer = http.get(&url).send().await.unwrap();
+                let response = http.get(&url).send().await.unwrap();
                 // A stalled machine may briefly have no leader. Viewers retry.
-                assert!([200, 503].contains(&answer.status().as_u16()), "{answer:?}");
-                tiles.fetch_add(u32::from(answer.status() == 200), Ordering::SeqCst);
+                assert!([200, 503].contains(&response.status().as_u16()), "{response:?}");
+                tiles.fetch_add(u32::from(response.status() == 200), Ordering::SeqCst);
             }
         })
     };
-    let told = done(&cluster, &["drain", "node-1", "--wait"]);
-    assert!(told.contains("is drained"), "{told}");
-    assert!(done(&cluster, &["nodes"]).contains("drained"));
+    let output = run_ok(&cluster, &["drain", "node-1", "--wait"]);
+    assert!(output.contains("is drained"), "{output}");
+    assert!(run_ok(&cluster, &["nodes"]).contains("drained"));
     eventually("its disk is free", || async {
         (![&slide, &only].iter().any(|id| Cluster::holds(&cluster.nodes[0], id))).then_some(())
     })
     .await;
-    assert!(done(&cluster, &["remove", "node-1", "--wait"]).contains("removed from the cluster"));
+    assert!(run_ok(&cluster, &["remove", "node-1", "--wait"]).contains("removed from the cluster"));
     let code = eventually("the node exits", || std::future::ready(cluster.nodes[0].ended())).await;
     assert_eq!(code, 1);
     assert!(cluster.nodes[0].log().contains("an operator removed this node"), "{}", cluster.nodes[0].log());
-    let seen = tiles.load(Ordering::SeqCst);
-    eventually("tiles are still served", || std::future::ready((tiles.load(Ordering::SeqCst) > seen + 10).then_some(()))).await;
+    let served = tiles.load(Ordering::SeqCst);
+    eventually("tiles are still served", || {
+        std::future::ready((tiles.load(Ordering::SeqCst) > served + 10).then_some(()))
+    })
+    .await;
     is_over.store(true, Ordering::SeqCst);
     viewer.await.unwrap();
     for (id, bytes) in [(&slide, &slide_bytes), (&only, &only_bytes)] {
-        let material = cluster.wait_until_whole(id).await;
+        let material = cluster.wait_until_replicated(id).await;
         assert!(material.replicas.iter().all(|replica| replica.node != first), "{material:?}");
         assert_eq!(cluster.get(&format!("{}/v1/materials/{id}/file", cluster.coordinators[0].url)).await, *bytes);
     }
@@ -117,12 +120,12 @@ async fn a_node_is_drained_during_reads_then_removed_and_rejoins() {
     fs::remove_dir_all(&cluster.nodes[0].data_dir).unwrap();
     cluster.nodes[0].start();
     cluster.wait_for_nodes(3).await;
-    let anew = id_of(&cluster, "node-1").await;
-    assert_ne!(anew, first);
+    let new_id = id_of(&cluster, "node-1").await;
+    assert_ne!(new_id, first);
     // All nodes share one disk here, so they are equally full.
-    assert!(done(&cluster, &["rebalance", "--wait"]).contains("equally full"));
-    assert!(done(&cluster, &["rebalance", "--cancel"]).contains("not moved"));
-    assert!(done(&cluster, &["rebalance", "--cancel", "--json"]).contains(r#""goes_on": false"#));
+    assert!(run_ok(&cluster, &["rebalance", "--wait"]).contains("equally full"));
+    assert!(run_ok(&cluster, &["rebalance", "--cancel"]).contains("not moved"));
+    assert!(run_ok(&cluster, &["rebalance", "--cancel", "--json"]).contains(r#""goes_on": false"#));
 }
 
 /// After a disk replacement the machine returns as a new node with the old name and address. The old node's replicas
@@ -132,9 +135,9 @@ async fn a_wiped_node_is_another_node() {
     let mut cluster = Cluster::start(1, 2).await;
     let bytes = noise(1_000_000, 2);
     let material = cluster.put("kept.bin", &bytes, 2).await.id;
-    cluster.wait_until_whole(&material).await;
+    cluster.wait_until_replicated(&material).await;
     let (other, old) = (id_of(&cluster, "node-1").await, id_of(&cluster, "node-2").await);
-    an_interrupted_wait_leaves_the_drain_going(&cluster, &old).await;
+    check_interrupted_drain_wait(&cluster, &old).await;
 
     cluster.nodes[1].kill();
     fs::remove_dir_all(&cluster.nodes[1].data_dir).unwrap();
@@ -142,20 +145,20 @@ async fn a_wiped_node_is_another_node() {
     cluster.wait_for_nodes(2).await;
     let healed = eventually("a replica on the new node", || async {
         let material = cluster.client.material(&material).await.ok()?;
-        let is_anew = |node: &NodeId| *node != old && *node != other;
-        (material.population_live == 2).then_some(material.replicas.into_iter().find(|it| is_anew(&it.node))?)
+        let is_new = |node: &NodeId| *node != old && *node != other;
+        (material.population_live == 2).then_some(material.replicas.into_iter().find(|it| is_new(&it.node))?)
     })
     .await;
     assert_eq!(healed.url, cluster.nodes[1].url);
-    let message = refused(&cluster, &["cordon", "node-2"]);
+    let message = run_failing(&cluster, &["cordon", "node-2"]);
     assert!(message.contains(&format!("{old} or {}", healed.node)), "{message}");
     eventually("the old one is down", || async {
         (cluster.client.node(&old).await.ok()?.availability == Availability::Down).then_some(())
     })
     .await;
-    done(&cluster, &["remove", old.as_str()]);
-    assert!(done(&cluster, &["cordon", "node-2"]).contains(healed.node.as_str()), "the name is unambiguous now");
-    let whole = cluster.wait_until_whole(&material).await;
+    run_ok(&cluster, &["remove", old.as_str()]);
+    assert!(run_ok(&cluster, &["cordon", "node-2"]).contains(healed.node.as_str()), "the name is unambiguous now");
+    let whole = cluster.wait_until_replicated(&material).await;
     assert!(whole.replicas.iter().all(|replica| replica.node != old), "{whole:?}");
     check_file(&cluster, &material, &bytes).await;
 }
@@ -168,27 +171,27 @@ async fn rebalancing_evens_out_real_disks() {
     let folder = tempfile::tempdir().unwrap();
     let sizes = [128 << 20, 128 << 20, 256 << 20];
     let (mut disks, mut on_disks) = (Vec::new(), Vec::new());
-    for (place, size) in loopback(sizes.len()).into_iter().zip(sizes) {
-        let data_dir = folder.path().join(place.address.replace(':', "-"));
+    for (spec, size) in loopback(sizes.len()).into_iter().zip(sizes) {
+        let data_dir = folder.path().join(spec.address.replace(':', "-"));
         fs::create_dir(&data_dir).unwrap();
         let Some(disk) = SmallDisk::mount(&data_dir, size) else { return };
         disks.push(disk);
-        on_disks.push(Place { data_dir: Some(data_dir), ..place });
+        on_disks.push(ServerSpec { data_dir: Some(data_dir), ..spec });
     }
     let cluster = Cluster::start_at(&loopback(1), &on_disks, None).await;
-    done(&cluster, &["cordon", "node-3"]);
+    run_ok(&cluster, &["cordon", "node-3"]);
     let mut files = Vec::new();
     for seed in 0..24 {
         let bytes = noise(FILE_LEN, seed);
         files.push((cluster.put("moved.bin", &bytes, 1).await.id, bytes));
     }
-    done(&cluster, &["uncordon", "node-3"]);
+    run_ok(&cluster, &["uncordon", "node-3"]);
 
-    let foreseen = cluster.command_json(&["rebalance", "--dry-run"]);
-    assert_eq!((&foreseen["dry_run"], &foreseen["evens_out"]), (&Value::Bool(true), &Value::Bool(true)), "{foreseen}");
-    let copies = foreseen["to_move"]["copies"].as_u64().unwrap();
-    assert_eq!(foreseen["to_move"]["bytes"], copies * FILE_LEN as u64);
-    assert!(copies >= 10, "half of them belong on the larger disk: {foreseen}");
+    let preview = cluster.command_json(&["rebalance", "--dry-run"]);
+    assert_eq!((&preview["dry_run"], &preview["evens_out"]), (&Value::Bool(true), &Value::Bool(true)), "{preview}");
+    let replicas = preview["to_move"]["copies"].as_u64().unwrap();
+    assert_eq!(preview["to_move"]["bytes"], replicas * FILE_LEN as u64);
+    assert!(replicas >= 10, "half of them belong on the larger disk: {preview}");
     assert_eq!(nodes_replicas(&cluster, "node-3").await, 0, "nothing was changed");
 
     let (rebalanced, late) = tokio::join!(
@@ -209,17 +212,17 @@ async fn rebalancing_evens_out_real_disks() {
     let rebalanced = rebalanced.unwrap();
     let (out, err) = (String::from_utf8_lossy(&rebalanced.stdout), String::from_utf8_lossy(&rebalanced.stderr));
     assert!(rebalanced.status.success() && out.contains("equally full"), "{out}{err}");
-    assert!(nodes_replicas(&cluster, "node-3").await.abs_diff(copies) <= 1, "{foreseen}");
-    let levels: Vec<f64> = on_disks.iter().map(|place| level(place.data_dir.as_ref().unwrap())).collect();
-    let mean = levels.iter().sum::<f64>() / levels.len() as f64;
+    assert!(nodes_replicas(&cluster, "node-3").await.abs_diff(replicas) <= 1, "{preview}");
+    let utilisations: Vec<f64> = on_disks.iter().map(|spec| utilisation(spec.data_dir.as_ref().unwrap())).collect();
+    let mean = utilisations.iter().sum::<f64>() / utilisations.len() as f64;
     // Within two per cent of the mean, plus a margin for logs and metadata.
-    assert!(levels.iter().all(|level| (level - mean).abs() < 0.03), "{levels:?}");
+    assert!(utilisations.iter().all(|utilisation| (utilisation - mean).abs() < 0.03), "{utilisations:?}");
     for (id, bytes) in &files {
-        let material = cluster.wait_until_whole(id).await;
+        let material = cluster.wait_until_replicated(id).await;
         assert_eq!(material.replicas.len(), 1);
         assert_eq!(cluster.get(&format!("{}/v1/materials/{id}/file", cluster.coordinators[0].url)).await, *bytes);
     }
-    cluster.wait_until_whole(&late).await;
+    cluster.wait_until_replicated(&late).await;
 }
 
 async fn nodes_replicas(cluster: &Cluster, name: &str) -> u64 {
@@ -228,7 +231,7 @@ async fn nodes_replicas(cluster: &Cluster, name: &str) -> u64 {
 }
 
 /// The fraction of the disk that is used, by `df`.
-fn level(folder: &Path) -> f64 {
+fn utilisation(folder: &Path) -> f64 {
     let output = Command::new("df").args(["--output=used,size"]).arg(folder).output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
     let numbers: Vec<f64> = text.split_whitespace().filter_map(|word| word.parse().ok()).collect();
@@ -237,7 +240,7 @@ fn level(folder: &Path) -> f64 {
 
 /// A drain cannot finish with two nodes and population 2. The wait can be interrupted, reports the cause, and the drain
 /// can be cancelled.
-async fn an_interrupted_wait_leaves_the_drain_going(cluster: &Cluster, node: &NodeId) {
+async fn check_interrupted_drain_wait(cluster: &Cluster, node: &NodeId) {
     let mut program = cluster.program(&["drain", node.as_str(), "--wait"]);
     let waiting = program.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     eventually("it is being drained", || async { cluster.client.node(node).await.ok()?.drain }).await;
@@ -247,10 +250,10 @@ async fn an_interrupted_wait_leaves_the_drain_going(cluster: &Cluster, node: &No
     assert!(output.status.success() && message.contains(&format!("uncordon {node}")), "{message}");
     let drain = cluster.client.node(node).await.unwrap().drain.unwrap();
     assert_eq!(drain.copies, 1);
-    assert!(done(cluster, &["nodes"]).contains("draining: 1 copy"));
-    let message = refused(cluster, &["drain", node.as_str(), "--wait"]);
-    assert!(message.contains("every other node that takes work has a copy already"), "{message}");
-    done(cluster, &["uncordon", node.as_str()]);
+    assert!(run_ok(cluster, &["nodes"]).contains("draining: 1 copy"));
+    let message = run_failing(cluster, &["drain", node.as_str(), "--wait"]);
+    assert!(message.contains("every other active node already has a replica"), "{message}");
+    run_ok(cluster, &["uncordon", node.as_str()]);
     assert_eq!(cluster.client.node(node).await.unwrap().drain, None);
 }
 

@@ -7,7 +7,7 @@ use microtome_slide::{
 use std::{path::Path, sync::Arc};
 
 /// Generates a synthetic slide and returns it with its bytes.
-pub fn drawn(folder: &Path, width: u32, height: u32) -> (Slide, Vec<u8>) {
+pub fn generate(folder: &Path, width: u32, height: u32) -> (Slide, Vec<u8>) {
     let path = folder.join("drawn.svs");
     synthetic::write(&path, &Options { width, height, seed: 7 }, &mut |_| {}).unwrap();
     (open(&path), std::fs::read(&path).unwrap())

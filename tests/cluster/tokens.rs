@@ -2,15 +2,15 @@
 
 use crate::{
     forge::{Forge, Kind},
-    harness::{Cluster, PATIENCE, Place, blake3, configuration, eventually, loopback, noise, token},
+    harness::{Cluster, ServerSpec, TEST_TIMEOUT, blake3, configuration, eventually, loopback, noise, token},
     provider::Provider,
     slides,
 };
-use microtome_client::Cluster as Client;
+use microtome_client::Client;
 use microtome_proto::{
     MaterialId,
     material::CreateMaterial,
-    token::{Claims, MadeToken, Role, Signer, now_s},
+    token::{Claims, IssuedToken, Role, Signer, now_s},
 };
 use reqwest::{Method, Response, header};
 use serde_json::{Value, json};
@@ -26,24 +26,24 @@ fn claims(changes: &Value) -> Value {
     claims
 }
 
-async fn verdict(answer: Response) -> (u16, String) {
-    let status = answer.status().as_u16();
-    let code = answer.json::<Value>().await.ok().and_then(|body| body["code"].as_str().map(str::to_owned));
+async fn status_and_code(response: Response) -> (u16, String) {
+    let status = response.status().as_u16();
+    let code = response.json::<Value>().await.ok().and_then(|body| body["code"].as_str().map(str::to_owned));
     (status, code.unwrap_or_default())
 }
 
 async fn get(cluster: &Cluster, url: &str, token: &str) -> (u16, String) {
-    verdict(cluster.send(&cluster.http.get(url).bearer_auth(token)).await).await
+    status_and_code(cluster.send(&cluster.http.get(url).bearer_auth(token)).await).await
 }
 
-fn refusal(status: u16, code: &str) -> (u16, String) {
+fn rejection(status: u16, code: &str) -> (u16, String) {
     (status, code.to_owned())
 }
 
 /// Uploads as the administrator.
 async fn put(cluster: &Cluster, name: &str, bytes: &[u8]) -> MaterialId {
     let size = bytes.len() as u64;
-    let wanted = CreateMaterial {
+    let params = CreateMaterial {
         name: name.to_owned(),
         size,
         media_type: None,
@@ -51,9 +51,9 @@ async fn put(cluster: &Cluster, name: &str, bytes: &[u8]) -> MaterialId {
         population: Some(1),
         ..CreateMaterial::default()
     };
-    let material = cluster.client.create_material(&wanted).await.unwrap();
-    let answer = send(cluster, material.upload_url.as_ref().unwrap(), 0, bytes, &token(SECRET)).await;
-    assert_eq!(answer.status(), 204, "{}", answer.text().await.unwrap());
+    let material = cluster.client.create_material(&params).await.unwrap();
+    let response = send(cluster, material.upload_url.as_ref().unwrap(), 0, bytes, &token(SECRET)).await;
+    assert_eq!(response.status(), 204, "{}", response.text().await.unwrap());
     cluster.wait_until_arrived(&material.id).await.id
 }
 
@@ -69,20 +69,20 @@ async fn send(cluster: &Cluster, url: &str, offset: u64, bytes: &[u8], token: &s
 #[tokio::test(flavor = "multi_thread")]
 async fn coordinators_and_nodes_accept_identity_provider_tokens() {
     let folder = tempfile::tempdir().unwrap();
-    let (ours, other) = (Forge::shared(), Forge::other());
-    let provider = Provider::start(folder.path(), ours).await;
-    let trusting = |place: Place| Place {
+    let (trusted, other) = (Forge::shared(), Forge::other());
+    let provider = Provider::start(folder.path(), trusted).await;
+    let trusting = |spec: ServerSpec| ServerSpec {
         environment: vec![("SSL_CERT_FILE".to_owned(), provider.authority.to_str().unwrap().to_owned())],
-        ..place
+        ..spec
     };
-    let places: Vec<Place> = loopback(2).into_iter().map(trusting).collect();
+    let specs: Vec<ServerSpec> = loopback(2).into_iter().map(trusting).collect();
     let auth = format!(
         "secret = \"{SECRET}\"\n[[auth.providers]]\nissuer = \"{ISSUER}\"\naudience = \"microtome\"\n\
          jwks_url = \"{}\"\nadministrators = [\"ada\"]\n",
         provider.url
     );
-    let cluster = Cluster::start_with(&places[..1], &places[1..], &auth, Some(token(SECRET))).await;
-    let (_, bytes) = slides::drawn(cluster.dir.path(), 700, 500);
+    let cluster = Cluster::start_with(&specs[..1], &specs[1..], &auth, Some(token(SECRET))).await;
+    let (_, bytes) = slides::generate(cluster.dir.path(), 700, 500);
     let id = put(&cluster, "drawn.svs", &bytes).await;
     let (control, tile) = (
         format!("{}/v1/cluster", cluster.coordinators[0].url),
@@ -92,23 +92,23 @@ async fn coordinators_and_nodes_accept_identity_provider_tokens() {
         for kind in Kind::ALL {
             let of =
                 async |forge: &Forge, changes: Value| get(&cluster, url, &forge.sign(kind, &claims(&changes))).await;
-            assert_eq!(of(ours, json!({})).await.0, 200, "{url} {kind:?}");
-            assert_eq!(of(ours, json!({ "sub": "bob" })).await, refusal(403, "no_rights"), "{url} {kind:?}");
+            assert_eq!(of(trusted, json!({})).await.0, 200, "{url} {kind:?}");
+            assert_eq!(of(trusted, json!({ "sub": "bob" })).await, rejection(403, "no_rights"), "{url} {kind:?}");
             let late = json!({ "iat": now_s() - 700, "exp": now_s() - 100 });
-            assert_eq!(of(ours, late).await, refusal(401, "token_expired"), "{url} {kind:?}");
+            assert_eq!(of(trusted, late).await, rejection(401, "token_expired"), "{url} {kind:?}");
             for wrong in
                 [json!({ "aud": "other" }), json!({ "iss": "https://evil.example" }), json!({ "iat": now_s() + 600 })]
             {
-                assert_eq!(of(ours, wrong.clone()).await, refusal(401, "unauthorized"), "{url} {kind:?} {wrong}");
+                assert_eq!(of(trusted, wrong.clone()).await, rejection(401, "unauthorized"), "{url} {kind:?} {wrong}");
             }
-            assert_eq!(of(other, json!({})).await, refusal(401, "unauthorized"), "{url} {kind:?}");
+            assert_eq!(of(other, json!({})).await, rejection(401, "unauthorized"), "{url} {kind:?}");
         }
     }
     // Each of the two servers fetches the keys at startup and at most once more for the unknown key.
-    assert!((2..=4).contains(&provider.asked()), "{}", provider.asked());
+    assert!((2..=4).contains(&provider.requests()), "{}", provider.requests());
 
     // A partner may upload but not read.
-    let partner = ours.sign(Kind::Es256, &claims(&json!({ "sub": "bob", "goup_path": "partners/bob" })));
+    let partner = trusted.sign(Kind::Es256, &claims(&json!({ "sub": "bob", "goup_path": "partners/bob" })));
     let created = cluster.http.post(format!("{}/v1/uploads", cluster.coordinators[0].url)).bearer_auth(&partner);
     let created = cluster.send(&created.header("Tus-Resumable", "1.0.0").header("Upload-Length", 3)).await;
     assert_eq!(created.status(), 201);
@@ -116,30 +116,30 @@ async fn coordinators_and_nodes_accept_identity_provider_tokens() {
     assert_eq!(send(&cluster, &url, 0, b"abc", &partner).await.status(), 204);
     // The partner cannot delete a completed upload, with DELETE or with the method override.
     let end = cluster.http.delete(&url).bearer_auth(&partner).header("Tus-Resumable", "1.0.0").send().await.unwrap();
-    assert_eq!(verdict(end).await, refusal(403, "forbidden"));
+    assert_eq!(status_and_code(end).await, rejection(403, "forbidden"));
     let end = cluster.http.post(&url).bearer_auth(&partner).header("Tus-Resumable", "1.0.0");
     let end = end.header("X-HTTP-Method-Override", "DELETE").send().await.unwrap();
-    assert_eq!(verdict(end).await, refusal(403, "forbidden"));
-    an_upload_is_its_owners(&cluster, ours, &partner).await;
+    assert_eq!(status_and_code(end).await, rejection(403, "forbidden"));
+    check_upload_ownership(&cluster, trusted, &partner).await;
     let dropped = url.rsplit('/').next().unwrap();
     for path in
         [format!("/v1/materials/{dropped}/file"), format!("/v1/materials/{dropped}"), "/v1/materials".to_owned()]
     {
         for server in [&cluster.coordinators[0], &cluster.nodes[0]] {
-            let answer = get(&cluster, &format!("{}{path}", server.url), &partner).await;
-            assert_eq!(answer, refusal(403, "forbidden"), "{path}");
+            let response = get(&cluster, &format!("{}{path}", server.url), &partner).await;
+            assert_eq!(response, rejection(403, "forbidden"), "{path}");
         }
     }
 }
 
 /// Others get 404 for an upload. Its owner can resume or terminate it with any of their tokens.
-async fn an_upload_is_its_owners(cluster: &Cluster, ours: &Forge, partner: &str) {
+async fn check_upload_ownership(cluster: &Cluster, trusted: &Forge, partner: &str) {
     let create = async |token: &str| {
         let request = cluster.http.post(format!("{}/v1/uploads", cluster.coordinators[0].url)).bearer_auth(token);
         let created = cluster.send(&request.header("Tus-Resumable", "1.0.0").header("Upload-Length", 6)).await;
         created.headers()[header::LOCATION].to_str().unwrap().to_owned()
     };
-    let ask = async |method: Method, url: &str, token: &str| {
+    let call = async |method: Method, url: &str, token: &str| {
         let request = cluster.http.request(method, url).bearer_auth(token).header("Tus-Resumable", "1.0.0");
         request.send().await.unwrap()
     };
@@ -152,26 +152,34 @@ async fn an_upload_is_its_owners(cluster: &Cluster, ours: &Forge, partner: &str)
         (&administrators, json!({ "sub": "bob", "goup_path": "partners/bob" })),
     ];
     for (url, changes) in others {
-        let other = ours.sign(Kind::Es256, &claims(&changes));
-        assert_eq!(ask(Method::HEAD, url, &other).await.status(), 404, "{changes}");
-        assert_eq!(verdict(ask(Method::DELETE, url, &other).await).await, refusal(404, "not_found"), "{changes}");
-        assert_eq!(verdict(send(cluster, url, 3, b"def", &other).await).await, refusal(404, "not_found"), "{changes}");
+        let other = trusted.sign(Kind::Es256, &claims(&changes));
+        assert_eq!(call(Method::HEAD, url, &other).await.status(), 404, "{changes}");
+        assert_eq!(
+            status_and_code(call(Method::DELETE, url, &other).await).await,
+            rejection(404, "not_found"),
+            "{changes}"
+        );
+        assert_eq!(
+            status_and_code(send(cluster, url, 3, b"def", &other).await).await,
+            rejection(404, "not_found"),
+            "{changes}"
+        );
     }
-    let later = ours.sign(Kind::Rs256, &claims(&json!({ "sub": "bob", "space": "partners/bob" })));
-    assert_eq!(ask(Method::HEAD, &own, &later).await.headers()["upload-offset"], "3");
-    assert_eq!(ask(Method::HEAD, &own, &token(SECRET)).await.headers()["upload-offset"], "3");
-    assert_eq!(ask(Method::DELETE, &own, &later).await.status(), 204);
-    assert!([404, 410].contains(&ask(Method::HEAD, &own, &later).await.status().as_u16()));
+    let later = trusted.sign(Kind::Rs256, &claims(&json!({ "sub": "bob", "space": "partners/bob" })));
+    assert_eq!(call(Method::HEAD, &own, &later).await.headers()["upload-offset"], "3");
+    assert_eq!(call(Method::HEAD, &own, &token(SECRET)).await.headers()["upload-offset"], "3");
+    assert_eq!(call(Method::DELETE, &own, &later).await.status(), 204);
+    assert!([404, 410].contains(&call(Method::HEAD, &own, &later).await.status().as_u16()));
 }
 
 /// An upload can outlast its token. Bytes already received are not sent again.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_upload_resumes_with_a_new_token_after_expiry() {
-    let places = loopback(2);
-    let mut cluster = Cluster::start_at(&places[..1], &places[1..], Some(SECRET)).await;
+    let specs = loopback(2);
+    let mut cluster = Cluster::start_at(&specs[..1], &specs[1..], Some(SECRET)).await;
     let signer = Signer::from_secret(SECRET).unwrap();
-    let uploader = |began_s: u64| {
-        let mut claims = Claims::new("bob", Role::Uploader, began_s, 60);
+    let uploader = |issued_s: u64| {
+        let mut claims = Claims::new("bob", Role::Uploader, issued_s, 60);
         claims.space = Some("partners/bob".to_owned());
         signer.sign(&claims).unwrap()
     };
@@ -186,8 +194,8 @@ async fn an_upload_resumes_with_a_new_token_after_expiry() {
     cluster.wait_for_nodes(1).await;
     let head = |token: &str| cluster.http.head(&url).bearer_auth(token).header("Tus-Resumable", "1.0.0").send();
     assert_eq!(head(&expired).await.unwrap().status(), 401);
-    let refused = send(&cluster, &url, 400_000, &bytes[400_000..], &expired).await;
-    assert_eq!(verdict(refused).await, refusal(401, "token_expired"));
+    let rejected = send(&cluster, &url, 400_000, &bytes[400_000..], &expired).await;
+    assert_eq!(status_and_code(rejected).await, rejection(401, "token_expired"));
     let offset = head(&fresh).await.unwrap().headers()["upload-offset"].to_str().unwrap().parse::<u64>().unwrap();
     assert_eq!(offset, 400_000);
     assert_eq!(send(&cluster, &url, offset, &bytes[400_000..], &fresh).await.status(), 204);
@@ -198,25 +206,25 @@ async fn an_upload_resumes_with_a_new_token_after_expiry() {
 /// The web page puts these tokens into URLs, so a leak must expose only one slide, for a few minutes.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_material_token_reads_only_its_material_and_expires() {
-    let places = loopback(3);
-    let cluster = Cluster::start_at(&places[..1], &places[1..], Some(SECRET)).await;
-    let (_, bytes) = slides::drawn(cluster.dir.path(), 700, 500);
+    let specs = loopback(3);
+    let cluster = Cluster::start_at(&specs[..1], &specs[1..], Some(SECRET)).await;
+    let (_, bytes) = slides::generate(cluster.dir.path(), 700, 500);
     let id = put(&cluster, "drawn.svs", &bytes).await;
     let other = put(&cluster, "other.svs", &bytes).await;
-    let ask = async |id: &str, body: &str| {
+    let call = async |id: &str, body: &str| {
         let url = format!("{}/v1/materials/{id}/tokens", cluster.coordinators[0].url);
         cluster.send(&cluster.http.post(url).bearer_auth(token(SECRET)).body(body.to_owned())).await
     };
-    assert_eq!(verdict(ask("m-nobody", "").await).await, refusal(404, "not_found"));
+    assert_eq!(status_and_code(call("m-nobody", "").await).await, rejection(404, "not_found"));
     for wrong in ["{\"expires_in_s\":901}", "{\"expires_in_s\":0}", "{\"for\":1}", "x"] {
-        assert_eq!(verdict(ask(id.as_str(), wrong).await).await, refusal(400, "bad_request"), "{wrong}");
+        assert_eq!(status_and_code(call(id.as_str(), wrong).await).await, rejection(400, "bad_request"), "{wrong}");
     }
-    let answer = ask(id.as_str(), "").await;
+    let response = call(id.as_str(), "").await;
     assert_eq!(
-        (answer.status().as_u16(), &answer.headers()[header::CACHE_CONTROL]),
+        (response.status().as_u16(), &response.headers()[header::CACHE_CONTROL]),
         (201, &"no-store".parse().unwrap())
     );
-    let made: MadeToken = answer.json().await.unwrap();
+    let issued: IssuedToken = response.json().await.unwrap();
 
     for server in cluster.coordinators.iter().chain(&cluster.nodes) {
         for path in
@@ -224,26 +232,32 @@ async fn a_material_token_reads_only_its_material_and_expires() {
         {
             let of = |id: &MaterialId| format!("{}{}", server.url, path.replace("ID", id.as_str()));
             let join = if path.contains('?') { '&' } else { '?' };
-            for (way, request) in [
-                ("query", cluster.http.get(format!("{}{join}token={}", of(&id), made.token))),
-                ("header", cluster.http.get(of(&id)).bearer_auth(&made.token)),
-                ("cookie", cluster.http.get(of(&id)).header(header::COOKIE, format!("microtome_token={}", made.token))),
+            for (carrier, request) in [
+                ("query", cluster.http.get(format!("{}{join}token={}", of(&id), issued.token))),
+                ("header", cluster.http.get(of(&id)).bearer_auth(&issued.token)),
+                (
+                    "cookie",
+                    cluster.http.get(of(&id)).header(header::COOKIE, format!("microtome_token={}", issued.token)),
+                ),
             ] {
                 // Only the query token survives a redirect to another port.
                 let moved = server.url != cluster.client.material(&id).await.unwrap().replicas[0].url;
-                if moved && way != "query" {
+                if moved && carrier != "query" {
                     continue;
                 }
-                assert_eq!(cluster.send(&request).await.status(), 200, "{way} {}", of(&id));
+                assert_eq!(cluster.send(&request).await.status(), 200, "{carrier} {}", of(&id));
             }
-            assert_eq!(get(&cluster, &of(&other), &made.token).await, refusal(403, "forbidden"), "{}", of(&other));
-            assert_eq!(verdict(cluster.http.get(of(&id)).send().await.unwrap()).await, refusal(401, "unauthorized"));
+            assert_eq!(get(&cluster, &of(&other), &issued.token).await, rejection(403, "forbidden"), "{}", of(&other));
+            assert_eq!(
+                status_and_code(cluster.http.get(of(&id)).send().await.unwrap()).await,
+                rejection(401, "unauthorized")
+            );
         }
         for path in
             ["/v1/materials".to_owned(), "/v1/nodes".to_owned(), "/metrics".to_owned(), format!("/v1/uploads/{id}")]
         {
-            let answer = get(&cluster, &format!("{}{path}", server.url), &made.token).await;
-            assert_eq!(answer, refusal(403, "forbidden"), "{path}");
+            let response = get(&cluster, &format!("{}{path}", server.url), &issued.token).await;
+            assert_eq!(response, rejection(403, "forbidden"), "{path}");
         }
         for (method, path) in [
             (Method::DELETE, format!("/v1/materials/{id}")),
@@ -252,12 +266,12 @@ async fn a_material_token_reads_only_its_material_and_expires() {
             (Method::POST, "/v1/uploads".to_owned()),
         ] {
             let request = cluster.http.request(method.clone(), format!("{}{path}", server.url)).body("{}");
-            let answer = request.try_clone().unwrap().bearer_auth(&made.token).send().await.unwrap();
-            assert_eq!(verdict(answer).await, refusal(403, "forbidden"), "{method} {path}");
+            let response = request.try_clone().unwrap().bearer_auth(&issued.token).send().await.unwrap();
+            assert_eq!(status_and_code(response).await, rejection(403, "forbidden"), "{method} {path}");
             // Browsers send cookies automatically, so a cookie must not authorise changes.
             let cookie = format!("microtome_token={}", token(SECRET));
-            let answer = request.header(header::COOKIE, cookie).send().await.unwrap();
-            assert_eq!(verdict(answer).await, refusal(401, "unauthorized"), "{method} {path}");
+            let response = request.header(header::COOKIE, cookie).send().await.unwrap();
+            assert_eq!(status_and_code(response).await, rejection(401, "unauthorized"), "{method} {path}");
         }
     }
 
@@ -267,26 +281,27 @@ async fn a_material_token_reads_only_its_material_and_expires() {
     let ending = Signer::from_secret(SECRET).unwrap().sign(&ending).unwrap();
     let holder = cluster.client.material(&id).await.unwrap().replicas[0].url.clone();
     let tile = format!("{holder}/tiles/{id}/0/0_0.jpg?token={ending}");
-    assert_eq!(cluster.ask(&tile).await.status(), 200);
+    assert_eq!(cluster.get_response(&tile).await.status(), 200);
     let ended = eventually("the token has expired", || async {
-        let answer = cluster.ask(&tile).await;
-        (answer.status() != 200).then_some(answer)
+        let response = cluster.get_response(&tile).await;
+        (response.status() != 200).then_some(response)
     })
     .await;
     // No login challenge: the user only needs to request another material token.
     assert!(!ended.headers().contains_key(header::WWW_AUTHENTICATE));
-    assert_eq!(verdict(ended).await, refusal(403, "material_token_expired"));
+    assert_eq!(status_and_code(ended).await, rejection(403, "material_token_expired"));
 }
 
 /// URLs end up in server and proxy logs, and in excerpts that people copy.
 #[tokio::test(flavor = "multi_thread")]
 async fn tokens_never_appear_in_logs_or_responses() {
-    let loud = "debug,microtome=trace,microtome_server=trace,microtome_node=trace,microtome_coordinator=trace,hyper=trace,\
+    let verbose = "debug,microtome=trace,microtome_server=trace,microtome_node=trace,microtome_coordinator=trace,hyper=trace,\
                 hyper_util=trace,reqwest=trace,openraft=warn,sled=warn";
-    let chatty = |place: Place| Place { environment: vec![("MICROTOME_LOG".to_owned(), loud.to_owned())], ..place };
-    let places: Vec<Place> = loopback(5).into_iter().map(chatty).collect();
-    let mut cluster = Cluster::start_at(&places[..3], &places[3..], Some(SECRET)).await;
-    let (_, bytes) = slides::drawn(cluster.dir.path(), 700, 500);
+    let chatty =
+        |spec: ServerSpec| ServerSpec { environment: vec![("MICROTOME_LOG".to_owned(), verbose.to_owned())], ..spec };
+    let specs: Vec<ServerSpec> = loopback(5).into_iter().map(chatty).collect();
+    let mut cluster = Cluster::start_at(&specs[..3], &specs[3..], Some(SECRET)).await;
+    let (_, bytes) = slides::generate(cluster.dir.path(), 700, 500);
     let id = put(&cluster, "drawn.svs", &bytes).await;
     let good = token(SECRET);
     let wrong = Signer::from_secret("another secret, as long").unwrap();
@@ -298,9 +313,9 @@ async fn tokens_never_appear_in_logs_or_responses() {
         .no_proxy()
         .tls_certs_only([])
         .redirect(reqwest::redirect::Policy::none())
-        .timeout(PATIENCE);
+        .timeout(TEST_TIMEOUT);
     let plain = plain.build().unwrap();
-    let mut answers = Vec::new();
+    let mut responses = Vec::new();
     let all = |cluster: &Cluster| -> Vec<String> {
         cluster.coordinators.iter().chain(&cluster.nodes).filter(|one| one.runs()).map(|one| one.url.clone()).collect()
     };
@@ -321,44 +336,44 @@ async fn tokens_never_appear_in_logs_or_responses() {
         "/".to_owned(),
         "/metrics".to_owned(),
     ];
-    let every = async |cluster: &Cluster, answers: &mut Vec<(String, Response)>| {
+    let request_all = async |cluster: &Cluster, responses: &mut Vec<(String, Response)>| {
         for server in all(cluster) {
             for path in &paths {
                 for token in tokens {
                     let join = if path.contains('?') { '&' } else { '?' };
                     for method in [Method::GET, Method::POST] {
                         let request = plain.request(method, format!("{server}{path}{join}token={token}"));
-                        answers.push((path.clone(), request.send().await.unwrap()));
+                        responses.push((path.clone(), request.send().await.unwrap()));
                     }
                 }
                 let cookie = format!("microtome_token={good}");
                 let request = plain.get(format!("{server}{path}")).header(header::COOKIE, cookie);
-                answers.push((path.clone(), request.send().await.unwrap()));
+                responses.push((path.clone(), request.send().await.unwrap()));
             }
         }
     };
-    every(&cluster, &mut answers).await;
+    request_all(&cluster, &mut responses).await;
     // Make forwarded requests fail by stopping the leader and a node.
     let leader = cluster.client.cluster().await.unwrap().leader as usize - 1;
     cluster.coordinators[leader].signal("STOP");
     cluster.nodes[0].kill();
     let follower = cluster.coordinators[(leader + 1) % 3].url.clone();
-    let ask =
+    let call =
         |path: String| plain.get(format!("{follower}{path}?token={good}")).timeout(Duration::from_secs(30)).send();
-    answers.extend(ask("/v1/cluster".to_owned()).await.ok().map(|answer| ("stopped".to_owned(), answer)));
+    responses.extend(call("/v1/cluster".to_owned()).await.ok().map(|response| ("stopped".to_owned(), response)));
     cluster.coordinators[leader].signal("CONT");
     cluster.coordinators[leader].kill();
-    answers.push(("killed".to_owned(), ask(format!("/v1/materials/{id}")).await.unwrap()));
+    responses.push(("killed".to_owned(), call(format!("/v1/materials/{id}")).await.unwrap()));
     let creation = plain.post(format!("{follower}/v1/uploads?token={good}")).header("Tus-Resumable", "1.0.0");
     let creation = creation.header("Upload-Length", 9).header(header::CONTENT_TYPE, "application/offset+octet-stream");
-    answers.push(("creation".to_owned(), creation.body(vec![0; 3]).send().await.unwrap()));
+    responses.push(("creation".to_owned(), creation.body(vec![0; 3]).send().await.unwrap()));
 
     let parts: Vec<&str> =
         tokens.iter().flat_map(|token| token.split('.').skip(usize::from(token.contains('.')))).collect();
     let mut statuses = BTreeMap::<u16, u32>::new();
-    for (path, answer) in answers {
-        *statuses.entry(answer.status().as_u16()).or_default() += 1;
-        for (name, value) in answer.headers() {
+    for (path, response) in responses {
+        *statuses.entry(response.status().as_u16()).or_default() += 1;
+        for (name, value) in response.headers() {
             // A redirect has to carry the token.
             if name != header::LOCATION {
                 assert!(
@@ -367,7 +382,7 @@ async fn tokens_never_appear_in_logs_or_responses() {
                 );
             }
         }
-        let body = answer.bytes().await.unwrap_or_default();
+        let body = response.bytes().await.unwrap_or_default();
         let body = String::from_utf8_lossy(&body).into_owned();
         assert!(!parts.iter().any(|part| body.contains(part)), "{path}: {body}");
     }
@@ -389,8 +404,8 @@ async fn tokens_never_appear_in_logs_or_responses() {
 /// must keep working together.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_secret_is_rotated_while_the_cluster_works() {
-    let places = loopback(2);
-    let mut cluster = Cluster::start_at(&places[..1], &places[1..], Some(SECRET)).await;
+    let specs = loopback(2);
+    let mut cluster = Cluster::start_at(&specs[..1], &specs[1..], Some(SECRET)).await;
     let id = put(&cluster, "noise", &noise(100_000, 1)).await;
     let new = "the secret of the time after";
     let urls = vec![cluster.coordinators[0].url.clone()];
@@ -402,7 +417,7 @@ async fn a_secret_is_rotated_while_the_cluster_works() {
     for (stage, auth) in stages.iter().enumerate() {
         fs::write(cluster.dir.path().join("cluster.toml"), configuration(&urls, auth)).unwrap();
         let by = if stage == 0 { SECRET } else { new };
-        cluster.client = Client::new(urls.clone(), Some(token(by))).with_deadline(PATIENCE);
+        cluster.client = Client::new(urls.clone(), Some(token(by))).with_deadline(TEST_TIMEOUT);
         for restarted in [true, false] {
             let server = if restarted { &mut cluster.coordinators[0] } else { &mut cluster.nodes[0] };
             server.kill();
@@ -421,7 +436,7 @@ async fn a_secret_is_rotated_while_the_cluster_works() {
     }
     for server in [&cluster.coordinators[0], &cluster.nodes[0]] {
         let url = format!("{}/v1/materials/{id}", server.url);
-        assert_eq!(get(&cluster, &url, &token(SECRET)).await, refusal(401, "unauthorized"));
+        assert_eq!(get(&cluster, &url, &token(SECRET)).await, rejection(401, "unauthorized"));
     }
 }
 
@@ -433,9 +448,9 @@ async fn a_cluster_uses_its_signing_key_and_the_command_line_issues_tokens() {
     let auth = format!("signing_key_file = \"{}\"\n", key.display());
     let signer = Signer::from_pem(&fs::read_to_string(&key).unwrap()).unwrap();
     let administrator = signer.sign(&Claims::new("story", Role::Administrator, now_s(), 86_400)).unwrap();
-    let places = loopback(4);
-    let cluster = Cluster::start_with(&places[..3], &places[3..], &auth, Some(administrator.clone())).await;
-    let made = |arguments: &[&str]| {
+    let specs = loopback(4);
+    let cluster = Cluster::start_with(&specs[..3], &specs[3..], &auth, Some(administrator.clone())).await;
+    let issue = |arguments: &[&str]| {
         let output = cluster.command(&[&["token", "--config", "cluster.toml"], arguments].concat());
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         String::from_utf8(output.stdout).unwrap().trim().to_owned()
@@ -444,46 +459,46 @@ async fn a_cluster_uses_its_signing_key_and_the_command_line_issues_tokens() {
         let ring = microtome_proto::token::KeyRing::new(vec![signer.key()], []);
         ring.check(token, now_s()).unwrap()
     };
-    assert_eq!(bearer(&made(&[])).role, Role::Administrator);
-    let viewer = bearer(&made(&["--role", "viewer", "--material", "m-1", "--expires-in", "90s"]));
+    assert_eq!(bearer(&issue(&[])).role, Role::Administrator);
+    let viewer = bearer(&issue(&["--role", "viewer", "--material", "m-1", "--expires-in", "90s"]));
     assert_eq!((viewer.role, viewer.material), (Role::Viewer, Some("m-1".parse().unwrap())));
     assert!((60..=90).contains(&(viewer.validity.until_s - now_s())));
-    let uploader = bearer(&made(&["--space", "lab", "--name", "bob", "--for", "1h"]));
+    let uploader = bearer(&issue(&["--space", "lab", "--name", "bob", "--for", "1h"]));
     assert_eq!(
         (uploader.role, uploader.space.as_deref(), uploader.name.as_str()),
         (Role::Uploader, Some("lab"), "bob")
     );
-    let keys: Value = serde_json::from_str(&made(&["--public-key"])).unwrap();
+    let keys: Value = serde_json::from_str(&issue(&["--public-key"])).unwrap();
     assert_eq!(keys, signer.jwks().unwrap());
     for wrong in [&["--role", "uploader"][..], &["--role", "viewer"], &["--role", "administrator", "--space", "x"]] {
         let output = cluster.command(&[&["token", "--config", "cluster.toml"], wrong].concat());
         assert_eq!(output.status.code(), Some(2), "{wrong:?}");
     }
     let url = format!("{}/v1/cluster", cluster.coordinators[1].url);
-    let told = cluster.send(&cluster.http.get(&url).bearer_auth(made(&[]))).await;
-    assert_eq!(told.json::<Value>().await.unwrap()["auth"], "on");
-    assert_eq!(get(&cluster, &url, &token(SECRET)).await, refusal(401, "unauthorized"));
+    let response = cluster.send(&cluster.http.get(&url).bearer_auth(issue(&[]))).await;
+    assert_eq!(response.json::<Value>().await.unwrap()["auth"], "on");
+    assert_eq!(get(&cluster, &url, &token(SECRET)).await, rejection(401, "unauthorized"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_without_authentication_warns_about_it() {
     let cluster = Cluster::start(1, 1).await;
     assert_eq!(cluster.command_json(&["cluster"])["auth"], "off");
-    let shown = String::from_utf8(cluster.command(&["cluster"]).stdout).unwrap();
-    assert!(shown.contains("NOT CHECKED"), "{shown}");
+    let output = String::from_utf8(cluster.command(&["cluster"]).stdout).unwrap();
+    assert!(output.contains("NOT CHECKED"), "{output}");
     for server in [&cluster.coordinators[0], &cluster.nodes[0]] {
         assert!(server.log().contains("no secret is set"), "{}", server.log());
     }
     let url = format!("{}/v1/materials/m-1/tokens", cluster.coordinators[0].url);
-    let answer = cluster.send(&cluster.http.post(url)).await;
-    assert_eq!(verdict(answer).await, refusal(404, "not_found"));
+    let response = cluster.send(&cluster.http.post(url)).await;
+    assert_eq!(status_and_code(response).await, rejection(404, "not_found"));
 }
 
 /// Identity providers include a user's groups and roles in the token.
 #[tokio::test(flavor = "multi_thread")]
 async fn coordinators_and_nodes_accept_a_30_kb_token() {
-    let places = loopback(2);
-    let cluster = Cluster::start_at(&places[..1], &places[1..], Some(SECRET)).await;
+    let specs = loopback(2);
+    let cluster = Cluster::start_at(&specs[..1], &specs[1..], Some(SECRET)).await;
     let signed = |len: usize| {
         let claims = Claims::new(&"a".repeat(len), Role::Administrator, now_s(), 600);
         Signer::from_secret(SECRET).unwrap().sign(&claims).unwrap()
@@ -493,6 +508,6 @@ async fn coordinators_and_nodes_accept_a_30_kb_token() {
     for server in cluster.coordinators.iter().chain(&cluster.nodes) {
         let url = format!("{}/metrics", server.url);
         assert_eq!(cluster.http.get(&url).bearer_auth(&long).send().await.unwrap().status(), 200, "{}", server.name);
-        assert_eq!(get(&cluster, &url, &too_long).await, refusal(401, "unauthorized"), "{}", server.name);
+        assert_eq!(get(&cluster, &url, &too_long).await, rejection(401, "unauthorized"), "{}", server.name);
     }
 }

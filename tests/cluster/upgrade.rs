@@ -1,6 +1,6 @@
 //! Upgrades: data from earlier versions is readable, and mixed versions work together.
 
-use crate::harness::{Cluster, Place, blake3, eventually, loopback, noise, token};
+use crate::harness::{Cluster, ServerSpec, blake3, eventually, loopback, noise, token};
 use microtome_proto::{
     MaterialId,
     material::{Material, MaterialState},
@@ -25,18 +25,18 @@ fn lines() -> Vec<u8> {
 async fn data_from_0_1_is_readable() {
     let dir = tempfile::tempdir().unwrap();
     assert!(Command::new("tar").args(["-xzf", STORED, "-C"]).arg(dir.path()).status().unwrap().success());
-    let mut places = loopback(3);
-    for (place, name) in places.iter_mut().zip(["coordinator-1", "node-1", "node-2"]) {
-        place.data_dir = Some(dir.path().join("0.1.0").join(name));
+    let mut specs = loopback(3);
+    for (spec, name) in specs.iter_mut().zip(["coordinator-1", "node-1", "node-2"]) {
+        spec.data_dir = Some(dir.path().join("0.1.0").join(name));
     }
-    let mut cluster = Cluster::start_at(&places[..1], &places[1..], None).await;
+    let mut cluster = Cluster::start_at(&specs[..1], &specs[1..], None).await;
     let all = cluster.client.materials(&PageQuery::default()).await.unwrap().items;
     let named: BTreeMap<&str, &Material> = all.iter().map(|material| (material.name.as_str(), material)).collect();
     assert_eq!(all.len(), 5, "{named:?}");
     for (name, population) in
         [("slide.png", 2), ("lines.txt", 1), ("slide tissue mask.png", 2), ("slide tissue summary.json", 2)]
     {
-        let material = cluster.wait_until_whole(&named[name].id).await;
+        let material = cluster.wait_until_replicated(&named[name].id).await;
         assert_eq!((material.state, material.population), (MaterialState::Ready, population), "{name}");
         for replica in &material.replicas {
             let bytes = cluster.get(&format!("{}/v1/materials/{}/file", replica.url, material.id)).await;
@@ -47,7 +47,7 @@ async fn data_from_0_1_is_readable() {
     let run = cluster.client.runs(&PageQuery::default()).await.unwrap().items.remove(0);
     assert_eq!((run.state, run.name.as_str(), run.outputs.len()), (RunState::Done, "tissue of 0.1.0", 2));
     let node = cluster.nodes[1].url.clone();
-    let tile = cluster.ask(&format!("{node}/tiles/{}/0/0_0.jpg", named["slide.png"].id)).await;
+    let tile = cluster.get_response(&format!("{node}/tiles/{}/0/0_0.jpg", named["slide.png"].id)).await;
     assert_eq!((tile.status().as_u16(), &tile.headers()["content-type"]), (200, &"image/jpeg".parse().unwrap()));
 
     // The upload resumes at its offset.
@@ -56,7 +56,7 @@ async fn data_from_0_1_is_readable() {
     let offset = cluster.http.head(&url).header("Tus-Resumable", "1.0.0").send().await.unwrap();
     assert_eq!(offset.headers()["upload-offset"], "65536");
     assert_eq!(cluster.patch(&url, 65_536, lines()[65_536..].to_vec()).await.status(), 204);
-    let whole = cluster.wait_until_whole(&half.id).await;
+    let whole = cluster.wait_until_replicated(&half.id).await;
     assert_eq!(whole.blake3.as_deref(), Some(blake3(&lines()).as_str()));
 
     // The cluster works with the new protocol, also after a restart.
@@ -65,14 +65,14 @@ async fn data_from_0_1_is_readable() {
     })
     .await;
     let new = cluster.put("new.bin", &noise(300_000, 5), 2).await;
-    cluster.wait_until_whole(&new.id).await;
+    cluster.wait_until_replicated(&new.id).await;
     for server in cluster.coordinators.iter_mut().chain(&mut cluster.nodes) {
         server.kill();
         server.start();
     }
     cluster.wait_for_nodes(2).await;
     for id in all.iter().map(|material| &material.id).chain([&new.id]) {
-        cluster.wait_until_whole(id).await;
+        cluster.wait_until_replicated(id).await;
     }
 }
 
@@ -86,11 +86,11 @@ const SECRET_OF_0_6: &str = "stored by version 0.6.0";
 async fn a_cluster_of_0_6_opens_with_its_files_users_and_runs() {
     let dir = tempfile::tempdir().unwrap();
     assert!(Command::new("tar").args(["-xzf", STORED_BY_0_6, "-C"]).arg(dir.path()).status().unwrap().success());
-    let mut places = loopback(3);
-    for (place, name) in places.iter_mut().zip(["coordinator-1", "node-1", "node-2"]) {
-        place.data_dir = Some(dir.path().join("0.6.0").join(name));
+    let mut specs = loopback(3);
+    for (spec, name) in specs.iter_mut().zip(["coordinator-1", "node-1", "node-2"]) {
+        spec.data_dir = Some(dir.path().join("0.6.0").join(name));
     }
-    let cluster = Cluster::start_at(&places[..1], &places[1..], Some(SECRET_OF_0_6)).await;
+    let cluster = Cluster::start_at(&specs[..1], &specs[1..], Some(SECRET_OF_0_6)).await;
     let server = &cluster.coordinators[0].url;
     eventually("the new protocol", || async {
         (cluster.client.cluster().await.ok()?.protocol == PROTOCOL).then_some(())
@@ -121,7 +121,7 @@ async fn a_cluster_of_0_6_opens_with_its_files_users_and_runs() {
     let all = cluster.client.materials(&PageQuery::default()).await.unwrap().items;
     assert_eq!(all.iter().filter(|material| material.name == "slide.png").count(), 1, "{all:?}");
     for material in all.iter().filter(|material| material.name != "half.txt") {
-        let material = cluster.wait_until_whole(&material.id).await;
+        let material = cluster.wait_until_replicated(&material.id).await;
         for replica in &material.replicas {
             let file = format!("{}/v1/materials/{}/file", replica.url, material.id);
             let bytes = cluster.http.get(file).bearer_auth(token(SECRET_OF_0_6)).send().await.unwrap();
@@ -143,7 +143,7 @@ async fn a_cluster_of_0_6_opens_with_its_files_users_and_runs() {
     let rest = cluster.http.patch(&url).bearer_auth(&administrator).header("Tus-Resumable", "1.0.0");
     let rest = rest.header("Upload-Offset", 65_536).header("Content-Type", "application/offset+octet-stream");
     assert_eq!(rest.body(lines()[65_536..].to_vec()).send().await.unwrap().status(), 204);
-    assert_eq!(cluster.wait_until_whole(&half.id).await.blake3.as_deref(), Some(blake3(&lines()).as_str()));
+    assert_eq!(cluster.wait_until_replicated(&half.id).await.blake3.as_deref(), Some(blake3(&lines()).as_str()));
 }
 
 /// Requires the binary of the previous version:
@@ -158,16 +158,16 @@ async fn a_cluster_is_upgraded_one_server_after_the_other() {
         eprintln!("skipped: set MICROTOME_BEFORE to the binary of the previous version");
         return;
     };
-    let mut places = loopback(5);
-    places.iter_mut().for_each(|place: &mut Place| place.program = Some(before.clone().into()));
-    let mut cluster = Cluster::start_at(&places[..3], &places[3..], None).await;
+    let mut specs = loopback(5);
+    specs.iter_mut().for_each(|spec: &mut ServerSpec| spec.program = Some(before.clone().into()));
+    let mut cluster = Cluster::start_at(&specs[..3], &specs[3..], None).await;
     let mut stored: Vec<(MaterialId, Vec<u8>)> = Vec::new();
     for upgraded in 0..=5 {
         let bytes = noise(400_000, upgraded);
         let material = cluster.put(&format!("{upgraded}.bin"), &bytes, 2).await;
         stored.push((material.id, bytes));
         for (id, bytes) in &stored {
-            let material = cluster.wait_until_whole(id).await;
+            let material = cluster.wait_until_replicated(id).await;
             for replica in &material.replicas {
                 assert!(cluster.get(&format!("{}/v1/materials/{id}/file", replica.url)).await == *bytes, "{id}");
             }

@@ -29,17 +29,17 @@ async fn a_plain_tus_client_uploads_in_pieces() {
     assert!(url.starts_with(&cluster.nodes[0].url), "the bytes go straight to a node: {url}");
 
     let head = || async {
-        let answer = cluster.http.head(&url).header("Tus-Resumable", "1.0.0").send().await.unwrap();
-        assert_eq!(answer.status(), 200);
-        answer.headers()["upload-offset"].to_str().unwrap().parse::<usize>().unwrap()
+        let response = cluster.http.head(&url).header("Tus-Resumable", "1.0.0").send().await.unwrap();
+        assert_eq!(response.status(), 200);
+        response.headers()["upload-offset"].to_str().unwrap().parse::<usize>().unwrap()
     };
     let mut offset = head().await;
     assert_eq!(offset, 0);
     for piece in bytes.chunks(33_333) {
-        let answer = cluster.patch(&url, offset as u64, piece.to_vec()).await;
-        assert_eq!(answer.status(), 204);
+        let response = cluster.patch(&url, offset as u64, piece.to_vec()).await;
+        assert_eq!(response.status(), 204);
         offset += piece.len();
-        assert_eq!(answer.headers()["upload-offset"].to_str().unwrap(), offset.to_string());
+        assert_eq!(response.headers()["upload-offset"].to_str().unwrap(), offset.to_string());
     }
     let wrong = cluster.patch(&url, 5, b"late".to_vec()).await;
     assert_eq!(wrong.status(), 409);
@@ -61,20 +61,20 @@ async fn an_upload_url_returns_its_metadata_and_contents() {
     let creation = creation.header("Tus-Resumable", "1.0.0").header("Upload-Length", bytes.len());
     let created = cluster.send(&creation.header("Upload-Metadata", metadata)).await;
     let url = created.headers()["location"].to_str().unwrap().to_owned();
-    let told = async |cluster: &Cluster| {
+    let stored_metadata = async |cluster: &Cluster| {
         let head = cluster.http.head(&url).header("Tus-Resumable", "1.0.0").send().await.unwrap();
         head.headers()["upload-metadata"].to_str().unwrap().to_owned()
     };
-    assert_eq!(told(&cluster).await, metadata);
+    assert_eq!(stored_metadata(&cluster).await, metadata);
     assert_eq!(cluster.patch(&url, 0, bytes[..50_000].to_vec()).await.status(), 204);
     let early = cluster.http.get(&url).send().await.unwrap();
     assert_eq!((early.status().as_u16(), problem_code(early).await.as_str()), (503, "unavailable"));
     cluster.nodes[0].kill();
     cluster.nodes[0].start();
     cluster.wait_for_nodes(1).await;
-    assert_eq!(told(&cluster).await, metadata);
+    assert_eq!(stored_metadata(&cluster).await, metadata);
     assert_eq!(cluster.patch(&url, 50_000, bytes[50_000..].to_vec()).await.status(), 204);
-    assert_eq!(told(&cluster).await, metadata);
+    assert_eq!(stored_metadata(&cluster).await, metadata);
     let whole = cluster.http.get(&url).send().await.unwrap();
     assert_eq!((whole.status().as_u16(), &whole.headers()["tus-resumable"]), (200, &"1.0.0".parse().unwrap()));
     assert_eq!(whole.bytes().await.unwrap(), bytes);
@@ -84,8 +84,8 @@ async fn an_upload_url_returns_its_metadata_and_contents() {
     assert_eq!(cluster.http.get(&url).send().await.unwrap().status(), 404);
 }
 
-async fn problem_code(answer: reqwest::Response) -> String {
-    let problem: serde_json::Value = answer.json().await.unwrap();
+async fn problem_code(response: reqwest::Response) -> String {
+    let problem: serde_json::Value = response.json().await.unwrap();
     problem["code"].as_str().unwrap().to_owned()
 }
 
@@ -99,7 +99,7 @@ async fn creation_with_upload_works_at_any_coordinator() {
         let typed = creation.header("Tus-Resumable", "1.0.0").header("Content-Type", "application/offset+octet-stream");
         typed.header("Upload-Length", bytes.len()).body(body.to_vec())
     };
-    let header = |answer: &reqwest::Response, name: &str| answer.headers()[name].to_str().unwrap().to_owned();
+    let header = |response: &reqwest::Response, name: &str| response.headers()[name].to_str().unwrap().to_owned();
     for (coordinator, len) in cluster.coordinators.iter().zip([bytes.len(), 1_234_567, 0]) {
         let created = cluster.send(&create(coordinator, &bytes[..len])).await;
         assert_eq!(created.status(), 201);
@@ -123,9 +123,9 @@ async fn creation_with_upload_works_at_any_coordinator() {
     assert_eq!((header(&head, "upload-offset"), header(&head, "upload-length")), ("0".to_owned(), "0".to_owned()));
     let summed =
         create(&cluster.coordinators[0], &bytes).header("Upload-Checksum", "sha1 Kq5sNclPz7QV2+lfQIuc6R7oRu0=");
-    let refused = cluster.send(&summed).await;
-    assert_eq!(refused.status(), 460);
-    let url = header(&refused, "location");
+    let rejected = cluster.send(&summed).await;
+    assert_eq!(rejected.status(), 460);
+    let url = header(&rejected, "location");
     assert_eq!(cluster.patch(&url, 0, bytes.clone()).await.status(), 204, "it can be sent once more");
 }
 
@@ -135,7 +135,7 @@ async fn creation_with_upload_works_at_any_coordinator() {
 async fn an_upload_outlives_its_node() {
     let mut cluster = Cluster::start(1, 1).await;
     let bytes = noise(40_000_000, 2);
-    let wanted = CreateMaterial {
+    let request = CreateMaterial {
         name: "big.bin".to_owned(),
         size: bytes.len() as u64,
         media_type: None,
@@ -143,21 +143,22 @@ async fn an_upload_outlives_its_node() {
         population: Some(1),
         ..CreateMaterial::default()
     };
-    let material = cluster.client.create_material(&wanted).await.unwrap();
+    let material = cluster.client.create_material(&request).await.unwrap();
     assert_eq!(material.state, MaterialState::Receiving);
     let url = material.upload_url.unwrap();
     assert_eq!(cluster.patch(&url, 0, bytes[..16_000_000].to_vec()).await.status(), 204);
     cluster.nodes[0].kill();
     cluster.nodes[0].start();
     let offset = eventually("the node knows its upload", || async {
-        let answer = cluster.http.head(&url).header("Tus-Resumable", "1.0.0").send().await.ok()?;
-        (answer.status() == 200).then(|| answer.headers()["upload-offset"].to_str().unwrap().parse::<usize>().unwrap())
+        let response = cluster.http.head(&url).header("Tus-Resumable", "1.0.0").send().await.ok()?;
+        (response.status() == 200)
+            .then(|| response.headers()["upload-offset"].to_str().unwrap().parse::<usize>().unwrap())
     })
     .await;
     assert!(offset <= 16_000_000 && offset > 16_000_000 - (16 << 10), "acknowledged 16,000,000, kept {offset}");
     assert_eq!(cluster.patch(&url, offset as u64, bytes[offset..].to_vec()).await.status(), 204);
-    let whole = cluster.wait_until_whole(&material.id).await;
-    assert_eq!(whole.blake3, wanted.blake3);
+    let whole = cluster.wait_until_replicated(&material.id).await;
+    assert_eq!(whole.blake3, request.blake3);
     // Acknowledged data is durable: check the file on disk after another kill.
     cluster.nodes[0].kill();
     let file = cluster.nodes[0].data_dir.join("materials").join(material.id.as_str()).join("file");
@@ -207,7 +208,7 @@ async fn put_resumes_after_it_was_killed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_upload_with_the_wrong_hash_is_rejected_and_not_published() {
     let cluster = Cluster::start(1, 1).await;
-    let wanted = CreateMaterial {
+    let request = CreateMaterial {
         name: "other.bin".to_owned(),
         size: 1000,
         media_type: None,
@@ -215,10 +216,10 @@ async fn an_upload_with_the_wrong_hash_is_rejected_and_not_published() {
         population: Some(1),
         ..CreateMaterial::default()
     };
-    let material = cluster.client.create_material(&wanted).await.unwrap();
-    let answer = cluster.patch(&material.upload_url.unwrap(), 0, noise(1000, 4)).await;
-    assert_eq!(answer.status(), 422);
-    let problem: serde_json::Value = answer.json().await.unwrap();
+    let material = cluster.client.create_material(&request).await.unwrap();
+    let response = cluster.patch(&material.upload_url.unwrap(), 0, noise(1000, 4)).await;
+    assert_eq!(response.status(), 422);
+    let problem: serde_json::Value = response.json().await.unwrap();
     assert_eq!(problem["code"], "hash_mismatch");
     let file = format!("{}/v1/materials/{}/file", cluster.coordinators[0].url, material.id);
     let status = cluster.http.get(&file).send().await.unwrap().status();

@@ -52,25 +52,25 @@ fn take<'a>(bytes: &mut &'a [u8], len: usize) -> Option<&'a [u8]> {
 }
 
 /// Number of injected failures and short transfers.
-pub fn faults(record: &[u8]) -> usize {
-    calls(record).filter(|(_, call)| call.kind == b'!').count()
+pub fn faults(journal: &[u8]) -> usize {
+    calls(journal).filter(|(_, call)| call.kind == b'!').count()
 }
 
 /// Probabilities that decide the outcome of unsynced writes.
 #[derive(Debug, Clone, Copy)]
-pub struct Fate {
+pub struct UnsyncedOdds {
     /// Fraction of writes that survive, and of surviving sectors in a torn write.
     pub kept: f64,
     /// Fraction of writes that are torn.
     pub torn: f64,
 }
 
-impl Fate {
+impl UnsyncedOdds {
     pub const KEPT: Self = Self { kept: 1.0, torn: 0.0 };
     pub const LOST: Self = Self { kept: 0.0, torn: 0.0 };
 
-    pub fn any(chance: &mut StdRng) -> Self {
-        let mut one_of = |all: [f64; 4]| all[chance.random_range(0..4)];
+    pub fn random(rng: &mut StdRng) -> Self {
+        let mut one_of = |all: [f64; 4]| all[rng.random_range(0..4)];
         Self { kept: one_of([0.0, 0.3, 0.7, 0.95]), torn: one_of([0.0, 0.3, 0.6, 1.0]) }
     }
 }
@@ -83,7 +83,7 @@ struct Change<'a> {
     data: Option<&'a [u8]>,
     is_durable: bool,
     /// A sync that should have covered it failed.
-    is_given_up: bool,
+    sync_failed: bool,
 }
 
 #[derive(Debug, Default)]
@@ -94,7 +94,7 @@ struct Contents<'a> {
 
 impl Contents<'_> {
     fn sync(&mut self) {
-        self.changes.iter_mut().for_each(|change| change.is_durable |= !change.is_given_up);
+        self.changes.iter_mut().for_each(|change| change.is_durable |= !change.sync_failed);
         if self.changes.iter().all(|change| change.is_durable) {
             for change in std::mem::take(&mut self.changes) {
                 apply(&mut self.durable, &change, |_| true);
@@ -102,13 +102,13 @@ impl Contents<'_> {
         }
     }
 
-    fn after(&self, fate: Fate, chance: &mut StdRng) -> Vec<u8> {
+    fn after(&self, odds: UnsyncedOdds, rng: &mut StdRng) -> Vec<u8> {
         let mut bytes = self.durable.clone();
         for change in &self.changes {
-            let is_torn = !change.is_durable && change.data.is_some() && chance.random_bool(fate.torn);
+            let is_torn = !change.is_durable && change.data.is_some() && rng.random_bool(odds.torn);
             if is_torn {
-                apply(&mut bytes, change, |_| chance.random_bool(fate.kept.max(0.5)));
-            } else if change.is_durable || chance.random_bool(fate.kept) {
+                apply(&mut bytes, change, |_| rng.random_bool(odds.kept.max(0.5)));
+            } else if change.is_durable || rng.random_bool(odds.kept) {
                 apply(&mut bytes, change, |_| true);
             }
         }
@@ -136,24 +136,24 @@ type Names = BTreeMap<String, usize>;
 
 /// A change of directory entries: a removal, an addition, or both for a rename.
 #[derive(Debug)]
-struct Naming<'a> {
-    lost: Option<(usize, &'a str)>,
-    got: Option<(usize, &'a str, usize)>,
+struct EntryChange<'a> {
+    removed: Option<(usize, &'a str)>,
+    added: Option<(usize, &'a str, usize)>,
     is_durable: bool,
 }
 
-impl Naming<'_> {
+impl EntryChange<'_> {
     /// The folder whose sync makes it durable.
     fn folder(&self) -> Option<usize> {
-        self.got.map(|(folder, ..)| folder).or(self.lost.map(|(folder, _)| folder))
+        self.added.map(|(folder, ..)| folder).or(self.removed.map(|(folder, _)| folder))
     }
 
     fn apply(&self, folders: &mut BTreeMap<usize, Names>) {
-        if let Some((folder, name)) = self.lost {
+        if let Some((folder, name)) = self.removed {
             folders.entry(folder).or_default().remove(name);
         }
-        if let Some((folder, name, what)) = self.got {
-            folders.entry(folder).or_default().insert(name.to_owned(), what);
+        if let Some((folder, name, inode)) = self.added {
+            folders.entry(folder).or_default().insert(name.to_owned(), inode);
         }
     }
 }
@@ -164,15 +164,15 @@ pub struct Disk<'a> {
     count: usize,
     folders: BTreeMap<usize, Names>,
     files: BTreeMap<usize, Contents<'a>>,
-    namings: Vec<Naming<'a>>,
+    entry_changes: Vec<EntryChange<'a>>,
 }
 
 impl<'a> Disk<'a> {
     /// Replays the first `upto` bytes of the journal.
-    pub fn at(record: &'a [u8], upto: usize) -> Self {
+    pub fn at(journal: &'a [u8], upto: usize) -> Self {
         let mut disk = Self { folders: BTreeMap::from([(ROOT, Names::new())]), ..Self::default() };
-        for (_, call) in calls(record).take_while(|(end, _)| *end <= upto) {
-            disk.take(&call);
+        for (_, call) in calls(journal).take_while(|(end, _)| *end <= upto) {
+            disk.replay(&call);
         }
         disk
     }
@@ -183,31 +183,33 @@ impl<'a> Disk<'a> {
             .try_fold(ROOT, |folder, name| self.folders.get(&folder)?.get(name).copied())
     }
 
-    fn place<'b>(&self, path: &'b str) -> Option<(usize, &'b str)> {
+    fn parent_and_name<'b>(&self, path: &'b str) -> Option<(usize, &'b str)> {
         let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
         Some((self.find(folder)?, name))
     }
 
-    fn take(&mut self, call: &Call<'a>) {
+    fn replay(&mut self, call: &Call<'a>) {
         let Call { path, at, data, .. } = *call;
-        let what = self.find(path);
-        let contents = what.and_then(|what| self.files.get_mut(&what));
+        let inode = self.find(path);
+        let contents = inode.and_then(|inode| self.files.get_mut(&inode));
         match call.kind {
             b'w' | b't' => {
                 let data = (call.kind == b'w').then_some(data);
-                let change = Change { at, data, is_durable: false, is_given_up: false };
+                let change = Change { at, data, is_durable: false, sync_failed: false };
                 contents.unwrap_or_else(|| panic!("{path} is unknown")).changes.push(change);
             }
             b's' => match contents {
                 Some(contents) => contents.sync(),
                 None => {
-                    assert!(what.is_some(), "{path} is unknown");
-                    self.namings.iter_mut().for_each(|naming| naming.is_durable |= naming.folder() == what);
+                    assert!(inode.is_some(), "{path} is unknown");
+                    self.entry_changes
+                        .iter_mut()
+                        .for_each(|entry_change| entry_change.is_durable |= entry_change.folder() == inode);
                 }
             },
             b'f' => {
                 let changes = contents.into_iter().flat_map(|contents| &mut contents.changes);
-                changes.for_each(|change| change.is_given_up |= !change.is_durable);
+                changes.for_each(|change| change.sync_failed |= !change.is_durable);
             }
             // The root folder already exists.
             b'm' | b'c' if path.is_empty() => {}
@@ -217,43 +219,43 @@ impl<'a> Disk<'a> {
                     b'm' => drop(self.folders.insert(self.count, Names::new())),
                     _ => drop(self.files.insert(self.count, Contents::default())),
                 }
-                let got = self.place(path).map(|(folder, name)| (folder, name, self.count));
-                self.name(Naming { lost: None, got, is_durable: false });
+                let added = self.parent_and_name(path).map(|(folder, name)| (folder, name, self.count));
+                self.change_entry(EntryChange { removed: None, added, is_durable: false });
             }
             b'u' => {
-                let lost = self.place(path);
-                self.name(Naming { lost, got: None, is_durable: false });
+                let removed = self.parent_and_name(path);
+                self.change_entry(EntryChange { removed, added: None, is_durable: false });
             }
             b'r' => {
-                let (lost, to) = (self.place(path), self.place(call.other));
-                let got = to.zip(what).map(|((folder, name), what)| (folder, name, what));
-                self.name(Naming { lost, got, is_durable: false });
+                let (removed, to) = (self.parent_and_name(path), self.parent_and_name(call.other));
+                let added = to.zip(inode).map(|((folder, name), inode)| (folder, name, inode));
+                self.change_entry(EntryChange { removed, added, is_durable: false });
             }
             _ => {}
         }
     }
 
-    fn name(&mut self, naming: Naming<'a>) {
-        naming.apply(&mut self.folders);
-        self.namings.push(naming);
+    fn change_entry(&mut self, entry_change: EntryChange<'a>) {
+        entry_change.apply(&mut self.folders);
+        self.entry_changes.push(entry_change);
     }
 
     /// Writes one possible post-crash state to `to`.
-    pub fn after_crash(&self, fate: Fate, chance: &mut StdRng, to: &Path) {
+    pub fn after_crash(&self, odds: UnsyncedOdds, rng: &mut StdRng, to: &Path) {
         let mut folders = BTreeMap::new();
         let mut behind = BTreeSet::new();
-        for naming in &self.namings {
-            let follows = !behind.contains(&naming.folder());
-            if naming.is_durable || (follows && chance.random_bool(fate.kept)) {
-                naming.apply(&mut folders);
+        for entry_change in &self.entry_changes {
+            let follows = !behind.contains(&entry_change.folder());
+            if entry_change.is_durable || (follows && rng.random_bool(odds.kept)) {
+                entry_change.apply(&mut folders);
             } else {
-                behind.insert(naming.folder());
+                behind.insert(entry_change.folder());
             }
         }
-        self.lay_out(ROOT, &folders, &mut |contents| contents.after(fate, chance), to);
+        self.write_tree(ROOT, &folders, &mut |contents| contents.after(odds, rng), to);
     }
 
-    fn lay_out(
+    fn write_tree(
         &self,
         folder: usize,
         folders: &BTreeMap<usize, Names>,
@@ -261,10 +263,10 @@ impl<'a> Disk<'a> {
         to: &Path,
     ) {
         fs::create_dir_all(to).unwrap();
-        for (name, what) in folders.get(&folder).into_iter().flatten() {
-            match self.files.get(what) {
+        for (name, inode) in folders.get(&folder).into_iter().flatten() {
+            match self.files.get(inode) {
                 Some(file) => fs::write(to.join(name), contents(file)).unwrap(),
-                None => self.lay_out(*what, folders, contents, &to.join(name)),
+                None => self.write_tree(*inode, folders, contents, &to.join(name)),
             }
         }
     }

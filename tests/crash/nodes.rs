@@ -2,9 +2,9 @@
 
 use crate::{
     harness::{Cluster, Server, eventually, noise},
-    recorder::{Crash, Recorder, Told, faults, seed},
+    recorder::{AckLog, Crash, Recorder, faults, seed},
 };
-use microtome_client::Cluster as Client;
+use microtome_client::Client;
 use microtome_proto::{
     MaterialId,
     material::{CreateMaterial, ReplicaState},
@@ -21,19 +21,19 @@ const SENT_IN_PARTS_FROM: u64 = 500_000_000;
 
 /// A file's seed, length and acknowledged offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Sent {
+struct AckedUpload {
     seed: u64,
     len: usize,
     offset: usize,
 }
 
 /// Uploads files in several requests each and records the acknowledgements of the node at `base`.
-async fn send(http: reqwest::Client, client: Client, base: String, told: Arc<Told<Sent>>, nth: u64) {
-    let mut chance = StdRng::seed_from_u64(seed() * 1000 + nth);
+async fn send(http: reqwest::Client, client: Client, base: String, acks: Arc<AckLog<AckedUpload>>, nth: u64) {
+    let mut rng = StdRng::seed_from_u64(seed() * 1000 + nth);
     for seed in (0..).map(|count| nth * 1_000_000 + count) {
-        let len = chance.random_range(1..LEN_MAX) >> chance.random_range(0..9);
+        let len = rng.random_range(1..LEN_MAX) >> rng.random_range(0..9);
         let bytes = noise(len, seed);
-        let wanted = CreateMaterial {
+        let request = CreateMaterial {
             name: seed.to_string(),
             size: len as u64,
             media_type: None,
@@ -41,14 +41,14 @@ async fn send(http: reqwest::Client, client: Client, base: String, told: Arc<Tol
             population: Some(2),
             ..CreateMaterial::default()
         };
-        let Ok(material) = client.create_material(&wanted).await else { continue };
+        let Ok(material) = client.create_material(&request).await else { continue };
         let (id, url) = (material.id, material.upload_url.unwrap());
         let mut offset = 0;
         // Retry a few times, because of the injected faults.
-        let mut patience = 5;
-        while offset < len && patience > 0 {
-            let end = (offset + 1 + chance.random_range(0..len)).min(len);
-            let answer = http
+        let mut retries = 5;
+        while offset < len && retries > 0 {
+            let end = (offset + 1 + rng.random_range(0..len)).min(len);
+            let response = http
                 .patch(&url)
                 .header("Tus-Resumable", "1.0.0")
                 .header("Upload-Offset", offset)
@@ -56,16 +56,16 @@ async fn send(http: reqwest::Client, client: Client, base: String, told: Arc<Tol
                 .body(bytes[offset..end].to_vec())
                 .send()
                 .await;
-            if answer.is_ok_and(|answer| answer.status() == 204) {
+            if response.is_ok_and(|response| response.status() == 204) {
                 offset = end;
             } else {
-                patience -= 1;
+                retries -= 1;
                 tokio::time::sleep(Duration::from_millis(100)).await;
                 let Some(present) = upload_offset(&http, &url).await else { continue };
                 offset = present;
             }
             if url.starts_with(&base) {
-                told.say(&id, Sent { seed, len, offset });
+                acks.record(&id, AckedUpload { seed, len, offset });
             }
         }
     }
@@ -73,21 +73,21 @@ async fn send(http: reqwest::Client, client: Client, base: String, told: Arc<Tol
 
 /// Uploads files in two parts each. [`watch`] records them after concatenation, when the parts are deleted.
 async fn send_in_parts(http: reqwest::Client, coordinator: String) {
-    let mut chance = StdRng::seed_from_u64(seed() * 1000 + 500);
+    let mut rng = StdRng::seed_from_u64(seed() * 1000 + 500);
     let tus = |request: reqwest::RequestBuilder| request.header("Tus-Resumable", "1.0.0").send();
     let create = async |concat: &str, header: &str, value: &str| {
         let creation = http.post(format!("{coordinator}/v1/uploads")).header("Upload-Concat", concat);
-        let answer = tus(creation.header(header, value)).await.ok()?;
-        Some(answer.headers().get("location")?.to_str().unwrap().to_owned())
+        let response = tus(creation.header(header, value)).await.ok()?;
+        Some(response.headers().get("location")?.to_str().unwrap().to_owned())
     };
     for seed in SENT_IN_PARTS_FROM.. {
-        let bytes = noise(chance.random_range(2..LEN_MAX) >> chance.random_range(0..9) | 2, seed);
+        let bytes = noise(rng.random_range(2..LEN_MAX) >> rng.random_range(0..9) | 2, seed);
         let mut parts = Vec::new();
         for piece in bytes.chunks(bytes.len().div_ceil(2)) {
             let Some(part) = create("partial", "Upload-Length", &piece.len().to_string()).await else { break };
             let patch = http.patch(&part).header("Upload-Offset", 0).body(piece.to_vec());
             let sent = tus(patch.header("Content-Type", "application/offset+octet-stream")).await;
-            if sent.is_ok_and(|answer| answer.status() == 204) {
+            if sent.is_ok_and(|response| response.status() == 204) {
                 parts.push(part);
             }
         }
@@ -107,17 +107,17 @@ async fn upload_offset(http: &reqwest::Client, url: &str) -> Option<usize> {
 }
 
 /// Records the replicas that the coordinators list as verified on the node at `base`.
-async fn watch(client: Client, base: String, told: Arc<Told<Sent>>) {
+async fn watch(client: Client, base: String, acks: Arc<AckLog<AckedUpload>>) {
     let mut seen = BTreeSet::new();
     loop {
         tokio::time::sleep(Duration::from_millis(50)).await;
         let Ok(page) = client.materials(&PageQuery { limit: Some(1000), cursor: None }).await else { continue };
         for material in page.items {
             let counted = |state| state == ReplicaState::Verified;
-            let is_there = material.replicas.iter().any(|replica| replica.url == base && counted(replica.state));
-            if is_there && seen.insert(material.id.clone()) {
+            let is_verified = material.replicas.iter().any(|replica| replica.url == base && counted(replica.state));
+            if is_verified && seen.insert(material.id.clone()) {
                 let len = material.size as usize;
-                told.say(&material.id, Sent { seed: material.name.parse().unwrap(), len, offset: len });
+                acks.record(&material.id, AckedUpload { seed: material.name.parse().unwrap(), len, offset: len });
             }
         }
     }
@@ -129,16 +129,16 @@ async fn acknowledged_data_survives_power_failures_and_io_errors() {
         faults(&["read:short:1+2", "write:short:1+2", "sync:5:20+5", "write:28:20+9", "rename:5:6+4", "sync:die:15+40"])
     {
         let Some(recorder) = Recorder::new(fault) else { return };
-        story(&recorder).await;
+        run_scenario(&recorder).await;
     }
 }
 
-async fn story(recorder: &Arc<Recorder>) {
+async fn run_scenario(recorder: &Arc<Recorder>) {
     let Some(mut cluster) = recorder.start(3, 1).await else { return };
-    let told = Told::new(recorder);
+    let acks = AckLog::new(recorder);
     let base = cluster.nodes[0].url.clone();
-    let watching = tokio::spawn(watch(cluster.client.clone(), base.clone(), Arc::clone(&told)));
-    let send = |nth| send(cluster.http.clone(), cluster.client.clone(), base.clone(), Arc::clone(&told), nth);
+    let watching = tokio::spawn(watch(cluster.client.clone(), base.clone(), Arc::clone(&acks)));
+    let send = |nth| send(cluster.http.clone(), cluster.client.clone(), base.clone(), Arc::clone(&acks), nth);
     let mut sending: Vec<_> = (0..SENDERS).map(|nth| tokio::spawn(send(nth))).collect();
     sending.push(tokio::spawn(send_in_parts(cluster.http.clone(), cluster.coordinators[0].url.clone())));
     recorder.work(&mut cluster.nodes[0]).await;
@@ -148,33 +148,33 @@ async fn story(recorder: &Arc<Recorder>) {
     recorder.work(&mut cluster.nodes[0]).await;
     recorder.kill(&mut cluster.nodes[0]);
     sending.iter().chain([&watching]).for_each(tokio::task::JoinHandle::abort);
-    let struck = recorder.struck();
-    let crashes = recorder.crashes(&told);
+    let injected = recorder.injected();
+    let crashes = recorder.crashes(&acks);
     // The node serves its data without a coordinator, and no repair can hide a loss.
     cluster.coordinators[0].kill();
     cluster.nodes[0].without_environment();
-    let (mut whole, mut begun, mut joined) = (0, 0, 0);
+    let (mut whole, mut partial, mut concatenated) = (0, 0, 0);
     for crash in &crashes {
         crash.start(&mut cluster.nodes[0], &cluster.http).await;
-        for (id, sent) in &crash.known {
-            *if sent.offset == sent.len { &mut whole } else { &mut begun } += 1;
-            joined += usize::from(sent.seed >= SENT_IN_PARTS_FROM);
+        for (id, sent) in &crash.acknowledged {
+            *if sent.offset == sent.len { &mut whole } else { &mut partial } += 1;
+            concatenated += usize::from(sent.seed >= SENT_IN_PARTS_FROM);
             check(&cluster, recorder, crash, id, *sent).await;
         }
         cluster.nodes[0].kill();
     }
-    let sums = format!(
-        "{} crashes, {struck} injected faults, {} acknowledgements: verified {whole} replicas ({joined} \
-         concatenated) and {begun} partial uploads",
+    let summary = format!(
+        "{} crashes, {injected} injected faults, {} acknowledgements: verified {whole} replicas ({concatenated} \
+         concatenated) and {partial} partial uploads",
         crashes.len(),
-        told.count(),
+        acks.count(),
     );
-    eprintln!("{}", recorder.named(&sums));
+    eprintln!("{}", recorder.labelled(&summary));
 }
 
 /// Checks that acknowledged data is on the node or, with injected read errors, on the other node.
-async fn check(cluster: &Cluster, recorder: &Recorder, crash: &Crash<Sent>, id: &MaterialId, sent: Sent) {
-    let what = format!("{}: {id} {sent:?}", crash.name);
+async fn check(cluster: &Cluster, recorder: &Recorder, crash: &Crash<AckedUpload>, id: &MaterialId, sent: AckedUpload) {
+    let context = format!("{}: {id} {sent:?}", crash.name);
     let bytes = noise(sent.len, sent.seed);
     let file = |node: &Server| format!("{}/v1/materials/{id}/file", node.url);
     let upload = format!("{}/v1/uploads/{id}", cluster.nodes[0].url);
@@ -182,28 +182,29 @@ async fn check(cluster: &Cluster, recorder: &Recorder, crash: &Crash<Sent>, id: 
     if sent.offset < sent.len
         && let Some(offset) = upload_offset(&cluster.http, &upload).await
     {
-        assert!(offset >= sent.offset, "{what}: the resume offset {offset} is below the acknowledged one");
+        assert!(offset >= sent.offset, "{context}: the resume offset {offset} is below the acknowledged one");
         if offset < sent.len {
             let file = fs::read(crash.folder.join("incoming").join(id.as_str()).join("file")).unwrap();
-            assert!(file[..offset] == bytes[..offset], "{what}: the first {offset} bytes differ from the upload");
+            assert!(file[..offset] == bytes[..offset], "{context}: the first {offset} bytes differ from the upload");
             return;
         }
     }
     let read = async |node: &Server| {
-        let answer = cluster.http.get(file(node)).send().await.unwrap();
-        if answer.status() == 200 { Ok(answer.bytes().await.unwrap()) } else { Err(answer.text().await.unwrap()) }
+        let response = cluster.http.get(file(node)).send().await.unwrap();
+        if response.status() == 200 { Ok(response.bytes().await.unwrap()) } else { Err(response.text().await.unwrap()) }
     };
-    let gives_up = recorder.fault().is_some_and(|fault| fault.starts_with("read:") || fault.starts_with("open:"));
+    let has_read_faults =
+        recorder.fault().is_some_and(|fault| fault.starts_with("read:") || fault.starts_with("open:"));
     let found = match read(&cluster.nodes[0]).await {
         // A complete upload that could not be published is published after the restart, or the other node has it.
-        Err(_) if gives_up => {
+        Err(_) if has_read_faults => {
             let either = async || match read(&cluster.nodes[0]).await {
                 Ok(bytes) => Some(bytes),
                 Err(_) => read(&cluster.nodes[1]).await.ok(),
             };
-            eventually(&what, either).await
+            eventually(&context, either).await
         }
-        other => other.unwrap_or_else(|answer| panic!("{what}: it is lost: {answer}")),
+        other => other.unwrap_or_else(|response| panic!("{context}: it is lost: {response}")),
     };
-    assert!(found == bytes, "{what}: the contents differ from the upload");
+    assert!(found == bytes, "{context}: the contents differ from the upload");
 }

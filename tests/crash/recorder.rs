@@ -1,8 +1,8 @@
 //! Records a server's disk I/O and acknowledgements, injects faults and generates crash states.
 
 use crate::{
-    disk::{self, Disk, Fate},
-    harness::{Cluster, Place, Server, loopback},
+    disk::{self, Disk, UnsyncedOdds},
+    harness::{Cluster, Server, ServerSpec, loopback},
     preload,
 };
 use microtome_proto::MaterialId;
@@ -16,7 +16,7 @@ use std::{
 };
 use tokio::time::timeout;
 
-const START_WITHIN: Duration = Duration::from_secs(10);
+const START_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Crashes per scenario. Override with `MICROTOME_CRASHES`.
 fn crashes() -> usize {
@@ -25,9 +25,9 @@ fn crashes() -> usize {
 
 /// Load duration before and after the restart. Raise it with `MICROTOME_CRASH_SECONDS` to cover a coordinator's first
 /// snapshot, after about 5000 changes.
-fn works() -> Duration {
-    let asked = env::var("MICROTOME_CRASH_SECONDS").ok().and_then(|text| text.parse().ok());
-    asked.map_or(Duration::from_millis(1200), Duration::from_secs)
+fn load_duration() -> Duration {
+    let configured = env::var("MICROTOME_CRASH_SECONDS").ok().and_then(|text| text.parse().ok());
+    configured.map_or(Duration::from_millis(1200), Duration::from_secs)
 }
 
 /// Random seed. Override with `MICROTOME_CRASH_SEED`.
@@ -43,10 +43,12 @@ pub fn faults(few: &[&str]) -> Vec<Option<String>> {
         return faults;
     }
     for call in ["read", "write", "sync", "open", "rename", "truncate", "mkdir", "remove"] {
-        let hows: &[&str] =
+        let effects: &[&str] =
             if matches!(call, "read" | "write") { &["short", EINTR, EIO, ENOSPC] } else { &[EIO, ENOSPC] };
-        for (how, when) in hows.iter().flat_map(|how| ["1+3", "12+5", "20+40", "60+30"].map(|when| (how, when))) {
-            faults.push(Some(format!("{call}:{how}:{when}")));
+        for (effect, when) in
+            effects.iter().flat_map(|effect| ["1+3", "12+5", "20+40", "60+30"].map(|when| (effect, when)))
+        {
+            faults.push(Some(format!("{call}:{effect}:{when}")));
         }
     }
     faults
@@ -74,21 +76,21 @@ impl Recorder {
     /// Starts `count` servers, a coordinator first, and records the `nth`. If injected faults prevent startup, prints a
     /// message and returns `None`.
     pub async fn start(&self, count: usize, nth: usize) -> Option<Cluster> {
-        let places = self.places(count, nth);
+        let specs = self.specs(count, nth);
         let starting = tokio::spawn(async move {
-            let (coordinators, nodes) = places.split_at(1);
-            timeout(START_WITHIN, Cluster::start_at(coordinators, nodes, None)).await
+            let (coordinators, nodes) = specs.split_at(1);
+            timeout(START_TIMEOUT, Cluster::start_at(coordinators, nodes, None)).await
         });
         let started = starting.await.ok().and_then(Result::ok);
         if started.is_none() {
             assert!(self.fault.is_some(), "the server failed to start without injected faults");
-            eprintln!("{}", self.named("the server failed to start"));
+            eprintln!("{}", self.labelled("the server failed to start"));
         }
         started
     }
 
-    fn places(&self, count: usize, nth: usize) -> Vec<Place> {
-        let mut places = loopback(count);
+    fn specs(&self, count: usize, nth: usize) -> Vec<ServerSpec> {
+        let mut specs = loopback(count);
         let path = |path: PathBuf| path.to_str().unwrap().to_owned();
         let mut environment = vec![
             self.preload.clone(),
@@ -96,9 +98,9 @@ impl Recorder {
             ("MICROTOME_DISK_JOURNAL".to_owned(), path(self.journal())),
         ];
         environment.extend(self.fault.clone().map(|fault| ("MICROTOME_DISK_FAULT".to_owned(), fault)));
-        places[nth].environment = environment;
-        places[nth].data_dir = Some(self.folder());
-        places
+        specs[nth].environment = environment;
+        specs[nth].data_dir = Some(self.folder());
+        specs
     }
 
     fn folder(&self) -> PathBuf {
@@ -116,29 +118,30 @@ impl Recorder {
 
     /// Generates post-crash folders, each with the acknowledgements up to its crash. Half crash at an acknowledgement
     /// and lose all unsynced data. The others crash at a random point, with some writes lost or torn.
-    pub fn crashes<T: Copy>(&self, told: &Told<T>) -> Vec<Crash<T>> {
+    pub fn crashes<T: Copy>(&self, acks: &AckLog<T>) -> Vec<Crash<T>> {
         let record = fs::read(self.journal()).unwrap();
-        let mut chance = StdRng::seed_from_u64(seed());
-        self.is_complete(&record);
-        let told = told.history.lock().unwrap().clone();
-        assert!(!told.is_empty() || self.fault.is_some(), "nothing was acknowledged");
+        let mut rng = StdRng::seed_from_u64(seed());
+        self.assert_complete(&record);
+        let acks = acks.history.lock().unwrap().clone();
+        assert!(!acks.is_empty() || self.fault.is_some(), "nothing was acknowledged");
         let crash = |nth: usize| {
-            let (upto, fate) = match told.choose(&mut chance).filter(|_| nth.is_multiple_of(2)) {
-                Some((at, ..)) => (*at, Fate::LOST),
-                None => (chance.random_range(0..=record.len()), Fate::any(&mut chance)),
+            let (upto, odds) = match acks.choose(&mut rng).filter(|_| nth.is_multiple_of(2)) {
+                Some((at, ..)) => (*at, UnsyncedOdds::LOST),
+                None => (rng.random_range(0..=record.len()), UnsyncedOdds::random(&mut rng)),
             };
             let folder = self.dir.path().join(format!("crash-{nth}"));
-            Disk::at(&record, upto).after_crash(fate, &mut chance, &folder);
-            let known = told.iter().filter(|(at, ..)| *at <= upto).map(|(_, id, what)| (id.clone(), *what)).collect();
-            let name = format!("crash {nth} of seed {}, at {upto} of {}, {fate:?}", seed(), record.len());
-            Crash { name: self.named(&name), folder, known }
+            Disk::at(&record, upto).after_crash(odds, &mut rng, &folder);
+            let acknowledged =
+                acks.iter().filter(|(at, ..)| *at <= upto).map(|(_, id, state)| (id.clone(), *state)).collect();
+            let name = format!("crash {nth} of seed {}, at {upto} of {}, {odds:?}", seed(), record.len());
+            Crash { name: self.labelled(&name), folder, acknowledged }
         };
         (0..crashes()).map(crash).collect()
     }
 
     /// Lets the server run for a while and restarts it if it exits.
     pub async fn work(&self, server: &mut Server) {
-        let until = Instant::now() + works();
+        let until = Instant::now() + load_duration();
         while Instant::now() < until {
             tokio::time::sleep(Duration::from_millis(50)).await;
             if server.ended().is_some() {
@@ -155,8 +158,8 @@ impl Recorder {
     }
 
     /// Prefixes a message with the fault specification.
-    pub fn named(&self, what: &str) -> String {
-        self.fault.as_ref().map_or_else(|| what.to_owned(), |fault| format!("{fault}: {what}"))
+    pub fn labelled(&self, message: &str) -> String {
+        self.fault.as_ref().map_or_else(|| message.to_owned(), |fault| format!("{fault}: {message}"))
     }
 
     pub fn fault(&self) -> Option<&str> {
@@ -164,18 +167,18 @@ impl Recorder {
     }
 
     /// Number of injected faults so far.
-    pub fn struck(&self) -> usize {
+    pub fn injected(&self) -> usize {
         disk::faults(&fs::read(self.journal()).unwrap())
     }
 
     /// Asserts that replaying the whole journal reproduces the folder. An incomplete journal would prove nothing.
-    fn is_complete(&self, record: &[u8]) {
+    fn assert_complete(&self, record: &[u8]) {
         let all = self.dir.path().join("all");
-        Disk::at(record, record.len()).after_crash(Fate::KEPT, &mut StdRng::seed_from_u64(0), &all);
-        let (told, found) = (disk::tree(&all), disk::tree(&self.folder()));
-        assert!(told.keys().eq(found.keys()), "recorded {:?}, found {:?}", told.keys(), found.keys());
+        Disk::at(record, record.len()).after_crash(UnsyncedOdds::KEPT, &mut StdRng::seed_from_u64(0), &all);
+        let (replayed, found) = (disk::tree(&all), disk::tree(&self.folder()));
+        assert!(replayed.keys().eq(found.keys()), "recorded {:?}, found {:?}", replayed.keys(), found.keys());
         for (path, bytes) in &found {
-            assert!(told[path] == *bytes, "{path} differs from the journal");
+            assert!(replayed[path] == *bytes, "{path} differs from the journal");
         }
     }
 }
@@ -185,7 +188,7 @@ pub struct Crash<T> {
     pub name: String,
     pub folder: PathBuf,
     /// The last acknowledgement for each material.
-    pub known: BTreeMap<MaterialId, T>,
+    pub acknowledged: BTreeMap<MaterialId, T>,
 }
 
 impl<T> Crash<T> {
@@ -202,23 +205,23 @@ impl<T> Crash<T> {
 }
 
 /// Acknowledgements, each with the journal length at that time.
-pub struct Told<T> {
+pub struct AckLog<T> {
     recorder: Arc<Recorder>,
     history: Mutex<Vec<(usize, MaterialId, T)>>,
 }
 
-impl<T> Told<T> {
+impl<T> AckLog<T> {
     pub fn new(recorder: &Arc<Recorder>) -> Arc<Self> {
         Arc::new(Self { recorder: Arc::clone(recorder), history: Mutex::default() })
     }
 
-    pub fn say(&self, id: &MaterialId, what: T) {
+    pub fn record(&self, id: &MaterialId, state: T) {
         let mut history = self.history.lock().unwrap();
-        history.push((self.recorder.len(), id.clone(), what));
+        history.push((self.recorder.len(), id.clone(), state));
     }
 
-    pub fn knows(&self, id: &MaterialId) -> bool {
-        self.history.lock().unwrap().iter().any(|(_, known, _)| known == id)
+    pub fn contains(&self, id: &MaterialId) -> bool {
+        self.history.lock().unwrap().iter().any(|(_, acknowledged, _)| acknowledged == id)
     }
 
     pub fn count(&self) -> usize {

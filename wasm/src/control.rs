@@ -3,7 +3,7 @@
 use tokio::sync::watch;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Want {
+pub(crate) enum DesiredModuleState {
     Run,
     Pause,
     Stop,
@@ -11,42 +11,42 @@ pub(crate) enum Want {
 
 /// Pauses, resumes and stops a module. Clones share state. May be used before the module starts.
 #[derive(Debug, Clone)]
-pub struct Control(watch::Sender<Want>);
+pub struct ModuleControl(watch::Sender<DesiredModuleState>);
 
-impl Default for Control {
+impl Default for ModuleControl {
     fn default() -> Self {
-        Self(watch::Sender::new(Want::Run))
+        Self(watch::Sender::new(DesiredModuleState::Run))
     }
 }
 
-impl Control {
+impl ModuleControl {
     /// Pauses the module. It keeps its memory, and the pause does not count towards the time limit.
     pub fn pause(&self) {
-        self.turn(Want::Pause);
+        self.set(DesiredModuleState::Pause);
     }
 
     /// Resumes the module.
     pub fn resume(&self) {
-        self.turn(Want::Run);
+        self.set(DesiredModuleState::Run);
     }
 
     /// Stops the module. It cannot be resumed or started afterwards.
     pub fn stop(&self) {
-        self.turn(Want::Stop);
+        self.set(DesiredModuleState::Stop);
     }
 
-    fn turn(&self, to: Want) {
-        self.0.send_if_modified(|want| {
-            let turned = *want != Want::Stop && *want != to;
-            if turned {
-                *want = to;
+    fn set(&self, to: DesiredModuleState) {
+        self.0.send_if_modified(|state| {
+            let changed = *state != DesiredModuleState::Stop && *state != to;
+            if changed {
+                *state = to;
             }
-            turned
+            changed
         });
     }
 
     #[cfg(feature = "engine")]
-    pub(crate) fn heard(&self) -> watch::Receiver<Want> {
+    pub(crate) fn subscribe(&self) -> watch::Receiver<DesiredModuleState> {
         self.0.subscribe()
     }
 }

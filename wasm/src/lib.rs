@@ -7,26 +7,26 @@
 //! [`Engine::new`] fails.
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
-#[cfg(not(feature = "engine"))]
-mod absent;
 mod control;
 #[cfg(feature = "engine")]
 mod engine;
 mod pixels;
-
 #[cfg(not(feature = "engine"))]
-pub use absent::Engine;
-pub use control::Control;
+mod stub;
+
+pub use control::ModuleControl;
 #[cfg(feature = "engine")]
 pub use engine::Engine;
-pub use pixels::{Pixels, Refused, Region};
+pub use pixels::{Pixels, PixelsError, Region};
+#[cfg(not(feature = "engine"))]
+pub use stub::Engine;
 
 use microtome_proto::pipeline::Resources;
 use std::{fs::File, io, path::PathBuf, sync::Arc};
 
 /// A module to run.
 #[derive(Debug)]
-pub struct Task {
+pub struct ModuleTask {
     /// Path of the module, a WASI command that exports `_start` and its memory.
     pub module: PathBuf,
     /// Its arguments; the first one is its own name.
@@ -34,10 +34,10 @@ pub struct Task {
     /// The complete environment.
     pub environment: Vec<(String, String)>,
     /// The files and folders that it can access.
-    pub places: Vec<Place>,
+    pub mounts: Vec<ModuleMount>,
     /// An existing scratch folder for the engine. Files in `mounts` are hard-linked into it, or copied if they are on
     /// another file system.
-    pub own: PathBuf,
+    pub scratch: PathBuf,
     /// Limits on time, CPU, memory and open files. The caller must enforce the disk limit.
     pub resources: Resources,
     /// Standard output. The program blocks if this is a pipe that is not being read.
@@ -50,31 +50,31 @@ pub struct Task {
 
 /// A file or folder that a program sees.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Place {
+pub struct ModuleMount {
     /// Path on the host.
-    pub here: PathBuf,
+    pub host: PathBuf,
     /// Path in the sandbox, such as `/outputs` or `/inputs/slide.svs`. A file must be inside a folder.
-    pub inside: String,
+    pub guest: String,
     /// Whether it is writable. Single files never are.
     pub writable: bool,
 }
 
 /// How a program ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Ended {
+pub enum ModuleExit {
     /// Exited with this code.
     Code(i32),
     /// Trapped, for example on an out-of-bounds read.
     Trapped,
     /// Exceeded a limit.
-    Limit(Limit),
+    Limit(ModuleLimit),
     /// Stopped by the caller.
     Stopped,
 }
 
 /// The limit from [`Resources`] that was exceeded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum Limit {
+pub enum ModuleLimit {
     /// Wall-clock time, excluding pauses.
     #[error("it ran for too long")]
     Time,
@@ -94,5 +94,5 @@ pub enum Error {
     Program(String),
     /// A local I/O error.
     #[error(transparent)]
-    Machine(#[from] io::Error),
+    Io(#[from] io::Error),
 }

@@ -22,13 +22,13 @@ pub trait Pixels: Send + Sync {
     ///
     /// # Errors
     /// The code to return to the program.
-    fn slide(&self, input: usize) -> Result<Vec<u8>, Refused>;
+    fn slide(&self, input: usize) -> Result<Vec<u8>, PixelsError>;
 
     /// Returns RGB pixels in row-major order, 3 · width · height bytes.
     ///
     /// # Errors
     /// The code to return to the program.
-    fn region(&self, input: usize, region: Region) -> Result<Vec<u8>, Refused>;
+    fn region(&self, input: usize, region: Region) -> Result<Vec<u8>, PixelsError>;
 
     /// Receives the program's progress, 0 to 1, and its current activity.
     fn progress(&self, fraction: f64, label: &str);
@@ -42,12 +42,12 @@ impl fmt::Debug for dyn Pixels {
 
 /// For programs without slides.
 impl Pixels for () {
-    fn slide(&self, _input: usize) -> Result<Vec<u8>, Refused> {
-        Err(Refused::NoInput)
+    fn slide(&self, _input: usize) -> Result<Vec<u8>, PixelsError> {
+        Err(PixelsError::NoInput)
     }
 
-    fn region(&self, _input: usize, _region: Region) -> Result<Vec<u8>, Refused> {
-        Err(Refused::NoInput)
+    fn region(&self, _input: usize, _region: Region) -> Result<Vec<u8>, PixelsError> {
+        Err(PixelsError::NoInput)
     }
 
     fn progress(&self, _fraction: f64, _label: &str) {}
@@ -71,7 +71,7 @@ pub struct Region {
 /// Error codes returned to a program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(i32)]
-pub enum Refused {
+pub enum PixelsError {
     /// It has no such input.
     NoInput = -1,
     /// The input is not a readable slide.

@@ -62,10 +62,10 @@ const PAGES: &[&str] = &[
 
 /// Returns the router for the console's pages and assets. A build without npm serves a fallback page.
 pub fn console() -> Router {
-    let index = |headers: HeaderMap| async move { answer(find(INDEX), &headers) };
+    let index = |headers: HeaderMap| async move { asset_response(find(INDEX), &headers) };
     let router = PAGES.iter().fold(Router::new(), |router, page| router.route(page, get(index)));
     ASSETS.iter().filter(|asset| asset.path != INDEX).fold(router, |router, asset| {
-        let serve = move |headers: HeaderMap| async move { answer(Some(asset), &headers) };
+        let serve = move |headers: HeaderMap| async move { asset_response(Some(asset), &headers) };
         router.route(&format!("/{}", asset.path), get(serve))
     })
 }
@@ -74,12 +74,12 @@ fn find(path: &str) -> Option<&'static Asset> {
     ASSETS.iter().find(|asset| asset.path == path)
 }
 
-fn answer(asset: Option<&'static Asset>, request: &HeaderMap) -> Response {
+fn asset_response(asset: Option<&'static Asset>, request: &HeaderMap) -> Response {
     let Some(asset) = asset else { return StatusCode::NOT_FOUND.into_response() };
     let gzip = asset.gzip.filter(|_| accepts_gzip(request));
     // A strong ETag identifies exact bytes, so each encoding needs a different one.
     let tag = if gzip.is_some() { format!("\"{}-gz\"", asset.tag) } else { format!("\"{}\"", asset.tag) };
-    let mut response = if is_known(request, &tag) {
+    let mut response = if etag_matches(request, &tag) {
         StatusCode::NOT_MODIFIED.into_response()
     } else {
         Bytes::from_static(gzip.unwrap_or(asset.bytes)).into_response()
@@ -112,7 +112,7 @@ fn accepts_gzip(request: &HeaderMap) -> bool {
 }
 
 /// Whether `If-None-Match` matches the ETag.
-fn is_known(request: &HeaderMap, tag: &str) -> bool {
+fn etag_matches(request: &HeaderMap, tag: &str) -> bool {
     list_items(request, header::IF_NONE_MATCH).any(|item| item == "*" || item.trim_start_matches("W/") == tag)
 }
 
@@ -150,7 +150,7 @@ mod tests {
 
     #[test]
     fn the_index_page_is_always_revalidated() {
-        let response = answer(find(INDEX), &HeaderMap::new());
+        let response = asset_response(find(INDEX), &HeaderMap::new());
         assert_eq!(response.status(), StatusCode::OK);
         assert_eq!(response.headers()[header::CONTENT_TYPE], "text/html; charset=utf-8");
         assert_eq!(response.headers()[header::CACHE_CONTROL], "no-cache");
@@ -160,7 +160,7 @@ mod tests {
 
     #[test]
     fn hashed_files_are_cached_as_immutable() {
-        let response = answer(Some(&SCRIPT), &HeaderMap::new());
+        let response = asset_response(Some(&SCRIPT), &HeaderMap::new());
         assert_eq!(response.headers()[header::CONTENT_TYPE], "text/javascript; charset=utf-8");
         assert_eq!(response.headers()[header::CACHE_CONTROL], "public, max-age=31536000, immutable");
         assert!(!response.headers().contains_key(header::CONTENT_SECURITY_POLICY));
@@ -168,10 +168,10 @@ mod tests {
 
     #[test]
     fn each_encoding_has_a_different_etag() {
-        let plain = answer(Some(&SCRIPT), &request(&[(header::ACCEPT_ENCODING, "br, gzip;q=0")]));
+        let plain = asset_response(Some(&SCRIPT), &request(&[(header::ACCEPT_ENCODING, "br, gzip;q=0")]));
         assert!(!plain.headers().contains_key(header::CONTENT_ENCODING));
         assert_eq!(plain.headers()[header::ETAG], "\"77\"");
-        let small = answer(Some(&SCRIPT), &request(&[(header::ACCEPT_ENCODING, "br, gzip")]));
+        let small = asset_response(Some(&SCRIPT), &request(&[(header::ACCEPT_ENCODING, "br, gzip")]));
         assert_eq!(small.headers()[header::CONTENT_ENCODING], "gzip");
         assert_eq!(small.headers()[header::ETAG], "\"77-gz\"");
     }
@@ -179,11 +179,11 @@ mod tests {
     #[test]
     fn a_matching_etag_returns_not_modified() {
         for known in ["\"77\"", "W/\"77\"", "\"1\", \"77\"", "*"] {
-            let response = answer(Some(&SCRIPT), &request(&[(header::IF_NONE_MATCH, known)]));
+            let response = asset_response(Some(&SCRIPT), &request(&[(header::IF_NONE_MATCH, known)]));
             assert_eq!(response.status(), StatusCode::NOT_MODIFIED, "{known}");
             assert_eq!(response.headers()[header::ETAG], "\"77\"");
         }
-        let response = answer(Some(&SCRIPT), &request(&[(header::IF_NONE_MATCH, "\"78\"")]));
+        let response = asset_response(Some(&SCRIPT), &request(&[(header::IF_NONE_MATCH, "\"78\"")]));
         assert_eq!(response.status(), StatusCode::OK);
     }
 }

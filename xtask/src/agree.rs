@@ -15,12 +15,12 @@ const PACKAGES: &[&str] = &[
 /// Compares hundreds of regions of every kind of generated slide, of any available real slides, and of the other
 /// vendors' files that the reader's tests generate.
 pub fn all(arguments: &[String]) -> Outcome {
-    let made = target().join("agreement");
-    fs::create_dir_all(&made).map_err(|error| format!("cannot create {}: {error}", made.display()))?;
+    let generated = target().join("agreement");
+    fs::create_dir_all(&generated).map_err(|error| format!("cannot create {}: {error}", generated.display()))?;
     let files = ["test", "--package", "microtome-slide", "--test", "it", "--locked", "agreement"];
-    step("files of other vendors", linted().args(files).env("MICROTOME_MADE_FILES", &made))?;
+    step("files of other vendors", linted().args(files).env("MICROTOME_MADE_FILES", &generated))?;
     let mut arguments = arguments.to_vec();
-    for folder in [made, data()].into_iter().filter(|folder| folder.is_dir()) {
+    for folder in [generated, data()].into_iter().filter(|folder| folder.is_dir()) {
         arguments.extend(["--also".to_owned(), folder.display().to_string()]);
     }
     compare(&arguments)
@@ -28,7 +28,7 @@ pub fn all(arguments: &[String]) -> Outcome {
 
 /// Runs a quick subset. Skipped with a message if Python is missing.
 pub fn short() -> Outcome {
-    if !python::is_there() {
+    if !python::is_available() {
         eprintln!("\n== agreement with OpenSlide: skipped; it needs python3 with its venv module");
         return Ok(());
     }

@@ -3,7 +3,7 @@
 
 use crate::{
     Outcome, python, root,
-    servers::{Folder, READY_WITHIN, Server, field, ours, succeed},
+    servers::{READY_TIMEOUT, Server, TempFolder, field, microtome, succeed},
 };
 use std::{
     path::Path,
@@ -22,7 +22,7 @@ const CHECKS: [(&str, u32); 2] = [("3.0", 33), ("2.0", 30)];
 
 /// Runs both validators. Skipped if Python is missing.
 pub fn check() -> Outcome {
-    if !python::is_there() {
+    if !python::is_available() {
         eprintln!("\n== IIIF validators: skipped; they need python3 with its venv module");
         return Ok(());
     }
@@ -32,13 +32,13 @@ pub fn check() -> Outcome {
         eprintln!("skipped: iiif-validator needs the library libmagic (Debian's libmagic1)");
         return Ok(());
     }
-    let folder = Folder::new("iiif")?;
-    let picture = folder.path().join("validator-picture.svs");
+    let folder = TempFolder::new("iiif")?;
+    let image = folder.path().join("validator-picture.svs");
     let script = |name: &str| root().join("xtask/src").join(name);
-    succeed(Command::new(&validator).arg(script("iiif_picture.py")).arg(&picture), "generating the image")?;
+    succeed(Command::new(&validator).arg(script("iiif_picture.py")).arg(&image), "generating the image")?;
     let coordinator = Server::start(folder.path(), "coordinator", &["coordinator"])?;
     let node = Server::start(folder.path(), "node", &["node", "--coordinator", &coordinator.url])?;
-    let id = put(&coordinator.url, folder.path(), &picture)?;
+    let id = put(&coordinator.url, folder.path(), &image)?;
     let host = node.url.trim_start_matches("http://");
     for (version, checks) in CHECKS {
         let prefix = format!("iiif/{}", &version[..1]);
@@ -48,29 +48,29 @@ pub fn check() -> Outcome {
             .arg(tool)
             .args(["-s", host, "-p", &prefix, "-i", &id, "--level", "2"])
             .arg(format!("--version={version}"));
-        let said = succeed(&mut command, &format!("iiif-validator, version {version}"))?;
-        let wanted = format!("Done ({checks} tests, 0 failures)");
-        if !said.contains(&wanted) {
-            return Err(format!("iiif-validator, version {version}: '{wanted}' is not in its output:\n{said}"));
+        let output = succeed(&mut command, &format!("iiif-validator, version {version}"))?;
+        let expected = format!("Done ({checks} tests, 0 failures)");
+        if !output.contains(&expected) {
+            return Err(format!("iiif-validator, version {version}: '{expected}' is not in its output:\n{output}"));
         }
         let mut command = Command::new(&ng);
         command.arg(script("iiif_ng.py")).args([&format!("{}/{prefix}", node.url), &id, version]);
-        let said_ng = succeed(&mut command, &format!("iiif-validator-ng, version {version}"))?;
-        eprintln!("version {version}: iiif-validator {checks} of {checks}; iiif-validator-ng {}", said_ng.trim());
+        let output_ng = succeed(&mut command, &format!("iiif-validator-ng, version {version}"))?;
+        eprintln!("version {version}: iiif-validator {checks} of {checks}; iiif-validator-ng {}", output_ng.trim());
     }
     Ok(())
 }
 
 /// Uploads the image with `microtome put` and returns the material id.
-fn put(coordinator: &str, folder: &Path, picture: &Path) -> Result<String, String> {
+fn put(coordinator: &str, folder: &Path, image: &Path) -> Result<String, String> {
     let started = Instant::now();
     loop {
-        let mut command = ours(folder);
-        command.args(["put", "--json", "--population", "1", "--server", coordinator]).arg(picture);
+        let mut command = microtome(folder);
+        command.args(["put", "--json", "--population", "1", "--server", coordinator]).arg(image);
         match succeed(&mut command, "uploading the image") {
-            Ok(said) => return field(&said, "id").ok_or_else(|| format!("'put' printed no id: {said}")),
+            Ok(output) => return field(&output, "id").ok_or_else(|| format!("'put' printed no id: {output}")),
             // The node may not have reported its free space yet.
-            Err(_) if started.elapsed() < READY_WITHIN => thread::sleep(Duration::from_millis(300)),
+            Err(_) if started.elapsed() < READY_TIMEOUT => thread::sleep(Duration::from_millis(300)),
             Err(error) => return Err(error),
         }
     }

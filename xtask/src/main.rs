@@ -87,8 +87,8 @@ fn test() -> Outcome {
     proxies::fetch();
     let format = || step("format", cargo().args(["fmt", "--all", "--check"]));
     let rust_tests = || step("tests", tests().arg("--no-fail-fast"));
-    if let Err(why) = step("build with lints", tests().arg("--no-run")) {
-        return run_all(&[&format, &|| Err(why.clone())]);
+    if let Err(reason) = step("build with lints", tests().arg("--no-run")) {
+        return run_all(&[&format, &|| Err(reason.clone())]);
     }
     run_all(&[
         &format,
@@ -107,7 +107,7 @@ type Check<'a> = &'a dyn Fn() -> Outcome;
 /// Runs every check and names those that failed.
 fn run_all(checks: &[Check<'_>]) -> Outcome {
     let failed: Vec<String> =
-        checks.iter().filter_map(|check| check().inspect_err(|why| eprintln!("\n== {why}")).err()).collect();
+        checks.iter().filter_map(|check| check().inspect_err(|reason| eprintln!("\n== {reason}")).err()).collect();
     if failed.is_empty() { Ok(()) } else { Err(failed.join("\n      ")) }
 }
 
@@ -161,14 +161,14 @@ fn fix() -> Outcome {
 
 /// The one chore that writes to the documentation: a test holds what is there against the codes.
 fn docs() -> Outcome {
-    let said = servers::succeed(
+    let output = servers::succeed(
         cargo()
             .args(["run", "--quiet", "--locked", "-p", "microtome-proto", "--example", "problems"])
             .stderr(Stdio::inherit()),
         "listing the problems",
     )?;
     let file = root().join("docs/problems.md");
-    fs::write(&file, said).map_err(|error| format!("cannot write {}: {error}", file.display()))
+    fs::write(&file, output).map_err(|error| format!("cannot write {}: {error}", file.display()))
 }
 
 fn step(name: &str, command: &mut Command) -> Outcome {

@@ -7,7 +7,7 @@
 
 use crate::{
     Outcome, python, root,
-    servers::{Folder, READY_WITHIN, Server, field, ours, succeed},
+    servers::{READY_TIMEOUT, Server, TempFolder, field, microtome, succeed},
 };
 use std::{
     fs,
@@ -33,28 +33,29 @@ const SEED: &str = "1";
 const ENDS_OWN_LOGIN: &[&str] = &["logout", "changePassword", "updateUser", "deleteUser", "endSession"];
 
 /// One schemathesis invocation.
-struct Part<'a> {
+struct FuzzSuite<'a> {
     name: &'a str,
     /// Name of the configuration file.
     config: &'a str,
     url: &'a str,
     token: Option<&'a str>,
     /// Placeholders in the configuration and their values.
-    words: &'a [(&'a str, &'a str)],
+    substitutions: &'a [(&'a str, &'a str)],
     only: Vec<&'a str>,
     phases: &'a str,
 }
 
 /// `--examples N` and `--seed N`.
-struct How {
+struct FuzzOptions {
     examples: String,
     seed: String,
 }
 
 /// Runs all checks. Skipped if Python is missing.
 pub fn check(arguments: &[String]) -> Outcome {
-    let how = How { examples: option(arguments, "--examples", EXAMPLES), seed: option(arguments, "--seed", SEED) };
-    if !python::is_there() {
+    let options =
+        FuzzOptions { examples: option(arguments, "--examples", EXAMPLES), seed: option(arguments, "--seed", SEED) };
+    if !python::is_available() {
         eprintln!("\n== OpenAPI description: skipped; it needs python3 with its venv module");
         return Ok(());
     }
@@ -62,7 +63,7 @@ pub fn check(arguments: &[String]) -> Outcome {
     for secret in [None, Some("a secret of this run alone")] {
         let kind = if secret.is_some() { "with tokens" } else { "without tokens" };
         eprintln!("\n== OpenAPI description, {kind}");
-        tried(&python, secret, &how)?;
+        check_cluster(&python, secret, &options)?;
     }
     Ok(())
 }
@@ -72,8 +73,8 @@ fn option(arguments: &[String], name: &str, default: &str) -> String {
     given.map_or_else(|| default.to_owned(), Clone::clone)
 }
 
-fn tried(python: &Path, secret: Option<&str>, how: &How) -> Outcome {
-    let folder = Folder::new("openapi")?;
+fn check_cluster(python: &Path, secret: Option<&str>, options: &FuzzOptions) -> Outcome {
+    let folder = TempFolder::new("openapi")?;
     let config = folder.path().join("cluster.toml");
     let text = secret.map(|secret| format!("[auth]\nsecret = \"{secret}\"\n")).unwrap_or_default();
     fs::write(&config, text).map_err(|error| format!("cannot write {}: {error}", config.display()))?;
@@ -83,8 +84,9 @@ fn tried(python: &Path, secret: Option<&str>, how: &How) -> Outcome {
     let node = Server::start(folder.path(), "node", &arguments)?;
     let token = match secret {
         Some(_) => {
-            let said = succeed(ours(folder.path()).args(["token", "--json", "--config", &config]), "creating a token")?;
-            Some(field(&said, "token").ok_or_else(|| format!("'token' printed no token: {said}"))?)
+            let output =
+                succeed(microtome(folder.path()).args(["token", "--json", "--config", &config]), "creating a token")?;
+            Some(field(&output, "token").ok_or_else(|| format!("'token' printed no token: {output}"))?)
         }
         None => None,
     };
@@ -92,9 +94,9 @@ fn tried(python: &Path, secret: Option<&str>, how: &How) -> Outcome {
     succeed(Command::new(python).args(["-c", VALIDATE, &description]), "openapi-spec-validator")?;
     eprintln!("openapi-spec-validator: valid OpenAPI 3.1");
 
-    let picture = folder.path().join("slide.png");
-    succeed(Command::new(python).arg(root().join("xtask/src/openapi/slide.py")).arg(&picture), "generating a slide")?;
-    let slide = put(&coordinator.url, folder.path(), &picture, token.as_deref())?;
+    let image = folder.path().join("slide.png");
+    succeed(Command::new(python).arg(root().join("xtask/src/openapi/slide.py")).arg(&image), "generating a slide")?;
+    let slide = put(&coordinator.url, folder.path(), &image, token.as_deref())?;
     let upload = create_upload(&coordinator.url, token.as_deref())?;
     let token = token.as_deref();
     let user = match secret {
@@ -102,22 +104,22 @@ fn tried(python: &Path, secret: Option<&str>, how: &How) -> Outcome {
         None => None,
     };
     let (slides, uploads) = ([("SLIDE", slide.as_str())], [("UPLOAD", upload.as_str())]);
-    let mut parts = vec![
-        Part {
+    let mut suites = vec![
+        FuzzSuite {
             name: "pixels",
             config: "pixels",
             url: &node.url,
             token,
-            words: &slides,
+            substitutions: &slides,
             only: vec!["--include-tag", "Pixels", "--include-tag", "Files and slides"],
             phases: "examples,coverage,fuzzing",
         },
-        Part {
+        FuzzSuite {
             name: "uploads",
             config: "uploads",
             url: &node.url,
             token,
-            words: &uploads,
+            substitutions: &uploads,
             only: vec!["--include-path", "/v1/uploads/{id}"],
             phases: "examples,coverage,fuzzing",
         },
@@ -126,36 +128,36 @@ fn tried(python: &Path, secret: Option<&str>, how: &How) -> Outcome {
         let tags = ["Logging in", "Users", "Teams", "Cases", "Spaces", "Materials"];
         let only = tags.iter().flat_map(|tag| ["--include-tag", tag]);
         let own = ENDS_OWN_LOGIN.iter().flat_map(|id| ["--exclude-operation-id", id]);
-        parts.push(Part {
+        suites.push(FuzzSuite {
             name: "as a user",
             config: "coordinator",
             url: &coordinator.url,
             token: user.as_deref(),
-            words: &[],
+            substitutions: &[],
             only: only.chain(own).collect(),
             phases: "examples,coverage,fuzzing",
         });
     }
     // Runs last, because it deletes whatever it finds.
-    parts.push(Part {
+    suites.push(FuzzSuite {
         name: "coordinator",
         config: "coordinator",
         url: &coordinator.url,
         token,
-        words: &[],
+        substitutions: &[],
         only: Vec::new(),
         phases: "examples,coverage,fuzzing,stateful",
     });
-    for part in parts {
-        let mut command = schemathesis(python, folder.path(), &part, &description, how)?;
-        if let Some(token) = part.token {
+    for suite in suites {
+        let mut command = schemathesis(python, folder.path(), &suite, &description, options)?;
+        if let Some(token) = suite.token {
             command.arg("--header").arg(format!("Authorization: Bearer {token}"));
         }
         let started = Instant::now();
-        let said = succeed(&mut command, &format!("schemathesis, {}", part.name))?;
-        let cases = said.lines().find(|line| line.contains(" generated, ")).map(str::trim);
-        let cases = cases.ok_or_else(|| format!("schemathesis, {}, reported no cases:\n{said}", part.name))?;
-        eprintln!("schemathesis, {}: {cases}, in {} s", part.name, started.elapsed().as_secs());
+        let output = succeed(&mut command, &format!("schemathesis, {}", suite.name))?;
+        let cases = output.lines().find(|line| line.contains(" generated, ")).map(str::trim);
+        let cases = cases.ok_or_else(|| format!("schemathesis, {}, reported no cases:\n{output}", suite.name))?;
+        eprintln!("schemathesis, {}: {cases}, in {} s", suite.name, started.elapsed().as_secs());
     }
     Ok(())
 }
@@ -163,18 +165,18 @@ fn tried(python: &Path, secret: Option<&str>, how: &How) -> Outcome {
 fn schemathesis(
     python: &Path,
     folder: &Path,
-    part: &Part<'_>,
+    suite: &FuzzSuite<'_>,
     description: &str,
-    how: &How,
+    options: &FuzzOptions,
 ) -> Result<Command, String> {
     let sources = root().join("xtask/src/openapi");
-    let file = sources.join(format!("{}.toml", part.config));
+    let file = sources.join(format!("{}.toml", suite.config));
     let mut config = fs::read_to_string(&file).map_err(|error| format!("cannot read {}: {error}", file.display()))?;
     let hooks = sources.join("hooks.py").to_string_lossy().into_owned();
-    for (word, meant) in part.words.iter().chain(&[("HOOKS", hooks.as_str())]) {
-        config = config.replace(&format!("\"{word}\""), &format!("\"{meant}\""));
+    for (placeholder, value) in suite.substitutions.iter().chain(&[("HOOKS", hooks.as_str())]) {
+        config = config.replace(&format!("\"{placeholder}\""), &format!("\"{value}\""));
     }
-    let config_here = folder.join(format!("{}.toml", part.config));
+    let config_here = folder.join(format!("{}.toml", suite.config));
     fs::write(&config_here, config).map_err(|error| format!("cannot write {}: {error}", config_here.display()))?;
     let mut command = Command::new(python.with_file_name("schemathesis"));
     command
@@ -182,25 +184,25 @@ fn schemathesis(
         .env("PYTHONDONTWRITEBYTECODE", "1")
         .arg("--config-file")
         .arg(&config_here)
-        .args(["run", description, "--url", part.url, "--checks", "all", "--phases", part.phases])
-        .args(["--max-examples", &how.examples, "--seed", &how.seed, "--no-color", "--continue-on-failure"])
+        .args(["run", description, "--url", suite.url, "--checks", "all", "--phases", suite.phases])
+        .args(["--max-examples", &options.examples, "--seed", &options.seed, "--no-color", "--continue-on-failure"])
         // Test machines are busy, so slowness is not a failure.
         .args(["--suppress-health-check", "all", "--warnings", "off", "--request-timeout", "120"])
-        .args(&part.only);
+        .args(&suite.only);
     Ok(command)
 }
 
 /// Uploads the image with `microtome put` and returns the material id.
-fn put(coordinator: &str, folder: &Path, picture: &Path, token: Option<&str>) -> Result<String, String> {
+fn put(coordinator: &str, folder: &Path, image: &Path, token: Option<&str>) -> Result<String, String> {
     let started = Instant::now();
     loop {
-        let mut command = ours(folder);
-        command.args(["put", "--json", "--population", "1", "--server", coordinator]).arg(picture);
+        let mut command = microtome(folder);
+        command.args(["put", "--json", "--population", "1", "--server", coordinator]).arg(image);
         command.args(token.into_iter().flat_map(|token| ["--token", token]));
         match succeed(&mut command, "storing the slide") {
-            Ok(said) => return field(&said, "id").ok_or_else(|| format!("'put' printed no id: {said}")),
+            Ok(output) => return field(&output, "id").ok_or_else(|| format!("'put' printed no id: {output}")),
             // The node may not have reported its free space yet.
-            Err(_) if started.elapsed() < READY_WITHIN => thread::sleep(Duration::from_millis(300)),
+            Err(_) if started.elapsed() < READY_TIMEOUT => thread::sleep(Duration::from_millis(300)),
             Err(error) => return Err(error),
         }
     }
@@ -211,18 +213,22 @@ fn log_in(coordinator: &str, folder: &Path) -> Result<String, String> {
     let file = folder.join("coordinator/first-password");
     let password = fs::read_to_string(&file).map_err(|error| format!("cannot read {}: {error}", file.display()))?;
     let body = format!("{{\"name\":\"admin\",\"password\":\"{}\"}}", password.trim());
-    let answer = post(coordinator, "/v1/login", "Content-Type: application/json\r\n", &body)?;
-    answer.lines().last().and_then(|said| field(said, "access_token")).ok_or_else(|| format!("logging in:\n{answer}"))
+    let response = post(coordinator, "/v1/login", "Content-Type: application/json\r\n", &body)?;
+    response
+        .lines()
+        .last()
+        .and_then(|output| field(output, "access_token"))
+        .ok_or_else(|| format!("logging in:\n{response}"))
 }
 
 /// Creates an empty upload and returns its id.
 fn create_upload(coordinator: &str, token: Option<&str>) -> Result<String, String> {
     let token = token.map(|token| format!("Authorization: Bearer {token}\r\n")).unwrap_or_default();
     let headers = format!("Tus-Resumable: 1.0.0\r\nUpload-Length: 100000\r\n{token}");
-    let answer = post(coordinator, "/v1/uploads", &headers, "")?;
-    let location = answer.lines().find_map(|line| line.strip_prefix("location: "));
+    let response = post(coordinator, "/v1/uploads", &headers, "")?;
+    let location = response.lines().find_map(|line| line.strip_prefix("location: "));
     let id = location.and_then(|location| location.trim().rsplit('/').next());
-    id.map(str::to_owned).ok_or_else(|| format!("creating an upload: no Location header:\n{answer}"))
+    id.map(str::to_owned).ok_or_else(|| format!("creating an upload: no Location header:\n{response}"))
 }
 
 /// Sends a POST and returns the raw response, including the head.
@@ -232,13 +238,13 @@ fn post(server: &str, path: &str, headers: &str, body: &str) -> Result<String, S
     let request = format!(
         "POST {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\nContent-Length: {length}\r\n{headers}\r\n{body}"
     );
-    let mut answer = String::new();
+    let mut response = String::new();
     let sent = TcpStream::connect(host).and_then(|mut stream| {
         stream.write_all(request.as_bytes())?;
-        stream.read_to_string(&mut answer)
+        stream.read_to_string(&mut response)
     });
     sent.map_err(|error| format!("POST {path}: {error}"))?;
-    Ok(answer)
+    Ok(response)
 }
 
 #[cfg(test)]

@@ -13,8 +13,8 @@ const PROGRAMS: [(&str, &str, Fetch); 3] =
 
 /// Downloads missing proxies. Tests of unavailable proxies are skipped with a message.
 pub(crate) fn fetch() {
-    for (program, place, fetch) in PROGRAMS {
-        if has(program) || folder().join(place).join(program).is_file() {
+    for (program, subfolder, fetch) in PROGRAMS {
+        if has(program) || folder().join(subfolder).join(program).is_file() {
             continue;
         }
         if let Err(reason) = fetch(program) {
@@ -25,9 +25,9 @@ pub(crate) fn fetch() {
 
 /// `PATH` for the tests, including the downloaded proxies.
 pub(crate) fn path() -> OsString {
-    let known = env::var_os("PATH").unwrap_or_default();
-    let own = PROGRAMS.map(|(_, place, _)| folder().join(place));
-    env::join_paths(env::split_paths(&known).chain(own)).unwrap_or(known)
+    let inherited = env::var_os("PATH").unwrap_or_default();
+    let downloaded = PROGRAMS.map(|(_, subfolder, _)| folder().join(subfolder));
+    env::join_paths(env::split_paths(&inherited).chain(downloaded)).unwrap_or(inherited)
 }
 
 fn folder() -> PathBuf {

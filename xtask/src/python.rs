@@ -10,7 +10,7 @@ use std::{
 };
 
 /// Whether there is a Python that can create virtual environments.
-pub fn is_there() -> bool {
+pub fn is_available() -> bool {
     let python = |arguments: &[&str]| {
         Command::new("python3").args(arguments).stdout(Stdio::null()).stderr(Stdio::null()).status()
     };
@@ -55,8 +55,8 @@ fn run(program: &Path, arguments: &[&str]) -> Result<(), String> {
     if output.status.success() {
         return Ok(());
     }
-    let said = String::from_utf8_lossy(&output.stderr);
-    Err(format!("{} {} failed:\n{}", program.display(), arguments.join(" "), said.trim_end()))
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    Err(format!("{} {} failed:\n{}", program.display(), arguments.join(" "), stderr.trim_end()))
 }
 
 #[cfg(test)]

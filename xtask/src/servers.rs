@@ -12,10 +12,10 @@ use std::{
 };
 
 /// Time allowed for a server to start or for a change to become visible.
-pub const READY_WITHIN: Duration = Duration::from_secs(120);
+pub const READY_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Returns a `microtome` command isolated from the caller's environment.
-pub fn ours(folder: &Path) -> Command {
+pub fn microtome(folder: &Path) -> Command {
     let mut command = Command::new(target().join("debug/microtome"));
     let others = env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("MICROTOME_"));
     for (name, _) in others {
@@ -45,7 +45,7 @@ impl Server {
     ///
     /// # Errors
     /// As for [`start`](Self::start).
-    pub fn killed(self, folder: &Path, name: &str, arguments: &[&str]) -> Result<Self, String> {
+    pub fn kill_and_restart(self, folder: &Path, name: &str, arguments: &[&str]) -> Result<Self, String> {
         let address = self.url.trim_start_matches("http://").to_owned();
         drop(self);
         Self::start_at(&address, folder, name, arguments)
@@ -54,7 +54,7 @@ impl Server {
     fn start_at(address: &str, folder: &Path, name: &str, arguments: &[&str]) -> Result<Self, String> {
         let log = folder.join(format!("{name}.log"));
         let file = fs::File::create(&log).map_err(|error| format!("cannot write {}: {error}", log.display()))?;
-        let mut child = ours(folder)
+        let mut child = microtome(folder)
             .args(arguments)
             .args(["--json", "--listen", address, "--exit-with-parent", &std::process::id().to_string()])
             .arg("--data-dir")
@@ -65,15 +65,16 @@ impl Server {
             .map_err(|error| format!("cannot start the {name}: {error}"))?;
         let output = child.stdout.take();
         let mut server = Self { child, url: String::new() };
-        let (tell, told) = mpsc::channel();
+        let (sender, receiver) = mpsc::channel();
         thread::spawn(move || {
             let mut line = String::new();
             let _ = output.map(|output| BufReader::new(output).read_line(&mut line));
-            let _ = tell.send(line);
+            let _ = sender.send(line);
         });
-        let line = told.recv_timeout(READY_WITHIN).unwrap_or_default();
+        let line = receiver.recv_timeout(READY_TIMEOUT).unwrap_or_default();
         let log = || fs::read_to_string(&log).unwrap_or_default();
-        server.url = field(&line, "url").ok_or_else(|| format!("the {name} did not become ready: {line}\n{}", log()))?;
+        server.url =
+            field(&line, "url").ok_or_else(|| format!("the {name} did not become ready: {line}\n{}", log()))?;
         Ok(server)
     }
 }
@@ -86,15 +87,15 @@ impl Drop for Server {
 }
 
 /// A task's temporary folder, deleted on drop.
-pub struct Folder(PathBuf);
+pub struct TempFolder(PathBuf);
 
-impl Folder {
+impl TempFolder {
     /// Creates the folder.
     ///
     /// # Errors
     /// Fails on I/O errors.
-    pub fn new(chore: &str) -> Result<Self, String> {
-        let folder = env::temp_dir().join(format!("microtome-{chore}-{}", std::process::id()));
+    pub fn new(task: &str) -> Result<Self, String> {
+        let folder = env::temp_dir().join(format!("microtome-{task}-{}", std::process::id()));
         fs::create_dir_all(&folder).map_err(|error| format!("cannot create {}: {error}", folder.display()))?;
         Ok(Self(folder))
     }
@@ -105,7 +106,7 @@ impl Folder {
     }
 }
 
-impl Drop for Folder {
+impl Drop for TempFolder {
     fn drop(&mut self) {
         let _ = fs::remove_dir_all(&self.0);
     }
@@ -117,8 +118,8 @@ impl Drop for Folder {
 /// Includes the same output if the command fails.
 pub fn succeed(command: &mut Command, what: &str) -> Result<String, String> {
     let output = command.output().map_err(|error| format!("{what}: cannot start: {error}"))?;
-    let said = format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    if output.status.success() { Ok(said) } else { Err(format!("{what} failed ({}):\n{said}", output.status)) }
+    let text = format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    if output.status.success() { Ok(text) } else { Err(format!("{what} failed ({}):\n{text}", output.status)) }
 }
 
 /// Extracts a string field from JSON. Does not handle escapes, which ids and URLs do not need.

@@ -4,7 +4,7 @@
 
 use crate::{
     Outcome, python, root,
-    servers::{Folder, READY_WITHIN, Server, ours, succeed},
+    servers::{READY_TIMEOUT, Server, TempFolder, microtome, succeed},
 };
 use std::{
     fs,
@@ -20,10 +20,10 @@ const FILE_LEN: usize = 40_000_000;
 const NODE: &str = "node";
 
 /// A client script. It takes the creation URL, a file and a mode, and prints the upload URL even if it stops early.
-struct Client<'a> {
+struct TusClient<'a> {
     name: &'a str,
     command: &'a dyn Fn() -> Command,
-    ways: &'a [&'a str],
+    modes: &'a [&'a str],
     /// Whether the client supports parallel uploads.
     in_parts: bool,
 }
@@ -31,14 +31,14 @@ struct Client<'a> {
 /// Tests all clients. Skips tuspy if Python is missing.
 pub fn check() -> Outcome {
     eprintln!("\n== tus clients");
-    let folder = Folder::new("tus")?;
+    let folder = TempFolder::new("tus")?;
     let file = folder.path().join("file.bin");
     let bytes = noise();
     fs::write(&file, &bytes).map_err(|error| format!("cannot write {}: {error}", file.display()))?;
     let coordinator = Server::start(folder.path(), "coordinator", &["coordinator"])?;
     let arguments = ["node", "--coordinator", &coordinator.url];
     let mut node = Server::start(folder.path(), NODE, &arguments)?;
-    wait_for_room(folder.path(), &coordinator.url)?;
+    wait_for_node(folder.path(), &coordinator.url)?;
 
     let script = |name: &str| root().join("web/test/tus").join(name);
     let javascript = || {
@@ -46,64 +46,69 @@ pub fn check() -> Outcome {
         command.arg(script("client.mjs")).arg(folder.path().join("uploads.json"));
         command
     };
-    let tuspy = python::is_there().then(|| python::venv(TUSPY)).transpose()?;
+    let tuspy = python::is_available().then(|| python::venv(TUSPY)).transpose()?;
     let in_python = || {
         let mut command = Command::new(tuspy.as_deref().unwrap_or(Path::new("python3")));
         command.arg(script("client.py")).arg(folder.path().join("uploads-python.json"));
         command
     };
-    let mut clients = vec![Client {
+    let mut clients = vec![TusClient {
         name: "tus-js-client",
         command: &javascript,
-        ways: &["whole", "pieces", "at-once", "stream"],
+        modes: &["whole", "pieces", "at-once", "stream"],
         in_parts: true,
     }];
     if tuspy.is_some() {
-        let ways = &["whole", "pieces", "sums"];
-        clients.push(Client { name: "tuspy", command: &in_python, ways, in_parts: false });
+        let modes = &["whole", "pieces", "sums"];
+        clients.push(TusClient { name: "tuspy", command: &in_python, modes, in_parts: false });
     } else {
         eprintln!("tuspy: skipped; it needs python3 with its venv module");
     }
     for client in clients {
-        let sending = |way: &str| {
+        let sending = |mode: &str| {
             let mut command = (client.command)();
-            command.arg(format!("{}/v1/uploads", coordinator.url)).arg(&file).arg(way);
+            command.arg(format!("{}/v1/uploads", coordinator.url)).arg(&file).arg(mode);
             command
         };
-        let send = |way: &str| {
-            let said = succeed(&mut sending(way), &format!("{}, {way}", client.name))?;
-            said.lines().last().map(str::to_owned).ok_or_else(|| format!("{}, {way}: no upload URL printed", client.name))
+        let send = |mode: &str| {
+            let output = succeed(&mut sending(mode), &format!("{}, {mode}", client.name))?;
+            output
+                .lines()
+                .last()
+                .map(str::to_owned)
+                .ok_or_else(|| format!("{}, {mode}: no upload URL printed", client.name))
         };
-        for way in client.ways {
-            let upload = send(way)?;
-            arrived(folder.path(), &upload, &bytes).map_err(|error| format!("{}, {way}: {error}", client.name))?;
+        for mode in client.modes {
+            let upload = send(mode)?;
+            check_stored(folder.path(), &upload, &bytes)
+                .map_err(|error| format!("{}, {mode}: {error}", client.name))?;
         }
-        let broken_off = send("break")?;
-        node = node.killed(folder.path(), NODE, &arguments)?;
-        let gone_on = send("resume")?;
-        if gone_on != broken_off {
-            return Err(format!("{}: resumed at {gone_on}, not at {broken_off}", client.name));
+        let interrupted = send("break")?;
+        node = node.kill_and_restart(folder.path(), NODE, &arguments)?;
+        let resumed = send("resume")?;
+        if resumed != interrupted {
+            return Err(format!("{}: resumed at {resumed}, not at {interrupted}", client.name));
         }
-        arrived(folder.path(), &gone_on, &bytes).map_err(|error| format!("{}, resumed: {error}", client.name))?;
-        eprintln!("{}: {}, and interrupted at 40 %, the node killed, resumed", client.name, client.ways.join(", "));
+        check_stored(folder.path(), &resumed, &bytes).map_err(|error| format!("{}, resumed: {error}", client.name))?;
+        eprintln!("{}: {}, and interrupted at 40 %, the node killed, resumed", client.name, client.modes.join(", "));
         if !client.in_parts {
             continue;
         }
-        let whole = |upload: &str, how: &str| {
-            is_joined(folder.path(), upload)?;
-            arrived(folder.path(), upload, &bytes).map_err(|error| format!("{}, {how}: {error}", client.name))
+        let check_final = |upload: &str, mode: &str| {
+            wait_for_concatenation(folder.path(), upload)?;
+            check_stored(folder.path(), upload, &bytes).map_err(|error| format!("{}, {mode}: {error}", client.name))
         };
-        whole(&send("parallel")?, "in parts")?;
+        check_final(&send("parallel")?, "in parts")?;
         // The final upload has no URL yet.
         send("break-parallel")?;
-        node = node.killed(folder.path(), NODE, &arguments)?;
-        whole(&send("resume-parallel")?, "in parts, resumed")?;
+        node = node.kill_and_restart(folder.path(), NODE, &arguments)?;
+        check_final(&send("resume-parallel")?, "in parts, resumed")?;
         let mut sender = sending("parallel");
         let sender = thread::spawn(move || succeed(&mut sender, "sending in parts"));
-        begins_to_join(folder.path())?;
-        node = node.killed(folder.path(), NODE, &arguments)?;
-        let said = sender.join().map_err(|_| "the sender's thread panicked".to_owned())??;
-        whole(said.lines().last().unwrap_or_default(), "in parts, node killed during concatenation")?;
+        wait_for_concatenation_start(folder.path())?;
+        node = node.kill_and_restart(folder.path(), NODE, &arguments)?;
+        let output = sender.join().map_err(|_| "the sender's thread panicked".to_owned())??;
+        check_final(output.lines().last().unwrap_or_default(), "in parts, node killed during concatenation")?;
         eprintln!("{}: 3 parallel parts, with the node killed during the upload and during concatenation", client.name);
     }
     drop(node);
@@ -111,7 +116,7 @@ pub fn check() -> Outcome {
 }
 
 /// Checks the file on the node's disk, which must exist once the upload is acknowledged.
-fn arrived(folder: &Path, upload: &str, expected: &[u8]) -> Outcome {
+fn check_stored(folder: &Path, upload: &str, expected: &[u8]) -> Outcome {
     let id = upload.rsplit('/').next().unwrap_or_default();
     let file = folder.join(NODE).join("materials").join(id).join("file");
     let found = fs::read(&file).map_err(|error| format!("{}: {error}", file.display()))?;
@@ -119,25 +124,25 @@ fn arrived(folder: &Path, upload: &str, expected: &[u8]) -> Outcome {
 }
 
 /// Waits for concatenation, which finishes after the acknowledgement.
-fn is_joined(folder: &Path, upload: &str) -> Outcome {
+fn wait_for_concatenation(folder: &Path, upload: &str) -> Outcome {
     let id = upload.rsplit('/').next().unwrap_or_default();
     let file = folder.join(NODE).join("materials").join(id).join("file");
-    within(&format!("{upload} is concatenated"), || file.exists())
+    wait_until(&format!("{upload} is concatenated"), || file.exists())
 }
 
 /// Waits until the node has reserved space for a concatenation.
-fn begins_to_join(folder: &Path) -> Outcome {
-    within("concatenation starts", || {
+fn wait_for_concatenation_start(folder: &Path) -> Outcome {
+    wait_until("concatenation starts", || {
         let incoming = fs::read_dir(folder.join(NODE).join("incoming")).into_iter().flatten().flatten();
         let mut notes = incoming.filter_map(|folder| fs::read_to_string(folder.path().join("incoming.json")).ok());
         notes.any(|note| note.contains("\"final;"))
     })
 }
 
-fn within(what: &str, holds: impl Fn() -> bool) -> Outcome {
+fn wait_until(what: &str, holds: impl Fn() -> bool) -> Outcome {
     let started = Instant::now();
     while !holds() {
-        if started.elapsed() > READY_WITHIN {
+        if started.elapsed() > READY_TIMEOUT {
             return Err(format!("timed out waiting until {what}"));
         }
         thread::sleep(Duration::from_millis(2));
@@ -146,16 +151,16 @@ fn within(what: &str, holds: impl Fn() -> bool) -> Outcome {
 }
 
 /// Waits until the node has reported its free space.
-fn wait_for_room(folder: &Path, coordinator: &str) -> Outcome {
+fn wait_for_node(folder: &Path, coordinator: &str) -> Outcome {
     let started = Instant::now();
     let empty = folder.join("empty.bin");
     fs::write(&empty, "x").map_err(|error| error.to_string())?;
     loop {
-        let mut put = ours(folder);
+        let mut put = microtome(folder);
         put.args(["put", "--population", "1", "--server", coordinator]).arg(&empty);
         match succeed(&mut put, "waiting for the node") {
             Ok(_) => return Ok(()),
-            Err(_) if started.elapsed() < READY_WITHIN => thread::sleep(Duration::from_millis(200)),
+            Err(_) if started.elapsed() < READY_TIMEOUT => thread::sleep(Duration::from_millis(200)),
             Err(error) => return Err(error),
         }
     }

@@ -17,66 +17,66 @@ const STEP: usize = 32;
 
 /// Blob detector with reusable buffers.
 #[derive(Debug, Default)]
-pub(super) struct Blobs {
+pub(super) struct BlobDetector {
     /// Index and height of the pixels above the threshold, in image order.
     high: Vec<(u32, u8)>,
     /// The same indices, stably sorted by descending height.
     order: Vec<u32>,
     /// Blob index of each pixel, or 0 for none.
     labels: Vec<u32>,
-    blobs: Vec<Blob>,
+    blobs: Vec<PeakBlob>,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
-struct Blob {
+struct PeakBlob {
     /// Union-find parent: the blob that this one was merged into, or itself.
-    whole: u32,
+    parent: u32,
     peak: u8,
     /// The peak's pixel.
     at: u32,
     area: u32,
 }
 
-impl Blobs {
+impl BlobDetector {
     /// Calls `found` with the column and row of each peak, in no particular order. Border pixels are excluded.
-    pub(super) fn find(&mut self, picture: &[u8], width: usize, mut found: impl FnMut(usize, usize)) {
-        self.sort(picture, width);
+    pub(super) fn find(&mut self, image: &[u8], width: usize, mut found: impl FnMut(usize, usize)) {
+        self.sort(image, width);
         self.labels.clear();
-        self.labels.resize(picture.len(), 0);
+        self.labels.resize(image.len(), 0);
         self.blobs.clear();
-        self.blobs.push(Blob::default());
+        self.blobs.push(PeakBlob::default());
         let mut found = |at: u32| found(at as usize % width, at as usize / width);
         for index in 0..self.order.len() {
             let at = self.order[index] as usize;
-            let height = picture[at];
+            let height = image[at];
             let (above, below) = (at - width, at + width);
             let mut own = 0;
             for near in [above - 1, above, above + 1, at - 1, at + 1, below - 1, below, below + 1] {
                 let label = self.labels[near];
                 if label != 0 && label != own {
-                    own = self.meet(own, label, height, &mut found);
+                    own = self.merge(own, label, height, &mut found);
                 }
             }
             if own == 0 {
                 own = self.blobs.len() as u32;
-                self.blobs.push(Blob { whole: own, peak: height, at: at as u32, area: 0 });
+                self.blobs.push(PeakBlob { parent: own, peak: height, at: at as u32, area: 0 });
             }
             self.blobs[own as usize].area += 1;
             self.labels[at] = own;
         }
-        let whole = self.blobs.iter().enumerate().skip(1).filter(|(index, blob)| blob.whole as usize == *index);
-        whole.filter(|(_, blob)| blob.area >= AREA_MIN).for_each(|(_, blob)| found(blob.at));
+        let roots = self.blobs.iter().enumerate().skip(1).filter(|(index, blob)| blob.parent as usize == *index);
+        roots.filter(|(_, blob)| blob.area >= AREA_MIN).for_each(|(_, blob)| found(blob.at));
     }
 
     /// Counting sort of the pixels above the threshold.
-    fn sort(&mut self, picture: &[u8], width: usize) {
+    fn sort(&mut self, image: &[u8], width: usize) {
         self.high.clear();
-        let inner = 1..(picture.len() / width).saturating_sub(1);
+        let inner = 1..(image.len() / width).saturating_sub(1);
         for start in inner.map(|row| row * width + 1) {
-            let row = &picture[start..start + width.saturating_sub(2)];
+            let row = &image[start..start + width.saturating_sub(2)];
             // Most pixels are background, so skip them in chunks that vectorise.
             for (nth, pixels) in row.chunks(STEP).enumerate() {
-                if pixels.iter().fold(0, |most, &height| most.max(height)) >= CONTRAST_MIN {
+                if pixels.iter().fold(0, |max, &height| max.max(height)) >= CONTRAST_MIN {
                     let at = start + nth * STEP;
                     let high = (at as u32..).zip(pixels).filter(|(_, height)| **height >= CONTRAST_MIN);
                     self.high.extend(high.map(|(at, &height)| (at, height)));
@@ -98,27 +98,27 @@ impl Blobs {
     }
 
     /// Merges a pixel's blob `own` (0 for none) with the neighbouring blob `label` and returns the result.
-    fn meet(&mut self, own: u32, label: u32, height: u8, found: &mut impl FnMut(u32)) -> u32 {
-        let other = self.whole(label);
+    fn merge(&mut self, own: u32, label: u32, height: u8, found: &mut impl FnMut(u32)) -> u32 {
+        let other = self.root(label);
         if own == 0 || own == other {
             return other;
         }
         let rank = |blob: u32| (self.blobs[blob as usize].peak, std::cmp::Reverse(self.blobs[blob as usize].at));
         let (higher, lower) = if rank(own) > rank(other) { (own, other) } else { (other, own) };
-        let Blob { peak, at, area, .. } = self.blobs[lower as usize];
-        let whole = &mut self.blobs[higher as usize];
-        if peak - height >= VALLEY_MIN && area.min(whole.area) >= PART_AREA_MIN {
+        let PeakBlob { peak, at, area, .. } = self.blobs[lower as usize];
+        let merged = &mut self.blobs[higher as usize];
+        if peak - height >= VALLEY_MIN && area.min(merged.area) >= PART_AREA_MIN {
             found(at);
         }
-        whole.area += area;
-        self.blobs[lower as usize].whole = higher;
+        merged.area += area;
+        self.blobs[lower as usize].parent = higher;
         higher
     }
 
-    fn whole(&mut self, mut label: u32) -> u32 {
-        while self.blobs[label as usize].whole != label {
-            let next = self.blobs[label as usize].whole;
-            self.blobs[label as usize].whole = self.blobs[next as usize].whole;
+    fn root(&mut self, mut label: u32) -> u32 {
+        while self.blobs[label as usize].parent != label {
+            let next = self.blobs[label as usize].parent;
+            self.blobs[label as usize].parent = self.blobs[next as usize].parent;
             label = next;
         }
         label
@@ -131,12 +131,12 @@ mod tests {
 
     fn found(rows: &[&str]) -> Vec<(usize, usize)> {
         // Heights from 0 to 9, ten apart.
-        let picture: Vec<u8> = rows.iter().flat_map(|row| row.bytes().map(|digit| (digit - b'0') * 10)).collect();
+        let image: Vec<u8> = rows.iter().flat_map(|row| row.bytes().map(|digit| (digit - b'0') * 10)).collect();
         let mut all = Vec::new();
-        let mut blobs = Blobs::default();
+        let mut blobs = BlobDetector::default();
         for _ in 0..2 {
             all.clear();
-            blobs.find(&picture, rows[0].len(), |column, row| all.push((column, row)));
+            blobs.find(&image, rows[0].len(), |column, row| all.push((column, row)));
         }
         all.sort_unstable();
         all

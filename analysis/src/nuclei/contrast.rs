@@ -47,21 +47,21 @@ impl Contrast {
         self.contrast.resize(width * rows.len(), 0);
         for (y, contrast) in rows.zip(self.contrast.chunks_exact_mut(width)) {
             self.sums.iter_mut().zip(row(y + SURROUNDINGS)).for_each(|(sum, &pixel)| *sum += u16::from(pixel));
-            add_up(&self.sums, &mut self.ones, &mut self.eights);
+            partial_sums(&self.sums, &mut self.ones, &mut self.eights);
             self.sums.iter_mut().zip(row(y - SURROUNDINGS)).for_each(|(sum, &pixel)| *sum -= u16::from(pixel));
 
             let near = |down: usize| &row(y + down - SMOOTH)[SURROUNDINGS - SMOOTH..][..width + 2 * SMOOTH];
-            weigh([near(0), near(1), near(2), near(3), near(4)], &mut self.smoothed);
+            smooth_vertically([near(0), near(1), near(2), near(3), near(4)], &mut self.smoothed);
             let near = |right: usize| &self.smoothed[right..][..width];
             let around = [&self.eights[..], &self.eights[8..], &self.eights[16..], &self.ones[24..]];
-            stand_out([near(0), near(1), near(2), near(3), near(4)], around, contrast);
+            subtract_mean([near(0), near(1), near(2), near(3), near(4)], around, contrast);
         }
     }
 }
 
 /// Divides the sums by four into `ones`, and sums each run of eight into `eights`.
 #[inline(always)]
-fn add_up(sums: &[u16], ones: &mut [u16], eights: &mut [u16]) {
+fn partial_sums(sums: &[u16], ones: &mut [u16], eights: &mut [u16]) {
     for ((one, eight), sum) in ones.iter_mut().zip(eights.iter_mut()).zip(sums) {
         *one = (sum + 2) / 4;
         *eight = *one;
@@ -74,7 +74,7 @@ fn add_up(sums: &[u16], ones: &mut [u16], eights: &mut [u16]) {
 }
 
 #[inline(always)]
-fn weigh(rows: [&[u8]; 5], out: &mut [u16]) {
+fn smooth_vertically(rows: [&[u8]; 5], out: &mut [u16]) {
     let [a, b, c, d, e] = rows.map(|row| &row[..out.len()]);
     for (x, out) in out.iter_mut().enumerate() {
         let [a, b, c, d, e] = [a[x], b[x], c[x], d[x], e[x]].map(u16::from);
@@ -83,14 +83,14 @@ fn weigh(rows: [&[u8]; 5], out: &mut [u16]) {
 }
 
 #[inline(always)]
-fn stand_out(columns: [&[u16]; 5], around: [&[u16]; 4], out: &mut [u8]) {
+fn subtract_mean(columns: [&[u16]; 5], around: [&[u16]; 4], out: &mut [u8]) {
     // Scales a quarter of a box sum to a mean in 1/256 units, matching the smoothed values.
-    const BY: u32 = ((4 * 256) << 15) / (SIDE * SIDE) as u32;
+    const SCALE: u32 = ((4 * 256) << 15) / (SIDE * SIDE) as u32;
     let [a, b, c, d, e] = columns.map(|column| &column[..out.len()]);
     let [first, second, third, last] = around.map(|sums| &sums[..out.len()]);
     for (x, out) in out.iter_mut().enumerate() {
         let smooth = a[x] + e[x] + 4 * (b[x] + d[x]) + 6 * c[x];
-        let mean = (u32::from(first[x] + second[x] + third[x] + last[x]) * BY) >> 15;
+        let mean = (u32::from(first[x] + second[x] + third[x] + last[x]) * SCALE) >> 15;
         *out = (smooth.saturating_sub(mean as u16) >> 7).min(255) as u8;
     }
 }

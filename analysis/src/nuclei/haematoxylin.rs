@@ -5,7 +5,7 @@ use crate::density::{Stains, UNIT, density};
 /// Green component of the normalised haematoxylin vector.
 const GREEN: f64 = 0.704;
 /// Added to every table value to keep it non-negative.
-const RAISED: i32 = 2048;
+const BIAS: i32 = 2048;
 
 /// Lookup tables by channel and sample. Each entry packs two contributions: to the pixel's haematoxylin, and to an
 /// upper limit derived from its green absorption. The limit excludes blue and green artefacts such as refracting edges,
@@ -20,9 +20,9 @@ impl Haematoxylin {
         let stains = Stains::new();
         let table = |channel: usize| {
             std::array::from_fn(|sample| {
-                let [haematoxylin, _] = stains.share(channel, sample);
-                let most = if channel == 1 { (density(sample) / GREEN / UNIT).round() as i32 } else { 0 };
-                (haematoxylin + RAISED).cast_unsigned() << 16 | (most + RAISED).cast_unsigned()
+                let [haematoxylin, _] = stains.contribution(channel, sample);
+                let limit = if channel == 1 { (density(sample) / GREEN / UNIT).round() as i32 } else { 0 };
+                (haematoxylin + BIAS).cast_unsigned() << 16 | (limit + BIAS).cast_unsigned()
             })
         };
         Self { tables: [table(0), table(1), table(2)] }
@@ -33,8 +33,8 @@ impl Haematoxylin {
     pub(super) fn of(&self, [red, green, blue]: [u8; 3]) -> u8 {
         let [reds, greens, blues] = &self.tables;
         let sum = reds[usize::from(red)] + greens[usize::from(green)] + blues[usize::from(blue)];
-        let least = ((sum >> 16) as u16).min(sum as u16);
-        (least.saturating_sub(3 * RAISED as u16) / 2).min(255) as u8
+        let capped = ((sum >> 16) as u16).min(sum as u16);
+        (capped.saturating_sub(3 * BIAS as u16) / 2).min(255) as u8
     }
 }
 
@@ -47,8 +47,8 @@ mod tests {
         let (haematoxylin, stains) = (Haematoxylin::new(), Stains::new());
         for at in (0..1 << 24).step_by(997) {
             let pixel = [at >> 16, at >> 8, at].map(|sample: u32| sample as u8);
-            let most = (density(pixel[1].into()) * 256.0 / 0.704).round() as i32;
-            let exact = (stains.of(pixel)[0].min(most) / 2).clamp(0, 255);
+            let limit = (density(pixel[1].into()) * 256.0 / 0.704).round() as i32;
+            let exact = (stains.of(pixel)[0].min(limit) / 2).clamp(0, 255);
             assert_eq!(i32::from(haematoxylin.of(pixel)), exact, "{pixel:?}");
         }
     }

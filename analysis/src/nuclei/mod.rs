@@ -15,12 +15,12 @@ mod contrast;
 mod haematoxylin;
 
 use crate::{
-    Analysis, AnalysisError, Made, Part, Share,
-    cells::{Counts, Grid, lines},
-    output::{Class, Outputs, Strength, overlay, rounded, table},
-    part::size,
+    Analysis, AnalysisError, AnalysisOutput, PartialResult, SlideShard,
+    cells::{CellCounts, CellGrid, table_regions},
+    output::{ClassOpacity, LegendClass, RenderedOutputs, overlay, rounded, table},
+    partial_result::size,
     survey::{self, mm2},
-    view::{View, pixel_um},
+    view::{ScaledSlide, pixel_um},
 };
 use band::Band;
 use microtome_slide::Slide;
@@ -42,43 +42,43 @@ const COUNTS: usize = 2;
 /// See [`Analysis::measure`].
 pub(crate) fn measure(
     slide: &Slide,
-    share: Share,
+    shard: SlideShard,
     step: &mut dyn FnMut(f64) -> ControlFlow<()>,
-) -> Result<Part, AnalysisError> {
-    survey::measure(Analysis::Nuclei, slide, View::from_finer(slide, PIXEL_UM), share, step, Band::new)
+) -> Result<PartialResult, AnalysisError> {
+    survey::measure(Analysis::Nuclei, slide, ScaledSlide::from_finer(slide, PIXEL_UM), shard, step, Band::new)
 }
 
 /// See [`Analysis::merge`].
-pub(crate) fn conclude(slide: &Slide, parts: Vec<Part>, folder: &Path) -> Result<Made, AnalysisError> {
-    let view = View::from_finer(slide, PIXEL_UM);
-    let counts = survey::join::<COUNTS>(Analysis::Nuclei, slide, &view, parts)?;
-    let grid = Grid::new(slide);
+pub(crate) fn merge(slide: &Slide, parts: Vec<PartialResult>, folder: &Path) -> Result<AnalysisOutput, AnalysisError> {
+    let view = ScaledSlide::from_finer(slide, PIXEL_UM);
+    let counts = survey::merge_counts::<COUNTS>(Analysis::Nuclei, slide, &view, parts)?;
+    let grid = CellGrid::new(slide);
     // As elsewhere, an unknown pixel size defaults to 0.5 µm.
     let pixel_mm2 = (view.scale as f64 * pixel_um(slide) / 1e3).powi(2);
     let density = |[tissue, nuclei]: [f64; COUNTS], pixels: f64| {
         (tissue >= TISSUE_MIN * pixels).then(|| nuclei / (tissue * pixel_mm2))
     };
 
-    let classes: Vec<Class> = [0xffffb0, 0xd0e850, 0x60c870, 0x00a8a0, 0x0078d8, 0x0018d0]
+    let classes: Vec<LegendClass> = [0xffffb0, 0xd0e850, 0x60c870, 0x00a8a0, 0x0078d8, 0x0018d0]
         .into_iter()
         .enumerate()
         .map(|(class, colour)| {
             let (strength, label) = match class {
-                0 => (Strength::Faint, format!("below {} nuclei per mm²", STEPS[0])),
-                _ => (Strength::Full, format!("from {} per mm²", STEPS[class - 1])),
+                0 => (ClassOpacity::Faint, format!("below {} nuclei per mm²", STEPS[0])),
+                _ => (ClassOpacity::Full, format!("from {} per mm²", STEPS[class - 1])),
             };
-            Class::new(colour, strength, label)
+            LegendClass::new(colour, strength, label)
         })
         .collect();
     let (smooth, cell_pixels) = (smoothed(&counts, grid), (grid.side / view.scale).pow(2) as f64);
-    let (picture, shape) = overlay(grid, &classes, |column, row| {
+    let (image, shape) = overlay(grid, &classes, |column, row| {
         let smooth = smooth[row as usize * grid.columns as usize + column as usize];
         let density = density(smooth, cell_pixels).filter(|_| counts.cell(column, row)[TISSUE] > 0)?;
         Some(STEPS.iter().filter(|&&step| density >= step).count())
     })?;
-    let table = table(["tissue", "nuclei", "nuclei_per_mm2"], lines(slide), |line| {
+    let table = table(["tissue", "nuclei", "nuclei_per_mm2"], table_regions(slide), |line| {
         let pixels = line.pixels(view.scale);
-        let found = counts.line(line).map(|count| count as f64);
+        let found = counts.region(line).map(|count| count as f64);
         let tissue = (found[TISSUE] / pixels).min(1.0);
         [Some(tissue), Some(found[NUCLEI]), density(found, pixels).map(|density| rounded(density, 1))]
     });
@@ -95,11 +95,11 @@ pub(crate) fn conclude(slide: &Slide, parts: Vec<Part>, folder: &Path) -> Result
         "overlay": shape,
         "legend": classes,
     });
-    Ok(Outputs { analysis: Analysis::Nuclei, result, picture, table }.write(folder)?)
+    Ok(RenderedOutputs { analysis: Analysis::Nuclei, result, image, table }.write(folder)?)
 }
 
 /// Smooths the counts with a triangular kernel, because a single cell has few nuclei.
-fn smoothed(counts: &Counts<COUNTS>, grid: Grid) -> Vec<[f64; COUNTS]> {
+fn smoothed(counts: &CellCounts<COUNTS>, grid: CellGrid) -> Vec<[f64; COUNTS]> {
     const WEIGHTS: [f64; 5] = [1.0, 2.0, 3.0, 2.0, 1.0];
     let (columns, rows) = (grid.columns as usize, grid.rows as usize);
     let pass = |from: &[[f64; COUNTS]], along: usize, across: usize, step: usize, stride: usize| {

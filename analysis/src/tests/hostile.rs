@@ -1,11 +1,11 @@
 //! Partial results come from other machines and are untrusted.
 
-use super::{conclude, drawn, parts};
-use crate::{Analysis, AnalysisError, Part, Share};
+use super::{merge, parts, synthetic_slide};
+use crate::{Analysis, AnalysisError, PartialResult, SlideShard};
 use std::ops::ControlFlow;
 
-fn refusal(analysis: Analysis, slide: &microtome_slide::Slide, parts: &[Vec<u8>]) -> String {
-    match conclude(analysis, slide, parts) {
+fn error_message(analysis: Analysis, slide: &microtome_slide::Slide, parts: &[Vec<u8>]) -> String {
+    match merge(analysis, slide, parts) {
         Err(error @ AnalysisError::Parts(_)) => error.to_string(),
         Err(error) => panic!("{error}"),
         Ok((result, _)) => panic!("{result}"),
@@ -14,45 +14,46 @@ fn refusal(analysis: Analysis, slide: &microtome_slide::Slide, parts: &[Vec<u8>]
 
 #[test]
 fn missing_duplicate_and_foreign_parts_are_rejected() {
-    let (slide, _) = drawn(1300, 1800, 2);
-    let (other, _) = drawn(1300, 1900, 2);
+    let (slide, _) = synthetic_slide(1300, 1800, 2);
+    let (other, _) = synthetic_slide(1300, 1900, 2);
     let three = parts(Analysis::Focus, &slide, 3);
-    let refused = |parts: &[&Vec<u8>]| {
+    let rejected = |parts: &[&Vec<u8>]| {
         let parts: Vec<Vec<u8>> = parts.iter().map(|&part| part.clone()).collect();
-        refusal(Analysis::Focus, &slide, &parts)
+        error_message(Analysis::Focus, &slide, &parts)
     };
     let [first, second, third] = &three[..] else { panic!("three") };
-    assert!(refused(&[first, third]).contains("missing"), "{}", refused(&[first, third]));
-    assert!(refused(&[second, third]).contains("missing"));
-    assert!(refused(&[first, second]).contains("missing"));
-    assert!(refused(&[]).contains("missing"));
-    assert!(refused(&[first, second, second, third]).contains("twice"));
+    assert!(rejected(&[first, third]).contains("missing"), "{}", rejected(&[first, third]));
+    assert!(rejected(&[second, third]).contains("missing"));
+    assert!(rejected(&[first, second]).contains("missing"));
+    assert!(rejected(&[]).contains("missing"));
+    assert!(rejected(&[first, second, second, third]).contains("twice"));
     let whole = &parts(Analysis::Focus, &slide, 1)[0];
-    assert!(refused(&[first, whole]).contains("twice"));
-    assert!(refused(&[&parts(Analysis::Stain, &slide, 1)[0]]).contains("'stain'"));
-    assert!(refused(&[&parts(Analysis::Focus, &other, 1)[0]]).contains("1300 × 1900"));
-    let no_share = Analysis::Focus.measure(&slide, Share { index: 3, count: 3 }, &mut |_| ControlFlow::Continue(()));
-    assert!(matches!(no_share, Err(AnalysisError::Parts(_))));
+    assert!(rejected(&[first, whole]).contains("twice"));
+    assert!(rejected(&[&parts(Analysis::Stain, &slide, 1)[0]]).contains("'stain'"));
+    assert!(rejected(&[&parts(Analysis::Focus, &other, 1)[0]]).contains("1300 × 1900"));
+    let invalid_shard =
+        Analysis::Focus.measure(&slide, SlideShard { index: 3, count: 3 }, &mut |_| ControlFlow::Continue(()));
+    assert!(matches!(invalid_shard, Err(AnalysisError::Parts(_))));
 }
 
 #[test]
 fn malformed_parts_are_rejected() {
-    let (slide, _) = drawn(700, 500, 2);
+    let (slide, _) = synthetic_slide(700, 500, 2);
     let good = &parts(Analysis::Nuclei, &slide, 1)[0];
-    assert_eq!(&Part::from_bytes(good).unwrap().to_bytes(), good);
+    assert_eq!(&PartialResult::from_bytes(good).unwrap().to_bytes(), good);
     for bytes in [&b""[..], b"microtome part", b"PNG", &good[..good.len() - 1], &[&good[..], b"0"].concat()] {
-        assert!(matches!(Part::from_bytes(bytes), Err(AnalysisError::Parts(_))), "{bytes:?}");
+        assert!(matches!(PartialResult::from_bytes(bytes), Err(AnalysisError::Parts(_))), "{bytes:?}");
     }
     // A version mismatch is reported differently from corruption.
     let mut newer = good.clone();
     newer["microtome part".len()] = 9;
-    assert!(Part::from_bytes(&newer).unwrap_err().to_string().contains("version"));
+    assert!(PartialResult::from_bytes(&newer).unwrap_err().to_string().contains("version"));
 }
 
 /// Any corruption must lead to an error or a result, never a panic.
 #[test]
 fn corrupt_parts_never_panic() {
-    let (slide, _) = drawn(700, 500, 2);
+    let (slide, _) = synthetic_slide(700, 500, 2);
     let mut state = 1_u32;
     let mut random = move |below: usize| {
         state = state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
@@ -60,7 +61,7 @@ fn corrupt_parts_never_panic() {
     };
     for &analysis in Analysis::ALL {
         let good = &parts(analysis, &slide, 1)[0];
-        let (mut taken, mut refused) = (0, 0);
+        let (mut accepted, mut rejected) = (0, 0);
         for round in 0..400 {
             let mut bytes = good.clone();
             // Half of the mutations hit the header, which holds counts and positions.
@@ -74,12 +75,12 @@ fn corrupt_parts_never_panic() {
                     _ => drop(bytes.splice(at..at, [0x80; 9].into_iter().take(random(9)))),
                 }
             }
-            match conclude(analysis, &slide, &[bytes]) {
-                Ok(_) => taken += 1,
-                Err(AnalysisError::Parts(_)) => refused += 1,
+            match merge(analysis, &slide, &[bytes]) {
+                Ok(_) => accepted += 1,
+                Err(AnalysisError::Parts(_)) => rejected += 1,
                 Err(error) => panic!("{error}"),
             }
         }
-        assert!(refused > 100 && taken + refused == 400, "{analysis:?}: {taken} taken, {refused} refused");
+        assert!(rejected > 100 && accepted + rejected == 400, "{analysis:?}: {accepted} taken, {rejected} refused");
     }
 }

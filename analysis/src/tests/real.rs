@@ -1,6 +1,6 @@
 //! Tests on a real slide, if available: skin with epithelium, loose and dense stroma, a hair and much bare glass.
 
-use super::found;
+use super::analyse;
 use crate::Analysis;
 use microtome_slide::{FileSource, Slide};
 use std::{path::PathBuf, sync::Arc};
@@ -8,8 +8,8 @@ use std::{path::PathBuf, sync::Arc};
 /// Opens the real slide, or prints a notice and returns `None` if it is missing.
 #[allow(clippy::print_stderr, reason = "skipped tests print a notice")]
 pub(crate) fn slide() -> Option<Slide> {
-    let beside = concat!(env!("CARGO_MANIFEST_DIR"), "/../../shared/data");
-    let folder = std::env::var_os("MICROTOME_TEST_DATA").map_or_else(|| PathBuf::from(beside), PathBuf::from);
+    let default_folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../shared/data");
+    let folder = std::env::var_os("MICROTOME_TEST_DATA").map_or_else(|| PathBuf::from(default_folder), PathBuf::from);
     let path = folder.join("CMU-1-Small-Region.svs");
     // Also require the ground truth file, to be sure that this is the right slide.
     for needed in [&path, &folder.join("truth/CMU-1-Small-Region.svs.json")] {
@@ -25,7 +25,7 @@ pub(crate) fn slide() -> Option<Slide> {
 fn results_on_a_real_slide_are_plausible() {
     let Some(slide) = slide() else { return };
     let number = |analysis, key: &str| {
-        let result = found(analysis, &slide);
+        let result = analyse(analysis, &slide);
         key.split('.').fold(&result, |value, key| &value[key]).as_f64().unwrap()
     };
     // About half epithelium and keratin and half stroma, scanned in focus.

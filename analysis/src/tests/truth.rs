@@ -1,7 +1,7 @@
 //! Tests against slides with a known ground truth.
 
-use super::{drawn, found};
-use crate::{Analysis, drawn};
+use super::{analyse, synthetic_slide};
+use crate::{Analysis, test_slides};
 use microtome_slide::Slide;
 
 const GLASS: [u8; 3] = [243, 241, 244];
@@ -11,8 +11,8 @@ fn the_nucleus_count_matches_the_ground_truth() {
     for (width, height, seed) in
         [(3000, 2400, 4), (1500, 1300, 9), (2400, 3100, 21), (4000, 1500, 77), (2000, 2000, 1234)]
     {
-        let (slide, truth) = drawn(width, height, seed);
-        let result = found(Analysis::Nuclei, &slide);
+        let (slide, truth) = synthetic_slide(width, height, seed);
+        let result = analyse(Analysis::Nuclei, &slide);
         let ratio = result["nuclei"].as_f64().unwrap() / truth.nuclei as f64;
         assert!(
             truth.nuclei > 300 && (0.98..1.02).contains(&ratio),
@@ -21,7 +21,7 @@ fn the_nucleus_count_matches_the_ground_truth() {
         let tissue_mm2 = result["tissue_mm2"].as_f64().unwrap();
         let density = result["nuclei_per_mm2"].as_f64().unwrap();
         assert!((density - result["nuclei"].as_f64().unwrap() / tissue_mm2).abs() < 1.0);
-        let tissue = found(Analysis::Tissue, &slide)["tissue_mm2"].as_f64().unwrap();
+        let tissue = analyse(Analysis::Tissue, &slide)["tissue_mm2"].as_f64().unwrap();
         assert!((tissue - tissue_mm2).abs() < 0.01 * tissue, "{tissue_mm2} mm² versus {tissue} mm²");
     }
 }
@@ -39,7 +39,7 @@ fn nuclei_across_borders_count_once() {
     };
     // With and without a 1 µm level, which is too coarse for counting nuclei.
     for levels in [&[(width, height)][..], &[(width, height), (width / 2, height / 2)]] {
-        let result = found(Analysis::Nuclei, &drawn::slide(levels, paint));
+        let result = analyse(Analysis::Nuclei, &test_slides::slide(levels, paint));
         assert_eq!(result["nuclei"].as_u64(), Some(u64::from((width / STEP) * (height / STEP))));
         assert_eq!(result.get("tissue_mm2"), None, "the slide has no pixel size");
     }
@@ -47,11 +47,11 @@ fn nuclei_across_borders_count_once() {
 
 #[test]
 fn bare_glass_gives_empty_results() {
-    let slide = drawn::slide(&[(900, 700)], |x, y| GLASS.map(|value| value + (x * 7 + y * 3) as u8 % 3));
-    assert_eq!(found(Analysis::Nuclei, &slide)["nuclei"], 0);
-    let focus = found(Analysis::Focus, &slide);
+    let slide = test_slides::slide(&[(900, 700)], |x, y| GLASS.map(|value| value + (x * 7 + y * 3) as u8 % 3));
+    assert_eq!(analyse(Analysis::Nuclei, &slide)["nuclei"], 0);
+    let focus = analyse(Analysis::Focus, &slide);
     assert_eq!((focus.get("sharp"), focus.get("sharpness")), (None, None));
-    assert_eq!(found(Analysis::Stain, &slide)["haematoxylin"]["mean"], 0.0);
+    assert_eq!(analyse(Analysis::Stain, &slide)["haematoxylin"]["mean"], 0.0);
 }
 
 #[test]
@@ -69,11 +69,11 @@ fn stains_are_separated() {
             pink
         }
     };
-    let slide = drawn::slide(&[(2048, 2048)], paint);
-    let result = found(Analysis::Stain, &slide);
-    let near = |stain: &str, key: &str, wanted: f64| {
+    let slide = test_slides::slide(&[(2048, 2048)], paint);
+    let result = analyse(Analysis::Stain, &slide);
+    let near = |stain: &str, key: &str, expected: f64| {
         let value = result[stain][key].as_f64().unwrap();
-        assert!((value - wanted).abs() < 0.01, "{key} of {stain}: {value} is not {wanted}");
+        assert!((value - expected).abs() < 0.01, "{key} of {stain}: {value} is not {expected}");
     };
     near("haematoxylin", "mean", 0.15);
     near("haematoxylin", "share", 0.25);
@@ -97,18 +97,18 @@ fn blurred(pixels: &[[u8; 3]], width: usize, side: usize) -> Vec<[u8; 3]> {
 #[test]
 fn the_blurred_part_of_a_slide_is_found() {
     let (width, height) = (2400, 1800);
-    let (sharp, _) = drawn(width, height, 8);
+    let (sharp, _) = synthetic_slide(width, height, 8);
     let region = sharp.region(0, 0, 0, width, height).unwrap();
     let pixels = region.data.as_chunks::<3>().0;
     let blurred = blurred(pixels, width as usize, 5);
-    let slide = drawn::slide(&[(width, height)], |x, y| {
+    let slide = test_slides::slide(&[(width, height)], |x, y| {
         let at = (y.min(height - 1) * width + x.min(width - 1)) as usize;
         if x < width / 2 { pixels[at] } else { blurred[at] }
     });
-    let whole = found(Analysis::Focus, &sharp);
+    let whole = analyse(Analysis::Focus, &sharp);
     assert!(whole["sharp"].as_f64().unwrap() > 0.98, "{whole}");
 
-    let (result, files) = super::conclude(Analysis::Focus, &slide, &super::parts(Analysis::Focus, &slide, 1)).unwrap();
+    let (result, files) = super::merge(Analysis::Focus, &slide, &super::parts(Analysis::Focus, &slide, 1)).unwrap();
     let (sharp, blurred) = (result["sharp"].as_f64().unwrap(), result["blurred"].as_f64().unwrap());
     assert!((sharp + blurred - 1.0).abs() < 1e-3 && (0.3..0.7).contains(&sharp), "{result}");
     // x, y, width, height, tissue, sharpness
@@ -131,8 +131,8 @@ fn the_blurred_part_of_a_slide_is_found() {
 
 #[test]
 fn a_one_pixel_slide_can_be_analysed() {
-    let one: Slide = drawn::slide(&[(1, 1)], |_, _| [90, 70, 140]);
+    let one: Slide = test_slides::slide(&[(1, 1)], |_, _| [90, 70, 140]);
     for &analysis in Analysis::ALL {
-        found(analysis, &one);
+        analyse(analysis, &one);
     }
 }

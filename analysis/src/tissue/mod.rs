@@ -3,20 +3,20 @@
 //! Glass and background are nearly grey while stained tissue is coloured, so Otsu's threshold is applied to the
 //! saturation of a low-resolution level. The other analyses start with the same detection.
 
-mod boxes;
+mod mask_level;
 mod otsu;
 mod saturations;
 #[cfg(test)]
 mod tests;
 
 use crate::{
-    Analysis, AnalysisError, Part, Share,
-    cells::lines,
-    output::{Made, Outputs, Shape},
-    part::{Parts, size},
-    work,
+    Analysis, AnalysisError, PartialResult, SlideShard,
+    cells::table_regions,
+    output::{AnalysisOutput, OverlayShape, RenderedOutputs},
+    partial_result::{PartialResults, size},
+    sharding,
 };
-use boxes::Boxes;
+use mask_level::MaskLevel;
 use microtome_slide::{Slide, encode};
 use otsu::Histogram;
 use serde::Serialize;
@@ -29,7 +29,7 @@ use std::{
 /// Classes whose mean saturations are closer than this count as one: noisy bare glass, or only tissue.
 const CONTRAST_MIN: f64 = 20.0;
 /// Threshold for a slide with a single class.
-const THRESHOLD_ALONE: u8 = 38;
+const THRESHOLD_FALLBACK: u8 = 38;
 /// Otsu's threshold is clamped to this range. Lower values pick up camera and JPEG noise. Higher ones would split a
 /// slide full of tissue into pale and dark tissue.
 const THRESHOLD_RANGE: RangeInclusive<u8> = 15..=64;
@@ -51,7 +51,7 @@ pub(crate) struct Tissue {
     /// Height of the slide in level-0 pixels.
     pub(crate) height: u64,
     /// The mask's shape.
-    pub(crate) mask: Shape,
+    pub(crate) mask: OverlayShape,
     /// The mask, row by row: 255 is tissue, 0 is not.
     #[serde(skip)]
     pub(crate) pixels: Vec<u8>,
@@ -60,29 +60,29 @@ pub(crate) struct Tissue {
 /// See [`Analysis::measure`].
 pub(crate) fn measure(
     slide: &Slide,
-    share: Share,
+    shard: SlideShard,
     step: &mut dyn FnMut(f64) -> ControlFlow<()>,
-) -> Result<Part, AnalysisError> {
-    share.check()?;
-    let boxes = Boxes::choose(slide.levels())?;
+) -> Result<PartialResult, AnalysisError> {
+    shard.check()?;
+    let boxes = MaskLevel::choose(slide.levels())?;
     let blocks = boxes.blocks();
-    let costs: Vec<u64> = blocks.iter().map(boxes::Block::pixels).collect();
-    let range = share.of(&costs);
-    let found = work::each(range.clone(), &costs, step, || {
+    let costs: Vec<u64> = blocks.iter().map(mask_level::LevelBlock::pixels).collect();
+    let range = shard.block_range(&costs);
+    let found = sharding::map_blocks(range.clone(), &costs, step, || {
         let (boxes, blocks) = (&boxes, &blocks);
         move |block| Ok(saturations::pack(&boxes.saturations(slide, &blocks[block])?))
     })?;
-    Ok(Part::new(Analysis::Tissue, slide, blocks.len(), range.start, &found))
+    Ok(PartialResult::new(Analysis::Tissue, slide, blocks.len(), range.start, &found))
 }
 
 /// See [`Analysis::merge`].
-pub(crate) fn conclude(slide: &Slide, parts: Vec<Part>, folder: &Path) -> Result<Made, AnalysisError> {
-    let tissue = Tissue::join(slide, parts)?;
-    let Shape { width, height, .. } = tissue.mask;
-    let outputs = Outputs {
+pub(crate) fn merge(slide: &Slide, parts: Vec<PartialResult>, folder: &Path) -> Result<AnalysisOutput, AnalysisError> {
+    let tissue = Tissue::from_parts(slide, parts)?;
+    let OverlayShape { width, height, .. } = tissue.mask;
+    let outputs = RenderedOutputs {
         analysis: Analysis::Tissue,
         result: serde_json::to_value(&tissue).map_err(std::io::Error::from)?,
-        picture: encode::png_gray(width, height, &tissue.pixels)?,
+        image: encode::png_gray(width, height, &tissue.pixels)?,
         table: tissue.table(slide),
     };
     Ok(outputs.write(folder)?)
@@ -91,13 +91,13 @@ pub(crate) fn conclude(slide: &Slide, parts: Vec<Part>, folder: &Path) -> Result
 impl Tissue {
     /// Detects the tissue of a whole slide. `step` receives the progress (0 to 1) and can cancel.
     pub(crate) fn find(slide: &Slide, step: &mut dyn FnMut(f64) -> ControlFlow<()>) -> Result<Self, AnalysisError> {
-        Self::join(slide, vec![measure(slide, Share::WHOLE, step)?])
+        Self::from_parts(slide, vec![measure(slide, SlideShard::WHOLE, step)?])
     }
 
-    fn join(slide: &Slide, parts: Vec<Part>) -> Result<Self, AnalysisError> {
-        let boxes = Boxes::choose(slide.levels())?;
+    fn from_parts(slide: &Slide, parts: Vec<PartialResult>) -> Result<Self, AnalysisError> {
+        let boxes = MaskLevel::choose(slide.levels())?;
         let blocks = boxes.blocks();
-        let parts = Parts::new(Analysis::Tissue, slide, blocks.len(), parts)?;
+        let parts = PartialResults::new(Analysis::Tissue, slide, blocks.len(), parts)?;
         let (columns, rows) = (boxes.columns as usize, boxes.rows as usize);
         let (mut pixels, mut histogram) = (vec![0_u8; columns * rows], [0; 256]);
         for (block, found) in blocks.iter().zip(parts.findings()) {
@@ -120,37 +120,39 @@ impl Tissue {
             level: boxes.level,
             width,
             height,
-            mask: Shape { width: boxes.columns, height: boxes.rows, downsample: boxes.downsample() },
+            mask: OverlayShape { width: boxes.columns, height: boxes.rows, downsample: boxes.downsample() },
             pixels,
         })
     }
 
     /// Converts a level-0 coordinate to a mask coordinate.
-    fn over(&self, at: u64, most: u32) -> usize {
-        ((at as f64 + 0.5) / self.mask.downsample).min(f64::from(most - 1)) as usize
+    fn mask_coordinate(&self, at: u64, limit: u32) -> usize {
+        ((at as f64 + 0.5) / self.mask.downsample).min(f64::from(limit - 1)) as usize
     }
 
     /// Whether a pixel of level 0 is tissue.
     pub(crate) fn is_at(&self, x: u64, y: u64) -> bool {
-        let (column, row) = (self.over(x, self.mask.width), self.over(y, self.mask.height));
+        let (column, row) = (self.mask_coordinate(x, self.mask.width), self.mask_coordinate(y, self.mask.height));
         self.pixels[row * self.mask.width as usize + column] != 0
     }
 
     /// Whether there is tissue in a rectangle of level 0.
     pub(crate) fn is_in(&self, x: &Range<u64>, y: &Range<u64>) -> bool {
-        let columns = self.over(x.start, self.mask.width)..=self.over(x.end, self.mask.width);
-        let mut rows = self.over(y.start, self.mask.height)..=self.over(y.end, self.mask.height);
+        let columns = self.mask_coordinate(x.start, self.mask.width)..=self.mask_coordinate(x.end, self.mask.width);
+        let mut rows = self.mask_coordinate(y.start, self.mask.height)..=self.mask_coordinate(y.end, self.mask.height);
         let row = |row: usize| &self.pixels[row * self.mask.width as usize..][columns.clone()];
         rows.any(|at| row(at).contains(&u8::MAX))
     }
 
     fn table(&self, slide: &Slide) -> String {
         let mut table = "x,y,width,height,tissue\n".to_owned();
-        for line in lines(slide) {
+        for region in table_regions(slide) {
             // Average the mask pixels that the region covers. A very small region uses the nearest one.
-            let (x, y) = (&line.x, &line.y);
-            let columns = self.over(x.start, self.mask.width)..=self.over(x.end - 1, self.mask.width);
-            let rows = self.over(y.start, self.mask.height)..=self.over(y.end - 1, self.mask.height);
+            let (x, y) = (&region.x, &region.y);
+            let columns =
+                self.mask_coordinate(x.start, self.mask.width)..=self.mask_coordinate(x.end - 1, self.mask.width);
+            let rows =
+                self.mask_coordinate(y.start, self.mask.height)..=self.mask_coordinate(y.end - 1, self.mask.height);
             let pixels = || {
                 let columns = columns.clone();
                 let all = rows.clone().flat_map(move |row| columns.clone().map(move |column| (column, row)));
@@ -168,7 +170,7 @@ fn threshold(histogram: &Histogram) -> u8 {
         Some(split) if split.mean_high - split.mean_low >= CONTRAST_MIN => {
             split.threshold.clamp(*THRESHOLD_RANGE.start(), *THRESHOLD_RANGE.end())
         }
-        _ => THRESHOLD_ALONE,
+        _ => THRESHOLD_FALLBACK,
     }
 }
 

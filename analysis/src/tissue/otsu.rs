@@ -7,7 +7,7 @@ pub(crate) type Histogram = [u64; 256];
 
 /// A histogram split into two classes.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub(crate) struct Split {
+pub(crate) struct OtsuSplit {
     /// The largest value of the lower class.
     pub(crate) threshold: u8,
     /// Mean value of the lower class.
@@ -19,11 +19,11 @@ pub(crate) struct Split {
 /// Returns the split with the greatest between-class variance, or `None` if there are fewer than two distinct values.
 ///
 /// If there is a gap between the classes, every threshold in it is equally good, and the middle one is used.
-pub(crate) fn split(histogram: &Histogram) -> Option<Split> {
+pub(crate) fn split(histogram: &Histogram) -> Option<OtsuSplit> {
     let total: u64 = histogram.iter().sum();
     let weighted = |(value, count): (usize, &u64)| value as f64 * *count as f64;
     let sum: f64 = histogram.iter().enumerate().map(weighted).sum();
-    let mut best: Option<(f64, usize, usize, Split)> = None;
+    let mut best: Option<(f64, usize, usize, OtsuSplit)> = None;
     let (mut below, mut sum_below) = (0_u64, 0.0);
     for (value, &count) in histogram.iter().enumerate() {
         below += count;
@@ -39,12 +39,12 @@ pub(crate) fn split(histogram: &Histogram) -> Option<Split> {
         let mean_high = (sum - sum_below) / above as f64;
         let between = below as f64 * above as f64 * (mean_high - mean_low).powi(2);
         match &mut best {
-            Some((most, _, last, _)) if count == 0 && between >= *most => *last = value,
-            Some((most, ..)) if between <= *most => {}
-            _ => best = Some((between, value, value, Split { threshold: 0, mean_low, mean_high })),
+            Some((max, _, last, _)) if count == 0 && between >= *max => *last = value,
+            Some((max, ..)) if between <= *max => {}
+            _ => best = Some((between, value, value, OtsuSplit { threshold: 0, mean_low, mean_high })),
         }
     }
-    best.map(|(_, first, last, split)| Split {
+    best.map(|(_, first, last, split)| OtsuSplit {
         threshold: u8::try_from((first + last) / 2).unwrap_or(u8::MAX),
         ..split
     })

@@ -4,7 +4,7 @@
 use super::{Histogram, THRESHOLD_RANGE};
 use crate::{
     AnalysisError,
-    pack::{Unpack, damaged, put},
+    varint::{VarintReader, damaged, put},
 };
 use std::ops::Range;
 
@@ -35,7 +35,7 @@ pub(super) fn unpack(
     across: &Range<usize>,
     down: &Range<usize>,
 ) -> Result<(), AnalysisError> {
-    let mut unpack = Unpack(bytes);
+    let mut unpack = VarintReader(bytes);
     let all = across.len() * down.len();
     let mut left = all as u64;
     for sum in histogram {
@@ -75,8 +75,8 @@ mod tests {
         unpack(&bytes, &mut histogram, &mut mask, 10, &(2..9), &(1..6)).unwrap();
         assert!(saturations.iter().all(|&value| histogram[usize::from(value)] == 1));
         for (index, &value) in saturations.iter().enumerate() {
-            let there = mask[(1 + index / 7) * 10 + 2 + index % 7];
-            assert!(THRESHOLD_RANGE.clone().all(|threshold| (there > threshold) == (value > threshold)), "{value}");
+            let decoded = mask[(1 + index / 7) * 10 + 2 + index % 7];
+            assert!(THRESHOLD_RANGE.clone().all(|threshold| (decoded > threshold) == (value > threshold)), "{value}");
         }
         assert_eq!(mask.iter().filter(|&&value| value == 1).count(), 80 - 35);
     }
@@ -84,12 +84,16 @@ mod tests {
     #[test]
     fn malformed_bytes_are_rejected() {
         let good = pack(&[200; 12]);
-        let taken = |bytes: &[u8]| unpack(bytes, &mut [0; 256], &mut [0; 12], 4, &(0..4), &(0..3)).is_ok();
-        assert!(taken(&good));
-        assert!(!taken(&good[..good.len() - 1]) && !taken(&[&good[..], &[1]].concat()) && !taken(&pack(&[200; 13])));
+        let is_accepted = |bytes: &[u8]| unpack(bytes, &mut [0; 256], &mut [0; 12], 4, &(0..4), &(0..3)).is_ok();
+        assert!(is_accepted(&good));
+        assert!(
+            !is_accepted(&good[..good.len() - 1])
+                && !is_accepted(&[&good[..], &[1]].concat())
+                && !is_accepted(&pack(&[200; 13]))
+        );
         let mut empty = good;
         empty.pop();
         empty.push(0);
-        assert!(!taken(&empty));
+        assert!(!is_accepted(&empty));
     }
 }

@@ -1,10 +1,10 @@
 use super::*;
-use crate::drawn;
+use crate::test_slides;
 
 const GLASS: [u8; 3] = [243, 241, 244];
 const TISSUE: [u8; 3] = [196, 120, 180];
 
-fn found(slide: &Slide) -> Tissue {
+fn detect(slide: &Slide) -> Tissue {
     Tissue::find(slide, &mut |_| ControlFlow::Continue(())).unwrap()
 }
 
@@ -21,12 +21,12 @@ fn noisy(rgb: [u8; 3], x: u32, y: u32) -> [u8; 3] {
 fn the_tissue_fraction_matches_the_ground_truth() {
     // A disc of radius 150 in 640 × 400 pixels.
     let inside = |x: u32, y: u32| (f64::from(x) - 320.0).hypot(f64::from(y) - 200.0) < 150.0;
-    let slide = drawn::slide(&[(640, 400)], |x, y| noisy(if inside(x, y) { TISSUE } else { GLASS }, x, y));
-    let tissue = found(&slide);
+    let slide = test_slides::slide(&[(640, 400)], |x, y| noisy(if inside(x, y) { TISSUE } else { GLASS }, x, y));
+    let tissue = detect(&slide);
     let drawn = std::f64::consts::PI * 150.0 * 150.0 / (640.0 * 400.0);
     assert!((tissue.fraction - drawn).abs() < 0.003, "{} is not {drawn}", tissue.fraction);
     assert_eq!((tissue.level, tissue.width, tissue.height), (0, 640, 400));
-    assert_eq!(tissue.mask, Shape { width: 640, height: 400, downsample: 1.0 });
+    assert_eq!(tissue.mask, OverlayShape { width: 640, height: 400, downsample: 1.0 });
     assert_eq!(tissue.tissue_mm2, None);
     let at = |x: usize, y: usize| tissue.pixels[y * 640 + x];
     assert_eq!((at(320, 200), at(320, 55), at(320, 45), at(0, 0)), (255, 255, 0, 0));
@@ -34,29 +34,30 @@ fn the_tissue_fraction_matches_the_ground_truth() {
 
 #[test]
 fn bare_glass_has_no_tissue_and_a_full_slide_no_glass() {
-    let glass = found(&drawn::slide(&[(200, 200)], |x, y| noisy(GLASS, x, y)));
+    let glass = detect(&test_slides::slide(&[(200, 200)], |x, y| noisy(GLASS, x, y)));
     assert_eq!(glass.fraction, 0.0, "threshold {}", glass.threshold);
     // Some cameras add a uniform tint.
-    let tinted = found(&drawn::slide(&[(200, 200)], |x, y| noisy([236, 232, 218], x, y)));
+    let tinted = detect(&test_slides::slide(&[(200, 200)], |x, y| noisy([236, 232, 218], x, y)));
     assert_eq!(tinted.fraction, 0.0, "threshold {}", tinted.threshold);
-    let full = found(&drawn::slide(&[(200, 200)], |x, y| noisy(TISSUE, x, y)));
+    let full = detect(&test_slides::slide(&[(200, 200)], |x, y| noisy(TISSUE, x, y)));
     assert_eq!(full.fraction, 1.0, "threshold {}", full.threshold);
     // Pale and dark tissue are two classes for Otsu, and both are tissue.
-    let both = found(&drawn::slide(&[(200, 200)], |x, _| if x < 100 { [230, 170, 200] } else { [110, 50, 130] }));
+    let both =
+        detect(&test_slides::slide(&[(200, 200)], |x, _| if x < 100 { [230, 170, 200] } else { [110, 50, 130] }));
     assert_eq!(both.fraction, 1.0, "threshold {}", both.threshold);
 }
 
 #[test]
 fn a_black_frame_is_not_tissue() {
-    let slide = drawn::slide(&[(200, 200)], |x, y| if x < 50 { [9, 3, 14] } else { noisy(GLASS, x, y) });
-    assert_eq!(found(&slide).fraction, 0.0);
+    let slide = test_slides::slide(&[(200, 200)], |x, y| if x < 50 { [9, 3, 14] } else { noisy(GLASS, x, y) });
+    assert_eq!(detect(&slide).fraction, 0.0);
 }
 
 #[test]
 fn the_largest_level_that_fits_is_used() {
     let left = |x: u32, _: u32| if x < 2048 { TISSUE } else { GLASS };
-    let slide = drawn::slide(&[(8192, 64), (2048, 16), (512, 4)], left);
-    let tissue = found(&slide);
+    let slide = test_slides::slide(&[(8192, 64), (2048, 16), (512, 4)], left);
+    let tissue = detect(&slide);
     assert_eq!((tissue.level, tissue.width, tissue.mask.width, tissue.mask.height), (1, 8192, 2048, 16));
     assert!((tissue.mask.downsample - 4.0).abs() < 1e-9);
     assert!((tissue.fraction - 0.25).abs() < 0.002, "{}", tissue.fraction);
@@ -66,7 +67,7 @@ fn the_largest_level_that_fits_is_used() {
 fn a_slide_with_one_huge_level_is_averaged_in_boxes_over_all_blocks() {
     // Fine stripes that require averaging. Covers 3 × 3 boxes, several blocks and a partial box at the edge.
     let paint = |x: u32, y: u32| if x < 5000 && y.is_multiple_of(3) { [150, 60, 140] } else { GLASS };
-    let slide = drawn::slide(&[(10_000, 100)], paint);
+    let slide = test_slides::slide(&[(10_000, 100)], paint);
     let mut steps = Vec::new();
     let tissue = Tissue::find(&slide, &mut |value| {
         steps.push(value);
@@ -81,7 +82,7 @@ fn a_slide_with_one_huge_level_is_averaged_in_boxes_over_all_blocks() {
 
 #[test]
 fn detection_can_be_cancelled() {
-    let slide = drawn::slide(&[(5000, 64)], |_, _| GLASS);
+    let slide = test_slides::slide(&[(5000, 64)], |_, _| GLASS);
     let mut steps = 0;
     let result = Tissue::find(&slide, &mut |_| {
         steps += 1;
@@ -108,7 +109,7 @@ fn the_median_removes_specks_and_closes_holes() {
 #[test]
 fn the_real_slide_is_mostly_glass() {
     let Some(slide) = crate::tests::real::slide() else { return };
-    let tissue = found(&slide);
+    let tissue = detect(&slide);
     assert_eq!((tissue.width, tissue.height, tissue.level), (2220, 2967, 0));
     // Pillow's decoder and median filter with the same rule give 0.285; nearly two thirds of the image are bare glass.
     assert!((0.26..0.30).contains(&tissue.fraction), "{}", tissue.fraction);

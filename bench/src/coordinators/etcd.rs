@@ -13,13 +13,13 @@ use bytes::{BufMut as _, Bytes, BytesMut};
 use h2::client::SendRequest;
 use http::{HeaderMap, Method, Request};
 
-use super::group::Place;
+use super::group::MemberAddress;
 use super::writes::{KEYS, VALUES, value};
-use crate::load::{self, Client};
+use crate::load::{self, LoadClient};
 use crate::process::Process;
 use crate::report::note;
 
-const ANSWER_WITHIN: Duration = Duration::from_secs(60);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Looks up `program` in `PATH`.
 pub(super) fn find(program: &Path) -> Option<PathBuf> {
@@ -32,13 +32,18 @@ pub(super) fn find(program: &Path) -> Option<PathBuf> {
 }
 
 /// Starts a member of the group.
-pub(super) fn start(program: &Path, folder: &Path, places: &[Place], which: usize) -> anyhow::Result<Process> {
+pub(super) fn start(
+    program: &Path,
+    folder: &Path,
+    addresses: &[MemberAddress],
+    index: usize,
+) -> anyhow::Result<Process> {
     let name = |at: usize| format!("member-{}", at + 1);
     let all: Vec<_> =
-        places.iter().enumerate().map(|(at, place)| format!("{}=http://{}", name(at), place.members)).collect();
-    let clients = format!("http://{}", places[which].clients);
-    let members = format!("http://{}", places[which].members);
-    let log = File::create(folder.join(format!("{}.log", name(which))))?;
+        addresses.iter().enumerate().map(|(at, address)| format!("{}=http://{}", name(at), address.members)).collect();
+    let clients = format!("http://{}", addresses[index].clients);
+    let members = format!("http://{}", addresses[index].members);
+    let log = File::create(folder.join(format!("{}.log", name(index))))?;
     let mut command = Command::new(program);
     for (variable, _) in env::vars_os() {
         if variable.to_str().is_some_and(|name| name.starts_with("ETCD_")) {
@@ -46,24 +51,24 @@ pub(super) fn start(program: &Path, folder: &Path, places: &[Place], which: usiz
         }
     }
     command
-        .args(["--name", &name(which), "--logger", "zap", "--log-level", "error"])
+        .args(["--name", &name(index), "--logger", "zap", "--log-level", "error"])
         .args(["--listen-client-urls", &clients, "--advertise-client-urls", &clients])
         .args(["--listen-peer-urls", &members, "--initial-advertise-peer-urls", &members])
         .args(["--initial-cluster", &all.join(","), "--initial-cluster-state", "new"])
         .arg("--data-dir")
-        .arg(folder.join(name(which)))
+        .arg(folder.join(name(index)))
         .stdin(Stdio::null())
         .stdout(log.try_clone()?)
         .stderr(log);
-    Process::spawn(&name(which), &mut command)
+    Process::spawn(&name(index), &mut command)
 }
 
 /// Returns the index of the leader.
-pub(super) fn leader(places: &[Place]) -> io::Result<Option<usize>> {
-    for (which, place) in places.iter().enumerate() {
-        let metrics = load::once(place.clients, b"GET /metrics HTTP/1.1\r\nHost: bench\r\n\r\n")?;
+pub(super) fn leader(addresses: &[MemberAddress]) -> io::Result<Option<usize>> {
+    for (index, address) in addresses.iter().enumerate() {
+        let metrics = load::once(address.clients, b"GET /metrics HTTP/1.1\r\nHost: bench\r\n\r\n")?;
         if String::from_utf8_lossy(&metrics).lines().any(|line| line == "etcd_server_is_leader 1") {
-            return Ok(Some(which));
+            return Ok(Some(index));
         }
     }
     Ok(None)
@@ -96,13 +101,13 @@ fn put(key: &[u8], value: &[u8]) -> Bytes {
 }
 
 /// A persistent HTTP/2 connection. Must be used in [`load::block_on_local`].
-pub(super) struct Putting {
+pub(super) struct EtcdClient {
     send: SendRequest<Bytes>,
     messages: Arc<Vec<Bytes>>,
     url: String,
 }
 
-impl Putting {
+impl EtcdClient {
     pub(super) async fn open(address: SocketAddr, messages: Arc<Vec<Bytes>>) -> io::Result<Self> {
         let stream = load::connect(address).await?;
         let (send, connection) = h2::client::handshake(stream).await.map_err(io::Error::other)?;
@@ -121,11 +126,11 @@ impl Putting {
         headers.insert("content-type", http::HeaderValue::from_static("application/grpc"));
         headers.insert("te", http::HeaderValue::from_static("trailers"));
         let mut send = self.send.clone().ready().await?;
-        let (answer, mut body) = send.send_request(request, false)?;
+        let (response, mut body) = send.send_request(request, false)?;
         body.send_data(message, true)?;
-        let answer = answer.await?;
-        let is_refused_at_once = is_refused(answer.headers());
-        let mut body = answer.into_body();
+        let response = response.await?;
+        let rejected_in_headers = is_rejected(response.headers());
+        let mut body = response.into_body();
         let mut len = 0;
         while let Some(chunk) = body.data().await {
             let chunk = chunk?;
@@ -133,7 +138,7 @@ impl Putting {
             body.flow_control().release_capacity(chunk.len())?;
         }
         let trailers = body.trailers().await?.unwrap_or_default();
-        match is_refused_at_once || is_refused(&trailers) || !trailers.contains_key(STATUS) {
+        match rejected_in_headers || is_rejected(&trailers) || !trailers.contains_key(STATUS) {
             true => Err(h2::Reason::REFUSED_STREAM.into()),
             false => Ok(len),
         }
@@ -142,15 +147,15 @@ impl Putting {
 
 const STATUS: &str = "grpc-status";
 
-fn is_refused(headers: &HeaderMap) -> bool {
+fn is_rejected(headers: &HeaderMap) -> bool {
     headers.get(STATUS).is_some_and(|status| status != "0")
 }
 
-impl Client for Putting {
-    async fn ask(&mut self, number: usize) -> io::Result<usize> {
+impl LoadClient for EtcdClient {
+    async fn request(&mut self, number: usize) -> io::Result<usize> {
         let message = self.messages[number % self.messages.len()].clone();
-        let answered = tokio::time::timeout(ANSWER_WITHIN, self.put(message)).await;
-        answered.map_err(|_| io::Error::other("request timed out"))?.map_err(io::Error::other)
+        let result = tokio::time::timeout(RESPONSE_TIMEOUT, self.put(message)).await;
+        result.map_err(|_| io::Error::other("request timed out"))?.map_err(io::Error::other)
     }
 }
 

@@ -10,35 +10,35 @@ use anyhow::{Context as _, bail};
 use serde::Serialize;
 
 use super::etcd;
-use super::ours::{self, Ours};
+use super::microtome::{self, WriteFixture};
 use super::writes::Writes;
 use crate::process::{Process, Usage};
 
 pub(super) const MEMBERS: usize = 3;
 /// Time allowed for a group to form or recover.
-const WHOLE_WITHIN: Duration = Duration::from_secs(60);
-const ASK_EVERY: Duration = Duration::from_millis(200);
+const HEALTHY_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Time for a restarted member to catch up.
-const REST: Duration = Duration::from_secs(2);
+const CATCH_UP: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum Kind {
+pub(super) enum GroupKind {
     Microtome,
     Etcd,
 }
 
-impl fmt::Display for Kind {
+impl fmt::Display for GroupKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
-            Kind::Microtome => "microtome",
-            Kind::Etcd => "etcd",
+            GroupKind::Microtome => "microtome",
+            GroupKind::Etcd => "etcd",
         })
     }
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Place {
+pub(super) struct MemberAddress {
     pub(super) clients: SocketAddr,
     /// Address for traffic between members (etcd only).
     pub(super) members: SocketAddr,
@@ -46,32 +46,32 @@ pub(super) struct Place {
 
 /// A running group, stopped on drop.
 pub(super) struct Group {
-    pub(super) kind: Kind,
+    pub(super) kind: GroupKind,
     program: PathBuf,
     folder: PathBuf,
-    places: Vec<Place>,
+    addresses: Vec<MemberAddress>,
     members: Vec<Process>,
     pub(super) writes: Writes,
     /// The storage node of a Microtome group. Not included in resource usage.
-    _beside: Option<Process>,
+    _node: Option<Process>,
 }
 
 impl Group {
     /// Starts three coordinators, and a node to hold the materials that the writes update.
-    pub(super) async fn ours(program: &Path, folder: &Path) -> anyhow::Result<Self> {
+    pub(super) async fn microtome(program: &Path, folder: &Path) -> anyhow::Result<Self> {
         std::fs::create_dir_all(folder)?;
-        let places = places()?;
+        let addresses = free_addresses()?;
         let members =
-            (0..MEMBERS).map(|which| ours::start(program, folder, &places, which)).collect::<Result<_, _>>()?;
-        let Ours { node, writes } = ours::stock(program, folder, &places).await?;
+            (0..MEMBERS).map(|index| microtome::start(program, folder, &addresses, index)).collect::<Result<_, _>>()?;
+        let WriteFixture { node, writes } = microtome::prepare(program, folder, &addresses).await?;
         Ok(Group {
-            kind: Kind::Microtome,
+            kind: GroupKind::Microtome,
             program: program.to_owned(),
             folder: folder.to_owned(),
-            places,
+            addresses,
             members,
             writes,
-            _beside: Some(node),
+            _node: Some(node),
         })
     }
 
@@ -79,60 +79,68 @@ impl Group {
     pub(super) fn etcd(program: &Path, folder: &Path) -> anyhow::Result<Option<Self>> {
         let Some(program) = etcd::find(program) else { return Ok(None) };
         std::fs::create_dir_all(folder)?;
-        let places = places()?;
+        let addresses = free_addresses()?;
         let members =
-            (0..MEMBERS).map(|which| etcd::start(&program, folder, &places, which)).collect::<Result<_, _>>()?;
+            (0..MEMBERS).map(|index| etcd::start(&program, folder, &addresses, index)).collect::<Result<_, _>>()?;
         let writes = Writes::Put(etcd::puts());
-        Ok(Some(Group { kind: Kind::Etcd, program, folder: folder.to_owned(), places, members, writes, _beside: None }))
+        Ok(Some(Group {
+            kind: GroupKind::Etcd,
+            program,
+            folder: folder.to_owned(),
+            addresses,
+            members,
+            writes,
+            _node: None,
+        }))
     }
 
     /// Returns the leader's index and address.
     pub(super) async fn leader(&self) -> anyhow::Result<(usize, SocketAddr)> {
-        let (kind, places) = (self.kind, self.places.clone());
+        let (kind, addresses) = (self.kind, self.addresses.clone());
         let found = tokio::task::spawn_blocking(move || match kind {
-            Kind::Microtome => ours::leader(&places),
-            Kind::Etcd => etcd::leader(&places),
+            GroupKind::Microtome => microtome::leader(&addresses),
+            GroupKind::Etcd => etcd::leader(&addresses),
         });
-        let which = found.await??.with_context(|| format!("{kind} has no leader"))?;
-        let place = self.places.get(which).context("the leader is not a member of the group")?;
-        Ok((which, place.clients))
+        let index = found.await??.with_context(|| format!("{kind} has no leader"))?;
+        let member = self.addresses.get(index).context("the leader is not a member of the group")?;
+        Ok((index, member.clients))
     }
 
     /// Waits until a write succeeds through every member.
-    pub(super) async fn wait_until_whole(&self) -> anyhow::Result<()> {
+    pub(super) async fn wait_until_healthy(&self) -> anyhow::Result<()> {
         let started = Instant::now();
-        for place in &self.places {
+        for member in &self.addresses {
             loop {
-                let (writes, address) = (self.writes.clone(), place.clients);
+                let (writes, address) = (self.writes.clone(), member.clients);
                 let Err(error) = tokio::task::spawn_blocking(move || writes.once(address)).await? else { break };
-                if started.elapsed() > WHOLE_WITHIN {
+                if started.elapsed() > HEALTHY_TIMEOUT {
                     bail!("{} at {address} accepts no writes: {error}", self.kind);
                 }
-                tokio::time::sleep(ASK_EVERY).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
         }
-        tokio::time::sleep(REST).await;
+        tokio::time::sleep(CATCH_UP).await;
         Ok(())
     }
 
     /// Client addresses of all other members.
-    pub(super) fn all_but(&self, which: usize) -> Vec<SocketAddr> {
-        self.places.iter().enumerate().filter(|(at, _)| *at != which).map(|(_, place)| place.clients).collect()
+    pub(super) fn all_but(&self, index: usize) -> Vec<SocketAddr> {
+        self.addresses.iter().enumerate().filter(|(at, _)| *at != index).map(|(_, member)| member.clients).collect()
     }
 
     /// Kills a member and returns the time just before the kill.
-    pub(super) fn kill(&mut self, which: usize) -> io::Result<Instant> {
+    pub(super) fn kill(&mut self, index: usize) -> io::Result<Instant> {
         let killed = Instant::now();
-        self.members[which].child.kill()?;
-        self.members[which].child.wait()?;
+        self.members[index].child.kill()?;
+        self.members[index].child.wait()?;
         Ok(killed)
     }
 
     /// Restarts a killed member with its existing data.
-    pub(super) fn revive(&mut self, which: usize) -> anyhow::Result<()> {
-        self.members[which] = match self.kind {
-            Kind::Microtome => ours::start(&self.program, &self.folder, &self.places, which)?,
-            Kind::Etcd => etcd::start(&self.program, &self.folder, &self.places, which)?,
+    pub(super) fn restart(&mut self, index: usize) -> anyhow::Result<()> {
+        self.members[index] = match self.kind {
+            GroupKind::Microtome => microtome::start(&self.program, &self.folder, &self.addresses, index)?,
+            GroupKind::Etcd => etcd::start(&self.program, &self.folder, &self.addresses, index)?,
         };
         Ok(())
     }
@@ -144,10 +152,10 @@ impl Group {
 }
 
 /// Finds free ports.
-fn places() -> io::Result<Vec<Place>> {
+fn free_addresses() -> io::Result<Vec<MemberAddress>> {
     // Keep all listeners open until the end, so that no port is returned twice.
     let bind = |_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
     let listeners = (0..2 * MEMBERS).map(bind).collect::<io::Result<Vec<_>>>()?;
     let addresses = listeners.iter().map(TcpListener::local_addr).collect::<io::Result<Vec<_>>>()?;
-    Ok(addresses.chunks_exact(2).map(|pair| Place { clients: pair[0], members: pair[1] }).collect())
+    Ok(addresses.chunks_exact(2).map(|pair| MemberAddress { clients: pair[0], members: pair[1] }).collect())
 }

@@ -10,51 +10,51 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail};
 use microtome_coordinator::Config;
+use microtome_coordinator::core::state_reader::TableReader as _;
 use microtome_coordinator::core::tables::MaterialsByAge;
-use microtome_coordinator::core::view::Typed as _;
 use microtome_proto::cluster::Cluster;
 use microtome_proto::{MaterialId, NodeId};
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use serde::Serialize;
 
-use super::beats::{Beating, Beats};
-use super::ours::renamings;
+use super::heartbeats::{HeartbeatLoad, HeartbeatStats};
+use super::microtome::rename_requests;
 use super::writes::KEYS;
-use crate::books::{self, Size};
-use crate::fleet::{self, ANYWHERE, Server};
-use crate::load::{self, Answers, Seen};
+use crate::fleet::{self, EPHEMERAL_ADDRESS, Server};
+use crate::large_state::{self, ClusterSize};
+use crate::load::{self, LoadSamples, LoadStats};
 use crate::process::Usage;
 use crate::report::note;
 
 const SEED: u64 = 7;
 /// Grace period in which a new leader marks no node as down. All nodes have reported by then.
-pub(super) const SETTLED_AFTER: Duration = Duration::from_secs(15);
-const BEATS_FOR: Duration = Duration::from_secs(20);
+pub(super) const GRACE_PERIOD: Duration = Duration::from_secs(15);
+const HEARTBEAT_DURATION: Duration = Duration::from_secs(20);
 /// Minimum write duration. Writing continues in steps of `WRITE_STEP` until a snapshot has been taken.
 const WRITE_FOR: Duration = Duration::from_secs(60);
-const WRITE_GO: Duration = Duration::from_secs(10);
-const SNAPSHOT_WITHIN: Duration = Duration::from_secs(600);
+const WRITE_STEP: Duration = Duration::from_secs(10);
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(600);
 const CONNECTIONS: usize = 8;
-const ANSWER_WITHIN: Duration = Duration::from_secs(300);
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(300);
 pub(super) const NAME: &str = "coordinator";
 
 #[derive(Debug, Serialize)]
-pub(super) struct Large {
+pub(super) struct LargeStateReport {
     pub(super) nodes: u32,
     pub(super) materials: u32,
     /// Startup from a snapshot only, as after losing the state database.
-    pub(super) first_start: Started,
-    pub(super) second_start: Started,
+    pub(super) first_start: StartupStats,
+    pub(super) second_start: StartupStats,
     /// Heartbeats without other load.
-    pub(super) beats: Beats,
+    pub(super) beats: HeartbeatStats,
     pub(super) beats_cpu_s_per_1000: f64,
-    pub(super) snapshots: Vec<Taken>,
+    pub(super) snapshots: Vec<SnapshotStats>,
     /// Writes on eight connections during a snapshot.
-    pub(super) writes_beside: Option<Seen>,
-    pub(super) writes_else: Option<Seen>,
+    pub(super) writes_beside: Option<LoadStats>,
+    pub(super) writes_else: Option<LoadStats>,
     /// Heartbeats during writes and snapshots.
-    pub(super) beats_beside: Beats,
+    pub(super) beats_beside: HeartbeatStats,
     /// Peak memory over the whole measurement.
     pub(super) peak_mb: f64,
     /// Memory at the end.
@@ -62,7 +62,7 @@ pub(super) struct Large {
 }
 
 #[derive(Clone, Copy, Debug, Serialize)]
-pub(super) struct Started {
+pub(super) struct StartupStats {
     /// Time until the coordinator reports all nodes and materials.
     pub(super) seconds: f64,
     pub(super) cpu_s: f64,
@@ -72,12 +72,12 @@ pub(super) struct Started {
 }
 
 #[derive(Clone, Copy, Debug, Serialize)]
-pub(super) struct Taken {
+pub(super) struct SnapshotStats {
     pub(super) seconds: f64,
     pub(super) mb: f64,
 }
 
-pub(super) async fn measure(program: &Path, folder: &Path, size: Size) -> anyhow::Result<Large> {
+pub(super) async fn measure(program: &Path, folder: &Path, size: ClusterSize) -> anyhow::Result<LargeStateReport> {
     fs::create_dir_all(folder)?;
     let data = folder.join(NAME);
     note(&format!("generating a state with {} nodes and {} materials", size.nodes, size.materials));
@@ -86,26 +86,26 @@ pub(super) async fn measure(program: &Path, folder: &Path, size: Size) -> anyhow
 
     note("starting the coordinator");
     let (server, first_start) = start(program, folder, size).await?;
-    let beating = Beating::start(server.address()?, &nodes, size.disk_total())?;
-    tokio::time::sleep(SETTLED_AFTER).await;
+    let heartbeat_load = HeartbeatLoad::start(server.address()?, &nodes, size.disk_total())?;
+    tokio::time::sleep(GRACE_PERIOD).await;
     let (since, before) = (Instant::now(), server.process.usage()?);
-    tokio::time::sleep(BEATS_FOR).await;
-    let (beats, after) = (beating.take(since), server.process.usage()?);
+    tokio::time::sleep(HEARTBEAT_DURATION).await;
+    let (beats, after) = (heartbeat_load.take(since), server.process.usage()?);
 
     note("measuring writes");
     let (since, address, snapshots) = (Instant::now(), server.address()?, data.join("snapshots"));
     let written = tokio::task::spawn_blocking(move || write(address, &materials, snapshots)).await?;
-    let (answers, intervals) = written?;
-    let beats_beside = beating.take(since);
+    let (samples, intervals) = written?;
+    let beats_beside = heartbeat_load.take(since);
     let (usage, peak) = (server.process.usage()?, server.process.peak_bytes()?);
-    drop(beating);
+    drop(heartbeat_load);
     drop(server);
 
     note("restarting the coordinator");
     let (server, second_start) = start(program, folder, size).await?;
     drop(server);
-    let (beside, rest) = parted(&answers, &intervals);
-    Ok(Large {
+    let (during, rest) = split_by_snapshot(&samples, &intervals);
+    Ok(LargeStateReport {
         nodes: size.nodes,
         materials: size.materials,
         first_start,
@@ -113,7 +113,7 @@ pub(super) async fn measure(program: &Path, folder: &Path, size: Size) -> anyhow
         beats,
         beats_cpu_s_per_1000: (after.cpu_s - before.cpu_s) / beats.answered.max(1) as f64 * 1000.0,
         snapshots: intervals.iter().map(|interval| interval.taken).collect(),
-        writes_beside: beside,
+        writes_beside: during,
         writes_else: rest,
         beats_beside,
         peak_mb: peak as f64 / 1e6,
@@ -122,33 +122,33 @@ pub(super) async fn measure(program: &Path, folder: &Path, size: Size) -> anyhow
 }
 
 /// Fills the data folder. Returns the nodes and a sample of materials to update.
-pub(super) fn seed(data_dir: PathBuf, size: Size) -> anyhow::Result<(Vec<NodeId>, Vec<MaterialId>)> {
-    let (books, nodes) = books::found(size, &mut StdRng::seed_from_u64(SEED))?;
-    microtome_coordinator::seed(&Config { data_dir, ..Config::default() }, &books)?;
+pub(super) fn seed(data_dir: PathBuf, size: ClusterSize) -> anyhow::Result<(Vec<NodeId>, Vec<MaterialId>)> {
+    let (state, nodes) = large_state::generate(size, &mut StdRng::seed_from_u64(SEED))?;
+    microtome_coordinator::seed(&Config { data_dir, ..Config::default() }, &state)?;
     // Spread the sample evenly.
     let step = (size.materials as usize / KEYS).max(1);
-    let all = books.scan_records::<MaterialsByAge>(&[], None).step_by(step).take(KEYS);
+    let all = state.scan_records::<MaterialsByAge>(&[], None).step_by(step).take(KEYS);
     let materials = all.map(|entry| entry.map(|(_, id)| id)).collect::<Result<_, _>>()?;
     Ok((nodes, materials))
 }
 
 /// Starts the coordinator and waits until it reports how many materials it has.
-pub(super) async fn start(program: &Path, folder: &Path, size: Size) -> anyhow::Result<(Server, Started)> {
+pub(super) async fn start(program: &Path, folder: &Path, size: ClusterSize) -> anyhow::Result<(Server, StartupStats)> {
     let started = Instant::now();
     // The process exits with the thread that spawned it, so spawn it from a long-lived thread.
-    let server = fleet::start(program, NAME, ANYWHERE, folder, |command| command.arg("coordinator"))?;
+    let server = fleet::start(program, NAME, EPHEMERAL_ADDRESS, folder, |command| command.arg("coordinator"))?;
     let address = server.address()?;
     loop {
         let request = b"GET /v1/cluster HTTP/1.1\r\nHost: bench\r\n\r\n";
-        let answer = tokio::task::spawn_blocking(move || load::once(address, request)).await?;
-        if let Ok(answer) = answer {
-            let cluster: Cluster = serde_json::from_slice(&answer)?;
+        let response = tokio::task::spawn_blocking(move || load::once(address, request)).await?;
+        if let Ok(response) = response {
+            let cluster: Cluster = serde_json::from_slice(&response)?;
             if cluster.materials != u64::from(size.materials) || cluster.nodes != u64::from(size.nodes) {
                 bail!("unexpected state: {} materials on {} nodes", cluster.materials, cluster.nodes);
             }
             break;
         }
-        if started.elapsed() > ANSWER_WITHIN {
+        if started.elapsed() > STARTUP_TIMEOUT {
             bail!("the coordinator does not respond");
         }
         tokio::time::sleep(Duration::from_millis(20)).await;
@@ -156,37 +156,42 @@ pub(super) async fn start(program: &Path, folder: &Path, size: Size) -> anyhow::
     let seconds = started.elapsed().as_secs_f64();
     let Usage { cpu_s, resident_bytes } = server.process.usage()?;
     let peak_mb = server.process.peak_bytes()? as f64 / 1e6;
-    Ok((server, Started { seconds, cpu_s, resident_mb: resident_bytes as f64 / 1e6, peak_mb }))
+    Ok((server, StartupStats { seconds, cpu_s, resident_mb: resident_bytes as f64 / 1e6, peak_mb }))
 }
 
 /// When a snapshot was taken.
 struct Interval {
     from: Instant,
     to: Instant,
-    taken: Taken,
+    taken: SnapshotStats,
 }
 
 /// Writes until a snapshot appears in `folder`. Blocks.
-fn write(address: SocketAddr, materials: &[MaterialId], folder: PathBuf) -> anyhow::Result<(Answers, Vec<Interval>)> {
+fn write(
+    address: SocketAddr,
+    materials: &[MaterialId],
+    folder: PathBuf,
+) -> anyhow::Result<(LoadSamples, Vec<Interval>)> {
     let (stopped, taken) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicBool::new(false)));
-    let (told, tell) = (Arc::clone(&stopped), Arc::clone(&taken));
-    let watching = std::thread::Builder::new().name("watch".to_owned()).spawn(move || watch(&folder, &told, &tell))?;
-    let written = write_until(address, &renamings(materials), &taken);
+    let (stop_flag, taken_flag) = (Arc::clone(&stopped), Arc::clone(&taken));
+    let watching =
+        std::thread::Builder::new().name("watch".to_owned()).spawn(move || watch(&folder, &stop_flag, &taken_flag))?;
+    let written = write_until(address, &rename_requests(materials), &taken);
     stopped.store(true, Ordering::Relaxed);
     let intervals = watching.join().ok().context("the snapshot watcher panicked")?;
     Ok((written?, intervals))
 }
 
-fn write_until(address: SocketAddr, requests: &Arc<Vec<Vec<u8>>>, taken: &AtomicBool) -> std::io::Result<Answers> {
-    let go = || load::answers(address, requests, 0..usize::MAX, CONNECTIONS, WRITE_GO);
-    let mut all = go()?;
+fn write_until(address: SocketAddr, requests: &Arc<Vec<Vec<u8>>>, taken: &AtomicBool) -> std::io::Result<LoadSamples> {
+    let step = || load::samples(address, requests, 0..usize::MAX, CONNECTIONS, WRITE_STEP);
+    let mut all = step()?;
     loop {
-        let elapsed = all.began.elapsed();
-        if elapsed > SNAPSHOT_WITHIN || elapsed > WRITE_FOR && taken.load(Ordering::Relaxed) {
+        let elapsed = all.started.elapsed();
+        if elapsed > SNAPSHOT_TIMEOUT || elapsed > WRITE_FOR && taken.load(Ordering::Relaxed) {
             return Ok(all);
         }
-        let more = go()?;
-        let later = more.began.duration_since(all.began).as_nanos() as u64;
+        let more = step()?;
+        let later = more.started.duration_since(all.started).as_nanos() as u64;
         all.times.extend(more.times.iter().map(|(ended, took)| (ended + later, *took)));
         all.bytes += more.bytes;
         all.seconds += more.seconds;
@@ -199,15 +204,15 @@ fn watch(folder: &Path, stopped: &AtomicBool, taken: &AtomicBool) -> Vec<Interva
     loop {
         let names = fs::read_dir(folder).into_iter().flatten().flatten();
         let names: Vec<_> = names.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
-        let is_taken = names.iter().any(|name| name.starts_with('.'));
+        let in_progress = names.iter().any(|name| name.starts_with('.'));
         match from {
-            None if is_taken => from = Some(Instant::now()),
-            Some(begin) if !is_taken => {
+            None if in_progress => from = Some(Instant::now()),
+            Some(begin) if !in_progress => {
                 let newest = names.iter().filter(|name| name.ends_with(".snapshot")).max();
                 let len = newest.and_then(|name| fs::metadata(folder.join(name)).ok()).map_or(0, |file| file.len());
                 let to = Instant::now();
                 let seconds = to.duration_since(begin).as_secs_f64();
-                intervals.push(Interval { from: begin, to, taken: Taken { seconds, mb: len as f64 / 1e6 } });
+                intervals.push(Interval { from: begin, to, taken: SnapshotStats { seconds, mb: len as f64 / 1e6 } });
                 from = None;
                 taken.store(true, Ordering::Relaxed);
             }
@@ -221,21 +226,21 @@ fn watch(folder: &Path, stopped: &AtomicBool, taken: &AtomicBool) -> Vec<Interva
 }
 
 /// Splits the writes into those that overlap a snapshot and the rest.
-fn parted(answers: &Answers, intervals: &[Interval]) -> (Option<Seen>, Option<Seen>) {
+fn split_by_snapshot(samples: &LoadSamples, intervals: &[Interval]) -> (Option<LoadStats>, Option<LoadStats>) {
     let span = |interval: &Interval| {
-        let since = |moment: Instant| moment.saturating_duration_since(answers.began).as_nanos() as u64;
+        let since = |moment: Instant| moment.saturating_duration_since(samples.started).as_nanos() as u64;
         (since(interval.from), since(interval.to))
     };
     let spans: Vec<_> = intervals.iter().map(span).collect();
-    let is_beside = |&&(ended, took): &&(u64, u64)| {
+    let overlaps = |&&(ended, took): &&(u64, u64)| {
         spans.iter().any(|&(from, to)| ended >= from && ended.saturating_sub(took) <= to)
     };
-    let (beside, rest): (Vec<_>, Vec<_>) = answers.times.iter().partition(is_beside);
-    let end = answers.times.iter().map(|(ended, _)| *ended).max().unwrap_or(0);
+    let (during, rest): (Vec<_>, Vec<_>) = samples.times.iter().partition(overlaps);
+    let end = samples.times.iter().map(|(ended, _)| *ended).max().unwrap_or(0);
     let within = spans.iter().map(|&(from, to)| to.min(end).saturating_sub(from)).sum::<u64>() as f64 / 1e9;
-    let seen = |times: Vec<&(u64, u64)>, seconds| {
+    let stats = |times: Vec<&(u64, u64)>, seconds| {
         let times: Vec<_> = times.into_iter().copied().collect();
-        (!times.is_empty()).then(|| Seen::of(&Answers { began: answers.began, times, bytes: 0, seconds }))
+        (!times.is_empty()).then(|| LoadStats::of(&LoadSamples { started: samples.started, times, bytes: 0, seconds }))
     };
-    (seen(beside, within), seen(rest, answers.seconds - within))
+    (stats(during, within), stats(rest, samples.seconds - within))
 }

@@ -1,14 +1,14 @@
 //! Coordinator benchmarks: write cost and failover time of a group of three, compared with etcd, and the cost of a
 //! million materials and a thousand nodes.
 
-mod beats;
 mod etcd;
+mod failover;
 mod group;
+mod heartbeats;
 mod large;
 mod lists;
-mod ours;
-mod show;
-mod silence;
+mod microtome;
+mod output;
 mod writes;
 
 use std::path::PathBuf;
@@ -16,20 +16,20 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 use serde::Serialize;
 
-use crate::Common;
-use crate::books::Size;
+use crate::CommonArgs;
+use crate::large_state::ClusterSize;
 use crate::report::note;
+use failover::FailoverMeasurement;
 use group::Group;
-use large::Large;
-use lists::Listed;
-use silence::Silence;
-use writes::Written;
+use large::LargeStateReport;
+use lists::ListMeasurement;
+use writes::WriteMeasurement;
 
 #[derive(Debug, Args)]
 pub(crate) struct Coordinators {
     /// Benchmarks to run [default: all]
     #[arg(long, value_delimiter = ',', value_name = "NAME,…")]
-    only: Vec<What>,
+    only: Vec<CoordinatorBenchmark>,
     /// The etcd binary [default: the installed one]
     #[arg(long, value_name = "FILE", default_value = "etcd")]
     etcd: PathBuf,
@@ -47,12 +47,12 @@ pub(crate) struct Coordinators {
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(1_000..=10_000_000))]
     materials: u32,
     #[command(flatten)]
-    common: Common,
+    common: CommonArgs,
 }
 
 /// The parts of this benchmark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum What {
+enum CoordinatorBenchmark {
     /// Durable writes
     Writes,
     /// Failover time
@@ -65,43 +65,43 @@ enum What {
 
 #[derive(Debug, Default, Serialize)]
 struct Report {
-    writes: Vec<Written>,
-    leader: Vec<Silence>,
-    large: Option<Large>,
-    lists: Vec<Listed>,
+    writes: Vec<WriteMeasurement>,
+    leader: Vec<FailoverMeasurement>,
+    large: Option<LargeStateReport>,
+    lists: Vec<ListMeasurement>,
 }
 
 pub(crate) async fn run(options: &Coordinators) -> anyhow::Result<()> {
     let program = options.common.program()?;
     let temporary = options.common.temporary()?;
-    let is_wanted = |what| options.only.is_empty() || options.only.contains(&what);
+    let is_selected = |benchmark| options.only.is_empty() || options.only.contains(&benchmark);
     let mut report = Report::default();
-    if is_wanted(What::Writes) || is_wanted(What::Leader) {
-        let mut groups = vec![Group::ours(&program, &temporary.path().join("microtome")).await?];
+    if is_selected(CoordinatorBenchmark::Writes) || is_selected(CoordinatorBenchmark::Leader) {
+        let mut groups = vec![Group::microtome(&program, &temporary.path().join("microtome")).await?];
         groups.extend(Group::etcd(&options.etcd, &temporary.path().join("etcd"))?);
         for group in &groups {
-            group.wait_until_whole().await?;
+            group.wait_until_healthy().await?;
         }
-        if is_wanted(What::Writes) {
+        if is_selected(CoordinatorBenchmark::Writes) {
             report.writes = writes::measure(&groups, options).await?;
         }
-        if is_wanted(What::Leader) {
+        if is_selected(CoordinatorBenchmark::Leader) {
             for round in 0..options.common.rounds {
                 note(&format!("failover, round {} of {}", round + 1, options.common.rounds));
                 for group in &mut groups {
-                    report.leader.push(silence::measure(group, round).await?);
+                    report.leader.push(failover::measure(group, round).await?);
                 }
             }
         }
     }
-    if is_wanted(What::Large) {
-        let size = Size { nodes: options.nodes, materials: options.materials };
+    if is_selected(CoordinatorBenchmark::Large) {
+        let size = ClusterSize { nodes: options.nodes, materials: options.materials };
         report.large = Some(large::measure(&program, &temporary.path().join("large"), size).await?);
     }
-    if is_wanted(What::Lists) {
-        let size = Size { nodes: options.nodes, materials: options.materials };
+    if is_selected(CoordinatorBenchmark::Lists) {
+        let size = ClusterSize { nodes: options.nodes, materials: options.materials };
         let folder = temporary.path().join("lists");
         report.lists = lists::measure(&program, &folder, size, options.common.rounds).await?;
     }
-    show::show(&report, options.common.json)
+    output::show(&report, options.common.json)
 }

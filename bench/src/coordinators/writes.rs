@@ -9,9 +9,9 @@ use bytes::Bytes;
 use serde::Serialize;
 
 use super::Coordinators;
-use super::etcd::Putting;
-use super::group::{Group, Kind};
-use crate::load::{self, Answers, Client, Seen};
+use super::etcd::EtcdClient;
+use super::group::{Group, GroupKind};
+use crate::load::{self, LoadClient, LoadSamples, LoadStats};
 use crate::process::Usage;
 use crate::report::note;
 
@@ -39,22 +39,22 @@ pub(super) enum Writes {
 
 impl Writes {
     /// Writes until `duration` is over. Blocks.
-    pub(super) fn load(&self, address: SocketAddr, connections: u16, duration: Duration) -> io::Result<Answers> {
+    pub(super) fn load(&self, address: SocketAddr, connections: u16, duration: Duration) -> io::Result<LoadSamples> {
         match self {
-            Writes::Patch(requests) => load::answers(address, requests, 0..usize::MAX, connections.into(), duration),
-            Writes::Put(messages) => load::alone(async {
+            Writes::Patch(requests) => load::samples(address, requests, 0..usize::MAX, connections.into(), duration),
+            Writes::Put(messages) => load::block_on_local(async {
                 let mut open = Vec::new();
                 for _ in 0..connections {
-                    open.push(Putting::open(address, Arc::clone(messages)).await?);
+                    open.push(EtcdClient::open(address, Arc::clone(messages)).await?);
                 }
-                load::ask_all(open, 0..usize::MAX, duration).await
+                load::drive_clients(open, 0..usize::MAX, duration).await
             }),
         }
     }
 
     /// Writes once on a new connection. Blocks.
     pub(super) fn once(&self, address: SocketAddr) -> io::Result<()> {
-        load::alone(self.clone().attempt(address, 0))
+        load::block_on_local(self.clone().attempt(address, 0))
     }
 
     /// Sends write `number` on a new connection. Must run in [`load::block_on_local`].
@@ -62,16 +62,16 @@ impl Writes {
         match self {
             Writes::Patch(requests) => {
                 let mut connection = load::Connection::open(address).await?;
-                connection.ask(&requests[number % requests.len()]).await.map(|_| ())
+                connection.request(&requests[number % requests.len()]).await.map(|_| ())
             }
-            Writes::Put(messages) => Putting::open(address, messages).await?.ask(number).await.map(|_| ()),
+            Writes::Put(messages) => EtcdClient::open(address, messages).await?.request(number).await.map(|_| ()),
         }
     }
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub(super) struct Written {
-    pub(super) group: Kind,
+pub(super) struct WriteMeasurement {
+    pub(super) group: GroupKind,
     pub(super) connections: u16,
     pub(super) round: u32,
     pub(super) writes: u64,
@@ -87,7 +87,7 @@ pub(super) struct Written {
 }
 
 /// Measures each group in turn, writing to its leader.
-pub(super) async fn measure(groups: &[Group], options: &Coordinators) -> anyhow::Result<Vec<Written>> {
+pub(super) async fn measure(groups: &[Group], options: &Coordinators) -> anyhow::Result<Vec<WriteMeasurement>> {
     let mut measured = Vec::new();
     for round in 0..options.common.rounds {
         note(&format!("writes, round {} of {}", round + 1, options.common.rounds));
@@ -95,24 +95,29 @@ pub(super) async fn measure(groups: &[Group], options: &Coordinators) -> anyhow:
             // Rotate the order between rounds.
             for at in 0..groups.len() {
                 let group = &groups[(at + round as usize) % groups.len()];
-                measured.push(one(group, connections, round, Duration::from_secs(options.seconds)).await?);
+                measured.push(measure_group(group, connections, round, Duration::from_secs(options.seconds)).await?);
             }
         }
     }
     Ok(measured)
 }
 
-async fn one(group: &Group, connections: u16, round: u32, duration: Duration) -> anyhow::Result<Written> {
+async fn measure_group(
+    group: &Group,
+    connections: u16,
+    round: u32,
+    duration: Duration,
+) -> anyhow::Result<WriteMeasurement> {
     let (_, leader) = group.leader().await?;
     let writes = group.writes.clone();
     tokio::task::spawn_blocking(move || writes.load(leader, connections, WARM)).await??;
     let (before, own_before) = (group.usage()?, Usage::own()?);
     let writes = group.writes.clone();
-    let answers = tokio::task::spawn_blocking(move || writes.load(leader, connections, duration)).await??;
+    let samples = tokio::task::spawn_blocking(move || writes.load(leader, connections, duration)).await??;
     let (after, own_after) = (group.usage()?, Usage::own()?);
-    let Seen { requests, seconds, p50_ms, p99_ms, max_ms, .. } = Seen::of(&answers);
+    let LoadStats { requests, seconds, p50_ms, p99_ms, max_ms, .. } = LoadStats::of(&samples);
     let per_1000 = |before: Usage, after: Usage| (after.cpu_s - before.cpu_s) / requests.max(1) as f64 * 1000.0;
-    Ok(Written {
+    Ok(WriteMeasurement {
         group: group.kind,
         connections,
         round,

@@ -12,9 +12,9 @@ use anyhow::{Context as _, ensure};
 use clap::Args;
 use serde::Serialize;
 
-use crate::books::Size;
+use crate::large_state::ClusterSize;
 use crate::report;
-use scenario::{Kind, Outcome};
+use scenario::{FailureScenario, ScenarioResult};
 
 #[derive(Debug, Args)]
 pub(crate) struct Healing {
@@ -29,7 +29,7 @@ pub(crate) struct Healing {
     seed: u64,
     /// Failure scenario [default: all]
     #[arg(long)]
-    scenario: Vec<Kind>,
+    scenario: Vec<FailureScenario>,
     /// Results as JSON
     #[arg(long)]
     json: bool,
@@ -40,25 +40,28 @@ struct Results {
     nodes: u32,
     materials: u32,
     seed: u64,
-    outcomes: Vec<Outcome>,
+    outcomes: Vec<ScenarioResult>,
 }
 
 /// Runs the scenarios. Fails if an invariant is violated.
 pub(crate) fn run(options: &Healing) -> anyhow::Result<()> {
     let Healing { nodes, materials, seed, .. } = *options;
-    let kinds = if options.scenario.is_empty() { Kind::ALL.to_vec() } else { options.scenario.clone() };
+    let kinds = if options.scenario.is_empty() { FailureScenario::ALL.to_vec() } else { options.scenario.clone() };
     let mut outcomes = Vec::new();
     for kind in kinds {
         report::note(&format!("{kind}: {nodes} nodes, {materials} materials, seed {seed}"));
-        outcomes.push(scenario::play(kind, Size { nodes, materials }, seed).context("cannot read the cluster state")?);
+        outcomes.push(
+            scenario::simulate(kind, ClusterSize { nodes, materials }, seed)
+                .context("cannot read the cluster state")?,
+        );
     }
-    let broken: Vec<_> = outcomes.iter().flat_map(|outcome| outcome.tally.broken.clone()).collect();
+    let violations: Vec<_> = outcomes.iter().flat_map(|outcome| outcome.tally.broken.clone()).collect();
     if options.json {
         report::json(&Results { nodes, materials, seed, outcomes })?;
     } else {
         report::table(HEADER, outcomes.iter().map(row).collect())?;
     }
-    ensure!(broken.is_empty(), "invariants violated: {}", broken.join("; "));
+    ensure!(violations.is_empty(), "invariants violated: {}", violations.join("; "));
     Ok(())
 }
 
@@ -80,8 +83,8 @@ const HEADER: &[&str] = &[
     "heartbeats ms/s",
 ];
 
-fn row(outcome: &Outcome) -> Vec<String> {
-    let Outcome { kind, tally, before, after, healed_s, calm_s, heartbeats } = outcome;
+fn row(outcome: &ScenarioResult) -> Vec<String> {
+    let ScenarioResult { kind, tally, before, after, healed_s, calm_s, heartbeats } = outcome;
     let or_none =
         |value: Option<f64>, digits: usize| value.map_or("–".to_owned(), |value| format!("{value:.digits$}"));
     let ms = |time: Duration| format!("{:.2}", time.as_secs_f64() * 1e3);
@@ -114,15 +117,15 @@ mod tests {
     use super::*;
 
     /// Runs a scenario and asserts that no invariant is violated.
-    fn play(kind: Kind, size: Size, seed: u64) -> Outcome {
-        let outcome = scenario::play(kind, size, seed).unwrap();
+    fn simulate(kind: FailureScenario, size: ClusterSize, seed: u64) -> ScenarioResult {
+        let outcome = scenario::simulate(kind, size, seed).unwrap();
         assert_eq!(outcome.tally.broken, [""; 0], "{kind} from seed {seed}");
         outcome
     }
 
     /// Asserts that repair finishes in time, copies little more than necessary and deletes no replica.
-    fn heals_well(kind: Kind, size: Size, seed: u64, within_s: f64) {
-        let outcome = play(kind, size, seed);
+    fn assert_efficient_repair(kind: FailureScenario, size: ClusterSize, seed: u64, within_s: f64) {
+        let outcome = simulate(kind, size, seed);
         let tally = &outcome.tally;
         assert!(tally.least > 0 && tally.copied as f64 <= 1.1 * tally.least as f64, "{kind}, {seed}: {tally:?}");
         assert!(outcome.healed_s.is_some_and(|after| after <= within_s), "{kind}, {seed}: {:?}", outcome.healed_s);
@@ -131,32 +134,32 @@ mod tests {
 
     #[test]
     fn a_lost_node_is_repaired_with_minimal_copying() {
-        let size = Size { nodes: 60, materials: 20_000 };
-        heals_well(Kind::Node, size, 1, 90.0);
-        heals_well(Kind::Node, size, 2, 90.0);
+        let size = ClusterSize { nodes: 60, materials: 20_000 };
+        assert_efficient_repair(FailureScenario::Node, size, 1, 90.0);
+        assert_efficient_repair(FailureScenario::Node, size, 2, 90.0);
     }
 
     #[test]
     fn a_lost_zone_is_repaired_with_minimal_copying() {
-        heals_well(Kind::Zone, Size { nodes: 60, materials: 3_000 }, 1, 120.0);
+        assert_efficient_repair(FailureScenario::Zone, ClusterSize { nodes: 60, materials: 3_000 }, 1, 120.0);
     }
 
     #[test]
     fn replicas_of_flapping_nodes_are_cloned_at_most_once() {
-        let size = Size { nodes: 60, materials: 3_000 };
-        let outcome = play(Kind::Flap, size, 1);
+        let size = ClusterSize { nodes: 60, materials: 3_000 };
+        let outcome = simulate(FailureScenario::Flap, size, 1);
         let copies_of_ten = 10 * u64::from(size.materials) * 21 / 10 / u64::from(size.nodes);
         assert!(outcome.tally.in_vain <= copies_of_ten, "{:?}", outcome.tally);
     }
 
     #[test]
     fn simulation_is_deterministic() {
-        let size = Size { nodes: 40, materials: 1_000 };
-        let play = |seed| {
-            let outcome = play(Kind::Node, size, seed);
+        let size = ClusterSize { nodes: 40, materials: 1_000 };
+        let simulate = |seed| {
+            let outcome = simulate(FailureScenario::Node, size, seed);
             (outcome.tally.copied, outcome.tally.commands, outcome.tally.rounds, outcome.healed_s)
         };
-        assert_eq!(play(3), play(3));
-        assert_ne!(play(3), play(4));
+        assert_eq!(simulate(3), simulate(3));
+        assert_ne!(simulate(3), simulate(4));
     }
 }

@@ -7,9 +7,9 @@ use microtome_proto::node::NodeReport;
 use microtome_proto::{Generation, MaterialId, NodeId};
 
 /// Bytes per second of a node in each direction, shared by its clones.
-pub(crate) const PACE: u64 = 256 << 20;
+pub(crate) const BANDWIDTH: u64 = 256 << 20;
 /// How much slower a slow node is.
-pub(crate) const SLOWER: u64 = 10;
+pub(crate) const SLOWDOWN: u64 = 10;
 
 /// A clone in progress.
 #[derive(Debug)]
@@ -27,14 +27,14 @@ pub(crate) struct VirtualNode {
     /// Whether the node is running and reachable.
     pub(crate) is_up: bool,
     /// Bytes per second.
-    pub(crate) pace: u64,
+    pub(crate) bandwidth: u64,
     pub(crate) disk_total: u64,
     /// Bytes in complete replicas.
     pub(crate) stored: u64,
     pub(crate) materials: u64,
     pub(crate) pulls: BTreeMap<MaterialId, Pull>,
     /// Whether the node's orders may have changed since it last fetched them.
-    pub(crate) is_owed_orders: bool,
+    pub(crate) needs_orders: bool,
 }
 
 impl VirtualNode {
@@ -45,11 +45,11 @@ impl VirtualNode {
 
     fn report(&self) -> NodeReport {
         let arrived: u64 = self.pulls.values().map(|pull| pull.offset).sum();
-        let promised = self.pulls.values().map(|pull| pull.size - pull.offset).sum();
+        let reserved = self.pulls.values().map(|pull| pull.size - pull.offset).sum();
         NodeReport {
             disk_total: self.disk_total,
             disk_free: self.disk_total.saturating_sub(self.stored + arrived),
-            disk_promised: promised,
+            disk_promised: reserved,
             stored: self.stored,
             materials: self.materials,
             ..NodeReport::default()
@@ -72,7 +72,7 @@ impl VirtualNode {
     }
 }
 
-pub(crate) struct Arrived {
+pub(crate) struct CompletedClone {
     pub(crate) nth: usize,
     pub(crate) material: MaterialId,
     pub(crate) generation: Generation,
@@ -80,34 +80,34 @@ pub(crate) struct Arrived {
 }
 
 /// Advances all clones by `elapsed_ms`. Returns the completed clones and the bytes transferred.
-pub(crate) fn carry(nodes: &mut [VirtualNode], elapsed_ms: u64) -> (Vec<Arrived>, u64) {
+pub(crate) fn advance(nodes: &mut [VirtualNode], elapsed_ms: u64) -> (Vec<CompletedClone>, u64) {
     let mut readers = vec![0u64; nodes.len()];
     for pull in nodes.iter().filter(|node| node.is_up).flat_map(|node| node.pulls.values()) {
         pull.sources.iter().for_each(|&source| readers[source] += 1);
     }
     // Bandwidth that each node offers per reader.
-    let gives: Vec<u64> = nodes
+    let send_rates: Vec<u64> = nodes
         .iter()
         .zip(&readers)
-        .map(|(node, &readers)| if node.is_up { node.pace / readers.max(1) } else { 0 })
+        .map(|(node, &readers)| if node.is_up { node.bandwidth / readers.max(1) } else { 0 })
         .collect();
     let (mut arrived, mut moved) = (Vec::new(), 0);
     for (nth, node) in nodes.iter_mut().enumerate().filter(|(_, node)| node.is_up && !node.pulls.is_empty()) {
-        let takes = node.pace / node.pulls.len() as u64;
+        let receive_rate = node.bandwidth / node.pulls.len() as u64;
         for (material, pull) in &mut node.pulls {
-            let given: u64 = pull.sources.iter().map(|&source| gives[source]).sum();
-            let step = (takes.min(given) * elapsed_ms / 1_000).min(pull.size - pull.offset);
+            let send_rate: u64 = pull.sources.iter().map(|&source| send_rates[source]).sum();
+            let step = (receive_rate.min(send_rate) * elapsed_ms / 1_000).min(pull.size - pull.offset);
             pull.offset += step;
             moved += step;
-            node.is_owed_orders |= given == 0;
+            node.needs_orders |= send_rate == 0;
             if pull.offset == pull.size {
                 let (material, generation, size) = (material.clone(), pull.generation, pull.size);
-                arrived.push(Arrived { nth, material, generation, size });
+                arrived.push(CompletedClone { nth, material, generation, size });
             }
         }
         node.pulls.retain(|_, pull| pull.offset < pull.size);
     }
-    for Arrived { nth, size, .. } in &arrived {
+    for CompletedClone { nth, size, .. } in &arrived {
         nodes[*nth].stored += size;
         nodes[*nth].materials += 1;
     }
@@ -119,16 +119,16 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
 
-    fn node(nth: u64, pace: u64) -> VirtualNode {
+    fn node(nth: u64, bandwidth: u64) -> VirtualNode {
         VirtualNode {
             id: NodeId::from_counter(nth),
             is_up: true,
-            pace,
+            bandwidth,
             disk_total: 1_000,
             stored: 0,
             materials: 0,
             pulls: BTreeMap::new(),
-            is_owed_orders: false,
+            needs_orders: false,
         }
     }
 
@@ -142,12 +142,12 @@ mod tests {
         pull(1, "m-a", 300);
         pull(2, "m-b", 10);
         // The first node gives 50 to each; the third takes no more than 10.
-        let (arrived, moved) = carry(&mut nodes, 1_000);
+        let (arrived, moved) = advance(&mut nodes, 1_000);
         assert_eq!((arrived.len(), moved, nodes[2].stored), (1, 60, 10));
-        let (arrived, moved) = carry(&mut nodes, 1_000);
+        let (arrived, moved) = advance(&mut nodes, 1_000);
         assert_eq!((arrived.len(), moved), (0, 100));
         nodes[0].is_up = false;
-        assert_eq!(carry(&mut nodes, 1_000).1, 0);
-        assert!(nodes[1].is_owed_orders, "the node should request new sources");
+        assert_eq!(advance(&mut nodes, 1_000).1, 0);
+        assert!(nodes[1].needs_orders, "the node should request new sources");
     }
 }

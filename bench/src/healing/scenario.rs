@@ -4,22 +4,22 @@ use std::fmt;
 use std::time::Duration;
 
 use clap::ValueEnum;
-use microtome_coordinator::core::view::ViewError;
+use microtome_coordinator::core::state_reader::StateError;
 use rand::rngs::StdRng;
 use rand::{SeedableRng as _, seq::IteratorRandom as _};
 use serde::Serialize;
 
-use super::cluster::Cluster;
-use super::nodes::SLOWER;
-use super::tally::{Fullness, Tally};
-use crate::books::{Size, ZONES};
+use super::cluster::SimulatedCluster;
+use super::nodes::SLOWDOWN;
+use super::tally::{DiskUtilisation, Tally};
+use crate::large_state::{ClusterSize, ZONES};
 
 /// Time of the first fault.
 const FAULT_MS: u64 = 10_000;
 /// Delay after the fault at which heartbeat cost is measured, while repair is in progress.
 const HEARTBEATS_MS: u64 = 20_000;
 /// Idle time after which a scenario ends. Longer than the node timeout and all planner delays.
-const CALM_MS: u64 = 30_000;
+const IDLE_MS: u64 = 30_000;
 /// Time limit of a scenario.
 const END_MS: u64 = 24 * 3_600_000;
 /// Downtime of a flapping node: long enough to be marked as down.
@@ -31,7 +31,7 @@ const FLAPS: u64 = 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Kind {
+pub(crate) enum FailureScenario {
     /// A node dies
     Node,
     /// All nodes of a zone die
@@ -44,28 +44,34 @@ pub(crate) enum Kind {
     Slow,
 }
 
-impl Kind {
-    pub(crate) const ALL: [Kind; 5] = [Kind::Node, Kind::Zone, Kind::Ten, Kind::Flap, Kind::Slow];
+impl FailureScenario {
+    pub(crate) const ALL: [FailureScenario; 5] = [
+        FailureScenario::Node,
+        FailureScenario::Zone,
+        FailureScenario::Ten,
+        FailureScenario::Flap,
+        FailureScenario::Slow,
+    ];
 }
 
-impl fmt::Display for Kind {
+impl fmt::Display for FailureScenario {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Kind::Node => "a node dies",
-            Kind::Zone => "a zone dies",
-            Kind::Ten => "ten nodes die",
-            Kind::Flap => "ten nodes flap",
-            Kind::Slow => "a node dies, slow disks",
+            FailureScenario::Node => "a node dies",
+            FailureScenario::Zone => "a zone dies",
+            FailureScenario::Ten => "ten nodes die",
+            FailureScenario::Flap => "ten nodes flap",
+            FailureScenario::Slow => "a node dies, slow disks",
         })
     }
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Outcome {
-    pub(crate) kind: Kind,
+pub(crate) struct ScenarioResult {
+    pub(crate) kind: FailureScenario,
     pub(crate) tally: Tally,
-    pub(crate) before: Fullness,
-    pub(crate) after: Fullness,
+    pub(crate) before: DiskUtilisation,
+    pub(crate) after: DiskUtilisation,
     /// Time from the fault until every repairable material is fully replicated.
     pub(crate) healed_s: Option<f64>,
     /// Time from the fault until the cluster is idle.
@@ -77,11 +83,11 @@ pub(crate) struct Outcome {
 struct Event {
     at_ms: u64,
     nodes: Vec<usize>,
-    what: What,
+    kind: NodeEventKind,
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum What {
+enum NodeEventKind {
     /// Permanent failure.
     Death,
     /// Temporary outage.
@@ -91,25 +97,25 @@ enum What {
 }
 
 /// Runs a scenario to completion.
-pub(crate) fn play(kind: Kind, size: Size, seed: u64) -> Result<Outcome, ViewError> {
-    let mut chance = StdRng::seed_from_u64(seed);
-    let mut cluster = Cluster::found(size, &mut chance)?;
-    if kind == Kind::Slow {
+pub(crate) fn simulate(kind: FailureScenario, size: ClusterSize, seed: u64) -> Result<ScenarioResult, StateError> {
+    let mut rng = StdRng::seed_from_u64(seed);
+    let mut cluster = SimulatedCluster::new(size, &mut rng)?;
+    if kind == FailureScenario::Slow {
         let nodes = &mut cluster.nodes;
-        nodes.iter_mut().skip(3).step_by(10).for_each(|node| node.pace /= SLOWER);
+        nodes.iter_mut().skip(3).step_by(10).for_each(|node| node.bandwidth /= SLOWDOWN);
     }
-    let mut events = events(kind, cluster.nodes.len(), &mut chance).into_iter().peekable();
-    let before = cluster.fullness();
+    let mut events = events(kind, cluster.nodes.len(), &mut rng).into_iter().peekable();
+    let before = cluster.disk_utilisation();
     let (mut busy_ms, mut heartbeats) = (FAULT_MS, Duration::ZERO);
-    while cluster.now_ms < END_MS && (events.peek().is_some() || cluster.now_ms < busy_ms + CALM_MS) {
+    while cluster.now_ms < END_MS && (events.peek().is_some() || cluster.now_ms < busy_ms + IDLE_MS) {
         while let Some(event) = events.next_if(|event| event.at_ms <= cluster.now_ms) {
-            match event.what {
-                What::Death => cluster.lose(&event.nodes)?,
-                What::Silence => cluster.silence(&event.nodes),
-                What::Return => cluster.hear_again(&event.nodes),
+            match event.kind {
+                NodeEventKind::Death => cluster.lose(&event.nodes)?,
+                NodeEventKind::Silence => cluster.disconnect(&event.nodes),
+                NodeEventKind::Return => cluster.reconnect(&event.nodes),
             }
         }
-        if cluster.half_second()? {
+        if cluster.step()? {
             busy_ms = cluster.now_ms;
         }
         if cluster.now_ms == FAULT_MS + HEARTBEATS_MS {
@@ -117,10 +123,10 @@ pub(crate) fn play(kind: Kind, size: Size, seed: u64) -> Result<Outcome, ViewErr
         }
     }
     let after_s = |now_ms: u64| (now_ms - FAULT_MS) as f64 / 1e3;
-    Ok(Outcome {
+    Ok(ScenarioResult {
         kind,
         before,
-        after: cluster.fullness(),
+        after: cluster.disk_utilisation(),
         healed_s: cluster.tally.healed_ms.map(after_s),
         calm_s: after_s(busy_ms),
         heartbeats,
@@ -128,20 +134,20 @@ pub(crate) fn play(kind: Kind, size: Size, seed: u64) -> Result<Outcome, ViewErr
     })
 }
 
-fn events(kind: Kind, nodes: usize, chance: &mut StdRng) -> Vec<Event> {
-    let mut some = |count| (0..nodes).choose_multiple(chance, count);
-    let death = |nodes| vec![Event { at_ms: FAULT_MS, nodes, what: What::Death }];
+fn events(kind: FailureScenario, nodes: usize, rng: &mut StdRng) -> Vec<Event> {
+    let mut pick = |count| (0..nodes).choose_multiple(rng, count);
+    let death = |nodes| vec![Event { at_ms: FAULT_MS, nodes, kind: NodeEventKind::Death }];
     match kind {
-        Kind::Node | Kind::Slow => death(some(1)),
-        Kind::Zone => death((0..nodes).step_by(ZONES).collect()),
-        Kind::Ten => death(some(10)),
-        Kind::Flap => {
+        FailureScenario::Node | FailureScenario::Slow => death(pick(1)),
+        FailureScenario::Zone => death((0..nodes).step_by(ZONES).collect()),
+        FailureScenario::Ten => death(pick(10)),
+        FailureScenario::Flap => {
             let mut events = Vec::new();
-            for (nth, node) in some(10).into_iter().enumerate() {
+            for (nth, node) in pick(10).into_iter().enumerate() {
                 for flap in 0..FLAPS {
                     let at_ms = FAULT_MS + 3_000 * nth as u64 + flap * (AWAY_MS + BACK_MS);
-                    events.push(Event { at_ms, nodes: vec![node], what: What::Silence });
-                    events.push(Event { at_ms: at_ms + AWAY_MS, nodes: vec![node], what: What::Return });
+                    events.push(Event { at_ms, nodes: vec![node], kind: NodeEventKind::Silence });
+                    events.push(Event { at_ms: at_ms + AWAY_MS, nodes: vec![node], kind: NodeEventKind::Return });
                 }
             }
             events.sort_by_key(|event| event.at_ms);

@@ -8,7 +8,7 @@ use microtome_proto::MaterialId;
 use serde::Serialize;
 
 /// Maximum number of violations reported. A few are enough to find the cause.
-const BROKEN_MAX: usize = 10;
+const VIOLATIONS_MAX: usize = 10;
 
 /// Sums over a scenario.
 #[derive(Debug, Default, Serialize)]
@@ -49,11 +49,11 @@ impl Tally {
     }
 
     /// Records the permanent loss of replicas. `others` is the number still reachable.
-    pub(crate) fn lost(&mut self, material: MaterialId, size: u64, copies: usize, others: usize) {
+    pub(crate) fn lost(&mut self, material: MaterialId, size: u64, replicas: usize, others: usize) {
         if others == 0 {
             self.out_of_reach += 1;
-        } else if copies > 0 && self.lacking.insert(material, copies).is_none() {
-            self.least += copies as u64 * size;
+        } else if replicas > 0 && self.lacking.insert(material, replicas).is_none() {
+            self.least += replicas as u64 * size;
         }
     }
 
@@ -70,8 +70,8 @@ impl Tally {
     }
 
     /// Records a violation unless `holds` is true.
-    pub(crate) fn rule(&mut self, holds: bool, broken: impl FnOnce() -> String) {
-        if !holds && self.broken.len() < BROKEN_MAX {
+    pub(crate) fn check_invariant(&mut self, holds: bool, broken: impl FnOnce() -> String) {
+        if !holds && self.broken.len() < VIOLATIONS_MAX {
             self.broken.push(broken());
         }
     }
@@ -79,13 +79,13 @@ impl Tally {
 
 /// Disk utilisation of the reachable nodes.
 #[derive(Clone, Copy, Debug, Serialize)]
-pub(crate) struct Fullness {
+pub(crate) struct DiskUtilisation {
     least: f64,
     mean: f64,
     most: f64,
 }
 
-impl Fullness {
+impl DiskUtilisation {
     pub(crate) fn of(fractions: impl Iterator<Item = f64>) -> Self {
         let (mut fullness, mut count) = (Self { least: 1.0, mean: 0.0, most: 0.0 }, 0.0);
         for fraction in fractions {
@@ -98,7 +98,7 @@ impl Fullness {
     }
 }
 
-impl fmt::Display for Fullness {
+impl fmt::Display for DiskUtilisation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:.1} {:.1} {:.1}", self.least * 100.0, self.mean * 100.0, self.most * 100.0)
     }

@@ -15,12 +15,12 @@ use clap::Args;
 use microtome_slide::{FileSource, ReadAt, Slide};
 use serde::{Deserialize, Serialize};
 
-use crate::Common;
-use crate::load::{self, Wanted};
+use crate::CommonArgs;
+use crate::load::{self, GetRequest};
 use crate::process::Usage;
 use crate::report::{self, note};
-use crate::servers::{Ours, Server as _, python};
-use crate::slides::{Asked, Files, Which};
+use crate::servers::{ImageServer as _, MicrotomeServer, python};
+use crate::slides::{InputSlide, SlideKind, SlidePaths};
 use crate::stats::Spread;
 
 const PEER: &str = include_str!("../../peers/openslide_open.py");
@@ -40,11 +40,11 @@ pub(crate) struct Opening {
     #[arg(long, default_value_t = 100, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     peer_open: u32,
     #[command(flatten)]
-    common: Common,
+    common: CommonArgs,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-struct Opened {
+struct OpenMeasurement {
     #[serde(default)]
     who: String,
     /// Time to open the slide. Empty if it cannot be observed.
@@ -64,16 +64,16 @@ pub(crate) async fn run(options: &Opening) -> anyhow::Result<()> {
     let program = options.common.program()?;
     let temporary = options.common.temporary()?;
     let folder = temporary.path();
-    let asked = Files::only(options.slide.clone()).aperio(folder)?;
-    let mut all = vec![reader(options, &asked).await?];
-    all.push(node(options, &program, folder, &asked).await?);
+    let input = SlidePaths::only(options.slide.clone()).aperio(folder)?;
+    let mut all = vec![measure_reader(options, &input).await?];
+    all.push(measure_node(options, &program, folder, &input).await?);
     if python(&options.python, "openslide") {
-        all.push(peer(options, folder, &asked)?);
+        all.push(measure_peer(options, folder, &input)?);
     }
     if options.common.json {
         return report::json(&all);
     }
-    report::line(&format!("Slide: {}, warm page cache. Median (min–max).\n", asked.describe()))?;
+    report::line(&format!("Slide: {}, warm page cache. Median (min–max).\n", input.describe()))?;
     let rows = all.iter().map(|one| {
         let spread = |values: &[f64], digits| {
             Spread::of(values.iter().copied()).map_or_else(String::new, |spread| spread.show(digits))
@@ -93,12 +93,12 @@ pub(crate) async fn run(options: &Opening) -> anyhow::Result<()> {
 }
 
 /// A file that counts the bytes read.
-struct Counting {
+struct CountingFile {
     file: FileSource,
     bytes: AtomicU64,
 }
 
-impl ReadAt for Counting {
+impl ReadAt for CountingFile {
     fn len(&self) -> u64 {
         self.file.len()
     }
@@ -111,9 +111,9 @@ impl ReadAt for Counting {
 
 /// Measures the bare reader. All slides share one file descriptor: only memory is measured here, and limiting
 /// descriptors is the node's job.
-async fn reader(options: &Opening, asked: &Asked) -> anyhow::Result<Opened> {
+async fn measure_reader(options: &Opening, input: &InputSlide) -> anyhow::Result<OpenMeasurement> {
     note("opening with the slide reader");
-    let mut opened = Opened {
+    let mut opened = OpenMeasurement {
         who: "reader".into(),
         open_ms: vec![],
         tile_ms: vec![],
@@ -121,10 +121,10 @@ async fn reader(options: &Opening, asked: &Asked) -> anyhow::Result<Opened> {
         bytes_per_slide: None,
         held_open: options.open,
     };
-    let (column, row) = middle(asked)?;
+    let (column, row) = middle(input)?;
     // Round 0 warms up the code and the file's tables.
     for round in 0..=options.common.rounds {
-        let source = Arc::new(Counting { file: FileSource::open(&asked.path)?, bytes: AtomicU64::new(0) });
+        let source = Arc::new(CountingFile { file: FileSource::open(&input.path)?, bytes: AtomicU64::new(0) });
         let (started, mut tile) = (Instant::now(), Vec::new());
         let slide = Slide::open(Arc::clone(&source) as Arc<dyn ReadAt>)?;
         let open_ms = started.elapsed().as_secs_f64() * 1e3;
@@ -135,7 +135,7 @@ async fn reader(options: &Opening, asked: &Asked) -> anyhow::Result<Opened> {
             opened.read_bytes.push(source.bytes.load(Ordering::Relaxed) as f64);
         }
     }
-    let source: Arc<dyn ReadAt> = Arc::new(FileSource::open(&asked.path)?);
+    let source: Arc<dyn ReadAt> = Arc::new(FileSource::open(&input.path)?);
     let mut held = Vec::with_capacity(options.open as usize);
     let before = Usage::own()?.resident_bytes;
     for _ in 0..options.open {
@@ -149,11 +149,16 @@ async fn reader(options: &Opening, asked: &Asked) -> anyhow::Result<Opened> {
 }
 
 /// Measures connecting, opening and fetching a tile after each restart of the node.
-async fn node(options: &Opening, program: &Path, folder: &Path, asked: &Asked) -> anyhow::Result<Opened> {
-    let mut ours = Ours::start(program, folder, std::slice::from_ref(asked)).await?;
-    let id = ours.material(Which::Aperio).context("no material")?.clone();
-    let (column, row) = middle(asked)?;
-    let mut opened = Opened {
+async fn measure_node(
+    options: &Opening,
+    program: &Path,
+    folder: &Path,
+    requested: &InputSlide,
+) -> anyhow::Result<OpenMeasurement> {
+    let mut ours = MicrotomeServer::start(program, folder, std::slice::from_ref(requested)).await?;
+    let id = ours.material(SlideKind::Aperio).context("no material")?.clone();
+    let (column, row) = middle(requested)?;
+    let mut opened = OpenMeasurement {
         who: "node, HTTP".into(),
         open_ms: vec![],
         tile_ms: vec![],
@@ -165,42 +170,43 @@ async fn node(options: &Opening, program: &Path, folder: &Path, asked: &Asked) -
         ours.restart()?;
         let address = ours.address();
         // A health check first keeps server startup out of the measurement.
-        let health = Wanted::from("/healthz".to_owned()).request(address);
-        let tile = Wanted::from(format!("/tiles/{id}/0/{column}_{row}.jpg")).request(address);
+        let health = GetRequest::from("/healthz".to_owned()).request(address);
+        let tile = GetRequest::from(format!("/tiles/{id}/0/{column}_{row}.jpg")).request(address);
         let process = &ours.fleet.nodes[0].process;
-        let asked = |request: Vec<u8>| tokio::task::spawn_blocking(move || load::once(address, &request));
-        asked(health).await??;
+        let requested = |request: Vec<u8>| tokio::task::spawn_blocking(move || load::once(address, &request));
+        requested(health).await??;
         let (before, started) = (process.read_bytes()?, Instant::now());
-        let body = asked(tile).await??;
+        let body = requested(tile).await??;
         opened.tile_ms.push(started.elapsed().as_secs_f64() * 1e3);
         // Includes the tile itself.
         opened.read_bytes.push(process.read_bytes()?.saturating_sub(before) as f64);
         ensure!(body.starts_with(b"\xff\xd8"), "the node's response is not a JPEG");
     }
-    let many = many::hold(&mut ours, folder, options.open).await?;
+    let many = many::measure(&mut ours, folder, options.open).await?;
     opened.bytes_per_slide = Some(many.bytes_per_slide);
     opened.held_open = many.open;
     Ok(opened)
 }
 
 /// Runs the openslide-python script, which times itself.
-fn peer(options: &Opening, folder: &Path, asked: &Asked) -> anyhow::Result<Opened> {
+fn measure_peer(options: &Opening, folder: &Path, input: &InputSlide) -> anyhow::Result<OpenMeasurement> {
     note("opening with openslide-python");
     let file = folder.join("openslide_open.py");
     fs::write(&file, PEER)?;
     let output = Command::new(&options.python)
         .arg(&file)
-        .arg(&asked.path)
+        .arg(&input.path)
         .args([options.common.rounds.to_string(), options.peer_open.to_string()])
         .stderr(Stdio::inherit())
         .output()?;
     ensure!(output.status.success(), "openslide-python cannot open the slide");
-    let opened: Opened = serde_json::from_slice(&output.stdout).context("invalid output from openslide_open.py")?;
-    Ok(Opened { who: "openslide-python".into(), held_open: options.peer_open, ..opened })
+    let opened: OpenMeasurement =
+        serde_json::from_slice(&output.stdout).context("invalid output from openslide_open.py")?;
+    Ok(OpenMeasurement { who: "openslide-python".into(), held_open: options.peer_open, ..opened })
 }
 
 /// A tile in the middle of level 0.
-fn middle(asked: &Asked) -> anyhow::Result<(u32, u32)> {
-    let top = asked.slide.levels().first().context("the slide has no level")?;
+fn middle(input: &InputSlide) -> anyhow::Result<(u32, u32)> {
+    let top = input.slide.levels().first().context("the slide has no level")?;
     Ok((top.columns / 2, top.rows / 2))
 }

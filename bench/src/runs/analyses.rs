@@ -9,10 +9,10 @@ use microtome_proto::run::CreateRun;
 use serde::{Deserialize, Serialize};
 
 use super::python::{Python, Script};
-use super::servers::{Servers, Size, forget};
-use super::{Runs, check_room, over_rounds, ratio};
+use super::servers::{RunCluster, RunClusterSize, evict};
+use super::{Runs, check_free_space, over_rounds, ratio};
 use crate::report::{self, note};
-use crate::slides::Asked;
+use crate::slides::InputSlide;
 
 const OURS: &str = "microtome";
 const PEER: &str = "Python";
@@ -20,17 +20,17 @@ const PEER: &str = "Python";
 const ANALYSES: [(&str, &str); 2] = [("tissue", "fraction"), ("nuclei", "nuclei")];
 
 #[derive(Debug, Serialize)]
-pub(super) struct Analysed {
+pub(super) struct AnalysisReport {
     slide: String,
     bytes: u64,
     pixels: u64,
     /// Python counted nuclei in one of every `sample` tiles.
     sample: u32,
-    rounds: Vec<Measured>,
+    rounds: Vec<AnalysisMeasurement>,
 }
 
 #[derive(Debug, Serialize)]
-struct Measured {
+struct AnalysisMeasurement {
     who: &'static str,
     analysis: &'static str,
     round: u32,
@@ -52,12 +52,12 @@ pub(super) async fn measure(
     program: &Path,
     folder: &Path,
     python: Option<&Python>,
-    slide: &Asked,
+    slide: &InputSlide,
     options: &Runs,
-) -> anyhow::Result<Analysed> {
+) -> anyhow::Result<AnalysisReport> {
     let (rounds, sample) = (options.common.rounds, options.sample.to_string());
-    check_room(folder, 1, slide.bytes)?;
-    let servers = Servers::start(program, folder, Size { coordinators: 1, nodes: 1, slots: 1 }).await?;
+    check_free_space(folder, 1, slide.bytes)?;
+    let servers = RunCluster::start(program, folder, RunClusterSize { coordinators: 1, nodes: 1, slots: 1 }).await?;
     note("uploading the slide");
     let input = servers.put(&slide.path, 1).await?;
     let file = servers.stored(0, &input);
@@ -65,34 +65,39 @@ pub(super) async fn measure(
     for round in 0..rounds {
         for (analysis, key) in ANALYSES {
             note(&format!("{analysis}, round {} of {rounds}", round + 1));
-            forget(&file)?;
-            let cost = ours(&servers, &input, analysis, key).await?;
-            measured.push(Measured { who: OURS, analysis, round, cost });
+            evict(&file)?;
+            let cost = measure_microtome(&servers, &input, analysis, key).await?;
+            measured.push(AnalysisMeasurement { who: OURS, analysis, round, cost });
             if let Some(python) = python {
-                forget(&file)?;
+                evict(&file)?;
                 let cost =
                     python.run(Script::SlideAnalyses, &[analysis.as_ref(), file.as_ref(), sample.as_ref()]).await?;
-                measured.push(Measured { who: PEER, analysis, round, cost });
+                measured.push(AnalysisMeasurement { who: PEER, analysis, round, cost });
             }
         }
     }
     let pixels = slide.slide.levels().first().map_or(0, |level| level.width * level.height);
-    Ok(Analysed { slide: slide.describe(), bytes: slide.bytes, pixels, sample: options.sample, rounds: measured })
+    Ok(AnalysisReport { slide: slide.describe(), bytes: slide.bytes, pixels, sample: options.sample, rounds: measured })
 }
 
-async fn ours(servers: &Servers, input: &MaterialId, analysis: &str, key: &str) -> anyhow::Result<Cost> {
+async fn measure_microtome(
+    servers: &RunCluster,
+    input: &MaterialId,
+    analysis: &str,
+    key: &str,
+) -> anyhow::Result<Cost> {
     let node = &servers.nodes[0].process;
-    node.forget_peak()?;
+    node.reset_peak()?;
     let (before, started) = (node.usage()?, Instant::now());
     let run = servers.cluster.create_run(&CreateRun::of(analysis, vec![input.clone()])).await?;
-    let run = servers.done(&run.id).await?;
+    let run = servers.wait_until_done(&run.id).await?;
     let (seconds, after) = (started.elapsed().as_secs_f64(), node.usage()?);
     let found = run.result.as_ref().and_then(|result| result[key].as_f64());
     let found = found.with_context(|| format!("the result of '{analysis}' has no '{key}'"))?;
     Ok(Cost { found, seconds, cpu_s: after.cpu_s - before.cpu_s, peak_bytes: node.peak_bytes()? })
 }
 
-impl Analysed {
+impl AnalysisReport {
     pub(super) fn show(&self) -> anyhow::Result<()> {
         let of = |analysis: &'static str, who: &'static str, figure: fn(&Cost) -> f64| {
             let all = self.rounds.iter().filter(move |one| one.analysis == analysis && one.who == who);

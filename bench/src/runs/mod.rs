@@ -3,10 +3,10 @@
 
 mod analyses;
 mod overhead;
-mod parts;
 mod python;
 mod queue;
 mod servers;
+mod split;
 
 use std::path::{Path, PathBuf};
 
@@ -15,9 +15,9 @@ use clap::{Args, ValueEnum};
 use microtome_slide::synthetic;
 use serde::Serialize;
 
-use crate::Common;
+use crate::CommonArgs;
 use crate::report::{self, note};
-use crate::slides::{Asked, Which};
+use crate::slides::{InputSlide, SlideKind};
 use crate::stats::Spread;
 use python::Python;
 
@@ -28,7 +28,7 @@ const SAMPLE: synthetic::Options = synthetic::Options { width: 8_000, height: 6_
 pub(crate) struct Runs {
     /// Benchmarks to run [default: all]
     #[arg(long, value_delimiter = ',', value_name = "NAME,…")]
-    only: Vec<What>,
+    only: Vec<RunBenchmark>,
     /// A slide to analyse, as large as possible [default: a generated one]
     #[arg(long, value_name = "FILE")]
     slide: Option<PathBuf>,
@@ -48,12 +48,12 @@ pub(crate) struct Runs {
     #[arg(long, default_value_t = 10, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10))]
     thousands: u32,
     #[command(flatten)]
-    common: Common,
+    common: CommonArgs,
 }
 
 /// The parts of this benchmark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum What {
+enum RunBenchmark {
     /// Trivial runs
     Overhead,
     /// Analyses of a slide
@@ -66,38 +66,38 @@ enum What {
 
 #[derive(Debug, Default, Serialize)]
 struct Report {
-    overhead: Vec<overhead::Measured>,
-    analyses: Option<analyses::Analysed>,
-    parts: Option<parts::Parted>,
-    queue: Vec<queue::Measured>,
+    overhead: Vec<overhead::OverheadMeasurement>,
+    analyses: Option<analyses::AnalysisReport>,
+    parts: Option<split::SplitReport>,
+    queue: Vec<queue::QueueMeasurement>,
 }
 
 pub(crate) async fn run(options: &Runs) -> anyhow::Result<()> {
     let program = options.common.program()?;
     let temporary = options.common.temporary()?;
-    let is_wanted = |what| options.only.is_empty() || options.only.contains(&what);
-    let python = match is_wanted(What::Overhead) || is_wanted(What::Analyses) {
+    let is_selected = |benchmark| options.only.is_empty() || options.only.contains(&benchmark);
+    let python = match is_selected(RunBenchmark::Overhead) || is_selected(RunBenchmark::Analyses) {
         true => Python::find(options.python.as_deref(), temporary.path()).await?,
         false => None,
     };
     let mut report = Report::default();
     // Each benchmark's folder is deleted before the next one needs the disk space.
-    if is_wanted(What::Overhead) {
+    if is_selected(RunBenchmark::Overhead) {
         let folder = options.common.temporary()?;
         report.overhead = overhead::measure(&program, folder.path(), python.as_ref(), options).await?;
     }
-    if is_wanted(What::Analyses) || is_wanted(What::Parts) {
+    if is_selected(RunBenchmark::Analyses) || is_selected(RunBenchmark::Parts) {
         let slide = slide(options, temporary.path())?;
-        if is_wanted(What::Analyses) {
+        if is_selected(RunBenchmark::Analyses) {
             let folder = options.common.temporary()?;
             report.analyses = Some(analyses::measure(&program, folder.path(), python.as_ref(), &slide, options).await?);
         }
-        if is_wanted(What::Parts) {
+        if is_selected(RunBenchmark::Parts) {
             let folder = options.common.temporary()?;
-            report.parts = Some(parts::measure(&program, folder.path(), &slide, options.common.rounds).await?);
+            report.parts = Some(split::measure(&program, folder.path(), &slide, options.common.rounds).await?);
         }
     }
-    if is_wanted(What::Queue) {
+    if is_selected(RunBenchmark::Queue) {
         let folder = options.common.temporary()?;
         report.queue = queue::measure(&program, folder.path(), options).await?;
     }
@@ -105,34 +105,34 @@ pub(crate) async fn run(options: &Runs) -> anyhow::Result<()> {
         return report::json(&report);
     }
     overhead::show(&report.overhead)?;
-    report.analyses.iter().try_for_each(analyses::Analysed::show)?;
-    report.parts.iter().try_for_each(parts::Parted::show)?;
+    report.analyses.iter().try_for_each(analyses::AnalysisReport::show)?;
+    report.parts.iter().try_for_each(split::SplitReport::show)?;
     queue::show(&report.queue)
 }
 
 /// Opens the given slide, or generates one of about the requested size.
-fn slide(options: &Runs, folder: &Path) -> anyhow::Result<Asked> {
+fn slide(options: &Runs, folder: &Path) -> anyhow::Result<InputSlide> {
     if let Some(path) = &options.slide {
-        return Asked::open(Which::Aperio, path);
+        return InputSlide::open(SlideKind::Aperio, path);
     }
     note(&format!("generating a slide of {} MB", options.size_mb));
     let path = folder.join("synthetic.svs");
-    let draw = |options| synthetic::write(&path, &options, &mut |_| {}).context("cannot generate a slide");
-    let times = f64::from(options.size_mb) * 1e6 / draw(SAMPLE)?.bytes as f64;
+    let generate = |options| synthetic::write(&path, &options, &mut |_| {}).context("cannot generate a slide");
+    let times = f64::from(options.size_mb) * 1e6 / generate(SAMPLE)?.bytes as f64;
     let side = |pixels: u32| (f64::from(pixels) * times.sqrt()) as u32;
-    draw(synthetic::Options { width: side(SAMPLE.width), height: side(SAMPLE.height), ..SAMPLE })?;
-    Asked::open(Which::Aperio, &path)
+    generate(synthetic::Options { width: side(SAMPLE.width), height: side(SAMPLE.height), ..SAMPLE })?;
+    InputSlide::open(SlideKind::Aperio, &path)
 }
 
 /// Fails if the replicas would not fit on the disk.
-fn check_room(folder: &Path, copies: u64, size: u64) -> anyhow::Result<()> {
+fn check_free_space(folder: &Path, replicas: u64, size: u64) -> anyhow::Result<()> {
     let disk = rustix::fs::statvfs(folder)?;
     // Nodes keep part of the disk in reserve.
-    let (free, needed) = (disk.f_bavail * disk.f_frsize, copies * size + disk.f_blocks * disk.f_frsize / 40);
+    let (free, needed) = (disk.f_bavail * disk.f_frsize, replicas * size + disk.f_blocks * disk.f_frsize / 40);
     let gigabytes = |bytes: u64| bytes as f64 / 1e9;
     ensure!(
         free >= needed,
-        "{} has {:.0} GB free, but {copies} replicas of the slide need {:.0}: choose another disk with --folder",
+        "{} has {:.0} GB free, but {replicas} replicas of the slide need {:.0}: choose another disk with --folder",
         folder.display(),
         gigabytes(free),
         gigabytes(needed)

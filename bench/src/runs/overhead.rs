@@ -13,7 +13,7 @@ use microtome_slide::synthetic;
 use serde::{Deserialize, Serialize};
 
 use super::python::{Python, Script};
-use super::servers::{Servers, Size, can_confine};
+use super::servers::{RunCluster, RunClusterSize, has_sandbox};
 use super::{Runs, over_rounds, ratio};
 use crate::report::{self, note};
 use crate::stats::percentile;
@@ -22,7 +22,7 @@ const TINY: synthetic::Options = synthetic::Options { width: 700, height: 500, s
 const NODES: usize = 3;
 const SLOTS: usize = 2;
 /// Concurrent submissions.
-const AT_ONCE: usize = 16;
+const CONCURRENCY: usize = 16;
 /// The smallest program that reports its start time.
 const EMPTY: [&str; 2] = ["date", "+%s%N"];
 
@@ -34,7 +34,7 @@ const CELERY: &str = "Celery";
 const RATIOS: [(&str, &str); 2] = [(ONE, CELERY), (THREE, ONE)];
 
 #[derive(Debug, Serialize)]
-pub(super) struct Measured {
+pub(super) struct OverheadMeasurement {
     who: &'static str,
     what: &'static str,
     round: u32,
@@ -56,13 +56,13 @@ struct Times {
 }
 
 impl Times {
-    fn measured(&self, who: &'static str, what: &'static str, round: u32) -> Measured {
+    fn measured(&self, who: &'static str, what: &'static str, round: u32) -> OverheadMeasurement {
         let share = |times: &[f64], share| {
             let mut nanoseconds: Vec<_> = times.iter().map(|time| (time * 1e6) as u64).collect();
             nanoseconds.sort_unstable();
             percentile(&nanoseconds, share) as f64 / 1e6
         };
-        Measured {
+        OverheadMeasurement {
             who,
             what,
             round,
@@ -76,9 +76,9 @@ impl Times {
 }
 
 /// A cluster and the runs to submit to it.
-struct Side {
+struct OverheadSetup {
     who: &'static str,
-    servers: Servers,
+    servers: RunCluster,
     runs: Vec<(&'static str, CreateRun)>,
 }
 
@@ -87,88 +87,88 @@ pub(super) async fn measure(
     folder: &Path,
     python: Option<&Python>,
     options: &Runs,
-) -> anyhow::Result<Vec<Measured>> {
+) -> anyhow::Result<Vec<OverheadMeasurement>> {
     let slide = folder.join("tiny.svs");
     synthetic::write(&slide, &TINY, &mut |_| {}).context("cannot generate a small slide")?;
-    let can_confine = can_confine();
-    let mut sides = Vec::new();
+    let has_sandbox = has_sandbox();
+    let mut setups = Vec::new();
     for (who, coordinators) in [(ONE, 1), (THREE, 3)] {
-        let size = Size { coordinators, nodes: NODES, slots: SLOTS };
-        let servers = Servers::start(program, &folder.join(format!("of-{coordinators}")), size).await?;
+        let size = RunClusterSize { coordinators, nodes: NODES, slots: SLOTS };
+        let servers = RunCluster::start(program, &folder.join(format!("of-{coordinators}")), size).await?;
         let input = servers.put(&slide, NODES as u32).await?;
         // Too small to split.
-        let whole = |pipeline: &str| CreateRun { parts: Some(1), ..CreateRun::of(pipeline, vec![input.clone()]) };
-        let mut runs = vec![(TISSUE, whole(TISSUE))];
-        if can_confine {
-            runs.push((PROGRAM, whole(&servers.install("empty", &EMPTY).await?)));
+        let unsplit = |pipeline: &str| CreateRun { parts: Some(1), ..CreateRun::of(pipeline, vec![input.clone()]) };
+        let mut runs = vec![(TISSUE, unsplit(TISSUE))];
+        if has_sandbox {
+            runs.push((PROGRAM, unsplit(&servers.install("empty", &EMPTY).await?)));
         }
         // Warm up, so that each node has unpacked the package and probed its sandbox.
-        for (_, wanted) in &runs {
-            at_once(&servers, wanted, 4 * (NODES * SLOTS) as u32).await?;
+        for (_, request) in &runs {
+            throughput(&servers, request, 4 * (NODES * SLOTS) as u32).await?;
         }
-        sides.push(Side { who, servers, runs });
+        setups.push(OverheadSetup { who, servers, runs });
     }
-    let queue = python.filter(|_| is_there("redis-server"));
+    let queue = python.filter(|_| is_installed("redis-server"));
     let mut measured = Vec::new();
     for round in 0..options.common.rounds {
         note(&format!("small runs, round {} of {}", round + 1, options.common.rounds));
-        for Side { who, servers, runs } in &sides {
-            for (what, wanted) in runs {
-                measured.push(times(servers, wanted, options.count).await?.measured(who, what, round));
+        for OverheadSetup { who, servers, runs } in &setups {
+            for (what, request) in runs {
+                measured.push(times(servers, request, options.count).await?.measured(who, what, round));
             }
         }
         if let Some(python) = queue {
             let (count, slots) = (options.count.to_string(), (NODES * SLOTS).to_string());
             let mut arguments: Vec<&OsStr> = vec![count.as_ref(), slots.as_ref(), slide.as_ref()];
-            if can_confine {
+            if has_sandbox {
                 arguments.extend(EMPTY.map(OsStr::new));
             }
-            let told: BTreeMap<String, Times> = python.run(Script::TaskQueue, &arguments).await?;
+            let results: BTreeMap<String, Times> = python.run(Script::TaskQueue, &arguments).await?;
             for what in [TISSUE, PROGRAM] {
-                measured.extend(told.get(what).map(|times| times.measured(CELERY, what, round)));
+                measured.extend(results.get(what).map(|times| times.measured(CELERY, what, round)));
             }
         }
     }
     Ok(measured)
 }
 
-fn is_there(program: &str) -> bool {
-    let is_there = std::process::Command::new(program).arg("--version").output().is_ok();
-    if !is_there {
+fn is_installed(program: &str) -> bool {
+    let is_installed = std::process::Command::new(program).arg("--version").output().is_ok();
+    if !is_installed {
         note(&format!("{program} not found, skipping Celery (apt-get install {program})"));
     }
-    is_there
+    is_installed
 }
 
 /// Submits `count` runs sequentially, then `count` at once.
-async fn times(servers: &Servers, wanted: &CreateRun, count: u32) -> anyhow::Result<Times> {
+async fn times(servers: &RunCluster, request: &CreateRun, count: u32) -> anyhow::Result<Times> {
     let mut times = Times::default();
     for _ in 0..count {
         let submitted = now_ms()?;
-        let run = servers.cluster.create_run(wanted).await?;
-        let run = servers.done(&run.id).await?;
-        times.start_ms.push(began_ms(&run)? - submitted);
+        let run = servers.cluster.create_run(request).await?;
+        let run = servers.wait_until_done(&run.id).await?;
+        times.start_ms.push(started_ms(&run)? - submitted);
         times.end_ms.push(ended_ms(&run)? - submitted);
     }
-    times.per_s = at_once(servers, wanted, count).await?;
+    times.per_s = throughput(servers, request, count).await?;
     Ok(times)
 }
 
 /// Submits `count` runs at once and returns the runs completed per second.
-async fn at_once(servers: &Servers, wanted: &CreateRun, count: u32) -> anyhow::Result<f64> {
+async fn throughput(servers: &RunCluster, request: &CreateRun, count: u32) -> anyhow::Result<f64> {
     let submitted = now_ms()?;
-    let submissions = stream::iter(0..count).map(|_| servers.cluster.create_run(wanted));
-    let runs: Vec<Run> = submissions.buffer_unordered(AT_ONCE).try_collect().await?;
+    let submissions = stream::iter(0..count).map(|_| servers.cluster.create_run(request));
+    let runs: Vec<Run> = submissions.buffer_unordered(CONCURRENCY).try_collect().await?;
     let mut last = submitted;
     for run in &runs {
-        last = f64::max(last, ended_ms(&servers.done(&run.id).await?)?);
+        last = f64::max(last, ended_ms(&servers.wait_until_done(&run.id).await?)?);
     }
     ensure!(last > submitted, "the runs ended before they were submitted: the clock was set back");
     Ok(f64::from(count) * 1e3 / (last - submitted))
 }
 
 /// Start time as printed by the program, or else the time of assignment to a node.
-fn began_ms(run: &Run) -> anyhow::Result<f64> {
+fn started_ms(run: &Run) -> anyhow::Result<f64> {
     match run.logs.stdout.trim().parse::<f64>() {
         Ok(nanoseconds) => Ok(nanoseconds / 1e6),
         Err(_) => Ok(run.started_at.context("a run has not started")?.as_millis() as f64),
@@ -183,11 +183,11 @@ fn now_ms() -> anyhow::Result<f64> {
     Ok(SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs_f64() * 1e3)
 }
 
-pub(super) fn show(all: &[Measured]) -> anyhow::Result<()> {
+pub(super) fn show(all: &[OverheadMeasurement]) -> anyhow::Result<()> {
     if all.is_empty() {
         return Ok(());
     }
-    let of = |what: &'static str, who: &'static str, figure: fn(&Measured) -> f64| {
+    let of = |what: &'static str, who: &'static str, figure: fn(&OverheadMeasurement) -> f64| {
         all.iter().filter(move |one| one.what == what && one.who == who).map(figure)
     };
     report::line(&format!(

@@ -22,7 +22,7 @@ const PACKAGES: [&str; 7] = [
     "celery==5.7.0",
     "redis==8.2.1",
 ];
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Script {
@@ -65,12 +65,12 @@ impl Python {
         note("installing the Python peers");
         let environment = folder.join("environment");
         let program = environment.join("bin/python");
-        let mut make = Command::new("python3");
-        make.args(["-m", "venv"]).arg(&environment);
+        let mut create = Command::new("python3");
+        create.args(["-m", "venv"]).arg(&environment);
         let mut install = Command::new(&program);
         install.args(["-m", "pip", "install", "--quiet", "--disable-pip-version-check"]).args(PACKAGES);
-        for mut step in [make, install] {
-            if let Err(error) = carry_out("the installation", &mut step, &folder).await {
+        for mut step in [create, install] {
+            if let Err(error) = run_command("the installation", &mut step, &folder).await {
                 note(&format!("skipping the Python peers: {error:#}"));
                 return Ok(None);
             }
@@ -83,22 +83,22 @@ impl Python {
         let (name, _) = script.file();
         let mut command = Command::new(&self.program);
         command.arg(self.folder.join(name)).args(arguments);
-        let told = carry_out(name, &mut command, &self.folder).await?;
-        serde_json::from_str(&told).with_context(|| format!("invalid output from {name}: {told}"))
+        let output = run_command(name, &mut command, &self.folder).await?;
+        serde_json::from_str(&output).with_context(|| format!("invalid output from {name}: {output}"))
     }
 }
 
 /// Runs a command and returns its standard output. Dropping the future stops the process.
-async fn carry_out(name: &str, command: &mut Command, folder: &Path) -> anyhow::Result<String> {
-    let (said, complained) = (folder.join("stdout"), folder.join("stderr"));
-    command.stdin(Stdio::null()).stdout(File::create(&said)?).stderr(File::create(&complained)?);
+async fn run_command(name: &str, command: &mut Command, folder: &Path) -> anyhow::Result<String> {
+    let (stdout, stderr) = (folder.join("stdout"), folder.join("stderr"));
+    command.stdin(Stdio::null()).stdout(File::create(&stdout)?).stderr(File::create(&stderr)?);
     let mut process = Process::spawn(name, command)?;
     let status = loop {
         match process.child.try_wait()? {
             Some(status) => break status,
-            None => tokio::time::sleep(LOOK_EVERY).await,
+            None => tokio::time::sleep(POLL_INTERVAL).await,
         }
     };
-    ensure!(status.success(), "{name} failed ({status}): {}", fs::read_to_string(&complained)?.trim_end());
-    Ok(fs::read_to_string(&said)?)
+    ensure!(status.success(), "{name} failed ({status}): {}", fs::read_to_string(&stderr)?.trim_end());
+    Ok(fs::read_to_string(&stdout)?)
 }

@@ -15,22 +15,22 @@ use microtome_proto::run::{CreateRun, RunState};
 use microtome_proto::{MaterialId, NodeId};
 use serde::Serialize;
 
-use super::servers::{Servers, Size, can_confine};
+use super::servers::{RunCluster, RunClusterSize, has_sandbox};
 use super::{Runs, over_rounds, ratio};
 use crate::report::{self, note};
 use crate::stats::percentile;
 
 /// Concurrent uploads.
-const AT_ONCE: usize = 16;
+const CONCURRENCY: usize = 16;
 /// Time for the submissions to be planned and written.
-const SETTLED_AFTER: Duration = Duration::from_secs(10);
+const SETTLE_TIME: Duration = Duration::from_secs(10);
 const ROUND: Duration = Duration::from_secs(10);
-const BEAT_EVERY: Duration = Duration::from_millis(100);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
 /// Keeps the node busy.
 const SLEEPER: [&str; 2] = ["sleep", "86400"];
 
 #[derive(Debug, Serialize)]
-pub(super) struct Measured {
+pub(super) struct QueueMeasurement {
     waiting: u32,
     round: u32,
     /// CPU seconds per second.
@@ -41,47 +41,47 @@ pub(super) struct Measured {
     beat_p99_ms: f64,
 }
 
-type Figure = fn(&Measured) -> f64;
+type Figure = fn(&QueueMeasurement) -> f64;
 
 /// A cluster of one coordinator, and one node that is busy.
-struct Side {
-    servers: Servers,
+struct QueueSetup {
+    servers: RunCluster,
     waiting: u32,
     /// A fake node that only sends heartbeats.
     node: NodeId,
 }
 
-pub(super) async fn measure(program: &Path, folder: &Path, options: &Runs) -> anyhow::Result<Vec<Measured>> {
-    if !can_confine() {
+pub(super) async fn measure(program: &Path, folder: &Path, options: &Runs) -> anyhow::Result<Vec<QueueMeasurement>> {
+    if !has_sandbox() {
         return Ok(Vec::new());
     }
-    let mut sides = Vec::new();
+    let mut setups = Vec::new();
     for thousands in [0, options.thousands] {
-        sides.push(side(program, &folder.join(format!("waiting-{thousands}")), thousands).await?);
+        setups.push(setup(program, &folder.join(format!("waiting-{thousands}")), thousands).await?);
     }
-    tokio::time::sleep(SETTLED_AFTER).await;
+    tokio::time::sleep(SETTLE_TIME).await;
     let mut measured = Vec::new();
     for round in 0..options.common.rounds {
         note(&format!("queued runs, round {} of {}", round + 1, options.common.rounds));
-        measured.extend(self::round(&sides, round).await?);
+        measured.extend(self::round(&setups, round).await?);
     }
     Ok(measured)
 }
 
-async fn side(program: &Path, folder: &Path, thousands: u32) -> anyhow::Result<Side> {
-    let servers = Servers::start(program, folder, Size { coordinators: 1, nodes: 1, slots: 1 }).await?;
+async fn setup(program: &Path, folder: &Path, thousands: u32) -> anyhow::Result<QueueSetup> {
+    let servers = RunCluster::start(program, folder, RunClusterSize { coordinators: 1, nodes: 1, slots: 1 }).await?;
     note(&format!("uploading {BATCH_INPUTS_MAX} small files"));
     let file = folder.join("notes.txt");
     fs::write(&file, "A file for each run of a batch.")?;
     let uploads = stream::iter(0..BATCH_INPUTS_MAX).map(|_| servers.put(&file, 1));
-    let inputs: Vec<MaterialId> = uploads.buffer_unordered(AT_ONCE).try_collect().await?;
+    let inputs: Vec<MaterialId> = uploads.buffer_unordered(CONCURRENCY).try_collect().await?;
     let sleeper = servers.install("sleeper", &SLEEPER).await?;
     let run = servers.cluster.create_run(&CreateRun::of(&sleeper, vec![inputs[0].clone()])).await?;
-    servers.reached(&run.id, RunState::Running).await?;
+    servers.wait_for_state(&run.id, RunState::Running).await?;
     let started = Instant::now();
     for _ in 0..thousands {
-        let wanted = CreateBatch { force: true, ..CreateBatch::of(&sleeper, inputs.clone()) };
-        servers.cluster.create_batch(&wanted).await?;
+        let request = CreateBatch { force: true, ..CreateBatch::of(&sleeper, inputs.clone()) };
+        servers.cluster.create_batch(&request).await?;
     }
     let waiting = thousands * BATCH_INPUTS_MAX as u32;
     if waiting > 0 {
@@ -98,10 +98,10 @@ async fn side(program: &Path, folder: &Path, thousands: u32) -> anyhow::Result<S
         version: env!("CARGO_PKG_VERSION").to_owned(),
         protocol: PROTOCOL,
         start: None,
-        report: report_of_none(),
+        report: empty_report(),
     };
     let node = servers.cluster.register(&register).await?.node;
-    Ok(Side { servers, waiting, node })
+    Ok(QueueSetup { servers, waiting, node })
 }
 
 fn instance() -> String {
@@ -109,34 +109,34 @@ fn instance() -> String {
 }
 
 /// Report of a node with no free space and no run slots.
-fn report_of_none() -> NodeReport {
+fn empty_report() -> NodeReport {
     NodeReport { protocol: PROTOCOL, runs_max: Some(0), ..NodeReport::default() }
 }
 
 /// Measures all setups at the same time.
-async fn round(sides: &[Side], round: u32) -> anyhow::Result<Vec<Measured>> {
-    let beat = Heartbeat { instance: instance(), report: report_of_none(), ..Heartbeat::default() };
-    let usage = |side: &Side| side.servers.coordinators[0].process.usage();
-    let before = sides.iter().map(usage).collect::<anyhow::Result<Vec<_>>>()?;
-    let (started, mut beats) = (Instant::now(), vec![Vec::new(); sides.len()]);
-    let (mut ticks, mut first) = (tokio::time::interval(BEAT_EVERY), 0);
+async fn round(setups: &[QueueSetup], round: u32) -> anyhow::Result<Vec<QueueMeasurement>> {
+    let beat = Heartbeat { instance: instance(), report: empty_report(), ..Heartbeat::default() };
+    let usage = |setup: &QueueSetup| setup.servers.coordinators[0].process.usage();
+    let before = setups.iter().map(usage).collect::<anyhow::Result<Vec<_>>>()?;
+    let (started, mut beats) = (Instant::now(), vec![Vec::new(); setups.len()]);
+    let (mut ticks, mut first) = (tokio::time::interval(HEARTBEAT_INTERVAL), 0);
     while started.elapsed() < ROUND {
         ticks.tick().await;
         // Rotate the order, because the first request has to wake the CPU.
         first += 1;
-        for at in (0..sides.len()).map(|nth| (first + nth) % sides.len()) {
-            let (Side { servers, node, .. }, sent) = (&sides[at], Instant::now());
+        for at in (0..setups.len()).map(|nth| (first + nth) % setups.len()) {
+            let (QueueSetup { servers, node, .. }, sent) = (&setups[at], Instant::now());
             servers.cluster.heartbeat(node, &beat).await.context("a heartbeat failed")?;
             beats[at].push(sent.elapsed().as_nanos() as u64);
         }
     }
     let seconds = started.elapsed().as_secs_f64();
-    let measured = sides.iter().zip(before).zip(&mut beats).map(|((side, before), beats)| {
-        let after = usage(side)?;
+    let measured = setups.iter().zip(before).zip(&mut beats).map(|((setup, before), beats)| {
+        let after = usage(setup)?;
         beats.sort_unstable();
         let milliseconds = |share| percentile(beats, share) as f64 / 1e6;
-        Ok(Measured {
-            waiting: side.waiting,
+        Ok(QueueMeasurement {
+            waiting: setup.waiting,
             round,
             cpu: (after.cpu_s - before.cpu_s) / seconds,
             resident_bytes: after.resident_bytes,
@@ -147,7 +147,7 @@ async fn round(sides: &[Side], round: u32) -> anyhow::Result<Vec<Measured>> {
     measured.collect()
 }
 
-pub(super) fn show(all: &[Measured]) -> anyhow::Result<()> {
+pub(super) fn show(all: &[QueueMeasurement]) -> anyhow::Result<()> {
     let Some(most) = all.iter().map(|one| one.waiting).max() else { return Ok(()) };
     let of = |waiting, figure: Figure| all.iter().filter(move |one| one.waiting == waiting).map(figure);
     report::line(

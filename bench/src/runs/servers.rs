@@ -7,20 +7,20 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail, ensure};
-use microtome_client::{Cluster, FileSource};
+use microtome_client::{Client, FileSource};
 use microtome_proto::material::CreateMaterial;
 use microtome_proto::run::{Run, RunState};
 use microtome_proto::{MaterialId, RunId};
 
-use crate::fleet::{self, ANYWHERE, Server};
+use crate::fleet::{self, EPHEMERAL_ADDRESS, Server};
 
-const JOINED_WITHIN: Duration = Duration::from_secs(60);
-const COPIED_WITHIN: Duration = Duration::from_secs(1800);
+const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
+const REPLICATION_TIMEOUT: Duration = Duration::from_secs(1800);
 /// Does not affect the results, because the cluster reports end times to the millisecond.
-const ASK_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Size {
+pub(super) struct RunClusterSize {
     pub(super) coordinators: usize,
     pub(super) nodes: usize,
     /// Concurrent runs per node.
@@ -28,18 +28,18 @@ pub(super) struct Size {
 }
 
 /// A running cluster, stopped on drop.
-pub(super) struct Servers {
+pub(super) struct RunCluster {
     // Nodes are dropped first, so that they can notify the coordinators.
     pub(super) nodes: Vec<Server>,
     pub(super) coordinators: Vec<Server>,
-    pub(super) cluster: Cluster,
+    pub(super) cluster: Client,
     program: PathBuf,
     folder: PathBuf,
 }
 
-impl Servers {
+impl RunCluster {
     /// Creates `folder`, starts the servers in it and waits until all nodes have joined.
-    pub(super) async fn start(program: &Path, folder: &Path, size: Size) -> anyhow::Result<Self> {
+    pub(super) async fn start(program: &Path, folder: &Path, size: RunClusterSize) -> anyhow::Result<Self> {
         fs::create_dir_all(folder)?;
         let addresses = free_addresses(size.coordinators)?;
         let urls: Vec<_> = addresses.iter().map(|address| format!("http://{address}")).collect();
@@ -53,33 +53,37 @@ impl Servers {
         let coordinators = addresses.iter().enumerate().map(coordinator).collect::<anyhow::Result<Vec<_>>>()?;
         let node = |number: usize| {
             let name = format!("node-{number}");
-            fleet::start(program, &name, ANYWHERE, folder, |command| {
+            fleet::start(program, &name, EPHEMERAL_ADDRESS, folder, |command| {
                 command.args(["node", "--name", &name, "--coordinator", &urls[0]]);
                 command.env("MICROTOME_NODE_RUNS_MAX", size.slots.to_string())
             })
         };
         let nodes = (1..=size.nodes).map(node).collect::<anyhow::Result<Vec<_>>>()?;
-        let cluster = Cluster::new(urls, None);
+        let cluster = Client::new(urls, None);
         let started = Instant::now();
         while cluster.candidates(1).await.map_or(0, |page| page.items.len()) < size.nodes {
-            ensure!(started.elapsed() < JOINED_WITHIN, "not all of {} nodes joined the cluster", size.nodes);
-            tokio::time::sleep(ASK_EVERY).await;
+            ensure!(started.elapsed() < JOIN_TIMEOUT, "not all of {} nodes joined the cluster", size.nodes);
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(Self { nodes, coordinators, cluster, program: program.to_owned(), folder: folder.to_owned() })
     }
 
     /// Uploads a file and waits until it is fully replicated.
-    pub(super) async fn put(&self, file: &Path, copies: u32) -> anyhow::Result<MaterialId> {
+    pub(super) async fn put(&self, file: &Path, replicas: u32) -> anyhow::Result<MaterialId> {
         let name = file.file_name().map_or("slide".into(), |name| name.to_string_lossy().into_owned());
         let size = file.metadata()?.len();
-        let wanted = CreateMaterial { name, size, population: Some(copies), ..CreateMaterial::default() };
-        let material = self.cluster.create_material(&wanted).await?;
+        let request = CreateMaterial { name, size, population: Some(replicas), ..CreateMaterial::default() };
+        let material = self.cluster.create_material(&request).await?;
         let uploaded = self.cluster.upload(&material, Arc::new(FileSource::open(file)?), &|_| {}).await;
         uploaded.with_context(|| format!("cannot upload {}", file.display()))?;
         let started = Instant::now();
-        while self.cluster.material(&material.id).await?.population_live < copies {
-            ensure!(started.elapsed() < COPIED_WITHIN, "timed out waiting for {copies} replicas of {}", file.display());
-            tokio::time::sleep(ASK_EVERY).await;
+        while self.cluster.material(&material.id).await?.population_live < replicas {
+            ensure!(
+                started.elapsed() < REPLICATION_TIMEOUT,
+                "timed out waiting for {replicas} replicas of {}",
+                file.display()
+            );
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(material.id)
     }
@@ -105,21 +109,21 @@ impl Servers {
         install.args(["pipeline", "install"]).arg(&package);
         install.env("MICROTOME_SERVER", servers.join(",")).env("HOME", &self.folder);
         let output = install.kill_on_drop(true).output().await?;
-        let told = String::from_utf8_lossy(&output.stderr);
-        ensure!(output.status.success(), "cannot install the pipeline '{name}': {}", told.trim());
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        ensure!(output.status.success(), "cannot install the pipeline '{name}': {}", stderr.trim());
         Ok(String::from_utf8(output.stdout)?.trim().to_owned())
     }
 
     /// Waits until a run is done.
-    pub(super) async fn done(&self, run: &RunId) -> anyhow::Result<Run> {
-        self.reached(run, RunState::Done).await
+    pub(super) async fn wait_until_done(&self, run: &RunId) -> anyhow::Result<Run> {
+        self.wait_for_state(run, RunState::Done).await
     }
 
     /// Waits until a run is in this state.
-    pub(super) async fn reached(&self, run: &RunId, wanted: RunState) -> anyhow::Result<Run> {
+    pub(super) async fn wait_for_state(&self, run: &RunId, state: RunState) -> anyhow::Result<Run> {
         loop {
             let run = self.cluster.run(run).await?;
-            if run.state == wanted {
+            if run.state == state {
                 return Ok(run);
             }
             if run.state.is_final() {
@@ -131,7 +135,7 @@ impl Servers {
                     run.reason.unwrap_or_default()
                 );
             }
-            tokio::time::sleep(ASK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 }
@@ -145,17 +149,17 @@ fn free_addresses(count: usize) -> std::io::Result<Vec<SocketAddr>> {
 }
 
 /// Returns whether bubblewrap is installed. Prints installation advice if not.
-pub(super) fn can_confine() -> bool {
-    let tried = std::process::Command::new("bwrap").arg("--version").output();
-    let can = tried.is_ok_and(|output| output.status.success());
-    if !can {
+pub(super) fn has_sandbox() -> bool {
+    let result = std::process::Command::new("bwrap").arg("--version").output();
+    let available = result.is_ok_and(|output| output.status.success());
+    if !available {
         crate::report::note("bwrap not found, skipping sandboxed programs (apt-get install bubblewrap)");
     }
-    can
+    available
 }
 
 /// Evicts a file from the page cache.
-pub(super) fn forget(file: &Path) -> anyhow::Result<()> {
+pub(super) fn evict(file: &Path) -> anyhow::Result<()> {
     let file = fs::File::open(file).with_context(|| format!("cannot open {}", file.display()))?;
     Ok(rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed)?)
 }

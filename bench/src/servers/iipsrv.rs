@@ -9,14 +9,14 @@ use std::time::{Duration, Instant};
 use anyhow::bail;
 
 use super::nginx::{self, Nginx};
-use super::{JPEG_QUALITY, Kind, READY_WITHIN, Server};
-use crate::load::Wanted;
+use super::{ImageServer, JPEG_QUALITY, READY_TIMEOUT, ServerKind};
+use crate::load::GetRequest;
 use crate::process::{Process, Usage};
 use crate::report::note;
-use crate::roads::ask::Ask;
-use crate::slides::{Asked, Which};
+use crate::serving::workload::ImageSpec;
+use crate::slides::{InputSlide, SlideKind};
 
-const DEBIANS: &str = "/usr/lib/iipimage-server/iipsrv.fcgi";
+const DEBIAN_PATH: &str = "/usr/lib/iipimage-server/iipsrv.fcgi";
 /// One for each processor that the other servers use.
 const PROCESSES: usize = 2;
 /// Tile cache per process in MB. The node has 256 MB in total.
@@ -32,26 +32,26 @@ pub(super) struct Iipsrv {
 
 impl Iipsrv {
     /// Starts one server for each binary that exists.
-    pub(super) fn start_all(programs: &[PathBuf], slides: &[Asked], folder: &Path) -> anyhow::Result<Vec<Self>> {
-        let debians = [PathBuf::from(DEBIANS)];
-        let programs = if programs.is_empty() { &debians[..] } else { programs };
-        let there: Vec<_> = programs.iter().filter(|program| program.is_file()).collect();
-        if there.is_empty() {
+    pub(super) fn start_all(programs: &[PathBuf], slides: &[InputSlide], folder: &Path) -> anyhow::Result<Vec<Self>> {
+        let default = [PathBuf::from(DEBIAN_PATH)];
+        let programs = if programs.is_empty() { &default[..] } else { programs };
+        let installed: Vec<_> = programs.iter().filter(|program| program.is_file()).collect();
+        if installed.is_empty() {
             note("iipsrv not found, skipping it: apt-get install iipimage-server, or --iipsrv FILE");
         }
         let Some(front) = nginx::find() else { return Ok(Vec::new()) };
-        let started = there.iter().enumerate();
+        let started = installed.iter().enumerate();
         started
             .map(|(index, program)| Iipsrv::start(program, &front, slides, &folder.join(format!("iipsrv-{index}"))))
             .collect()
     }
 
-    fn start(program: &Path, front: &Path, slides: &[Asked], folder: &Path) -> anyhow::Result<Self> {
+    fn start(program: &Path, front: &Path, slides: &[InputSlide], folder: &Path) -> anyhow::Result<Self> {
         let links = folder.join("slides");
         fs::create_dir_all(&links)?;
         for slide in slides {
             // iipsrv detects the format by the extension.
-            std::os::unix::fs::symlink(&slide.path, links.join(format!("{}.tif", slide.which.name())))?;
+            std::os::unix::fs::symlink(&slide.path, links.join(format!("{}.tif", slide.kind.name())))?;
         }
         let log = folder.join("log");
         let mut processes = Vec::new();
@@ -75,7 +75,7 @@ impl Iipsrv {
             let started = Instant::now();
             while !socket.exists() {
                 process.check()?;
-                if started.elapsed() > READY_WITHIN {
+                if started.elapsed() > READY_TIMEOUT {
                     bail!("iipsrv does not listen");
                 }
                 std::thread::sleep(Duration::from_millis(20));
@@ -126,9 +126,9 @@ fn version(log: &Path) -> Option<String> {
     rest.split_whitespace().next().map(str::to_owned)
 }
 
-impl Server for Iipsrv {
-    fn kind(&self) -> Kind {
-        Kind::Iipsrv
+impl ImageServer for Iipsrv {
+    fn kind(&self) -> ServerKind {
+        ServerKind::Iipsrv
     }
 
     fn name(&self) -> &str {
@@ -143,13 +143,13 @@ impl Server for Iipsrv {
         self.processes.iter().try_fold(self.nginx.usage()?, |sum, process| Ok(sum + process.usage()?))
     }
 
-    fn wanted(&self, slide: Which, ask: &Ask) -> Option<Wanted> {
+    fn request_for(&self, slide: SlideKind, image: &ImageSpec) -> Option<GetRequest> {
         let file = self.slides.join(format!("{}.tif", slide.name()));
         let file = file.display();
-        let path = match *ask {
+        let path = match *image {
             // Resolutions are counted from the smallest.
-            Ask::Recoded(tile) => format!("/?FIF={file}&JTL={},{}", tile.levels - 1, tile.index()),
-            Ask::Iiif { x, y, side, to } => format!("/?IIIF={file}/{x},{y},{side},{side}/{to},/0/default.jpg"),
+            ImageSpec::Recoded(tile) => format!("/?FIF={file}&JTL={},{}", tile.levels - 1, tile.index()),
+            ImageSpec::Iiif { x, y, side, to } => format!("/?IIIF={file}/{x},{y},{side},{side}/{to},/0/default.jpg"),
             _ => return None,
         };
         Some(path.into())

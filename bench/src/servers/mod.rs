@@ -2,9 +2,9 @@
 //! installed are skipped with installation advice.
 
 mod iipsrv;
+mod microtome;
 mod nginx;
 mod openslide;
-mod ours;
 mod tus;
 
 use std::io;
@@ -15,22 +15,22 @@ use std::time::{Duration, Instant};
 use anyhow::bail;
 use clap::Args;
 
-use crate::load::Wanted;
+use crate::load::GetRequest;
 use crate::process::{Process, Usage};
-use crate::roads::ask::Ask;
-use crate::slides::{Asked, Which};
+use crate::serving::workload::ImageSpec;
+use crate::slides::{InputSlide, SlideKind};
 
+pub(crate) use microtome::{MicrotomeServer, put};
 pub(crate) use nginx::Dav;
 pub(crate) use openslide::python;
-pub(crate) use ours::{Ours, put};
 pub(crate) use tus::TusServer;
 
 /// JPEG quality of the peers on libjpeg's scale. Same as the node's.
 const JPEG_QUALITY: u8 = 85;
-const READY_WITHIN: Duration = Duration::from_secs(20);
+const READY_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum ServerKind {
     Microtome,
     /// nginx, with ranges of the original file.
     Range,
@@ -42,8 +42,8 @@ pub(crate) enum Kind {
 }
 
 /// A running server.
-pub(crate) trait Server {
-    fn kind(&self) -> Kind;
+pub(crate) trait ImageServer {
+    fn kind(&self) -> ServerKind;
 
     /// Name shown in the tables.
     fn name(&self) -> &str;
@@ -54,12 +54,12 @@ pub(crate) trait Server {
     fn usage(&self) -> anyhow::Result<Usage>;
 
     /// Returns the request for an image, or `None` if the server does not support it.
-    fn wanted(&self, slide: Which, ask: &Ask) -> Option<Wanted>;
+    fn request_for(&self, slide: SlideKind, image: &ImageSpec) -> Option<GetRequest>;
 }
 
 /// Locations of the peers.
 #[derive(Debug, Args)]
-pub(crate) struct Peers {
+pub(crate) struct PeerArgs {
     /// A Python with openslide-python, openslide-bin and gunicorn
     #[arg(long, value_name = "FILE", default_value = "python3")]
     python: PathBuf,
@@ -71,32 +71,32 @@ pub(crate) struct Peers {
     cut: Option<PathBuf>,
 }
 
-impl Peers {
+impl PeerArgs {
     /// Starts the requested peers that are installed.
     pub(crate) async fn start(
         &self,
-        wanted: &[Kind],
-        slides: &[Asked],
-        native: &[Ask],
+        kinds: &[ServerKind],
+        slides: &[InputSlide],
+        native: &[ImageSpec],
         folder: &Path,
-    ) -> anyhow::Result<Vec<Box<dyn Server>>> {
-        let mut servers: Vec<Box<dyn Server>> = Vec::new();
-        let aperio = slides.iter().find(|slide| slide.which == Which::Aperio);
+    ) -> anyhow::Result<Vec<Box<dyn ImageServer>>> {
+        let mut servers: Vec<Box<dyn ImageServer>> = Vec::new();
+        let aperio = slides.iter().find(|slide| slide.kind == SlideKind::Aperio);
         if let (Some(slide), Some(program)) = (aperio, nginx::find()) {
-            if wanted.contains(&Kind::Range) {
-                servers.push(Box::new(nginx::Range::start(&program, slide, folder)?));
+            if kinds.contains(&ServerKind::Range) {
+                servers.push(Box::new(nginx::RangeServer::start(&program, slide, folder)?));
             }
-            if wanted.contains(&Kind::CutFiles) {
+            if kinds.contains(&ServerKind::CutFiles) {
                 let cut = self.cut.as_deref().unwrap_or(folder);
                 servers.push(Box::new(nginx::CutFiles::start(&program, slide, native, cut, folder).await?));
             }
         }
-        if wanted.contains(&Kind::OpenSlide)
+        if kinds.contains(&ServerKind::OpenSlide)
             && let Some(server) = openslide::OpenSlide::start(&self.python, slides, folder)?
         {
             servers.push(Box::new(server));
         }
-        if wanted.contains(&Kind::Iipsrv) {
+        if kinds.contains(&ServerKind::Iipsrv) {
             for server in iipsrv::Iipsrv::start_all(&self.iipsrv, slides, folder)? {
                 servers.push(Box::new(server));
             }
@@ -111,14 +111,14 @@ fn free_address() -> io::Result<SocketAddr> {
 }
 
 /// Waits until the process listens on `address`. Errors include the output of `read_log`.
-fn wait_for(process: &mut Process, address: SocketAddr, said: impl Fn() -> String) -> anyhow::Result<()> {
+fn wait_for(process: &mut Process, address: SocketAddr, read_log: impl Fn() -> String) -> anyhow::Result<()> {
     let started = Instant::now();
     while TcpStream::connect(address).is_err() {
         if let Err(error) = process.check() {
-            return Err(error.context(said().trim().to_owned()));
+            return Err(error.context(read_log().trim().to_owned()));
         }
-        if started.elapsed() > READY_WITHIN {
-            bail!("nothing is listening on {address}: {}", said().trim());
+        if started.elapsed() > READY_TIMEOUT {
+            bail!("nothing is listening on {address}: {}", read_log().trim());
         }
         std::thread::sleep(Duration::from_millis(20));
     }

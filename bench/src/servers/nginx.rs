@@ -9,12 +9,12 @@ use anyhow::{Context as _, bail, ensure};
 use microtome_slide::FileSource;
 use rustix::process::{Resource, geteuid, getrlimit};
 
-use super::{Kind, Server, free_address, wait_for};
-use crate::load::Wanted;
+use super::{ImageServer, ServerKind, free_address, wait_for};
+use crate::load::GetRequest;
 use crate::process::{Process, Usage};
 use crate::report::note;
-use crate::roads::ask::Ask;
-use crate::slides::{Asked, Which, tile_ranges};
+use crate::serving::workload::ImageSpec;
+use crate::slides::{InputSlide, SlideKind, tile_ranges};
 
 /// A running nginx.
 pub(super) struct Nginx {
@@ -39,7 +39,7 @@ impl Nginx {
         fs::create_dir_all(folder)?;
         let address = free_address()?;
         let config = folder.join("nginx.conf");
-        fs::write(&config, configuration(site, folder, address, &Room::of(files)))
+        fs::write(&config, configuration(site, folder, address, &DescriptorBudget::of(files)))
             .context("cannot write nginx.conf")?;
         let log = fs::File::create(folder.join("nginx.log"))?;
         let mut command = Command::new(program);
@@ -59,24 +59,24 @@ impl Nginx {
 }
 
 /// Serves raw tile bytes from the original file. This is the minimum cost, as no JPEG tables are prepended.
-pub(super) struct Range {
+pub(super) struct RangeServer {
     nginx: Nginx,
     ranges: Vec<ops::Range<u64>>,
 }
 
-impl Range {
-    pub(super) fn start(program: &Path, slide: &Asked, folder: &Path) -> anyhow::Result<Self> {
+impl RangeServer {
+    pub(super) fn start(program: &Path, slide: &InputSlide, folder: &Path) -> anyhow::Result<Self> {
         let root = folder.join("original");
         fs::create_dir_all(&root)?;
         os::unix::fs::symlink(&slide.path, root.join("slide"))?;
         let nginx = Nginx::start(program, &format!("root \"{}\";", root.display()), &folder.join("nginx-range"), 100)?;
-        Ok(Range { nginx, ranges: tile_ranges(&slide.path)? })
+        Ok(RangeServer { nginx, ranges: tile_ranges(&slide.path)? })
     }
 }
 
-impl Server for Range {
-    fn kind(&self) -> Kind {
-        Kind::Range
+impl ImageServer for RangeServer {
+    fn kind(&self) -> ServerKind {
+        ServerKind::Range
     }
 
     fn name(&self) -> &str {
@@ -91,10 +91,10 @@ impl Server for Range {
         self.nginx.usage()
     }
 
-    fn wanted(&self, slide: Which, ask: &Ask) -> Option<Wanted> {
-        match ask {
-            Ask::Native(tile) if slide == Which::Aperio => {
-                Some(Wanted { path: "/slide".into(), range: self.ranges.get(tile.index() as usize).cloned() })
+    fn request_for(&self, slide: SlideKind, image: &ImageSpec) -> Option<GetRequest> {
+        match image {
+            ImageSpec::Native(tile) if slide == SlideKind::Aperio => {
+                Some(GetRequest { path: "/slide".into(), range: self.ranges.get(tile.index() as usize).cloned() })
             }
             _ => None,
         }
@@ -110,8 +110,8 @@ impl CutFiles {
     /// Cuts the tiles into a folder of `cut`.
     pub(super) async fn start(
         program: &Path,
-        slide: &Asked,
-        tiles: &[Ask],
+        slide: &InputSlide,
+        tiles: &[ImageSpec],
         cut: &Path,
         folder: &Path,
     ) -> anyhow::Result<Self> {
@@ -128,11 +128,11 @@ impl CutFiles {
 }
 
 /// Writes the tiles as files, skipping existing ones.
-async fn write_tiles(slide: &Asked, tiles: &[Ask], root: &Path) -> anyhow::Result<()> {
+async fn write_tiles(slide: &InputSlide, tiles: &[ImageSpec], root: &Path) -> anyhow::Result<()> {
     let source = FileSource::open(&slide.path)?;
     let mut jpeg = Vec::new();
-    for ask in tiles {
-        let Ask::Native(tile) = ask else { bail!("{ask:?} is not a native tile") };
+    for image in tiles {
+        let ImageSpec::Native(tile) = image else { bail!("{image:?} is not a native tile") };
         // One folder per column, as in other tile stores.
         let folder = root.join(tile.column.to_string());
         let file = folder.join(format!("{}.jpg", tile.row));
@@ -152,9 +152,9 @@ async fn write_tiles(slide: &Asked, tiles: &[Ask], root: &Path) -> anyhow::Resul
     Ok(())
 }
 
-impl Server for CutFiles {
-    fn kind(&self) -> Kind {
-        Kind::CutFiles
+impl ImageServer for CutFiles {
+    fn kind(&self) -> ServerKind {
+        ServerKind::CutFiles
     }
 
     fn name(&self) -> &str {
@@ -169,9 +169,11 @@ impl Server for CutFiles {
         self.nginx.usage()
     }
 
-    fn wanted(&self, slide: Which, ask: &Ask) -> Option<Wanted> {
-        match ask {
-            Ask::Native(tile) if slide == Which::Aperio => Some(format!("/{}/{}.jpg", tile.column, tile.row).into()),
+    fn request_for(&self, slide: SlideKind, image: &ImageSpec) -> Option<GetRequest> {
+        match image {
+            ImageSpec::Native(tile) if slide == SlideKind::Aperio => {
+                Some(format!("/{}/{}.jpg", tile.column, tile.row).into())
+            }
             _ => None,
         }
     }
@@ -207,14 +209,14 @@ impl Dav {
 }
 
 /// File descriptor budget of a worker: one per cached file, plus some for connections.
-struct Room {
+struct DescriptorBudget {
     descriptors: usize,
     cached: usize,
 }
 
-impl Room {
+impl DescriptorBudget {
     /// Budget for `files` cached files, capped by the hard limit.
-    fn of(files: usize) -> Room {
+    fn of(files: usize) -> DescriptorBudget {
         let hard = getrlimit(Resource::Nofile).maximum.and_then(|most| usize::try_from(most).ok());
         let descriptors = (files + 4000).min(hard.unwrap_or(usize::MAX));
         // nginx rejects a cache size of 0.
@@ -222,12 +224,12 @@ impl Room {
         if cached < files {
             note(&format!("nginx may keep only {cached} of {files} files open, and reopens the others"));
         }
-        Room { descriptors, cached }
+        DescriptorBudget { descriptors, cached }
     }
 }
 
-fn configuration(site: &str, folder: &Path, address: SocketAddr, room: &Room) -> String {
-    let (folder, Room { descriptors, cached }) = (folder.display(), room);
+fn configuration(site: &str, folder: &Path, address: SocketAddr, budget: &DescriptorBudget) -> String {
+    let (folder, DescriptorBudget { descriptors, cached }) = (folder.display(), budget);
     // Under root, workers would switch to a user who cannot read the temporary folder.
     let user = if geteuid().is_root() { "user root;\n" } else { "" };
     format!(

@@ -7,12 +7,12 @@ use std::process::{Command, Stdio};
 
 use anyhow::Context as _;
 
-use super::{JPEG_QUALITY, Kind, Server, free_address, wait_for};
-use crate::load::Wanted;
+use super::{ImageServer, JPEG_QUALITY, ServerKind, free_address, wait_for};
+use crate::load::GetRequest;
 use crate::process::{Process, Usage};
 use crate::report::note;
-use crate::roads::ask::Ask;
-use crate::slides::{Asked, Which};
+use crate::serving::workload::ImageSpec;
+use crate::slides::{InputSlide, SlideKind};
 
 const PROGRAM: &str = include_str!("../../peers/openslide_app.py");
 
@@ -23,21 +23,21 @@ pub(super) struct OpenSlide {
 
 /// Returns whether `modules` can be imported. Prints installation advice if not.
 pub(crate) fn python(python: &Path, modules: &str) -> bool {
-    let tried = Command::new(python).args(["-c", &format!("import {modules}")]).stderr(Stdio::null()).status();
-    let there = tried.is_ok_and(|status| status.success());
-    if !there {
+    let result = Command::new(python).args(["-c", &format!("import {modules}")]).stderr(Stdio::null()).status();
+    let available = result.is_ok_and(|status| status.success());
+    if !available {
         note(&format!(
             "{} cannot import {modules}, skipping openslide-python: \
              python3 -m venv V; V/bin/pip install openslide-python openslide-bin gunicorn; --python V/bin/python",
             python.display()
         ));
     }
-    there
+    available
 }
 
 impl OpenSlide {
     /// Uses two workers with four threads each, which supports keep-alive like the other servers.
-    pub(super) fn start(program: &Path, slides: &[Asked], folder: &Path) -> anyhow::Result<Option<Self>> {
+    pub(super) fn start(program: &Path, slides: &[InputSlide], folder: &Path) -> anyhow::Result<Option<Self>> {
         if !python(program, "openslide, gunicorn") {
             return Ok(None);
         }
@@ -45,7 +45,7 @@ impl OpenSlide {
         fs::create_dir_all(&folder)?;
         fs::write(folder.join("openslide_app.py"), PROGRAM)?;
         let paths: serde_json::Map<_, _> =
-            slides.iter().map(|slide| (slide.which.name().to_owned(), slide.path.to_string_lossy().into())).collect();
+            slides.iter().map(|slide| (slide.kind.name().to_owned(), slide.path.to_string_lossy().into())).collect();
         let address = free_address()?;
         let log = fs::File::create(folder.join("log"))?;
         let mut command = Command::new(program);
@@ -61,15 +61,15 @@ impl OpenSlide {
             .stdout(log.try_clone()?)
             .stderr(log);
         let mut process = Process::spawn("gunicorn", &mut command)?;
-        let said = || fs::read_to_string(folder.join("log")).unwrap_or_default();
-        wait_for(&mut process, address, said).context("gunicorn failed to start")?;
+        let read_log = || fs::read_to_string(folder.join("log")).unwrap_or_default();
+        wait_for(&mut process, address, read_log).context("gunicorn failed to start")?;
         Ok(Some(OpenSlide { process, address }))
     }
 }
 
-impl Server for OpenSlide {
-    fn kind(&self) -> Kind {
-        Kind::OpenSlide
+impl ImageServer for OpenSlide {
+    fn kind(&self) -> ServerKind {
+        ServerKind::OpenSlide
     }
 
     fn name(&self) -> &str {
@@ -84,20 +84,20 @@ impl Server for OpenSlide {
         self.process.usage()
     }
 
-    fn wanted(&self, slide: Which, ask: &Ask) -> Option<Wanted> {
+    fn request_for(&self, slide: SlideKind, image: &ImageSpec) -> Option<GetRequest> {
         let slide = slide.name();
-        let path = match *ask {
-            Ask::Native(tile) | Ask::Recoded(tile) => {
+        let path = match *image {
+            ImageSpec::Native(tile) | ImageSpec::Recoded(tile) => {
                 let (size, level) = (tile.side, tile.deep_zoom_level);
                 format!("/{slide}/dz/{size}_0/{level}/{}_{}", tile.column, tile.row)
             }
-            Ask::DeepZoom { tile_size, overlap, level, column, row } => {
+            ImageSpec::DeepZoom { tile_size, overlap, level, column, row } => {
                 format!("/{slide}/dz/{tile_size}_{overlap}/{level}/{column}_{row}")
             }
-            Ask::Region { level, x, y, side, form } => {
+            ImageSpec::Region { level, x, y, side, encoding: form } => {
                 format!("/{slide}/region/{}/{level}/{x}_{y}_{side}", form.suffix())
             }
-            Ask::Iiif { x, y, side, to } => format!("/{slide}/scaled/{x}_{y}_{side}/{to}"),
+            ImageSpec::Iiif { x, y, side, to } => format!("/{slide}/scaled/{x}_{y}_{side}/{to}"),
         };
         Some(path.into())
     }

@@ -20,13 +20,13 @@ pub(crate) struct TusServer {
     address: SocketAddr,
     data: PathBuf,
     /// Maximum request size in bytes.
-    pub(crate) body: u64,
+    pub(crate) body_max: u64,
 }
 
 impl TusServer {
     /// Starts rustus in `folder`. Returns `None` if it is not installed.
     pub(crate) fn rustus(folder: &Path) -> anyhow::Result<Option<Self>> {
-        let Some(program) = found("rustus") else {
+        let Some(program) = find_in_path("rustus") else {
             note("rustus not found, skipping it: cargo install rustus");
             return Ok(None);
         };
@@ -44,11 +44,9 @@ impl TusServer {
 
     /// Starts @tus/server, the official Node.js server, in `folder`. Returns `None` if it is not installed.
     pub(crate) fn node(folder: &Path) -> anyhow::Result<Option<Self>> {
-        let is_there = Path::new(TUS_NODE).join("node_modules/@tus/server").is_dir();
-        let (true, Some(program)) = (is_there, found("node")) else {
-            note(
-                "@tus/server not found, skipping it: npm install --no-package-lock --prefix bench/peers/tus-node",
-            );
+        let is_installed = Path::new(TUS_NODE).join("node_modules/@tus/server").is_dir();
+        let (true, Some(program)) = (is_installed, find_in_path("node")) else {
+            note("@tus/server not found, skipping it: npm install --no-package-lock --prefix bench/peers/tus-node");
             return Ok(None);
         };
         let started = Self::start("@tus/server", folder, u64::MAX, |address, data| {
@@ -63,7 +61,7 @@ impl TusServer {
     fn start(
         name: &str,
         folder: &Path,
-        body: u64,
+        body_max: u64,
         command: impl FnOnce(SocketAddr, &Path) -> Command,
     ) -> anyhow::Result<Self> {
         let (data, log) = (folder.join("data"), folder.join("log"));
@@ -74,7 +72,7 @@ impl TusServer {
         command.current_dir(folder).stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output);
         let mut process = Process::spawn(name, &mut command)?;
         wait_for(&mut process, address, || fs::read_to_string(&log).unwrap_or_default())?;
-        Ok(Self { process, address, data, body })
+        Ok(Self { process, address, data, body_max })
     }
 
     pub(crate) fn address(&self) -> SocketAddr {
@@ -91,7 +89,7 @@ impl TusServer {
     }
 }
 
-fn found(program: &str) -> Option<PathBuf> {
+fn find_in_path(program: &str) -> Option<PathBuf> {
     let path = env::var_os("PATH").unwrap_or_default();
     env::split_paths(&path).map(|folder| folder.join(program)).find(|file| file.is_file())
 }

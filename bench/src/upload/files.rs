@@ -12,9 +12,9 @@ use super::PIECE;
 /// Writes a file of random bytes.
 pub(super) fn write_random(path: &Path, size: u64) -> anyhow::Result<()> {
     let mut file = File::create(path).with_context(|| format!("cannot write {}", path.display()))?;
-    let (mut chance, mut buffer) = (StdRng::seed_from_u64(1), vec![0; PIECE]);
+    let (mut rng, mut buffer) = (StdRng::seed_from_u64(1), vec![0; PIECE]);
     for _ in 0..size / PIECE as u64 {
-        chance.fill_bytes(&mut buffer);
+        rng.fill_bytes(&mut buffer);
         file.write_all(&buffer)?;
     }
     file.sync_all()?;
@@ -44,6 +44,6 @@ pub(super) fn through_cache(from: &Path, to: &Path) -> anyhow::Result<()> {
 }
 
 /// Evicts a file from the page cache.
-pub(super) fn forget(file: &Path) -> anyhow::Result<()> {
+pub(super) fn evict(file: &Path) -> anyhow::Result<()> {
     Ok(rustix::fs::fadvise(File::open(file)?, 0, None, rustix::fs::Advice::DontNeed)?)
 }

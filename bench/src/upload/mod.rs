@@ -1,8 +1,8 @@
 //! Single and concurrent uploads and clones, compared with nginx, two tus servers and a plain copy. All use the same
 //! file and disk, with fsync.
 
+mod direct_io;
 mod files;
-mod past_cache;
 mod send;
 mod table;
 
@@ -15,24 +15,24 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use futures_util::future::try_join_all;
-use microtome_client::Cluster;
+use microtome_client::Client;
 use microtome_proto::material::{CreateMaterial, PatchMaterial};
 use microtome_proto::{Code, MaterialId};
 
-use crate::Common;
+use crate::CommonArgs;
 use crate::fleet::Fleet;
 use crate::memory;
 use crate::process::Usage;
 use crate::report::note;
 use crate::servers::{Dav, TusServer};
-use files::{forget, stamp, through_cache, write_random};
-use send::{Body, send};
-use table::{CLONE, COLD_COPY, COPY, Measurement, PAST_CACHE, PUT, RUSTUS, Report, TUS_NODE, UPLOAD};
+use files::{evict, stamp, through_cache, write_random};
+use send::{FileBody, send};
+use table::{CLONE, COLD_COPY, COPY, DIRECT_COPY, Measurement, PUT, RUSTUS, Report, TUS_NODE, UPLOAD};
 
 /// Time limit of a clone or deletion.
-const DONE_WITHIN: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_secs(600);
 /// Chosen so that neither the delay nor the cost of polling affects the result.
-const ASK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const PIECE: usize = 1 << 20;
 
 #[derive(Debug, Args)]
@@ -44,7 +44,7 @@ pub(crate) struct Upload {
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000))]
     at_once: u32,
     #[command(flatten)]
-    common: Common,
+    common: CommonArgs,
 }
 
 pub(crate) async fn run(options: &Upload) -> anyhow::Result<()> {
@@ -56,7 +56,7 @@ pub(crate) async fn run(options: &Upload) -> anyhow::Result<()> {
     let original = folder.join("original");
     write_random(&original, size)?;
     let fleet = Fleet::start(&program, folder, 2).await?;
-    let peers = Peers {
+    let peers = UploadPeers {
         nginx: Dav::start(&folder.join("nginx"))?,
         rustus: TusServer::rustus(&folder.join("rustus"))?,
         node: TusServer::node(&folder.join("tus-node"))?,
@@ -72,7 +72,7 @@ pub(crate) async fn run(options: &Upload) -> anyhow::Result<()> {
             bench.peers(&peers, &original)?;
         }
         let materials = bench.upload(&fleet, &original).await?;
-        bench.second_copies(&fleet, &materials).await?;
+        bench.clones(&fleet, &materials).await?;
         remove(&fleet.cluster, &materials).await?;
         if round % 2 == 1 {
             bench.peers(&peers, &original)?;
@@ -83,7 +83,7 @@ pub(crate) async fn run(options: &Upload) -> anyhow::Result<()> {
 }
 
 /// The peers that are installed.
-struct Peers {
+struct UploadPeers {
     nginx: Option<Dav>,
     rustus: Option<TusServer>,
     node: Option<TusServer>,
@@ -110,11 +110,11 @@ impl Bench {
     }
 
     /// Runs `action` concurrently, once per file.
-    fn each<T: Send>(&self, act: impl Fn(u32) -> anyhow::Result<T> + Sync) -> anyhow::Result<Vec<T>> {
+    fn each<T: Send>(&self, action: impl Fn(u32) -> anyhow::Result<T> + Sync) -> anyhow::Result<Vec<T>> {
         let panicked = || anyhow::anyhow!("a benchmark thread panicked");
         thread::scope(|scope| {
-            let act = &act;
-            let threads: Vec<_> = (0..self.at_once).map(|number| scope.spawn(move || act(number))).collect();
+            let action = &action;
+            let threads: Vec<_> = (0..self.at_once).map(|number| scope.spawn(move || action(number))).collect();
             threads.into_iter().map(|thread| thread.join().map_err(|_| panicked())?).collect()
         })
     }
@@ -124,7 +124,7 @@ impl Bench {
     async fn copies(&mut self, fleet: &Fleet, original: &Path, folder: &Path) -> anyhow::Result<()> {
         self.copy(COPY, folder, |_, to| through_cache(original, to))?;
         let size = self.size;
-        self.cold_copy(PAST_CACHE, fleet, original, folder, |from, to| past_cache::copy(from, to, size)).await?;
+        self.cold_copy(DIRECT_COPY, fleet, original, folder, |from, to| direct_io::copy(from, to, size)).await?;
         self.cold_copy(COLD_COPY, fleet, original, folder, through_cache).await
     }
 
@@ -138,9 +138,9 @@ impl Bench {
         copy: impl Fn(&Path, &Path) -> anyhow::Result<()> + Sync,
     ) -> anyhow::Result<()> {
         let materials = self.store(fleet, original).await?;
-        wait_for_copies(&fleet.cluster, &materials, 1).await?;
+        wait_for_replicas(&fleet.cluster, &materials, 1).await?;
         let stored = materials.iter().map(|id| stored(folder, id)).collect::<anyhow::Result<Vec<_>>>()?;
-        stored.iter().try_for_each(|file| forget(file))?;
+        stored.iter().try_for_each(|file| evict(file))?;
         self.copy(what, folder, |number, to| copy(&stored[number as usize], to))?;
         remove(&fleet.cluster, &materials).await
     }
@@ -162,7 +162,7 @@ impl Bench {
         Ok(())
     }
 
-    fn peers(&mut self, peers: &Peers, original: &Path) -> anyhow::Result<()> {
+    fn peers(&mut self, peers: &UploadPeers, original: &Path) -> anyhow::Result<()> {
         if let Some(nginx) = &peers.nginx {
             self.put(nginx, original)?;
         }
@@ -180,7 +180,7 @@ impl Bench {
         let before = nginx.usage()?;
         let started = Instant::now();
         let all = self.each(|number| {
-            send(nginx.address(), "PUT", &format!("/file-{number}"), &[], &Body::whole(file)?)?;
+            send(nginx.address(), "PUT", &format!("/file-{number}"), &[], &FileBody::whole(file)?)?;
             let stored = nginx.root().join(format!("file-{number}"));
             File::open(&stored)?.sync_all()?;
             Ok(stored)
@@ -199,13 +199,13 @@ impl Bench {
         let all = self.each(|_| {
             let length = self.size.to_string();
             let headers = [("Tus-Resumable", "1.0.0"), ("Upload-Length", length.as_str())];
-            let created = send(peer.address(), "POST", "/files", &headers, &Body { file, range: 0..0 })?;
+            let created = send(peer.address(), "POST", "/files", &headers, &FileBody { file, range: 0..0 })?;
             let location = created.lines().find_map(|line| line.strip_prefix("location: ")).context("no location")?;
             let id = location.trim().rsplit('/').next().context("invalid location")?;
             let mut start = 0;
             while start < self.size {
-                let end = start.saturating_add(peer.body).min(self.size);
-                patch(peer.address(), &format!("/files/{id}"), &Body { file, range: start..end })?;
+                let end = start.saturating_add(peer.body_max).min(self.size);
+                patch(peer.address(), &format!("/files/{id}"), &FileBody { file, range: start..end })?;
                 start = end;
             }
             let stored = peer.stored(id);
@@ -231,15 +231,15 @@ impl Bench {
     }
 
     async fn store(&self, fleet: &Fleet, file: &Path) -> anyhow::Result<Vec<MaterialId>> {
-        let wanted = CreateMaterial {
+        let request = CreateMaterial {
             name: "original".into(),
             size: self.size,
             population: Some(1),
             ..CreateMaterial::default()
         };
-        let created = (0..self.at_once).map(|_| fleet.cluster.create_material(&wanted));
+        let created = (0..self.at_once).map(|_| fleet.cluster.create_material(&request));
         let created = try_join_all(created).await?;
-        let body = Body::whole(file)?;
+        let body = FileBody::whole(file)?;
         tokio::task::block_in_place(|| {
             self.each(|number| {
                 let url = created[number as usize].upload_url.as_ref().context("the material has no upload URL")?;
@@ -252,15 +252,15 @@ impl Bench {
     }
 
     /// Times from raising the population until the second replicas are verified.
-    async fn second_copies(&mut self, fleet: &Fleet, materials: &[MaterialId]) -> anyhow::Result<()> {
+    async fn clones(&mut self, fleet: &Fleet, materials: &[MaterialId]) -> anyhow::Result<()> {
         // The coordinator must know about the first replicas before the population is raised.
-        wait_for_copies(&fleet.cluster, materials, 1).await?;
+        wait_for_replicas(&fleet.cluster, materials, 1).await?;
         memory::warm()?;
         let before = fleet.usage()?;
         let started = Instant::now();
         let patch = PatchMaterial { population: Some(2), ..PatchMaterial::default() };
         try_join_all(materials.iter().map(|id| fleet.cluster.patch_material(id, &patch))).await?;
-        wait_for_copies(&fleet.cluster, materials, 2).await?;
+        wait_for_replicas(&fleet.cluster, materials, 2).await?;
         let seconds = started.elapsed().as_secs_f64();
         self.record(CLONE, seconds, before, fleet.usage()?);
         Ok(())
@@ -268,7 +268,7 @@ impl Bench {
 }
 
 /// Sends a byte range in a tus PATCH.
-fn patch(address: SocketAddr, path: &str, body: &Body<'_>) -> anyhow::Result<()> {
+fn patch(address: SocketAddr, path: &str, body: &FileBody<'_>) -> anyhow::Result<()> {
     let offset = body.range.start.to_string();
     let headers = [
         ("Tus-Resumable", "1.0.0"),
@@ -289,21 +289,21 @@ fn stored(folder: &Path, material: &MaterialId) -> anyhow::Result<PathBuf> {
     bail!("no node has a file of {material}")
 }
 
-async fn wait_for_copies(cluster: &Cluster, materials: &[MaterialId], wanted: u32) -> anyhow::Result<()> {
+async fn wait_for_replicas(cluster: &Client, materials: &[MaterialId], count: u32) -> anyhow::Result<()> {
     let started = Instant::now();
     for material in materials {
-        while cluster.material(material).await?.population_live < wanted {
-            if started.elapsed() > DONE_WITHIN {
-                bail!("fewer than {wanted} replicas after {} s", DONE_WITHIN.as_secs());
+        while cluster.material(material).await?.population_live < count {
+            if started.elapsed() > TIMEOUT {
+                bail!("fewer than {count} replicas after {} s", TIMEOUT.as_secs());
             }
-            tokio::time::sleep(ASK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
     Ok(())
 }
 
 /// Deletes materials and waits until their bytes are gone, so that the next round finds free space and a quiet disk.
-async fn remove(cluster: &Cluster, materials: &[MaterialId]) -> anyhow::Result<()> {
+async fn remove(cluster: &Client, materials: &[MaterialId]) -> anyhow::Result<()> {
     try_join_all(materials.iter().map(|id| cluster.delete_material(id))).await?;
     let started = Instant::now();
     for material in materials {
@@ -311,8 +311,8 @@ async fn remove(cluster: &Cluster, materials: &[MaterialId]) -> anyhow::Result<(
             match cluster.material(material).await {
                 Err(error) if error.code() == Some(Code::NotFound) => break,
                 Err(error) => return Err(error.into()),
-                Ok(_) if started.elapsed() > DONE_WITHIN => bail!("{material} is not deleted"),
-                Ok(_) => tokio::time::sleep(ASK_EVERY).await,
+                Ok(_) if started.elapsed() > TIMEOUT => bail!("{material} is not deleted"),
+                Ok(_) => tokio::time::sleep(POLL_INTERVAL).await,
             }
         }
     }

@@ -10,14 +10,14 @@ use anyhow::{Context as _, bail};
 
 use super::PIECE;
 
-pub(super) struct Body<'a> {
+pub(super) struct FileBody<'a> {
     pub(super) file: &'a Path,
     pub(super) range: Range<u64>,
 }
 
-impl<'a> Body<'a> {
+impl<'a> FileBody<'a> {
     pub(super) fn whole(file: &'a Path) -> anyhow::Result<Self> {
-        Ok(Body { file, range: 0..file.metadata()?.len() })
+        Ok(FileBody { file, range: 0..file.metadata()?.len() })
     }
 }
 
@@ -27,7 +27,7 @@ pub(super) fn send(
     method: &str,
     path: &str,
     headers: &[(&str, &str)],
-    body: &Body<'_>,
+    body: &FileBody<'_>,
 ) -> anyhow::Result<String> {
     let length = body.range.end - body.range.start;
     let mut stream = TcpStream::connect(address)?;
@@ -48,10 +48,10 @@ pub(super) fn send(
         }
         stream.write_all(&buffer[..count]).with_context(|| format!("cannot send to {address}"))?;
     }
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer)?;
-    match answer.split(' ').nth(1) {
-        Some(status) if status.starts_with('2') => Ok(answer),
-        _ => bail!("{address} responded: {}", answer.lines().next().unwrap_or("nothing")),
+    let mut response = String::new();
+    stream.read_to_string(&mut response)?;
+    match response.split(' ').nth(1) {
+        Some(status) if status.starts_with('2') => Ok(response),
+        _ => bail!("{address} responded: {}", response.lines().next().unwrap_or("nothing")),
     }
 }

@@ -9,14 +9,14 @@ pub(super) const COPY: &str = "copy with fsync";
 /// Copy of a freshly uploaded file that is on disk, uncached and unread, like the source of a clone.
 pub(super) const COLD_COPY: &str = "copy of a cold file";
 /// The same copy with overlapping direct I/O: the upper limit for a clone.
-pub(super) const PAST_CACHE: &str = "the same, past the cache";
+pub(super) const DIRECT_COPY: &str = "the same, past the cache";
 pub(super) const PUT: &str = "nginx, PUT with fsync";
 pub(super) const RUSTUS: &str = "rustus, tus with fsync";
 pub(super) const TUS_NODE: &str = "@tus/server, with fsync";
 pub(super) const UPLOAD: &str = "upload";
 pub(super) const CLONE: &str = "clone";
 
-const ROWS: [&str; 8] = [COPY, COLD_COPY, PAST_CACHE, PUT, RUSTUS, TUS_NODE, UPLOAD, CLONE];
+const ROWS: [&str; 8] = [COPY, COLD_COPY, DIRECT_COPY, PUT, RUSTUS, TUS_NODE, UPLOAD, CLONE];
 /// Numerator and denominator of each reported ratio.
 const RATIOS: [(&str, &str); 7] = [
     (PUT, COPY),
@@ -25,7 +25,7 @@ const RATIOS: [(&str, &str); 7] = [
     (UPLOAD, RUSTUS),
     (UPLOAD, TUS_NODE),
     (CLONE, COLD_COPY),
-    (CLONE, PAST_CACHE),
+    (CLONE, DIRECT_COPY),
 ];
 
 #[derive(Clone, Debug, Serialize)]
@@ -84,7 +84,7 @@ impl Report {
         ))?;
         let rows = ROWS.into_iter().map(|what| {
             let show = |figure, digits| Spread::of(self.figures(what, figure)).map(|spread| spread.show(digits));
-            let memory = if [COPY, COLD_COPY, PAST_CACHE].contains(&what) { None } else { show(|m| m.resident_mb, 0) };
+            let memory = if [COPY, COLD_COPY, DIRECT_COPY].contains(&what) { None } else { show(|m| m.resident_mb, 0) };
             let cells = [show(|m| m.mb_per_s, 0), show(|m| m.cpu_s_per_gb, 2), memory];
             [what.to_owned()].into_iter().chain(cells.into_iter().map(Option::unwrap_or_default)).collect()
         });

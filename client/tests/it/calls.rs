@@ -1,7 +1,7 @@
 //! Single requests: redirects, retries and errors.
 
-use crate::fake::{Ask, Fake, id, nobody, ready};
-use microtome_client::{ClientError, Cluster};
+use crate::fake::{FakeRequest, FakeServer, id, ready, unused_address};
+use microtome_client::{Client, ClientError};
 use microtome_proto::{
     Code, Generation, RunId, Timestamp,
     page::PageQuery,
@@ -16,9 +16,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-fn cluster(servers: &[&str]) -> Cluster {
+fn cluster(servers: &[&str]) -> Client {
     let servers = servers.iter().map(|server| (*server).to_owned()).collect();
-    Cluster::new(servers, Some("secret-token".to_owned())).with_deadline(Duration::from_secs(10))
+    Client::new(servers, Some("secret-token".to_owned())).with_deadline(Duration::from_secs(10))
 }
 
 fn tissue() -> CreateRun {
@@ -52,28 +52,28 @@ fn run() -> Run {
     }
 }
 
-fn answer_material(ask: Ask) {
-    ask.answer_json(&ready(b"x", &[]));
+fn respond_with_material(request: FakeRequest) {
+    request.respond_json(&ready(b"x", &[]));
 }
 
 #[tokio::test]
 async fn a_redirect_keeps_method_body_token_and_key() {
-    let seen = Arc::new(Mutex::new(None));
-    let keep = Arc::clone(&seen);
-    let leader = Fake::start(move |mut ask| {
-        let body = ask.json();
-        let token = ask.header("authorization").to_owned();
-        let key = ask.header("idempotency-key").to_owned();
-        *keep.lock().unwrap() = Some((ask.method.clone(), body, token, key));
-        ask.answer_json(&run());
+    let recorded = Arc::new(Mutex::new(None));
+    let recorder = Arc::clone(&recorded);
+    let leader = FakeServer::start(move |mut request| {
+        let body = request.json();
+        let token = request.header("authorization").to_owned();
+        let key = request.header("idempotency-key").to_owned();
+        *recorder.lock().unwrap() = Some((request.method.clone(), body, token, key));
+        request.respond_json(&run());
     });
     let to = leader.url.clone();
-    let follower = Fake::start(move |ask| ask.redirect(&to));
+    let follower = FakeServer::start(move |request| request.redirect(&to));
 
     let run = cluster(&[&follower.url]).create_run(&tissue()).await.unwrap();
 
     assert_eq!(run.id.as_str(), "r-1");
-    let (method, body, token, key) = seen.lock().unwrap().take().unwrap();
+    let (method, body, token, key) = recorded.lock().unwrap().take().unwrap();
     assert_eq!((method.as_str(), token.as_str()), ("POST", "Bearer secret-token"));
     assert_eq!(body["inputs"][0], id().as_str());
     assert_eq!(key.len(), 32);
@@ -81,9 +81,9 @@ async fn a_redirect_keeps_method_body_token_and_key() {
 
 #[tokio::test]
 async fn a_redirect_loop_fails() {
-    let fake = Fake::start(|ask| {
-        let here = format!("http://{}", ask.header("host"));
-        ask.redirect(&here);
+    let fake = FakeServer::start(|request| {
+        let here = format!("http://{}", request.header("host"));
+        request.redirect(&here);
     });
     let error = cluster(&[&fake.url]).material(&id()).await.unwrap_err();
     assert!(matches!(&error, ClientError::Protocol { what, .. } if what.contains("redirects")), "{error}");
@@ -91,12 +91,12 @@ async fn a_redirect_loop_fails() {
 
 #[tokio::test]
 async fn an_attempt_cut_short_by_the_deadline_does_not_hide_an_earlier_error() {
-    let asked = AtomicU32::new(0);
+    let requests = AtomicU32::new(0);
     let (hold, held) = std::sync::mpsc::channel::<()>();
     let held = Mutex::new(held);
-    let fake = Fake::start(move |ask| {
-        if asked.fetch_add(1, Ordering::SeqCst) == 0 {
-            ask.refuse(Code::NoLeader);
+    let fake = FakeServer::start(move |request| {
+        if requests.fetch_add(1, Ordering::SeqCst) == 0 {
+            request.reject(Code::NoLeader);
         } else {
             let _ = held.lock().unwrap().recv(); // No response until the test ends.
         }
@@ -108,45 +108,45 @@ async fn an_attempt_cut_short_by_the_deadline_does_not_hide_an_earlier_error() {
 
 #[tokio::test]
 async fn a_server_without_a_leader_is_skipped_and_the_working_one_preferred() {
-    let lost = Fake::start(|ask| ask.refuse(Code::NoLeader));
-    let led = Fake::start(answer_material);
-    let cluster = cluster(&[&lost.url, &led.url]);
+    let leaderless = FakeServer::start(|request| request.reject(Code::NoLeader));
+    let healthy = FakeServer::start(respond_with_material);
+    let cluster = cluster(&[&leaderless.url, &healthy.url]);
     cluster.material(&id()).await.unwrap();
     cluster.material(&id()).await.unwrap();
-    assert_eq!((lost.asked().len(), led.asked().len()), (1, 2));
-    assert_eq!(cluster.servers(), [led.url.clone(), lost.url.clone()]);
+    assert_eq!((leaderless.requests().len(), healthy.requests().len()), (1, 2));
+    assert_eq!(cluster.servers(), [healthy.url.clone(), leaderless.url.clone()]);
 }
 
 #[tokio::test]
 async fn a_leader_that_dies_is_replaced_by_another_server() {
-    let (first, second) = (Fake::start(answer_material), Fake::start(answer_material));
+    let (first, second) = (FakeServer::start(respond_with_material), FakeServer::start(respond_with_material));
     let cluster = cluster(&[&first.url, &second.url]);
     cluster.material(&id()).await.unwrap();
     drop(first);
     cluster.material(&id()).await.unwrap();
-    assert_eq!(second.asked().len(), 1);
+    assert_eq!(second.requests().len(), 1);
 }
 
 #[tokio::test]
 async fn a_permanent_error_is_not_retried() {
-    let fake = Fake::start(|ask| ask.refuse(Code::NotFound));
-    let other = Fake::start(answer_material);
+    let fake = FakeServer::start(|request| request.reject(Code::NotFound));
+    let other = FakeServer::start(respond_with_material);
     let error = cluster(&[&fake.url, &other.url]).material(&id()).await.unwrap_err();
     assert_eq!(error.code(), Some(Code::NotFound));
     assert!(error.to_string().contains("microtome ls"), "a remedy: {error}");
-    assert_eq!((fake.asked().len(), other.asked().len()), (1, 0));
+    assert_eq!((fake.requests().len(), other.requests().len()), (1, 0));
 }
 
 #[tokio::test]
 async fn a_create_with_a_lost_response_is_retried_with_the_same_key() {
     let keys = Arc::new(Mutex::new(Vec::new()));
-    let keep = Arc::clone(&keys);
-    let fake = Fake::start(move |mut ask| {
-        let _ = ask.body(usize::MAX);
-        let mut keys = keep.lock().unwrap();
-        keys.push(ask.header("idempotency-key").to_owned());
+    let recorder = Arc::clone(&keys);
+    let fake = FakeServer::start(move |mut request| {
+        let _ = request.body(usize::MAX);
+        let mut keys = recorder.lock().unwrap();
+        keys.push(request.header("idempotency-key").to_owned());
         if keys.len() > 1 {
-            ask.answer_json(&run());
+            request.respond_json(&run());
         }
     });
     cluster(&[&fake.url]).create_run(&tissue()).await.unwrap();
@@ -158,45 +158,45 @@ async fn a_create_with_a_lost_response_is_retried_with_the_same_key() {
 #[tokio::test]
 async fn a_delete_with_a_lost_response_succeeds() {
     let tries = AtomicU32::new(0);
-    let fake = Fake::start(move |ask| {
+    let fake = FakeServer::start(move |request| {
         if tries.fetch_add(1, Ordering::SeqCst) > 0 {
-            ask.refuse(Code::NotFound);
+            request.reject(Code::NotFound);
         }
     });
     cluster(&[&fake.url]).delete_material(&id()).await.unwrap();
 
-    let empty = Fake::start(|ask| ask.refuse(Code::NotFound));
+    let empty = FakeServer::start(|request| request.reject(Code::NotFound));
     let error = cluster(&[&empty.url]).delete_material(&id()).await.unwrap_err();
     assert_eq!(error.code(), Some(Code::NotFound));
 }
 
 #[tokio::test]
 async fn refused_connections_fail_early_and_name_all_servers() {
-    let (a, b) = (nobody(), nobody());
-    let begin = Instant::now();
+    let (a, b) = (unused_address(), unused_address());
+    let start = Instant::now();
     let patient = cluster(&[&a, &b]).with_deadline(Duration::from_secs(600));
-    let hasty = patient.with_refused_max(Duration::from_millis(300));
-    let error = hasty.nodes(&PageQuery::default()).await.unwrap_err().to_string();
+    let fail_fast = patient.with_refused_max(Duration::from_millis(300));
+    let error = fail_fast.nodes(&PageQuery::default()).await.unwrap_err().to_string();
     assert!(error.contains(&a) && error.contains(&b) && error.contains("refused"), "{error}");
-    assert!(begin.elapsed() < Duration::from_secs(60));
+    assert!(start.elapsed() < Duration::from_secs(60));
 }
 
 #[tokio::test]
 async fn dropped_connections_are_retried_until_the_deadline() {
-    let fake = Fake::start(drop);
+    let fake = FakeServer::start(drop);
     let cluster = cluster(&[&fake.url]).with_deadline(Duration::from_secs(10));
     let error = cluster.material(&id()).await.unwrap_err();
     assert!(matches!(error, ClientError::Unreachable { .. }), "{error}");
-    assert!(fake.asked().len() > 1);
+    assert!(fake.requests().len() > 1);
 }
 
 #[tokio::test]
 async fn a_response_from_another_service_is_a_protocol_error() {
-    let fake = Fake::start(|ask| ask.answer(400, &[], b"<html>"));
+    let fake = FakeServer::start(|request| request.respond(400, &[], b"<html>"));
     let error = cluster(&[&fake.url]).material(&id()).await.unwrap_err();
     assert!(matches!(&error, ClientError::Protocol { server, .. } if *server == fake.url), "{error}");
 
-    let fake = Fake::start(|ask| ask.answer(200, &[], b"<html>"));
+    let fake = FakeServer::start(|request| request.respond(200, &[], b"<html>"));
     assert!(matches!(cluster(&[&fake.url]).material(&id()).await, Err(ClientError::Protocol { .. })));
     assert!(matches!(cluster(&["not an address"]).material(&id()).await, Err(ClientError::Address(_))));
 }
@@ -204,33 +204,33 @@ async fn a_response_from_another_service_is_a_protocol_error() {
 /// Microtome's HTTP layer returns a bare status for oversized headers, so that alone does not imply a proxy.
 #[tokio::test]
 async fn a_bare_error_status_is_not_blamed_on_a_proxy() {
-    let fake = Fake::start(|ask| ask.answer(431, &[], b""));
+    let fake = FakeServer::start(|request| request.respond(431, &[], b""));
     let error = cluster(&[&fake.url]).material(&id()).await.unwrap_err();
     assert!(error.code() == Some(Code::HeadTooLarge) && !error.to_string().contains("proxy"), "{error}");
-    let nginx = Fake::start(|ask| ask.answer(431, &[("server", "nginx/1.22.1")], b""));
+    let nginx = FakeServer::start(|request| request.respond(431, &[("server", "nginx/1.22.1")], b""));
     assert!(cluster(&[&nginx.url]).material(&id()).await.unwrap_err().to_string().contains("4 64k"));
 }
 
 #[tokio::test]
 async fn discovered_coordinators_are_used_for_failover() {
-    let second = Fake::start(answer_material);
+    let second = FakeServer::start(respond_with_material);
     let urls = second.url.clone();
-    let first = Fake::start(move |ask| {
+    let first = FakeServer::start(move |request| {
         let coordinator =
             |id: u64, url: &str| serde_json::json!({"id": id, "url": url, "leader": id == 1, "live": true});
-        let here = format!("http://{}", ask.header("host"));
+        let here = format!("http://{}", request.header("host"));
         let cluster = serde_json::json!({
             "id": "c-1", "name": "test", "version": "0", "term": 1, "leader": 1, "nodes": 0, "nodes_up": 0,
             "coordinators": [coordinator(1, &here), coordinator(2, &urls)], "materials": 0, "bytes": 0,
             "healing": {"materials": 0, "copies": 0, "bytes_left": 0, "bytes_per_s": 0.0},
         });
-        ask.answer_json(&cluster);
+        request.respond_json(&cluster);
     });
     let cluster = cluster(&[&first.url]);
     cluster.learn().await.unwrap();
     drop(first);
     cluster.material(&id()).await.unwrap();
-    assert_eq!(second.asked(), [format!("GET /v1/materials/{}", id())]);
+    assert_eq!(second.requests(), [format!("GET /v1/materials/{}", id())]);
 }
 
 /// The server stores keys in NFC, while macOS writes NFD.
@@ -238,7 +238,7 @@ async fn discovered_coordinators_are_used_for_failover() {
 async fn a_key_is_found_in_both_forms_of_unicode() {
     let (composed, decomposed) = ("Caf\u{e9}", "Cafe\u{301}");
     let stored = |keys: &'static [&str]| {
-        Fake::start(move |ask| {
+        FakeServer::start(move |request| {
             let file = |key: &&str| SpaceFile {
                 key: (*key).to_owned(),
                 material: id(),
@@ -248,9 +248,9 @@ async fn a_key_is_found_in_both_forms_of_unicode() {
                 created_at: Timestamp::from_millis(0),
             };
             // A page has one file.
-            let nth: usize = ask.path.split_once("cursor=").map_or(0, |(_, cursor)| cursor.parse().unwrap());
+            let nth: usize = request.path.split_once("cursor=").map_or(0, |(_, cursor)| cursor.parse().unwrap());
             let next_cursor = (nth + 1 < keys.len()).then(|| (nth + 1).to_string());
-            ask.answer_json(&SpaceFiles { items: vec![file(&keys[nth])], next_cursor, ..SpaceFiles::default() });
+            request.respond_json(&SpaceFiles { items: vec![file(&keys[nth])], next_cursor, ..SpaceFiles::default() });
         })
     };
     let (new, old) =

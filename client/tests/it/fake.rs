@@ -3,7 +3,7 @@
 
 use microtome_proto::{
     Code, MaterialId, Problem, Timestamp,
-    material::{Material, MaterialState, Replica, ReplicaState, Terms},
+    material::{Material, MaterialState, Replica, ReplicaState, StorageOptions},
 };
 use std::{
     collections::HashMap,
@@ -16,7 +16,7 @@ use std::{
 };
 
 /// A request whose headers have been read.
-pub(crate) struct Ask {
+pub(crate) struct FakeRequest {
     pub(crate) method: String,
     /// Includes the query.
     pub(crate) path: String,
@@ -25,29 +25,29 @@ pub(crate) struct Ask {
 }
 
 /// A listening server; it stops listening when dropped.
-pub(crate) struct Fake {
+pub(crate) struct FakeServer {
     pub(crate) url: String,
     /// Method and path of every request, in order.
     pub(crate) log: Arc<Mutex<Vec<String>>>,
     stop: Arc<AtomicBool>,
 }
 
-impl Fake {
-    pub(crate) fn start(handler: impl Fn(Ask) + Send + Sync + 'static) -> Self {
+impl FakeServer {
+    pub(crate) fn start(handler: impl Fn(FakeRequest) + Send + Sync + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         let (log, stop) = (Arc::new(Mutex::new(Vec::new())), Arc::new(AtomicBool::new(false)));
-        let (handler, seen, stopped) = (Arc::new(handler), Arc::clone(&log), Arc::clone(&stop));
+        let (handler, shared_log, stopped) = (Arc::new(handler), Arc::clone(&log), Arc::clone(&stop));
         std::thread::spawn(move || {
             for stream in listener.incoming() {
                 if stopped.load(Ordering::SeqCst) {
                     return;
                 }
-                let (handler, seen) = (Arc::clone(&handler), Arc::clone(&seen));
+                let (handler, shared_log) = (Arc::clone(&handler), Arc::clone(&shared_log));
                 std::thread::spawn(move || {
-                    if let Some(ask) = Ask::read(stream.unwrap()) {
-                        seen.lock().unwrap().push(format!("{} {}", ask.method, ask.path));
-                        handler(ask);
+                    if let Some(request) = FakeRequest::read(stream.unwrap()) {
+                        shared_log.lock().unwrap().push(format!("{} {}", request.method, request.path));
+                        handler(request);
                     }
                 });
             }
@@ -55,12 +55,12 @@ impl Fake {
         Self { url, log, stop }
     }
 
-    pub(crate) fn asked(&self) -> Vec<String> {
+    pub(crate) fn requests(&self) -> Vec<String> {
         self.log.lock().unwrap().clone()
     }
 }
 
-impl Drop for Fake {
+impl Drop for FakeServer {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::SeqCst);
         // Wakes the accepting thread, which then drops the listener.
@@ -69,12 +69,12 @@ impl Drop for Fake {
 }
 
 /// Returns a new address on which nothing listens. Tests are never assigned such low ports.
-pub(crate) fn nobody() -> String {
+pub(crate) fn unused_address() -> String {
     static NEXT: AtomicU16 = AtomicU16::new(1);
     format!("http://127.0.0.1:{}", NEXT.fetch_add(1, Ordering::Relaxed))
 }
 
-impl Ask {
+impl FakeRequest {
     fn read(stream: TcpStream) -> Option<Self> {
         let mut stream = BufReader::new(stream);
         let mut line = String::new();
@@ -112,12 +112,12 @@ impl Ask {
         serde_json::from_slice(&self.body(usize::MAX)).unwrap()
     }
 
-    pub(crate) fn answer(self, status: u16, headers: &[(&str, &str)], body: &[u8]) {
-        self.answer_cut(status, headers, body, body.len());
+    pub(crate) fn respond(self, status: u16, headers: &[(&str, &str)], body: &[u8]) {
+        self.respond_truncated(status, headers, body, body.len());
     }
 
     /// Declares the full length, sends `cut` bytes and closes the connection.
-    pub(crate) fn answer_cut(mut self, status: u16, headers: &[(&str, &str)], body: &[u8], cut: usize) {
+    pub(crate) fn respond_truncated(mut self, status: u16, headers: &[(&str, &str)], body: &[u8], cut: usize) {
         let mut head = format!("HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {}\r\n", body.len());
         for (name, value) in headers {
             head.push_str(&format!("{name}: {value}\r\n"));
@@ -131,18 +131,18 @@ impl Ask {
         let _ = stream.flush();
     }
 
-    pub(crate) fn answer_json(self, value: &impl serde::Serialize) {
-        self.answer(200, &[("content-type", "application/json")], &serde_json::to_vec(value).unwrap());
+    pub(crate) fn respond_json(self, value: &impl serde::Serialize) {
+        self.respond(200, &[("content-type", "application/json")], &serde_json::to_vec(value).unwrap());
     }
 
-    pub(crate) fn refuse(self, code: Code) {
+    pub(crate) fn reject(self, code: Code) {
         let problem = Problem { retry_after_s: None, ..Problem::new(code, "the test says so") };
-        self.answer(code.status(), &[], &serde_json::to_vec(&problem).unwrap());
+        self.respond(code.status(), &[], &serde_json::to_vec(&problem).unwrap());
     }
 
     pub(crate) fn redirect(self, to: &str) {
         let location = format!("{to}{}", self.path);
-        self.answer(307, &[("location", &location)], b"");
+        self.respond(307, &[("location", &location)], b"");
     }
 }
 
@@ -165,7 +165,7 @@ pub(crate) fn receiving(size: usize, upload_url: &str) -> Material {
         population_live: 0,
         replicas: Vec::new(),
         created_at: Timestamp::from_millis(0),
-        terms: Terms::default(),
+        terms: StorageOptions::default(),
         owner: None,
         used_at: None,
         origin: None,

@@ -7,13 +7,13 @@ use crate::{
     CoordinatorError,
     core::{
         founding::Founding,
-        tables::{Meta, Nodes, Sessions, SessionsByEnd, SessionsOfUser, Users},
-        view::{Memory, Table, Typed as _},
+        state_reader::{MemoryState, Table, TableReader as _},
+        tables::{Meta, Nodes, Sessions, SessionsByExpiry, SessionsOfUser, Users},
     },
     store::{
+        consistent_scan::Record,
         snapshot::{read_json, read_record, write_hashed},
         state::State,
-        walk::Record,
     },
 };
 use microtome_proto::{ClusterId, CoordinatorId, Timestamp, protocol};
@@ -33,7 +33,7 @@ const BUFFER_LEN: usize = 256 << 10;
 
 /// Metadata of a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Header {
+pub struct BackupHeader {
     /// File format version.
     pub version: u32,
     /// The cluster.
@@ -58,7 +58,7 @@ pub struct Header {
     pub left_out: Vec<String>,
 }
 
-impl Header {
+impl BackupHeader {
     /// Creates a header with the current time.
     pub(crate) fn new(
         (cluster, name): (ClusterId, String),
@@ -84,16 +84,16 @@ impl Header {
 }
 
 /// Writes a backup of the current state. Blocks.
-pub(crate) fn write(state: &Arc<State>, header: Header, to: &mut impl Write) -> io::Result<()> {
+pub(crate) fn write(state: &Arc<State>, header: BackupHeader, to: &mut impl Write) -> io::Result<()> {
     let mut frozen = state.freeze();
-    let header = Header { records: frozen.records(), ..header };
+    let header = BackupHeader { records: frozen.records(), ..header };
     write_hashed(to, MAGIC, &header, || frozen.next())?;
     to.flush()
 }
 
 /// Summary of a backup's contents.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
-pub struct Contents {
+pub struct BackupSummary {
     /// Materials that were not deleted.
     pub materials: u64,
     /// Total size of the materials. The data itself is on the nodes.
@@ -109,11 +109,11 @@ pub struct Contents {
 pub struct Backup {
     path: PathBuf,
     /// Metadata of the backup.
-    pub header: Header,
+    pub header: BackupHeader,
     /// Summary of the contents.
-    pub contents: Contents,
+    pub contents: BackupSummary,
     /// The records that a restore changes.
-    pub(super) identity: Memory,
+    pub(super) identity: MemoryState,
     /// Number of records restored unchanged. See [`is_kept`].
     pub(super) kept: u64,
 }
@@ -121,7 +121,7 @@ pub struct Backup {
 /// Whether a record is restored unchanged. The cluster's identity is rewritten. Sessions are dropped, because one that
 /// was revoked after the backup would become valid again.
 pub(super) fn is_kept(key: &[u8]) -> bool {
-    let left_out = [Meta::TAG, Founding::TAG, Sessions::TAG, SessionsOfUser::TAG, SessionsByEnd::TAG];
+    let left_out = [Meta::TAG, Founding::TAG, Sessions::TAG, SessionsOfUser::TAG, SessionsByExpiry::TAG];
     key.first().is_none_or(|tag| !left_out.contains(tag))
 }
 
@@ -131,27 +131,27 @@ impl Backup {
     /// # Errors
     /// [`CoordinatorError::Backup`] if it is unreadable, damaged, or from a newer version.
     pub fn open(path: &Path) -> Result<Self, CoordinatorError> {
-        let refuse = |reason: String| CoordinatorError::Backup { path: path.to_owned(), reason };
+        let reject = |reason: String| CoordinatorError::Backup { path: path.to_owned(), reason };
         let unreadable = |error: io::Error| match error.kind() {
-            io::ErrorKind::UnexpectedEof | io::ErrorKind::InvalidData => refuse(format!("it is damaged ({error})")),
-            _ => refuse(error.to_string()),
+            io::ErrorKind::UnexpectedEof | io::ErrorKind::InvalidData => reject(format!("it is damaged ({error})")),
+            _ => reject(error.to_string()),
         };
         let mut file = File::open(path).map_err(unreadable)?;
         let mut reader = BufReader::with_capacity(BUFFER_LEN, &file);
         let json = read_json(&mut reader, MAGIC).map_err(unreadable)?;
         // Check the version first, since the rest may be in an unknown format.
         let found: Versions =
-            serde_json::from_slice(&json).map_err(|error| refuse(format!("it is damaged ({error})")))?;
+            serde_json::from_slice(&json).map_err(|error| reject(format!("it is damaged ({error})")))?;
         if found.version > VERSION || found.protocol > protocol::PROTOCOL {
-            return Err(refuse(format!(
+            return Err(reject(format!(
                 "it was created by the newer version {}: restore it with that version",
                 found.program
             )));
         }
         drop(reader);
         check_hash(&mut file).map_err(unreadable)?;
-        let header = serde_json::from_slice(&json).map_err(|error| refuse(format!("it is damaged ({error})")))?;
-        let (contents, identity) = (Contents::default(), Memory::new());
+        let header = serde_json::from_slice(&json).map_err(|error| reject(format!("it is damaged ({error})")))?;
+        let (contents, identity) = (BackupSummary::default(), MemoryState::new());
         let mut backup = Self { path: path.to_owned(), header, contents, identity, kept: 0 };
         backup.count().map_err(unreadable)?;
         Ok(backup)
@@ -163,7 +163,7 @@ impl Backup {
     }
 
     fn count(&mut self) -> io::Result<()> {
-        let (mut contents, mut identity) = (Contents::default(), Memory::new());
+        let (mut contents, mut identity) = (BackupSummary::default(), MemoryState::new());
         for record in self.records()? {
             let (key, record) = record?;
             self.kept += u64::from(is_kept(&key));
@@ -199,15 +199,15 @@ struct Versions {
 }
 
 fn check_hash(file: &mut File) -> io::Result<()> {
-    let cut_off = || io::Error::new(io::ErrorKind::InvalidData, "the file is truncated");
-    let hashed = file.metadata()?.len().checked_sub(HASH_LEN).ok_or_else(cut_off)?;
+    let truncated = || io::Error::new(io::ErrorKind::InvalidData, "the file is truncated");
+    let hashed = file.metadata()?.len().checked_sub(HASH_LEN).ok_or_else(truncated)?;
     file.rewind()?;
     let mut hasher = blake3::Hasher::new();
     io::copy(&mut BufReader::with_capacity(BUFFER_LEN, file.take(hashed)), &mut hasher)?;
-    let mut wanted = [0; HASH_LEN as usize];
+    let mut expected = [0; HASH_LEN as usize];
     file.seek(io::SeekFrom::Start(hashed))?;
-    file.read_exact(&mut wanted)?;
-    if hasher.finalize() == wanted {
+    file.read_exact(&mut expected)?;
+    if hasher.finalize() == expected {
         return Ok(());
     }
     Err(io::Error::new(io::ErrorKind::InvalidData, "hash mismatch: the file is truncated or was modified"))
@@ -217,19 +217,19 @@ fn check_hash(file: &mut File) -> io::Result<()> {
 mod tests {
     use super::*;
     use crate::core::{
+        state_reader::{stored_key, stored_record},
         tables::MetaRecord,
-        view::{stored_key, stored_record},
     };
     use std::fs;
 
-    fn made(dir: &Path, protocol: u32) -> PathBuf {
+    fn create_backup(dir: &Path, protocol: u32) -> PathBuf {
         let (state, _) = State::open(&dir.join("state")).unwrap();
         let key = stored_key::<Meta>(&());
         let meta = MetaRecord { materials: 3, bytes: 30, ..MetaRecord::default() };
         let record = stored_record::<Meta>(&key, &meta).unwrap();
         state.apply(b"stamp".to_vec(), |_| Ok((vec![(key, Some(record))], ()))).unwrap();
         let cluster = (ClusterId::from_random(7), "lab".to_owned());
-        let header = Header::new(cluster, 2, protocol, ("[cluster]".to_owned(), Vec::new()));
+        let header = BackupHeader::new(cluster, 2, protocol, ("[cluster]".to_owned(), Vec::new()));
         let path = dir.join("backup");
         write(&Arc::new(state), header, &mut File::create(&path).unwrap()).unwrap();
         path
@@ -238,7 +238,7 @@ mod tests {
     #[test]
     fn a_backup_round_trips() {
         let dir = tempfile::tempdir().unwrap();
-        let backup = Backup::open(&made(dir.path(), protocol::PROTOCOL)).unwrap();
+        let backup = Backup::open(&create_backup(dir.path(), protocol::PROTOCOL)).unwrap();
         assert_eq!((backup.header.name.as_str(), backup.header.records), ("lab", 1));
         assert_eq!((backup.contents.materials, backup.contents.bytes), (3, 30));
         assert_eq!(backup.records().unwrap().count(), 1);
@@ -247,17 +247,17 @@ mod tests {
     #[test]
     fn damaged_truncated_and_newer_backups_are_rejected() {
         let dir = tempfile::tempdir().unwrap();
-        let refusal = |path: &Path| Backup::open(path).unwrap_err().to_string();
-        let path = made(dir.path(), protocol::PROTOCOL + 1);
-        assert!(refusal(&path).contains("newer"));
+        let error_message = |path: &Path| Backup::open(path).unwrap_err().to_string();
+        let path = create_backup(dir.path(), protocol::PROTOCOL + 1);
+        assert!(error_message(&path).contains("newer"));
         fs::remove_dir_all(dir.path().join("state")).unwrap();
-        let bytes = fs::read(made(dir.path(), protocol::PROTOCOL)).unwrap();
+        let bytes = fs::read(create_backup(dir.path(), protocol::PROTOCOL)).unwrap();
         let mut changed = bytes.clone();
         changed[bytes.len() - 40] ^= 1;
         for (damaged, reason) in [(&changed[..], "hash"), (&bytes[..bytes.len() - 1], "hash"), (b"GIF89a..", "damaged")]
         {
             fs::write(&path, damaged).unwrap();
-            assert!(refusal(&path).contains(reason), "{}", refusal(&path));
+            assert!(error_message(&path).contains(reason), "{}", error_message(&path));
         }
     }
 }

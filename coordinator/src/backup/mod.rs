@@ -6,8 +6,8 @@ mod restore;
 
 pub use crate::store::folder::is_unused;
 pub(crate) use file::write;
-pub use file::{Backup, Contents, Header};
-pub use restore::{NewFolder, found_for_nodes, keep_only, restore};
+pub use file::{Backup, BackupHeader, BackupSummary};
+pub use restore::{RestoreTarget, keep_only, restore, restore_from_nodes};
 
 /// A coordinator's configuration as stored in backups.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

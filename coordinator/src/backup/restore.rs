@@ -4,12 +4,12 @@ use super::{Backup, file::is_kept};
 use crate::{
     CoordinatorError,
     core::{
-        founding::{FoundingRecord, Source, found_from},
+        founding::{FoundingRecord, FoundingSource, found_from},
+        state_reader::{MemoryState, StateChange, StateError, StateReader, TableReader as _},
         tables::Meta,
-        view::{Change, Memory, Typed as _, View, ViewError},
     },
-    raft::{self, found_folder},
-    store::walk::Record,
+    raft::{self, init_folder},
+    store::consistent_scan::Record,
 };
 use microtome_proto::{ClusterId, CoordinatorId, Timestamp};
 use std::{io, path::PathBuf};
@@ -19,7 +19,7 @@ const CHUNK_LEN: usize = 512;
 
 /// The data folder to restore into.
 #[derive(Debug, Clone)]
-pub struct NewFolder {
+pub struct RestoreTarget {
     /// Path of the folder. It is created if missing.
     pub path: PathBuf,
     /// Coordinator id.
@@ -32,14 +32,15 @@ pub struct NewFolder {
 ///
 /// # Errors
 /// [`CoordinatorError`] if the folder is not empty or cannot be written.
-pub fn restore(folder: &NewFolder, backup: &Backup) -> Result<(), CoordinatorError> {
+pub fn restore(folder: &RestoreTarget, backup: &Backup) -> Result<(), CoordinatorError> {
     let cluster = (&backup.header.cluster, folder.cluster_name.as_str());
-    let changes = found_from(&backup.identity, cluster, founding(Source::Backup)).map_err(|error| unusable(&error))?;
+    let changes =
+        found_from(&backup.identity, cluster, founding(FoundingSource::Backup)).map_err(|error| unusable(&error))?;
     let count = backup.kept + changes.len() as u64;
     let unreadable = |error: io::Error| CoordinatorError::Stopped(error.to_string());
     let kept = backup.records().map_err(unreadable)?;
     let kept = kept.filter(|record| record.as_ref().map_or(true, |(key, _)| is_kept(key)));
-    fill(folder, count, new_records(changes).map(Ok).chain(kept))
+    write_records(folder, count, new_records(changes).map(Ok).chain(kept))
 }
 
 /// Initialises an empty folder for a cluster of which only the nodes survive, so that they can rejoin with their data.
@@ -47,10 +48,11 @@ pub fn restore(folder: &NewFolder, backup: &Backup) -> Result<(), CoordinatorErr
 ///
 /// # Errors
 /// [`CoordinatorError`] if the folder is not empty or cannot be written.
-pub fn found_for_nodes(folder: &NewFolder, cluster: &ClusterId) -> Result<(), CoordinatorError> {
+pub fn restore_from_nodes(folder: &RestoreTarget, cluster: &ClusterId) -> Result<(), CoordinatorError> {
     let cluster = (cluster, folder.cluster_name.as_str());
-    let changes = found_from(&Memory::new(), cluster, founding(Source::Nodes)).map_err(|error| unusable(&error))?;
-    fill(folder, changes.len() as u64, new_records(changes).map(Ok))
+    let changes =
+        found_from(&MemoryState::new(), cluster, founding(FoundingSource::Nodes)).map_err(|error| unusable(&error))?;
+    write_records(folder, changes.len() as u64, new_records(changes).map(Ok))
 }
 
 /// Turns a stopped coordinator into the sole coordinator of its cluster, keeping everything in its log. Returns the
@@ -59,16 +61,16 @@ pub fn found_for_nodes(folder: &NewFolder, cluster: &ClusterId) -> Result<(), Co
 /// # Errors
 /// [`CoordinatorError`] if the folder belongs to another coordinator or is in use, or if the snapshot and log are
 /// incomplete.
-pub fn keep_only(folder: &NewFolder) -> Result<PathBuf, CoordinatorError> {
-    raft::keep_only((&folder.path, folder.id, &folder.cluster_name), |view: &dyn View| {
+pub fn keep_only(folder: &RestoreTarget) -> Result<PathBuf, CoordinatorError> {
+    raft::keep_only((&folder.path, folder.id, &folder.cluster_name), |view: &dyn StateReader| {
         let meta = view.get_record::<Meta>(&())?.unwrap_or_default();
-        let cluster = meta.cluster.ok_or_else(|| ViewError::Store("the log contains no cluster id".to_owned()))?;
-        found_from(view, (&cluster, &meta.name), founding(Source::Survivor))
+        let cluster = meta.cluster.ok_or_else(|| StateError::Store("the log contains no cluster id".to_owned()))?;
+        found_from(view, (&cluster, &meta.name), founding(FoundingSource::Survivor))
     })
 }
 
-fn fill(
-    folder: &NewFolder,
+fn write_records(
+    folder: &RestoreTarget,
     count: u64,
     mut records: impl Iterator<Item = io::Result<Record>>,
 ) -> Result<(), CoordinatorError> {
@@ -76,18 +78,18 @@ fn fill(
         let chunk: Vec<_> = records.by_ref().take(CHUNK_LEN).collect::<io::Result<_>>()?;
         Ok((!chunk.is_empty()).then_some(chunk))
     };
-    found_folder((&folder.path, folder.id, &folder.cluster_name), count, next)
+    init_folder((&folder.path, folder.id, &folder.cluster_name), count, next)
 }
 
-fn new_records(changes: Vec<Change>) -> impl Iterator<Item = Record> {
+fn new_records(changes: Vec<StateChange>) -> impl Iterator<Item = Record> {
     changes.into_iter().filter_map(|(key, record)| Some((key, record?)))
 }
 
-fn founding(from: Source) -> FoundingRecord {
+fn founding(from: FoundingSource) -> FoundingRecord {
     let lineage = format!("{:016x}", rand::random::<u64>());
     FoundingRecord { at: Some(Timestamp::now()), from, lineage: Some(lineage), ..FoundingRecord::default() }
 }
 
-fn unusable(error: &ViewError) -> CoordinatorError {
+fn unusable(error: &StateError) -> CoordinatorError {
     CoordinatorError::Stopped(error.to_string())
 }

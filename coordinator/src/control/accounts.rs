@@ -4,18 +4,18 @@
 mod removal;
 mod unused;
 
-use super::{Control, messages::Letters};
+use super::{Control, notifications::AccountMailer};
 use crate::{
     Config,
     core::{
         command::{AccountCommand, Command, Outcome},
         founding::{founding, had_users},
-        tables::{Invitations, Meta, Revoked, SessionsByEnd, Users},
-        view::{Typed as _, View, ViewError},
+        state_reader::{StateError, StateReader, TableReader as _},
+        tables::{Invitations, Meta, Revoked, SessionsByExpiry, Users},
     },
-    login::{Accounts, Passwords},
-    raft::Group,
-    store::folder::Folder,
+    login::{AccountSettings, Passwords},
+    raft::RaftGroup,
+    store::folder::DataFolder,
 };
 use microtome_proto::{Timestamp, UserId, limits::PASSWORD_LEN_MIN, protocol, token::Secret};
 use microtome_server::{Auth, durable};
@@ -24,22 +24,22 @@ use tokio::time::{MissedTickBehavior, interval, sleep};
 use tokio_util::sync::CancellationToken;
 
 /// Polling interval for the first user and for revoked tokens.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Interval between checks for expired records.
-const TIDY_EVERY: Duration = Duration::from_secs(30);
+const CLEANUP_INTERVAL: Duration = Duration::from_secs(30);
 /// The first user's name.
-const FIRST: &str = "admin";
+const FIRST_USER_NAME: &str = "admin";
 /// Letters and digits that are hard to confuse.
-const LETTERS: &[u8] = b"23456789abcdefghjkmnpqrstuvwxyz";
+const PASSWORD_ALPHABET: &[u8] = b"23456789abcdefghjkmnpqrstuvwxyz";
 /// 24 characters from an alphabet of 31 give 118 bits.
-const LETTERS_LEN: usize = 24;
+const PASSWORD_LEN: usize = 24;
 
 /// Creates the first administrator if authentication is on and the cluster never had a user. The current leader retries
 /// until it succeeds, and saves the password in its data folder before proposing it.
-pub(crate) async fn first_user(
-    group: Arc<Group>,
-    folder: Arc<Folder>,
-    given: Option<Secret>,
+pub(crate) async fn ensure_first_user(
+    group: Arc<RaftGroup>,
+    folder: Arc<DataFolder>,
+    configured: Option<Secret>,
     auth: Auth,
     passwords: Arc<Passwords>,
     stop: CancellationToken,
@@ -48,7 +48,7 @@ pub(crate) async fn first_user(
         return;
     }
     let path = folder.first_password();
-    let mut tick = interval(LOOK_EVERY);
+    let mut tick = interval(POLL_INTERVAL);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
@@ -57,57 +57,62 @@ pub(crate) async fn first_user(
         }
         match group.read(had_users) {
             Ok(true) => break,
-            Ok(false) if group.leads_in_term().is_some() && group.protocol() >= protocol::BELONGING => {
-                if let Err(error) = make_first(&group, &path, given.as_ref(), &passwords).await {
+            Ok(false) if group.leads_in_term().is_some() && group.protocol() >= protocol::ACCOUNTS_AND_SPACES => {
+                if let Err(error) = create_first_user(&group, &path, configured.as_ref(), &passwords).await {
                     tracing::warn!(error, "cannot create the first user yet");
-                    sleep(LOOK_EVERY).await;
+                    sleep(POLL_INTERVAL).await;
                 }
             }
             Ok(false) => {}
             Err(error) => tracing::error!(%error, "cannot read the state"),
         }
     }
-    if given.is_none() {
-        forget_if_wrong(&group, &path, &passwords).await;
+    if configured.is_none() {
+        remove_stale_password_file(&group, &path, &passwords).await;
     }
 }
 
-async fn make_first(group: &Group, path: &Path, given: Option<&Secret>, passwords: &Passwords) -> Result<(), String> {
+async fn create_first_user(
+    group: &RaftGroup,
+    path: &Path,
+    configured: Option<&Secret>,
+    passwords: &Passwords,
+) -> Result<(), String> {
     // Ensures that a user created by the previous leader has been applied here.
     group.linearize().await.map_err(|error| error.to_string())?;
     if group.read(had_users).map_err(|error| error.to_string())? {
         return Ok(());
     }
-    let password = match given {
-        Some(given) => given.as_str().to_owned(),
+    let password = match configured {
+        Some(configured) => configured.as_str().to_owned(),
         None => {
             let path = path.to_owned();
-            let kept = tokio::task::spawn_blocking(move || keep_password(&path)).await;
-            kept.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?
+            let saved = tokio::task::spawn_blocking(move || load_or_generate_password(&path)).await;
+            saved.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?
         }
     };
     let password = passwords.hash(&password).await.map_err(|problem| problem.to_string())?;
-    let command = Command::Account(AccountCommand::FirstUser { name: FIRST.to_owned(), password });
+    let command = Command::Account(AccountCommand::FirstUser { name: FIRST_USER_NAME.to_owned(), password });
     match group.propose(command).await.map_err(|error| error.to_string())? {
-        Outcome::Refused { detail, .. } => Err(detail),
-        _ if given.is_some() => {
-            tracing::info!(user = FIRST, "created the first user with the password in 'first_password_file'");
+        Outcome::Rejected { detail, .. } => Err(detail),
+        _ if configured.is_some() => {
+            tracing::info!(user = FIRST_USER_NAME, "created the first user with the password in 'first_password_file'");
             Ok(())
         }
         _ => {
-            tracing::info!(user = FIRST, password_in = %path.display(), "created the first user");
+            tracing::info!(user = FIRST_USER_NAME, password_in = %path.display(), "created the first user");
             Ok(())
         }
     }
 }
 
 /// Reads the password file, or creates it with a random password.
-fn keep_password(path: &Path) -> io::Result<String> {
-    if let Some(kept) = read_password(path)? {
-        return Ok(kept);
+fn load_or_generate_password(path: &Path) -> io::Result<String> {
+    if let Some(saved) = read_password(path)? {
+        return Ok(saved);
     }
-    let letter = |_| char::from(LETTERS[rand::random_range(0..LETTERS.len())]);
-    let password: String = (0..LETTERS_LEN).map(letter).collect();
+    let letter = |_| char::from(PASSWORD_ALPHABET[rand::random_range(0..PASSWORD_ALPHABET.len())]);
+    let password: String = (0..PASSWORD_LEN).map(letter).collect();
     durable::write_private(path, format!("{password}\n").as_bytes())?;
     Ok(password)
 }
@@ -121,9 +126,9 @@ fn read_password(path: &Path) -> io::Result<Option<String>> {
 }
 
 /// Removes a password file that is stale because another leader created the user or the password has changed.
-async fn forget_if_wrong(group: &Group, path: &Path, passwords: &Passwords) {
-    let kept = match read_password(path) {
-        Ok(Some(kept)) => kept,
+async fn remove_stale_password_file(group: &RaftGroup, path: &Path, passwords: &Passwords) {
+    let saved = match read_password(path) {
+        Ok(Some(saved)) => saved,
         Ok(None) => return,
         Err(error) => return tracing::warn!(%error, path = %path.display(), "the first password cannot be read"),
     };
@@ -132,7 +137,7 @@ async fn forget_if_wrong(group: &Group, path: &Path, passwords: &Passwords) {
         view.get_record::<Users>(&first)
     });
     let Ok(hash) = first.map(|first| first.and_then(|first| first.password)) else { return };
-    if passwords.check(&kept, hash.as_ref()).await.is_ok_and(|verdict| !verdict.is_right) {
+    if passwords.check(&saved, hash.as_ref()).await.is_ok_and(|verdict| !verdict.is_correct) {
         match durable::remove(path) {
             Ok(()) => {
                 tracing::info!(path = %path.display(), "removed a password file that does not match the first user's password");
@@ -143,49 +148,54 @@ async fn forget_if_wrong(group: &Group, path: &Path, passwords: &Passwords) {
 }
 
 /// Settings for the removal of unused accounts, and the mail that reports them.
-pub(crate) struct Upkeep {
-    accounts: Accounts,
-    letters: Letters,
+pub(crate) struct AccountCleanup {
+    accounts: AccountSettings,
+    mailer: AccountMailer,
 }
 
-impl Upkeep {
+impl AccountCleanup {
     pub(crate) fn new(config: &Config) -> Self {
-        Self { accounts: config.accounts.clone(), letters: Letters::new(&config.messages) }
+        Self { accounts: config.accounts.clone(), mailer: AccountMailer::new(&config.messages) }
     }
 }
 
 /// Purges expired records, deletes users together with their files, and reports unused accounts.
-pub(crate) async fn tidy(control: Arc<Control>, group: Arc<Group>, upkeep: Upkeep, stop: CancellationToken) {
+pub(crate) async fn clean_up(
+    control: Arc<Control>,
+    group: Arc<RaftGroup>,
+    cleanup: AccountCleanup,
+    stop: CancellationToken,
+) {
     tokio::join!(
-        forget_ended(&control, &group, &stop),
+        purge_expired(&control, &group, &stop),
         removal::remove(&group, &stop),
-        unused::report(&control, &group, &upkeep, &stop)
+        unused::report(&control, &group, &cleanup, &stop)
     );
 }
 
 /// Purges expired sessions and tokens. Pauses while the clocks disagree, because a revoked token could become valid
 /// again.
-async fn forget_ended(control: &Control, group: &Group, stop: &CancellationToken) {
-    let mut tick = interval(TIDY_EVERY);
+async fn purge_expired(control: &Control, group: &RaftGroup, stop: &CancellationToken) {
+    let mut tick = interval(CLEANUP_INTERVAL);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
             () = stop.cancelled() => return,
             _ = tick.tick() => {}
         }
-        let may_end = group.leads_in_term().is_some() && control.expiry_paused().is_none();
-        if !may_end || !group.read(has_ended).unwrap_or(false) {
+        let can_expire = group.leads_in_term().is_some() && control.expiry_paused().is_none();
+        if !can_expire || !group.read(has_expired_records).unwrap_or(false) {
             continue;
         }
-        if let Err(error) = group.propose(Command::Account(AccountCommand::Tidy)).await {
+        if let Err(error) = group.propose(Command::Account(AccountCommand::PruneExpired)).await {
             tracing::debug!(%error, "cannot purge expired records; will retry");
         }
     }
 }
 
-fn has_ended(view: &dyn View) -> Result<bool, ViewError> {
+fn has_expired_records(view: &dyn StateReader) -> Result<bool, StateError> {
     let now = Timestamp::now();
-    if let Some(first) = view.scan_keys::<SessionsByEnd>(&[], None).next().transpose()?
+    if let Some(first) = view.scan_keys::<SessionsByExpiry>(&[], None).next().transpose()?
         && first.0 <= now
     {
         return Ok(true);
@@ -204,26 +214,26 @@ fn has_ended(view: &dyn View) -> Result<bool, ViewError> {
 }
 
 /// Keeps the authentication middleware's revoked tokens in sync with the cluster state.
-pub(crate) async fn follow_revoked(group: Arc<Group>, auth: Auth, stop: CancellationToken) {
+pub(crate) async fn follow_revoked(group: Arc<RaftGroup>, auth: Auth, stop: CancellationToken) {
     if !auth.is_on() {
         return;
     }
     let mut applied = group.applied();
     loop {
-        tell_revoked(&group, &auth);
+        sync_revoked(&group, &auth);
         tokio::select! {
             () = stop.cancelled() => return,
             changed = applied.changed() => if changed.is_err() { return },
         }
         tokio::select! {
             () = stop.cancelled() => return,
-            () = sleep(LOOK_EVERY) => {}
+            () = sleep(POLL_INTERVAL) => {}
         }
     }
 }
 
 /// Passes the current revoked tokens to the authentication middleware.
-pub(crate) fn tell_revoked(group: &Group, auth: &Auth) {
+pub(crate) fn sync_revoked(group: &RaftGroup, auth: &Auth) {
     let known = auth.revoked_version();
     match group.read(|view| revoked_since(view, known)) {
         Ok(Some((version, tokens))) => auth.revoke(version, tokens),
@@ -233,7 +243,7 @@ pub(crate) fn tell_revoked(group: &Group, auth: &Auth) {
 }
 
 /// Returns the version and contents of the revocation list, unless its version is `known`.
-pub(crate) fn revoked_since(view: &dyn View, known: u64) -> Result<Option<(u64, Vec<String>)>, ViewError> {
+pub(crate) fn revoked_since(view: &dyn StateReader, known: u64) -> Result<Option<(u64, Vec<String>)>, StateError> {
     let version = view.get_record::<Meta>(&())?.map_or(0, |meta| meta.revoked_version);
     if version == known {
         return Ok(None);

@@ -1,9 +1,9 @@
 //! Logs changes of node availability on the leader.
 
 use crate::core::{
-    present::Scene,
+    present::ClusterSnapshot,
+    state_reader::{StateError, TableReader as _},
     tables::Nodes,
-    view::{Typed as _, ViewError},
 };
 use microtome_proto::{
     NodeId,
@@ -14,35 +14,40 @@ use std::{collections::BTreeMap, time::Duration};
 
 /// Last known availability of a node in the current term.
 #[derive(Debug, Clone, Copy)]
-struct Known {
+struct LastAvailability {
     availability: Availability,
     /// When the node was last up, in monotonic milliseconds. `None` if this leader never saw it up.
-    answered_ms: Option<u64>,
+    last_up_ms: Option<u64>,
 }
 
 /// Last known availability of all nodes.
 #[derive(Debug, Default)]
 pub(super) struct AvailabilityLog {
     term: u64,
-    nodes: BTreeMap<NodeId, Known>,
+    nodes: BTreeMap<NodeId, LastAvailability>,
 }
 
 impl AvailabilityLog {
     /// Logs availability changes since the last call and returns the affected nodes.
-    pub(super) fn update(&mut self, term: u64, scene: &Scene<'_>, healing: &Healing) -> Result<Vec<NodeId>, ViewError> {
+    pub(super) fn update(
+        &mut self,
+        term: u64,
+        snapshot: &ClusterSnapshot<'_>,
+        healing: &Healing,
+    ) -> Result<Vec<NodeId>, StateError> {
         if self.term != term {
             *self = Self { term, nodes: BTreeMap::new() };
         }
         let mut changed = Vec::new();
-        for id in scene.view.scan_keys::<Nodes>(&[], None) {
+        for id in snapshot.view.scan_keys::<Nodes>(&[], None) {
             let id = id?;
-            let availability = scene.observed.availability(&id, scene.now_ms, scene.timing);
-            let answers_ms = (availability == Availability::Up).then_some(scene.now_ms);
-            let known = self.nodes.entry(id.clone()).or_insert(Known { availability, answered_ms: answers_ms });
-            let before = *known;
-            *known = Known { availability, answered_ms: answers_ms.or(before.answered_ms) };
+            let availability = snapshot.observations.availability(&id, snapshot.now_ms, snapshot.timing);
+            let up_ms = (availability == Availability::Up).then_some(snapshot.now_ms);
+            let last = self.nodes.entry(id.clone()).or_insert(LastAvailability { availability, last_up_ms: up_ms });
+            let before = *last;
+            *last = LastAvailability { availability, last_up_ms: up_ms.or(before.last_up_ms) };
             if before.availability != availability {
-                log_change(scene, &id, before, availability, healing)?;
+                log_change(snapshot, &id, before, availability, healing)?;
                 changed.push(id);
             }
         }
@@ -51,15 +56,15 @@ impl AvailabilityLog {
 }
 
 fn log_change(
-    scene: &Scene<'_>,
+    snapshot: &ClusterSnapshot<'_>,
     id: &NodeId,
-    before: Known,
+    before: LastAvailability,
     after: Availability,
     healing: &Healing,
-) -> Result<(), ViewError> {
-    let Some(node) = scene.node(id)?.filter(|node| node.lifecycle == Lifecycle::Member) else { return Ok(()) };
+) -> Result<(), StateError> {
+    let Some(node) = snapshot.node(id)?.filter(|node| node.lifecycle == Lifecycle::Member) else { return Ok(()) };
     let name = &node.name;
-    let away = before.answered_ms.map(|answered_ms| Duration::from_millis(scene.now_ms.saturating_sub(answered_ms)));
+    let away = before.last_up_ms.map(|last_up_ms| Duration::from_millis(snapshot.now_ms.saturating_sub(last_up_ms)));
     let away_s = away.map(|away| away.as_secs());
     match (after, away_s) {
         (Availability::Unreachable, _) => {

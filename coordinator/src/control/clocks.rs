@@ -6,8 +6,8 @@
 
 use super::Control;
 use crate::core::{
+    state_reader::{StateError, TableReader as _},
     tables::Nodes,
-    view::{Typed as _, ViewError},
 };
 use microtome_proto::{CoordinatorId, NodeId, Timestamp, node::Lifecycle, time::CLOCK_TOLERANCE_MS};
 use reqwest::{Method, header::DATE};
@@ -18,26 +18,26 @@ use std::{
 use tokio::{task::JoinSet, time::timeout};
 
 /// Interval between clock comparisons.
-const MEASURE_EVERY: Duration = Duration::from_secs(10);
+const MEASURE_INTERVAL: Duration = Duration::from_secs(10);
 /// The interval while expiry is paused.
-const MEASURE_AGAIN: Duration = Duration::from_secs(2);
+const PAUSED_INTERVAL: Duration = Duration::from_secs(2);
 /// Request timeout. A measurement can be off by half of it.
-const WITHIN: Duration = Duration::from_secs(1);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 /// Number of nodes queried per round. Larger clusters are covered in rotation.
-const NODES_AT_ONCE: usize = 32;
+const NODES_PER_ROUND: usize = 32;
 /// Age at which a measurement is discarded.
-const FORGET_AFTER: Duration = Duration::from_secs(300);
+const MEASUREMENT_TTL: Duration = Duration::from_secs(300);
 /// `Date` is truncated to whole seconds, which loses half a second on average.
 const HALF_A_SECOND_MS: i64 = 500;
 
 /// A server of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Server {
+enum ServerId {
     Coordinator(CoordinatorId),
     Node(NodeId),
 }
 
-impl std::fmt::Display for Server {
+impl std::fmt::Display for ServerId {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Coordinator(id) => write!(f, "coordinator {id}"),
@@ -49,21 +49,21 @@ impl std::fmt::Display for Server {
 /// Clock offsets of the other servers, relative to this machine's clock, in milliseconds.
 #[derive(Debug)]
 pub(super) struct Clocks {
-    measured: BTreeMap<Server, (i64, Instant)>,
+    measured: BTreeMap<ServerId, (i64, Instant)>,
     /// The next round starts after this node.
     last_node: Option<NodeId>,
     /// Servers whose clocks were reported as wrong.
-    reported: BTreeSet<Server>,
-    comparison: Comparison,
+    reported: BTreeSet<ServerId>,
+    comparison: ClockComparison,
     /// System time and monotonic time of the last comparison.
     compared_at: (Timestamp, Instant),
 }
 
 /// Result of comparing the offsets.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Comparison {
+struct ClockComparison {
     /// The time of most servers, relative to this machine's clock.
-    middle_ms: i64,
+    median_ms: i64,
     /// The reason why expiry is paused, if it is.
     pauses_expiry: Option<String>,
 }
@@ -71,7 +71,7 @@ struct Comparison {
 impl Default for Clocks {
     fn default() -> Self {
         let pauses_expiry = Some("the other servers' clocks have not been compared yet".to_owned());
-        let comparison = Comparison { middle_ms: 0, pauses_expiry };
+        let comparison = ClockComparison { median_ms: 0, pauses_expiry };
         Self {
             measured: BTreeMap::new(),
             last_node: None,
@@ -88,17 +88,17 @@ fn compare(
     others: &BTreeMap<CoordinatorId, Option<i64>>,
     nodes: &[i64],
     has_nodes: bool,
-) -> Comparison {
+) -> ClockComparison {
     let known = || others.iter().filter_map(|(id, offset)| Some((*id, (*offset)?))).chain([(own, 0)]);
     let mut all: Vec<i64> = known().map(|(_, offset)| offset).chain(nodes.iter().copied()).collect();
     all.sort_unstable();
     let (low, high) = (all[(all.len() - 1) / 2], all[all.len() / 2]);
-    let middle_ms = if differ(low, high) { 0 } else { i64::midpoint(low, high) };
-    let wrong = known().find(|(_, offset)| differ(*offset, middle_ms));
+    let median_ms = if differ(low, high) { 0 } else { i64::midpoint(low, high) };
+    let wrong = known().find(|(_, offset)| differ(*offset, median_ms));
     let pauses_expiry = if differ(low, high) {
         Some(format!("the clocks of half of the servers differ from the rest by {}", seconds(high - low)))
     } else if let Some((id, offset)) = wrong {
-        let (apart, side) = (offset - middle_ms, if offset > middle_ms { "ahead of" } else { "behind" });
+        let (apart, side) = (offset - median_ms, if offset > median_ms { "ahead of" } else { "behind" });
         Some(format!("the clock of coordinator {id} is {} {side} most servers'", seconds(apart)))
     } else if known().count() * 2 <= others.len() + 1 {
         Some("the clocks of most coordinators are not known".to_owned())
@@ -107,7 +107,7 @@ fn compare(
     } else {
         None
     };
-    Comparison { middle_ms, pauses_expiry }
+    ClockComparison { median_ms, pauses_expiry }
 }
 
 fn differ(one: i64, other: i64) -> bool {
@@ -120,21 +120,21 @@ fn seconds(milliseconds: i64) -> String {
 }
 
 impl Clocks {
-    fn note(&mut self, server: Server, offset_ms: Option<i64>) {
+    fn record(&mut self, server: ServerId, offset_ms: Option<i64>) {
         if let Some(offset_ms) = offset_ms {
             self.measured.insert(server, (offset_ms, Instant::now()));
         }
     }
 
     /// Discards old measurements and recomputes the comparison.
-    fn conclude(&mut self, own: CoordinatorId, coordinators: &BTreeSet<CoordinatorId>, has_nodes: bool) {
+    fn update_comparison(&mut self, own: CoordinatorId, coordinators: &BTreeSet<CoordinatorId>, has_nodes: bool) {
         self.measured.retain(|server, (_, at)| match server {
-            Server::Coordinator(id) => coordinators.contains(id) && at.elapsed() < FORGET_AFTER,
-            Server::Node(_) => at.elapsed() < FORGET_AFTER,
+            ServerId::Coordinator(id) => coordinators.contains(id) && at.elapsed() < MEASUREMENT_TTL,
+            ServerId::Node(_) => at.elapsed() < MEASUREMENT_TTL,
         });
-        let offset = |id: &CoordinatorId| self.measured.get(&Server::Coordinator(*id)).map(|(offset, _)| *offset);
+        let offset = |id: &CoordinatorId| self.measured.get(&ServerId::Coordinator(*id)).map(|(offset, _)| *offset);
         let others = coordinators.iter().filter(|id| **id != own).map(|id| (*id, offset(id))).collect();
-        let is_node = |server: &Server| matches!(server, Server::Node(_));
+        let is_node = |server: &ServerId| matches!(server, ServerId::Node(_));
         let nodes: Vec<_> =
             self.measured.iter().filter(|(server, _)| is_node(server)).map(|(_, (offset, _))| *offset).collect();
         let comparison = compare(own, &others, &nodes, has_nodes);
@@ -148,10 +148,10 @@ impl Clocks {
 
     /// Logs once when a server's clock goes wrong and once when it recovers.
     fn report(&mut self, own: CoordinatorId) {
-        let middle_ms = self.comparison.middle_ms;
+        let median_ms = self.comparison.median_ms;
         let all = self.measured.iter().map(|(server, (offset, _))| (server.clone(), *offset));
-        for (server, offset) in all.chain([(Server::Coordinator(own), 0)]) {
-            let (apart, is_wrong) = (offset - middle_ms, differ(offset, middle_ms));
+        for (server, offset) in all.chain([(ServerId::Coordinator(own), 0)]) {
+            let (apart, is_wrong) = (offset - median_ms, differ(offset, median_ms));
             if is_wrong && self.reported.insert(server.clone()) {
                 let side = if apart > 0 { "ahead of" } else { "behind" };
                 tracing::warn!(
@@ -185,8 +185,8 @@ impl Control {
     pub(crate) fn coordinator_clock_offset(&self, id: CoordinatorId) -> Option<i64> {
         let clocks = self.clocks.lock();
         let own = (id == self.group.id()).then_some(0);
-        let measured = || clocks.measured.get(&Server::Coordinator(id)).map(|(offset, _)| *offset);
-        own.or_else(measured).map(|offset| offset - clocks.comparison.middle_ms)
+        let measured = || clocks.measured.get(&ServerId::Coordinator(id)).map(|(offset, _)| *offset);
+        own.or_else(measured).map(|offset| offset - clocks.comparison.median_ms)
     }
 
     /// Compares clocks periodically. Never returns.
@@ -197,15 +197,15 @@ impl Control {
             }
             let measured = Instant::now();
             loop {
-                tokio::time::sleep(MEASURE_AGAIN).await;
-                if measured.elapsed() >= MEASURE_EVERY || self.expiry_paused().is_some() {
+                tokio::time::sleep(PAUSED_INTERVAL).await;
+                if measured.elapsed() >= MEASURE_INTERVAL || self.expiry_paused().is_some() {
                     break;
                 }
             }
         }
     }
 
-    async fn measure_clocks(&self) -> Result<(), ViewError> {
+    async fn measure_clocks(&self) -> Result<(), StateError> {
         let own = self.group.id();
         let known = self.group.coordinators().into_iter().map(|coordinator| (coordinator.id, coordinator.url));
         let mut coordinators: BTreeMap<_, _> = known.collect();
@@ -214,45 +214,45 @@ impl Control {
             coordinators.clone_from(self.group.peers().configured());
         }
         let others = coordinators.iter().filter(|(id, _)| **id != own);
-        let mut servers: Vec<_> = others.map(|(id, url)| (Server::Coordinator(*id), url.clone())).collect();
+        let mut servers: Vec<_> = others.map(|(id, url)| (ServerId::Coordinator(*id), url.clone())).collect();
         let nodes = self.next_nodes()?;
         let has_nodes = !nodes.is_empty();
-        servers.extend(nodes.into_iter().map(|(id, url)| (Server::Node(id), url)));
+        servers.extend(nodes.into_iter().map(|(id, url)| (ServerId::Node(id), url)));
         let mut calls = JoinSet::new();
         for (server, url) in servers {
-            let request = self.group.peers().pass_on(Method::GET, &format!("{url}/healthz"));
-            calls.spawn(async move { (server, timeout(WITHIN, offset(request)).await.ok().flatten()) });
+            let request = self.group.peers().proxy_request(Method::GET, &format!("{url}/healthz"));
+            calls.spawn(async move { (server, timeout(REQUEST_TIMEOUT, offset(request)).await.ok().flatten()) });
         }
-        let answers = calls.join_all().await;
+        let offsets = calls.join_all().await;
         let ids = coordinators.into_keys().collect();
         let mut clocks = self.clocks.lock();
-        answers.into_iter().for_each(|(server, offset)| clocks.note(server, offset));
-        clocks.conclude(own, &ids, has_nodes);
-        let middle_ms = clocks.comparison.middle_ms;
-        Timestamp::follow_clock(middle_ms);
-        let of_nodes = clocks.measured.iter().filter_map(|(server, (offset, _))| match server {
-            Server::Node(id) => Some((id.clone(), offset - middle_ms)),
-            Server::Coordinator(_) => None,
+        offsets.into_iter().for_each(|(server, offset)| clocks.record(server, offset));
+        clocks.update_comparison(own, &ids, has_nodes);
+        let median_ms = clocks.comparison.median_ms;
+        Timestamp::follow_clock(median_ms);
+        let node_offsets = clocks.measured.iter().filter_map(|(server, (offset, _))| match server {
+            ServerId::Node(id) => Some((id.clone(), offset - median_ms)),
+            ServerId::Coordinator(_) => None,
         });
-        let of_nodes = of_nodes.collect();
+        let node_offsets = node_offsets.collect();
         drop(clocks);
-        self.hear(|observed| observed.clocks_compared(of_nodes));
+        self.observe(|observed| observed.set_clock_offsets(node_offsets));
         Ok(())
     }
 
     /// Returns the nodes to query in this round.
-    fn next_nodes(&self) -> Result<Vec<(NodeId, String)>, ViewError> {
+    fn next_nodes(&self) -> Result<Vec<(NodeId, String)>, StateError> {
         let after = self.clocks.lock().last_node.take();
         let nodes = self.group.read(|view| {
             let later = view.scan_records::<Nodes>(&[], after.as_ref());
             let members =
                 later.filter(|entry| entry.as_ref().map_or(true, |(_, record)| record.lifecycle == Lifecycle::Member));
             members
-                .take(NODES_AT_ONCE)
+                .take(NODES_PER_ROUND)
                 .map(|entry| entry.map(|(id, record)| (id, record.url)))
                 .collect::<Result<Vec<_>, _>>()
         })?;
-        if nodes.len() == NODES_AT_ONCE {
+        if nodes.len() == NODES_PER_ROUND {
             self.clocks.lock().last_node = nodes.last().map(|(id, _)| id.clone());
         }
         Ok(nodes)
@@ -262,11 +262,11 @@ impl Control {
 /// How far a server's clock is ahead of this machine's, to about a second.
 async fn offset(request: reqwest::RequestBuilder) -> Option<i64> {
     let before = Timestamp::of_machine();
-    let answer = request.send().await.ok()?;
+    let response = request.send().await.ok()?;
     let after = Timestamp::of_machine();
-    let date = Timestamp::from_http_date(answer.headers().get(DATE)?.to_str().ok()?)?;
-    let asked = before.plus_millis(after.millis_since(before) / 2);
-    Some(date.offset_from(asked) + HALF_A_SECOND_MS)
+    let date = Timestamp::from_http_date(response.headers().get(DATE)?.to_str().ok()?)?;
+    let midpoint = before.plus_millis(after.millis_since(before) / 2);
+    Some(date.offset_from(midpoint) + HALF_A_SECOND_MS)
 }
 
 #[cfg(test)]
@@ -278,14 +278,18 @@ mod tests {
     fn compared(others: &[Option<i64>], nodes: &[i64]) -> (i64, bool) {
         let others = others.iter().enumerate().map(|(nth, offset)| (nth as u64 + 2, *offset)).collect();
         let compared = compare(1, &others, nodes, true);
-        (compared.middle_ms, compared.pauses_expiry.is_none())
+        (compared.median_ms, compared.pauses_expiry.is_none())
     }
 
     #[test]
     fn nothing_expires_while_a_coordinators_clock_is_wrong() {
         assert_eq!(compared(&[Some(700), Some(-900)], &[]), (0, true));
         assert_eq!(compared(&[Some(HOUR), Some(0)], &[]), (0, false), "another clock is wrong");
-        assert_eq!(compared(&[Some(-HOUR), Some(-HOUR)], &[]), (-HOUR, false), "the local clock is wrong and is corrected");
+        assert_eq!(
+            compared(&[Some(-HOUR), Some(-HOUR)], &[]),
+            (-HOUR, false),
+            "the local clock is wrong and is corrected"
+        );
         assert_eq!(compared(&[None, None], &[]), (0, false), "no measurements yet");
         assert_eq!(compared(&[None, Some(0)], &[]), (0, true), "one is down");
     }

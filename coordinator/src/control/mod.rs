@@ -7,38 +7,38 @@
 pub(crate) mod accounts;
 mod availability;
 mod clocks;
-mod founding;
-mod joining;
-pub(crate) mod messages;
-mod placing;
-mod prompt;
-pub(crate) mod protocol;
+mod cluster_init;
+mod concatenation;
+pub(crate) mod notifications;
+mod notify_nodes;
+mod placement;
+pub(crate) mod protocol_upgrade;
 pub(crate) mod recovery;
 pub(crate) mod schedules;
 
-pub(crate) use joining::NewJoin;
-pub(crate) use placing::{Created, NewMaterial};
+pub(crate) use concatenation::NewConcatenation;
+pub(crate) use placement::{CreatedMaterial, NewMaterial};
 
 use crate::{
     Config,
+    changes::ChangedObject,
     core::{
-        command::{Command, Life, Outcome},
-        observed::{Observed, Timing},
-        plan::{Agenda, Knobs, plan},
-        present::Scene,
+        command::{Command, Outcome, RetentionCommand},
+        observations::{HeartbeatTimeouts, Observations},
+        plan::{PlannerCache, PlannerLimits, plan},
+        present::ClusterSnapshot,
+        state_reader::{StateError, StateReader, TableReader as _},
         tables::Meta,
-        view::{Typed as _, View, ViewError},
     },
-    news::Changed,
-    raft::Group,
-    store::folder::Folder,
+    raft::RaftGroup,
+    store::folder::DataFolder,
 };
 use availability::AvailabilityLog;
 use clocks::Clocks;
-use founding::BeforeFounding;
+use cluster_init::PendingInit;
 use microtome_proto::{ClusterId, Code, MaterialId, NodeId, Problem, Timestamp, cluster::Healing};
+use notify_nodes::NodeNotifier;
 use parking_lot::{Mutex, RwLock};
-use prompt::Prompts;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{Arc, atomic::AtomicBool},
@@ -51,23 +51,23 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 /// Minimum delay before planning, so that one round covers several changes.
-const GATHER: Duration = Duration::from_millis(15);
+const DEBOUNCE: Duration = Duration::from_millis(15);
 /// The delay grows to this multiple of the last round's duration, up to one tick. This keeps planning from starving a
 /// burst of writes when the state is large.
-const GATHER_ROUNDS: u32 = 4;
+const DEBOUNCE_ROUNDS: u32 = 4;
 /// How long a request for the repair status waits for the planner to see the latest writes.
-const FOUND_WITHIN: Duration = Duration::from_secs(2);
+const PLANNER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The leader's observations in one term. Observations from earlier terms are never used.
 #[derive(Default)]
-struct Heard {
+struct TermObservations {
     term: u64,
-    observed: Observed,
+    observed: Observations,
 }
 
 /// Result of the last planning round, which saw the log up to `applied`.
 #[derive(Debug, Clone, Default)]
-struct Found {
+struct PlannerStatus {
     term: u64,
     applied: u64,
     healing: Healing,
@@ -75,108 +75,108 @@ struct Found {
 
 /// The leader's in-memory state and control loop.
 pub(crate) struct Control {
-    group: Arc<Group>,
-    folder: Arc<Folder>,
+    group: Arc<RaftGroup>,
+    folder: Arc<DataFolder>,
     cluster_name: String,
     heartbeat_ms: u64,
-    before_founding: Mutex<BeforeFounding>,
-    timing: Timing,
-    knobs: Knobs,
+    pending_init: Mutex<PendingInit>,
+    timing: HeartbeatTimeouts,
+    limits: PlannerLimits,
     tick: Duration,
-    begin: Instant,
-    heard: RwLock<Heard>,
-    agenda: Mutex<Agenda>,
+    started_at: Instant,
+    observations: RwLock<TermObservations>,
+    planner_cache: Mutex<PlannerCache>,
     availability: Mutex<AvailabilityLog>,
     clocks: Mutex<Clocks>,
-    found: watch::Sender<Found>,
-    settling: tokio::sync::RwLock<()>,
+    planner_status: watch::Sender<PlannerStatus>,
+    inventory_lock: tokio::sync::RwLock<()>,
     wake: Notify,
-    prompts: Arc<Prompts>,
+    notifier: Arc<NodeNotifier>,
     /// Replicas with a changed description that the node has not fetched yet, by node.
     outdated_descriptions: Mutex<BTreeMap<NodeId, BTreeSet<MaterialId>>>,
     /// The cluster's protocol version when this coordinator started.
     protocol_at_start: u32,
     /// See [`Control::request_inventories_once`].
-    has_recounted: AtomicBool,
+    has_requested_inventories: AtomicBool,
 }
 
 impl Control {
-    pub(crate) fn new(group: Arc<Group>, folder: Arc<Folder>, config: &Config) -> Self {
-        let prompts = Prompts::new(Arc::clone(group.peers()));
+    pub(crate) fn new(group: Arc<RaftGroup>, folder: Arc<DataFolder>, config: &Config) -> Self {
+        let notifier = NodeNotifier::new(Arc::clone(group.peers()));
         let protocol_at_start = group.protocol();
         Self {
             group,
             folder,
             cluster_name: config.cluster_name.clone(),
             heartbeat_ms: config.heartbeat_ms,
-            before_founding: Mutex::default(),
-            timing: Timing {
+            pending_init: Mutex::default(),
+            timing: HeartbeatTimeouts {
                 unreachable_after_ms: config.unreachable_after_ms,
                 down_after_ms: config.down_after_ms,
                 repair_after_ms: config.repair_after_ms,
             },
-            knobs: Knobs {
+            limits: PlannerLimits {
                 copies_max: config.copies_max,
                 copies_per_node_max: config.copies_per_node_max,
                 runs_per_user_max: config.runs_per_user_max,
-                ..Knobs::default()
+                ..PlannerLimits::default()
             },
             tick: Duration::from_millis((config.heartbeat_ms / 2).max(1)),
-            begin: Instant::now(),
-            heard: RwLock::default(),
-            agenda: Mutex::default(),
+            started_at: Instant::now(),
+            observations: RwLock::default(),
+            planner_cache: Mutex::default(),
             availability: Mutex::default(),
             clocks: Mutex::default(),
-            found: watch::Sender::default(),
-            settling: tokio::sync::RwLock::default(),
+            planner_status: watch::Sender::default(),
+            inventory_lock: tokio::sync::RwLock::default(),
             wake: Notify::new(),
-            prompts,
+            notifier,
             outdated_descriptions: Mutex::default(),
             protocol_at_start,
-            has_recounted: AtomicBool::new(false),
+            has_requested_inventories: AtomicBool::new(false),
         }
     }
 
     /// Returns the heartbeat timeouts.
-    pub(crate) fn timing(&self) -> &Timing {
+    pub(crate) fn timing(&self) -> &HeartbeatTimeouts {
         &self.timing
     }
 
     /// Monotonic time for heartbeat timeouts, in milliseconds.
     pub(crate) fn now_ms(&self) -> u64 {
-        u64::try_from(self.begin.elapsed().as_millis()).unwrap_or(u64::MAX)
+        u64::try_from(self.started_at.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
     /// Updates the leader's observations for the current term.
-    pub(crate) fn hear<T>(&self, add: impl FnOnce(&mut Observed) -> T) -> T {
-        let mut heard = self.heard.write();
+    pub(crate) fn observe<T>(&self, add: impl FnOnce(&mut Observations) -> T) -> T {
+        let mut observations = self.observations.write();
         if let Some(term) = self.group.leads_in_term()
-            && term != heard.term
+            && term != observations.term
         {
-            *heard = Heard { term, observed: Observed::new(self.now_ms()) };
+            *observations = TermObservations { term, observed: Observations::new(self.now_ms()) };
         }
-        add(&mut heard.observed)
+        add(&mut observations.observed)
     }
 
     /// Calls `read` with the cluster state and the leader's observations.
-    pub(crate) fn scene<T>(&self, look: impl FnOnce(Scene<'_>) -> T) -> T {
-        if self.group.leads_in_term().is_some_and(|term| term != self.heard.read().term) {
-            self.hear(|_| ());
+    pub(crate) fn with_snapshot<T>(&self, read: impl FnOnce(ClusterSnapshot<'_>) -> T) -> T {
+        if self.group.leads_in_term().is_some_and(|term| term != self.observations.read().term) {
+            self.observe(|_| ());
         }
-        let heard = self.heard.read();
-        let (observed, now_ms, timing) = (&heard.observed, self.now_ms(), &self.timing);
-        self.group.read(|view| look(Scene { view, observed, now_ms, timing }))
+        let observations = self.observations.read();
+        let (observed, now_ms, timing) = (&observations.observed, self.now_ms(), &self.timing);
+        self.group.read(|view| read(ClusterSnapshot { view, observations: observed, now_ms, timing }))
     }
 
     /// Returns a guard that keeps replica reports out while an inventory page is reconciled.
-    pub(crate) async fn settling(&self) -> impl Drop + '_ {
-        self.settling.write().await
+    pub(crate) async fn lock_inventory(&self) -> impl Drop + '_ {
+        self.inventory_lock.write().await
     }
 
     /// Records a replica report, which makes inventory pages that the node listed earlier stale.
-    pub(crate) async fn overtake(&self, node: &NodeId) {
-        let _settling = self.settling.read().await;
-        self.hear(|observed| observed.replica_reported(node));
+    pub(crate) async fn invalidate_inventory(&self, node: &NodeId) {
+        let _guard = self.inventory_lock.read().await;
+        self.observe(|observed| observed.replica_reported(node));
     }
 
     /// Triggers a planning round without waiting for the next tick.
@@ -193,32 +193,32 @@ impl Control {
         let mut applied = self.group.applied();
         let mut tick = interval(self.tick);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut gather = GATHER;
+        let mut debounce = DEBOUNCE;
         loop {
             tokio::select! {
                 () = stop.cancelled() => return,
                 _ = tick.tick() => {}
-                () = self.wake.notified() => sleep(gather).await,
+                () = self.wake.notified() => sleep(debounce).await,
                 () = self.group.changed() => {}
-                Ok(()) = applied.changed() => sleep(gather).await,
+                Ok(()) = applied.changed() => sleep(debounce).await,
             }
             if self.group.peers().cluster().is_none() {
-                self.learn_cluster();
+                self.save_cluster_id();
             }
             if self.group.leads_in_term().is_some() {
-                let began = Instant::now();
+                let started = Instant::now();
                 self.round().await;
-                gather = GATHER.max(self.tick.min(began.elapsed() * GATHER_ROUNDS));
+                debounce = DEBOUNCE.max(self.tick.min(started.elapsed() * DEBOUNCE_ROUNDS));
             }
         }
     }
 
     /// Persists the cluster id once it appears in the cluster state.
-    fn learn_cluster(&self) {
+    fn save_cluster_id(&self) {
         match self.group.read(cluster) {
             Ok(Some(cluster)) => {
-                self.group.peers().belong_to(&cluster);
-                if let Err(error) = self.folder.belong_to(&cluster) {
+                self.group.peers().set_cluster(&cluster);
+                if let Err(error) = self.folder.set_cluster(&cluster) {
                     tracing::warn!(%error, "cannot save the cluster id");
                 }
             }
@@ -230,52 +230,53 @@ impl Control {
     async fn round(self: &Arc<Self>) {
         let commands = match self.group.read(cluster) {
             Ok(Some(_)) => self.plan().await,
-            Ok(None) => Ok(self.found_cluster().into_iter().collect()),
+            Ok(None) => Ok(self.init_command().into_iter().collect()),
             Err(error) => Err(error),
         };
         match commands {
             Ok(commands) if commands.is_empty() => {}
-            Ok(commands) => self.carry_out(commands).await,
+            Ok(commands) => self.propose_planned(commands).await,
             Err(error) => tracing::error!(%error, "cannot plan: the state cannot be read"),
         }
     }
 
     /// Proposes the planned commands and notifies the nodes that must act on them.
-    async fn carry_out(&self, commands: Vec<Command>) {
-        let doers: Vec<_> = commands.iter().map(|command| command.doer().cloned()).collect();
+    async fn propose_planned(&self, commands: Vec<Command>) {
+        let targets: Vec<_> = commands.iter().map(|command| command.target_node().cloned()).collect();
         match self.group.propose_all(commands).await {
             Ok(outcomes) => {
-                outcomes.iter().for_each(tell_refusal);
-                let all = doers.iter().zip(&outcomes);
-                let accepted = all.filter(|(_, outcome)| !matches!(outcome, Outcome::Refused { .. }));
-                self.prompt(accepted.filter_map(|(doer, _)| doer.as_ref()));
+                outcomes.iter().for_each(log_rejection);
+                let all = targets.iter().zip(&outcomes);
+                let accepted = all.filter(|(_, outcome)| !matches!(outcome, Outcome::Rejected { .. }));
+                self.notify_nodes(accepted.filter_map(|(target, _)| target.as_ref()));
             }
             Err(error) => tracing::debug!(%error, "cannot commit the planned commands"),
         }
     }
 
-    async fn plan(self: &Arc<Self>) -> Result<Vec<Command>, ViewError> {
-        self.recount_once()?;
+    async fn plan(self: &Arc<Self>) -> Result<Vec<Command>, StateError> {
+        self.request_inventories_once()?;
         let (term, applied) = (self.group.leads_in_term().unwrap_or(0), *self.group.applied().borrow());
         let now_ms = self.now_ms();
-        self.hear(|observed| observed.tick(now_ms, &self.timing, self.knobs.failure_pause_ms));
+        self.observe(|observed| observed.tick(now_ms, &self.timing, self.limits.failure_pause_ms));
         let control = Arc::clone(self);
-        let planned = self.study(move |scene| {
-            let Scene { view, observed, now_ms, timing } = scene;
-            let mut agenda = control.agenda.lock();
-            agenda.note(control.group.take_touched());
-            let mut planned = plan(view, &mut agenda, observed, (now_ms, Timestamp::now()), timing, &control.knobs);
+        let planned = self.scan(move |snapshot| {
+            let ClusterSnapshot { view, observations: observed, now_ms, timing } = snapshot;
+            let mut planner_cache = control.planner_cache.lock();
+            planner_cache.note(control.group.take_touched());
+            let mut planned =
+                plan(view, &mut planner_cache, observed, (now_ms, Timestamp::now()), timing, &control.limits);
             if let (Ok(planned), true) = (&mut planned, control.expiry_paused().is_some()) {
-                planned.retain(|command| !matches!(command, Command::Life(Life::End { .. })));
+                planned.retain(|command| !matches!(command, Command::Retention(RetentionCommand::Expire { .. })));
             }
             if planned.is_err() {
                 // The cache may be partially updated.
-                *agenda = Agenda::default();
+                *planner_cache = PlannerCache::default();
             } else {
-                let healing = agenda.healing();
-                let changed = control.availability.lock().update(term, &scene, &healing)?;
-                control.group.news().tell(changed.into_iter().map(Changed::Node));
-                control.found.send_replace(Found { term, applied, healing });
+                let healing = planner_cache.healing();
+                let changed = control.availability.lock().update(term, &snapshot, &healing)?;
+                control.group.changes().publish(changed.into_iter().map(ChangedObject::Node));
+                control.planner_status.send_replace(PlannerStatus { term, applied, healing });
             }
             planned
         });
@@ -286,51 +287,52 @@ impl Control {
     ///
     /// # Errors
     /// Fails until the first planning round of this term has finished.
-    pub(crate) async fn healing(&self) -> Result<Healing, Problem> {
+    pub(crate) async fn repair_status(&self) -> Result<Healing, Problem> {
         let (term, applied) = (self.group.leads_in_term(), *self.group.applied().borrow());
-        let is_latest = |found: &Found| Some(found.term) == term && found.applied >= applied;
-        let mut rounds = self.found.subscribe();
+        let is_latest =
+            |planner_status: &PlannerStatus| Some(planner_status.term) == term && planner_status.applied >= applied;
+        let mut rounds = self.planner_status.subscribe();
         // On timeout, fall back to the last result.
-        let _ = timeout(FOUND_WITHIN, rounds.wait_for(is_latest)).await;
-        let begins = || Problem::new(Code::NotReady, "this coordinator has only just become the leader");
-        self.healing_found().ok_or_else(begins)
+        let _ = timeout(PLANNER_TIMEOUT, rounds.wait_for(is_latest)).await;
+        let not_ready = || Problem::new(Code::NotReady, "this coordinator has only just become the leader");
+        self.last_repair_status().ok_or_else(not_ready)
     }
 
     /// Returns the last repair status of this term, if any, without waiting.
-    pub(crate) fn healing_found(&self) -> Option<Healing> {
-        let found = self.found.borrow();
-        (Some(found.term) == self.group.leads_in_term()).then(|| found.healing.clone())
+    pub(crate) fn last_repair_status(&self) -> Option<Healing> {
+        let planner_status = self.planner_status.borrow();
+        (Some(planner_status.term) == self.group.leads_in_term()).then(|| planner_status.healing.clone())
     }
 
     /// Runs an expensive read on a blocking thread, without holding up heartbeats.
-    pub(crate) async fn study<T: Send + 'static>(
+    pub(crate) async fn scan<T: Send + 'static>(
         self: &Arc<Self>,
-        look: impl FnOnce(Scene<'_>) -> Result<T, ViewError> + Send + 'static,
-    ) -> Result<T, ViewError> {
+        read: impl FnOnce(ClusterSnapshot<'_>) -> Result<T, StateError> + Send + 'static,
+    ) -> Result<T, StateError> {
         let control = Arc::clone(self);
-        let studied = tokio::task::spawn_blocking(move || {
+        let task = tokio::task::spawn_blocking(move || {
             let (observed, now_ms, timing) =
-                (&control.hear(|observed| observed.clone()), control.now_ms(), &control.timing);
-            control.group.read(|view| look(Scene { view, observed, now_ms, timing }))
+                (&control.observe(|observed| observed.clone()), control.now_ms(), &control.timing);
+            control.group.read(|view| read(ClusterSnapshot { view, observations: observed, now_ms, timing }))
         });
-        studied.await.unwrap_or_else(|error| Err(ViewError::Store(error.to_string())))
+        task.await.unwrap_or_else(|error| Err(StateError::Store(error.to_string())))
     }
 }
 
 /// Returns the cluster id, or `None` before the cluster is initialised.
-pub(crate) fn cluster(view: &dyn View) -> Result<Option<ClusterId>, ViewError> {
+pub(crate) fn cluster(view: &dyn StateReader) -> Result<Option<ClusterId>, StateError> {
     Ok(view.get_record::<Meta>(&())?.and_then(|meta| meta.cluster))
 }
 
 /// Logs a state read error in full and returns a short problem for the caller.
-pub(crate) fn unreadable(error: &ViewError) -> Problem {
+pub(crate) fn unreadable(error: &StateError) -> Problem {
     tracing::error!(%error, "cannot read the state");
     Problem::new(Code::Internal, "the coordinator cannot read its state")
 }
 
 /// Logs a command that was rejected because the state changed after planning. The next round sees the new state.
-fn tell_refusal(outcome: &Outcome) {
-    if let Outcome::Refused { code, detail } = outcome {
+fn log_rejection(outcome: &Outcome) {
+    if let Outcome::Rejected { code, detail } = outcome {
         tracing::debug!(%code, detail, "a planned command was rejected");
     }
 }

@@ -3,12 +3,12 @@
 //! The list is never held in memory, so its length is unlimited. Nodes return pages sorted by material id, which are
 //! merged here.
 
-use super::{Control, placing::unexpected, unreadable};
+use super::{Control, placement::unexpected, unreadable};
 use crate::core::{
     apply::apply,
     command::{Actor, Adoption, Command, Outcome, Proposal, RecoveryCommand},
+    state_reader::{StateError, TableReader as _},
     tables::{DeletedMaterials, Materials, Meta, Nodes},
-    view::{Typed as _, ViewError},
 };
 use futures_util::future::join_all;
 use microtome_proto::{
@@ -26,18 +26,18 @@ use std::{
     time::Duration,
 };
 
-const LIST_WITHIN: Duration = Duration::from_secs(10);
+const LIST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Action to take on a page of unknown materials.
-pub(crate) enum Recovering {
+pub(crate) enum RecoveryAction {
     /// List them with the result that adoption would have.
-    Listing,
+    List,
     /// Add them to the cluster state.
-    Adopting(Option<Actor>),
+    Adopt(Option<Actor>),
 }
 
 /// A merged page of unknown replicas.
-struct Listed {
+struct UnknownPage {
     /// Each material, with the reason if it cannot be adopted.
     materials: Vec<(FoundMaterial, Option<&'static str>)>,
     next: Option<MaterialId>,
@@ -53,32 +53,32 @@ impl Control {
         &self,
         after: Option<&MaterialId>,
         population: u32,
-        how: Recovering,
+        action: RecoveryAction,
     ) -> Result<RecoveryPage, Problem> {
         let listed = self.list_unknown(after, population).await?;
-        let adoptable = listed.materials.iter().filter(|(_, why_not)| why_not.is_none());
+        let adoptable = listed.materials.iter().filter(|(_, blocker)| blocker.is_none());
         let materials: Vec<_> = adoptable.map(|(found, _)| found.clone()).collect();
-        let is_end = matches!(how, Recovering::Adopting(_)) && listed.next.is_none();
-        let adoptions = match how {
+        let is_end = matches!(action, RecoveryAction::Adopt(_)) && listed.next.is_none();
+        let adoptions = match action {
             _ if materials.is_empty() => Vec::new(),
-            Recovering::Listing => self.foresee_adoption(materials)?,
-            Recovering::Adopting(by) => {
+            RecoveryAction::List => self.preview_adoption(materials)?,
+            RecoveryAction::Adopt(by) => {
                 let command = Command::Recovery(RecoveryCommand::Adopt { materials });
-                adoptions(self.group.propose_by(by, command).await?.accepted()?)?
+                adoptions(self.group.propose_by(by, command).await?.into_result()?)?
             }
         };
         if is_end {
-            self.recount(&listed.holders);
+            self.request_inventories(&listed.holders);
         }
         let mut adoptions: BTreeMap<_, _> =
             adoptions.into_iter().map(|adoption| (adoption.material.clone(), adoption)).collect();
-        let items = listed.materials.into_iter().map(|(found, why_not)| {
-            let (recoverable, notes) = match (why_not, adoptions.remove(&found.material)) {
-                (Some(why_not), _) => (false, vec![why_not.to_owned()]),
+        let items = listed.materials.into_iter().map(|(found, blocker)| {
+            let (recoverable, notes) = match (blocker, adoptions.remove(&found.material)) {
+                (Some(blocker), _) => (false, vec![blocker.to_owned()]),
                 (None, Some(adoption)) => (adoption.adopted, adoption.notes),
                 (None, None) => (false, Vec::new()),
             };
-            shown(found, recoverable, notes)
+            to_unknown_material(found, recoverable, notes)
         });
         Ok(RecoveryPage {
             items: items.collect(),
@@ -91,12 +91,12 @@ impl Control {
     /// Permanently deletes unknown materials. Nodes delete the replicas after their next inventory.
     pub(crate) async fn delete_unknown(
         &self,
-        wanted: Vec<MaterialId>,
+        ids: Vec<MaterialId>,
         by: Option<Actor>,
     ) -> Result<RecoveryPage, Problem> {
         let mut page = RecoveryPage::default();
         let (mut deleted, mut holders) = (Vec::new(), BTreeSet::new());
-        let mut missing = BTreeSet::from_iter(wanted);
+        let mut missing = BTreeSet::from_iter(ids);
         let (last, mut after) = (missing.last().cloned(), None);
         while !missing.is_empty() {
             let listed = self.list_unknown(after.as_ref(), 1).await?;
@@ -104,7 +104,7 @@ impl Control {
                 if missing.remove(&found.material) {
                     holders.extend(found.copies.iter().map(|(node, _)| node.clone()));
                     deleted.push((found.material.clone(), found.blake3.clone()));
-                    page.items.push(shown(found, false, Vec::new()));
+                    page.items.push(to_unknown_material(found, false, Vec::new()));
                 }
             }
             after = listed.next.filter(|next| Some(next) < last.as_ref());
@@ -113,13 +113,14 @@ impl Control {
             }
         }
         if let Some(id) = missing.first() {
-            let detail =
-                format!("no reachable node has an unknown replica of {id}: use 'microtome rm' to delete known materials");
+            let detail = format!(
+                "no reachable node has an unknown replica of {id}: use 'microtome rm' to delete known materials"
+            );
             return Err(Problem::new(Code::NotFound, detail));
         }
         let command = Command::Recovery(RecoveryCommand::Delete { materials: deleted });
-        self.group.propose_by(by, command).await?.accepted()?;
-        self.recount(&holders);
+        self.group.propose_by(by, command).await?.into_result()?;
+        self.request_inventories(&holders);
         Ok(page)
     }
 
@@ -144,7 +145,7 @@ impl Control {
             }
             Ok(descriptions)
         });
-        found.map_err(|error: ViewError| unreadable(&error))
+        found.map_err(|error: StateError| unreadable(&error))
     }
 
     /// Marks a material's description as outdated. Its nodes learn this from their next heartbeat response or, if they
@@ -167,55 +168,55 @@ impl Control {
     /// Requests new inventories the first time this coordinator leads, if nodes may have replicas newer than the
     /// cluster state. That is the case after a restore, and after an upgrade to [`protocol::RECOVERY`], before which
     /// such replicas were ignored.
-    pub(super) fn recount_once(&self) -> Result<(), ViewError> {
-        if self.has_recounted.load(Ordering::Relaxed) || self.group.protocol() < protocol::RECOVERY {
+    pub(super) fn request_inventories_once(&self) -> Result<(), StateError> {
+        if self.has_requested_inventories.load(Ordering::Relaxed) || self.group.protocol() < protocol::RECOVERY {
             return Ok(());
         }
         // A new cluster starts with the first protocol.
         let is_upgraded = self.protocol_at_start > protocol::FIRST && self.protocol_at_start < protocol::RECOVERY;
         let meta = self.group.read(|view| view.get_record::<Meta>(&()))?.unwrap_or_default();
-        if is_upgraded || meta.was_restored_lately(Timestamp::now()) {
-            self.recount_all()?;
+        if is_upgraded || meta.was_restored_recently(Timestamp::now()) {
+            self.request_all_inventories()?;
         }
-        self.has_recounted.store(true, Ordering::Relaxed);
+        self.has_requested_inventories.store(true, Ordering::Relaxed);
         Ok(())
     }
 
     /// Requests a new inventory from all nodes.
-    pub(crate) fn recount_all(&self) -> Result<(), ViewError> {
+    pub(crate) fn request_all_inventories(&self) -> Result<(), StateError> {
         let nodes = self.group.read(|view| view.scan_keys::<Nodes>(&[], None).collect::<Result<_, _>>())?;
-        self.recount(&nodes);
+        self.request_inventories(&nodes);
         Ok(())
     }
 
     /// Requests a new inventory from `nodes`, including those that have not contacted this leader yet.
-    fn recount(&self, nodes: &BTreeSet<NodeId>) {
-        self.hear(|observed| nodes.iter().for_each(|node| observed.inventory_began(node, Some(rand::random()))));
+    fn request_inventories(&self, nodes: &BTreeSet<NodeId>) {
+        self.observe(|observed| nodes.iter().for_each(|node| observed.inventory_started(node, Some(rand::random()))));
     }
 
-    fn foresee_adoption(&self, materials: Vec<FoundMaterial>) -> Result<Vec<Adoption>, Problem> {
+    fn preview_adoption(&self, materials: Vec<FoundMaterial>) -> Result<Vec<Adoption>, Problem> {
         let command = Command::Recovery(RecoveryCommand::Adopt { materials });
         let proposal = Proposal { at: Timestamp::now(), by: None, command };
-        let foreseen = self.group.read(|view| apply(view, &proposal).map(|(_, outcome)| outcome));
-        adoptions(foreseen.map_err(|error| unreadable(&error))?)
+        let preview = self.group.read(|view| apply(view, &proposal).map(|(_, outcome)| outcome));
+        adoptions(preview.map_err(|error| unreadable(&error))?)
     }
 
-    async fn list_unknown(&self, after: Option<&MaterialId>, population: u32) -> Result<Listed, Problem> {
+    async fn list_unknown(&self, after: Option<&MaterialId>, population: u32) -> Result<UnknownPage, Problem> {
         let (mut nodes, mut silent_nodes, mut unknown_copies) = (Vec::new(), Vec::new(), 0);
         let mut holders = BTreeSet::new();
-        let members = self.scene(|scene| {
+        let members = self.with_snapshot(|snapshot| {
             let mut members = Vec::new();
-            for entry in scene.view.scan_records::<Nodes>(&[], None) {
+            for entry in snapshot.view.scan_records::<Nodes>(&[], None) {
                 let (id, record) = entry?;
-                let availability = scene.observed.availability(&id, scene.now_ms, scene.timing);
-                let count = scene.observed.seen(&id).map_or(0, |seen| seen.report.unknown_copies);
+                let availability = snapshot.observations.availability(&id, snapshot.now_ms, snapshot.timing);
+                let count = snapshot.observations.observation(&id).map_or(0, |seen| seen.report.unknown_copies);
                 if record.lifecycle == Lifecycle::Member {
                     members.push((id, record.url, availability, count));
                 }
             }
             Ok(members)
         });
-        for (id, url, availability, count) in members.map_err(|error: ViewError| unreadable(&error))? {
+        for (id, url, availability, count) in members.map_err(|error: StateError| unreadable(&error))? {
             if count > 0 {
                 holders.insert(id.clone());
             }
@@ -225,10 +226,10 @@ impl Control {
             }
             unknown_copies += count;
         }
-        let asked = nodes.iter().map(|(id, url)| async move { (id.clone(), self.ask_for_unknown(url, after).await) });
+        let requests = nodes.iter().map(|(id, url)| async move { (id.clone(), self.fetch_unknown(url, after).await) });
         let mut pages = Vec::new();
-        for (id, answer) in join_all(asked).await {
-            match answer {
+        for (id, response) in join_all(requests).await {
+            match response {
                 Ok(page) => pages.push((id, page)),
                 Err(reason) => {
                     tracing::warn!(node = %id, reason, "cannot list a node's unknown replicas");
@@ -252,35 +253,35 @@ impl Control {
             }
             Ok(unknown)
         });
-        let materials = unknown.map_err(|error: ViewError| unreadable(&error))?;
-        Ok(Listed { materials, next, unknown_copies, silent_nodes, holders })
+        let materials = unknown.map_err(|error: StateError| unreadable(&error))?;
+        Ok(UnknownPage { materials, next, unknown_copies, silent_nodes, holders })
     }
 
-    async fn ask_for_unknown(&self, url: &str, after: Option<&MaterialId>) -> Result<UnknownCopies, String> {
+    async fn fetch_unknown(&self, url: &str, after: Option<&MaterialId>) -> Result<UnknownCopies, String> {
         let after = after.map(|after| format!("?after={after}")).unwrap_or_default();
         let url = format!("{url}/internal/v1/copies/unknown{after}");
-        let request = self.group.peers().call(reqwest::Method::GET, &url).timeout(LIST_WITHIN);
-        let answer = request.send().await.and_then(reqwest::Response::error_for_status);
-        let told = async { answer?.json().await };
-        told.await.map_err(|error: reqwest::Error| error.without_url().to_string())
+        let request = self.group.peers().call(reqwest::Method::GET, &url).timeout(LIST_TIMEOUT);
+        let response = request.send().await.and_then(reqwest::Response::error_for_status);
+        let body = async { response?.json().await };
+        body.await.map_err(|error: reqwest::Error| error.without_url().to_string())
     }
 }
 
 fn adoptions(outcome: Outcome) -> Result<Vec<Adoption>, Problem> {
-    match outcome.accepted()? {
+    match outcome.into_result()? {
         Outcome::Adopted { materials } => Ok(materials),
         _ => Err(unexpected()),
     }
 }
 
 /// A material's unknown replicas, by node.
-type Copies = Vec<(NodeId, UnknownCopy)>;
+type NodeReplicas = Vec<(NodeId, UnknownCopy)>;
 
 /// Merges the id range that all pages cover. Also returns the cursor for the next page.
-fn merge(pages: &[(NodeId, UnknownCopies)]) -> (BTreeMap<MaterialId, Copies>, Option<MaterialId>) {
+fn merge(pages: &[(NodeId, UnknownCopies)]) -> (BTreeMap<MaterialId, NodeReplicas>, Option<MaterialId>) {
     let last_of = |page: &UnknownCopies| page.copies.last().map(|copy| copy.held.material.clone());
     let mut end = pages.iter().filter(|(_, page)| !page.last).filter_map(|(_, page)| last_of(page)).min();
-    let mut found = BTreeMap::<MaterialId, Copies>::new();
+    let mut found = BTreeMap::<MaterialId, NodeReplicas>::new();
     for (node, page) in pages {
         for copy in page.copies.iter().take_while(|copy| end.as_ref().is_none_or(|end| copy.held.material <= *end)) {
             found.entry(copy.held.material.clone()).or_default().push((node.clone(), copy.clone()));
@@ -295,7 +296,7 @@ fn merge(pages: &[(NodeId, UnknownCopies)]) -> (BTreeMap<MaterialId, Copies>, Op
 
 /// Builds a material from the replicas with the same content as the newest one. Older versions could issue an id twice.
 /// The other replicas get new ids once this material is adopted.
-fn found_material(id: MaterialId, mut copies: Copies, population: u32) -> (FoundMaterial, Option<&'static str>) {
+fn found_material(id: MaterialId, mut copies: NodeReplicas, population: u32) -> (FoundMaterial, Option<&'static str>) {
     copies.sort_by_key(|(_, copy)| (copy.held.description.is_none(), std::cmp::Reverse(copy.held.generation)));
     let (_, newest) = copies[0].clone();
     copies.retain(|(_, copy)| copy.held.blake3 == newest.held.blake3);
@@ -303,7 +304,7 @@ fn found_material(id: MaterialId, mut copies: Copies, population: u32) -> (Found
     if newest.held.description.is_none() {
         description.population = population;
     }
-    let why_not = newest.is_part.then_some(
+    let blocker = newest.is_part.then_some(
         "it is a part of a file that was never concatenated: upload the file again, and remove the part with --delete",
     );
     let found = FoundMaterial {
@@ -313,10 +314,10 @@ fn found_material(id: MaterialId, mut copies: Copies, population: u32) -> (Found
         description,
         copies: copies.into_iter().map(|(node, copy)| (node, copy.held.generation)).collect(),
     };
-    (found, why_not)
+    (found, blocker)
 }
 
-fn shown(found: FoundMaterial, recoverable: bool, notes: Vec<String>) -> UnknownMaterial {
+fn to_unknown_material(found: FoundMaterial, recoverable: bool, notes: Vec<String>) -> UnknownMaterial {
     let FoundMaterial { material, size, blake3, description, copies } = found;
     let MaterialDescription { name, created_at, owner, terms, .. } = description;
     UnknownMaterial {

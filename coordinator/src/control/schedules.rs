@@ -2,23 +2,23 @@
 
 use crate::{
     core::{
-        command::{Begins, Command, Work},
-        schedules::{begins, due, is_missed, next, prepare},
+        command::{Command, PipelineCommand, ScheduledAction},
+        schedules::{due, is_missed, next, prepare, scheduled_action},
+        state_reader::StateError,
         tables::ScheduleRecord,
-        view::ViewError,
     },
-    raft::Group,
+    raft::RaftGroup,
 };
 use microtome_proto::{Timestamp, protocol};
 use std::{sync::Arc, time::Duration};
 use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Fires due schedules whenever this coordinator is the leader.
-pub(crate) async fn begin(group: Arc<Group>, stop: CancellationToken) {
-    let mut tick = interval(LOOK_EVERY);
+pub(crate) async fn run(group: Arc<RaftGroup>, stop: CancellationToken) {
+    let mut tick = interval(POLL_INTERVAL);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
@@ -28,22 +28,22 @@ pub(crate) async fn begin(group: Arc<Group>, stop: CancellationToken) {
         if group.leads_in_term().is_none() || group.protocol() < protocol::PIPELINES {
             continue;
         }
-        if let Err(error) = begin_due(&group).await {
+        if let Err(error) = fire_due(&group).await {
             tracing::error!(%error, "cannot read the state");
         }
     }
 }
 
-async fn begin_due(group: &Group) -> Result<(), ViewError> {
+async fn fire_due(group: &RaftGroup) -> Result<(), StateError> {
     let at = Timestamp::now();
     for (due, schedule, record) in group.read(|view| due(view, at))? {
-        let begins = match is_missed(&record, due, at) {
-            true => Begins::Nothing { reason: format!("no coordinator led at {due}") },
-            false => selected(group, &record).await?,
+        let action = match is_missed(&record, due, at) {
+            true => ScheduledAction::Nothing { reason: format!("no coordinator led at {due}") },
+            false => select_action(group, &record).await?,
         };
         let (next_at, triggers) = (next(&record, at), record.triggers);
-        let command = Work::Fire { schedule: schedule.clone(), due: Some(due), next_at, triggers, begins };
-        if let Err(error) = group.propose(Command::Work(command)).await {
+        let command = PipelineCommand::Fire { schedule: schedule.clone(), due: Some(due), next_at, triggers, action };
+        if let Err(error) = group.propose(Command::Pipeline(command)).await {
             tracing::warn!(%schedule, %error, "cannot fire a schedule until there is a leader");
         }
     }
@@ -51,13 +51,13 @@ async fn begin_due(group: &Group) -> Result<(), ViewError> {
 }
 
 /// Selects what a schedule would start now. Releases the state between search steps.
-pub(crate) async fn selected(group: &Group, record: &ScheduleRecord) -> Result<Begins, ViewError> {
+pub(crate) async fn select_action(group: &RaftGroup, record: &ScheduleRecord) -> Result<ScheduledAction, StateError> {
     let mut selection = match group.read(|view| prepare(view, record))? {
         Ok(selection) => selection,
-        Err(reason) => return Ok(Begins::Nothing { reason }),
+        Err(reason) => return Ok(ScheduledAction::Nothing { reason }),
     };
     while group.read(|view| selection.step(view))? {
         tokio::task::yield_now().await;
     }
-    Ok(begins(selection, record))
+    Ok(scheduled_action(selection, record))
 }

@@ -8,11 +8,11 @@
 //!   that they have left.
 
 use super::{
+    state_reader::{StateError, StateReader, TableReader},
     tables::{
         CaseRecord, Cases, MaterialRecord, Materials, Revoked, RunRecord, SpaceRecord, Spaces, TeamRole, TeamsOfUser,
         UserRecord, Users, UsersByOwner, owner_text,
     },
-    view::{Typed, View, ViewError},
 };
 use microtome_proto::{
     CaseId, MaterialId, TeamId, UserId,
@@ -29,7 +29,7 @@ pub enum Principal {
     /// A user. The user record says whether they are an administrator.
     User(UserId),
     /// An identity provider's user whose token also names a space. Their uploads and runs belong to the token's owner.
-    Person(UserId, Owner),
+    ProviderUser(UserId, Owner),
     /// A caller without an account whose token names a space.
     Member(Owner),
     /// Like `Member`, but upload-only.
@@ -37,7 +37,7 @@ pub enum Principal {
     /// A caller with a token for a single material.
     Viewer(MaterialId),
     /// A caller without a token.
-    Nobody,
+    Anonymous,
 }
 
 /// Permissions on a material.
@@ -53,7 +53,7 @@ pub struct Rights {
 impl Rights {
     const ALL: Self = Self { read: true, change: true, delete: true };
 
-    const fn and(self, other: Self) -> Self {
+    const fn union(self, other: Self) -> Self {
         Self { read: self.read || other.read, change: self.change || other.change, delete: self.delete || other.delete }
     }
 }
@@ -82,7 +82,7 @@ impl SpaceRights {
         }
     }
 
-    const fn and(self, other: Self) -> Self {
+    const fn union(self, other: Self) -> Self {
         Self { read: self.read || other.read, write: self.write || other.write, manage: self.manage || other.manage }
     }
 }
@@ -91,13 +91,13 @@ impl SpaceRights {
 ///
 /// # Errors
 /// Fails if the state cannot be read.
-pub fn space(view: &dyn View, name: &str) -> Result<SpaceRecord, ViewError> {
+pub fn space(view: &dyn StateReader, name: &str) -> Result<SpaceRecord, StateError> {
     let described = view.get_record::<Spaces>(&name.to_owned())?;
-    Ok(described.unwrap_or_else(|| undescribed(name)))
+    Ok(described.unwrap_or_else(|| default_space(name)))
 }
 
 /// Returns the settings of a space that was never configured.
-pub fn undescribed(name: &str) -> SpaceRecord {
+pub fn default_space(name: &str) -> SpaceRecord {
     let visibility = if name == PUBLIC { Visibility::Public } else { Visibility::Private };
     SpaceRecord { visibility, ..SpaceRecord::default() }
 }
@@ -107,11 +107,11 @@ impl Principal {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn of_owner(view: &dyn View, owner: Option<&Owner>) -> Result<Self, ViewError> {
+    pub fn of_owner(view: &dyn StateReader, owner: Option<&Owner>) -> Result<Self, StateError> {
         let Some(owner) = owner else { return Ok(Self::Administrator) };
         Ok(match user_of(view, owner)? {
             Some(id) if owner.space.is_empty() => Self::User(id),
-            Some(id) => Self::Person(id, owner.clone()),
+            Some(id) => Self::ProviderUser(id, owner.clone()),
             None => Self::Member(owner.clone()),
         })
     }
@@ -119,7 +119,7 @@ impl Principal {
     /// Returns the user id, if the principal has an account.
     pub const fn user(&self) -> Option<&UserId> {
         match self {
-            Self::User(id) | Self::Person(id, _) => Some(id),
+            Self::User(id) | Self::ProviderUser(id, _) => Some(id),
             _ => None,
         }
     }
@@ -127,7 +127,7 @@ impl Principal {
     /// Returns the space named in the token, if the token grants read access to it.
     pub fn token_space(&self) -> Option<&str> {
         match self {
-            Self::Member(owner) | Self::Person(_, owner) => Some(&owner.space),
+            Self::Member(owner) | Self::ProviderUser(_, owner) => Some(&owner.space),
             _ => None,
         }
     }
@@ -136,14 +136,14 @@ impl Principal {
     pub fn owner(&self) -> Option<Owner> {
         match self {
             Self::User(id) => Some(owner_of(id)),
-            Self::Member(owner) | Self::Uploader(owner) | Self::Person(_, owner) => Some(owner.clone()),
-            Self::Administrator | Self::Viewer(_) | Self::Nobody => None,
+            Self::Member(owner) | Self::Uploader(owner) | Self::ProviderUser(_, owner) => Some(owner.clone()),
+            Self::Administrator | Self::Viewer(_) | Self::Anonymous => None,
         }
     }
 
     pub fn owns(&self, owner: Option<&Owner>) -> bool {
         let is_by_account = || match self {
-            Self::Person(id, _) => owner == Some(&owner_of(id)),
+            Self::ProviderUser(id, _) => owner == Some(&owner_of(id)),
             _ => false,
         };
         owner.is_some() && (self.owner().as_ref() == owner || is_by_account())
@@ -153,10 +153,12 @@ impl Principal {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn is_administrator(&self, view: &dyn View) -> Result<bool, ViewError> {
+    pub fn is_administrator(&self, view: &dyn StateReader) -> Result<bool, StateError> {
         match self {
             Self::Administrator => Ok(true),
-            Self::User(id) | Self::Person(id, _) => Ok(user(view, id)?.is_some_and(|user| user.administrator)),
+            Self::User(id) | Self::ProviderUser(id, _) => {
+                Ok(enabled_user(view, id)?.is_some_and(|user| user.administrator))
+            }
             _ => Ok(false),
         }
     }
@@ -165,15 +167,14 @@ impl Principal {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn rights_in(&self, view: &dyn View, name: &str) -> Result<SpaceRights, ViewError> {
+    pub fn rights_in(&self, view: &dyn StateReader, name: &str) -> Result<SpaceRights, StateError> {
         if self.is_administrator(view)? {
             return Ok(SpaceRights::ALL);
         }
         let space = space(view, name)?;
         let visible = match (space.visibility, self) {
-            (Visibility::Anonymous, _) | (Visibility::Public, Self::User(_) | Self::Person(..) | Self::Member(_)) => {
-                SpaceRights::READ
-            }
+            (Visibility::Anonymous, _)
+            | (Visibility::Public, Self::User(_) | Self::ProviderUser(..) | Self::Member(_)) => SpaceRights::READ,
             _ => SpaceRights::default(),
         };
         if let Self::Uploader(owner) = self
@@ -182,36 +183,40 @@ impl Principal {
             // Upload-only, regardless of the space's visibility.
             return Ok(SpaceRights::of(SpaceRole::Dropper));
         }
-        let mut given = match self.token_space() {
-            Some(own) if (own == name || name == PUBLIC) && self.is_known(view)? => SpaceRights::of(SpaceRole::Writer),
+        let mut granted = match self.token_space() {
+            Some(own) if (own == name || name == PUBLIC) && self.has_owner_rights(view)? => {
+                SpaceRights::of(SpaceRole::Writer)
+            }
             _ => SpaceRights::default(),
         };
         if let Some(id) = self.user()
-            && user(view, id)?.is_some()
+            && enabled_user(view, id)?.is_some()
         {
             for (member, role) in &space.members {
-                let is_meant = match member {
+                let applies = match member {
                     Member::User(other) => other == id,
                     Member::Team(team) => self.role_in(view, team)?.is_some(),
                 };
-                if is_meant {
-                    given = given.and(SpaceRights::of(*role));
+                if applies {
+                    granted = granted.union(SpaceRights::of(*role));
                 }
             }
         }
-        Ok(visible.and(given))
+        Ok(visible.union(granted))
     }
 
     /// Returns the principal's role in a team. A cluster administrator is an administrator of every team.
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn role_in(&self, view: &dyn View, team: &TeamId) -> Result<Option<TeamRole>, ViewError> {
+    pub fn role_in(&self, view: &dyn StateReader, team: &TeamId) -> Result<Option<TeamRole>, StateError> {
         if self.is_administrator(view)? {
             return Ok(Some(TeamRole::Administrator));
         }
         match self.user() {
-            Some(id) if user(view, id)?.is_some() => view.get_record::<TeamsOfUser>(&(id.clone(), team.clone())),
+            Some(id) if enabled_user(view, id)?.is_some() => {
+                view.get_record::<TeamsOfUser>(&(id.clone(), team.clone()))
+            }
             _ => Ok(None),
         }
     }
@@ -220,7 +225,11 @@ impl Principal {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn role_in_case(&self, view: &dyn View, id: &CaseId) -> Result<Option<(TeamRole, CaseRecord)>, ViewError> {
+    pub fn role_in_case(
+        &self,
+        view: &dyn StateReader,
+        id: &CaseId,
+    ) -> Result<Option<(TeamRole, CaseRecord)>, StateError> {
         let Some(case) = view.get_record::<Cases>(id)?.filter(|case| case.deleted_at.is_none()) else {
             return Ok(None);
         };
@@ -232,14 +241,14 @@ impl Principal {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn rights_on_run(&self, view: &dyn View, run: &RunRecord) -> Result<Rights, ViewError> {
-        if (self.owns(run.owner.as_ref()) && self.is_known(view)?) || self.is_administrator(view)? {
+    pub fn rights_on_run(&self, view: &dyn StateReader, run: &RunRecord) -> Result<Rights, StateError> {
+        if (self.owns(run.owner.as_ref()) && self.has_owner_rights(view)?) || self.is_administrator(view)? {
             return Ok(Rights::ALL);
         }
         if run.inputs.is_empty() {
             return Ok(Rights::default());
         }
-        if let Some(folder) = &run.manner.input_folder {
+        if let Some(folder) = &run.options.input_folder {
             let rights = self.rights_in(view, &folder.space)?;
             return Ok(Rights { read: rights.read, change: rights.manage, delete: false });
         }
@@ -258,7 +267,12 @@ impl Principal {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn rights_on(&self, view: &dyn View, id: &MaterialId, record: &MaterialRecord) -> Result<Rights, ViewError> {
+    pub fn rights_on(
+        &self,
+        view: &dyn StateReader,
+        id: &MaterialId,
+        record: &MaterialRecord,
+    ) -> Result<Rights, StateError> {
         if self.is_administrator(view)? {
             return Ok(Rights::ALL);
         }
@@ -278,16 +292,16 @@ impl Principal {
             Some(space) => self.rights_in(view, space)?,
             None => SpaceRights::default(),
         };
-        let is_own = self.owns(record.owner.as_ref()) && self.is_known(view)?;
+        let is_own = self.owns(record.owner.as_ref()) && self.has_owner_rights(view)?;
         let by_space = Rights { read: in_space.read, change: in_space.manage, delete: in_space.manage };
         let by_owner = if is_own { Rights::ALL } else { Rights::default() };
-        Ok(by_space.and(by_owner))
+        Ok(by_space.union(by_owner))
     }
 
     /// Returns whether ownership grants access. It does not for upload-only tokens and disabled users.
-    fn is_known(&self, view: &dyn View) -> Result<bool, ViewError> {
+    fn has_owner_rights(&self, view: &dyn StateReader) -> Result<bool, StateError> {
         match self {
-            Self::User(id) | Self::Person(id, _) => Ok(user(view, id)?.is_some()),
+            Self::User(id) | Self::ProviderUser(id, _) => Ok(enabled_user(view, id)?.is_some()),
             Self::Member(_) => Ok(true),
             _ => Ok(false),
         }
@@ -303,7 +317,7 @@ fn owner_of(id: &UserId) -> Owner {
 ///
 /// # Errors
 /// Fails if the state cannot be read.
-pub fn user_of(view: &dyn View, owner: &Owner) -> Result<Option<UserId>, ViewError> {
+pub fn user_of(view: &dyn StateReader, owner: &Owner) -> Result<Option<UserId>, StateError> {
     match owner.name.parse() {
         Ok(id) if owner.space.is_empty() => Ok(Some(id)),
         _ => view.get_record::<UsersByOwner>(&owner_text(owner)),
@@ -315,11 +329,11 @@ pub fn user_of(view: &dyn View, owner: &Owner) -> Result<Option<UserId>, ViewErr
 ///
 /// # Errors
 /// Fails if the state cannot be read.
-pub fn may_revoke_own(view: &dyn View) -> Result<bool, ViewError> {
+pub fn may_revoke_own(view: &dyn StateReader) -> Result<bool, StateError> {
     Ok(view.scan_keys::<Revoked>(&[], None).nth(REVOKED_MAX / 2 - 1).transpose()?.is_none())
 }
 
 /// Returns the user's record unless the user is disabled.
-fn user(view: &dyn View, id: &UserId) -> Result<Option<UserRecord>, ViewError> {
-    Ok(view.get_record::<Users>(id)?.filter(|user| !user.disabled))
+fn enabled_user(view: &dyn StateReader, id: &UserId) -> Result<Option<UserRecord>, StateError> {
+    Ok(view.get_record::<Users>(id)?.filter(|enabled_user| !enabled_user.disabled))
 }

@@ -4,32 +4,32 @@
 //! counters by a [margin](CounterMargins) larger than the number of ids that can have been issued.
 
 use super::{
+    state_reader::{StateChange, StateError, StateReader, Table, TableReader as _, stored_key, stored_record},
     tables::{Meta, MetaRecord},
-    view::{Change, Table, Typed as _, View, ViewError, stored_key, stored_record},
 };
 use microtome_proto::{ClusterId, Timestamp, protocol};
 use serde::{Deserialize, Serialize};
 
 /// How many numbers are skipped, so that none is issued twice.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Margins {
+pub(super) struct CounterMargins {
     /// For objects created by hand, such as users and cases.
-    pub(super) of_people: u64,
+    pub(super) manual: u64,
     /// For user-visible objects created in bulk, such as runs.
-    pub(super) of_programs: u64,
+    pub(super) bulk: u64,
     /// For internal counters.
     pub(super) internal: u64,
 }
 
 /// More than can have been issued since a backup. Smaller for user-visible ids, to keep them short.
-const FOUNDED: Margins = Margins { of_people: 100_000, of_programs: 100_000, internal: 1 << 36 };
+const RESTORE_MARGINS: CounterMargins = CounterMargins { manual: 100_000, bulk: 100_000, internal: 1 << 36 };
 
 /// Origin of the cluster state.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct FoundingRecord {
     pub at: Option<Timestamp>,
-    pub from: Source,
+    pub from: FoundingSource,
     /// Random value generated at each restore and sent with every message between coordinators. A coordinator that
     /// still has the previous state is rejected and cannot outvote the others.
     pub lineage: Option<String>,
@@ -46,7 +46,7 @@ impl FoundingRecord {
 /// The source from which a cluster state was created.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Source {
+pub enum FoundingSource {
     /// A new cluster.
     #[default]
     New,
@@ -83,7 +83,7 @@ impl Table for Founding {
 ///
 /// # Errors
 /// Fails if the state cannot be read.
-pub fn founding(view: &dyn View) -> Result<FoundingRecord, ViewError> {
+pub fn founding(view: &dyn StateReader) -> Result<FoundingRecord, StateError> {
     Ok(view.get_record::<Founding>(&())?.unwrap_or_default())
 }
 
@@ -91,7 +91,7 @@ pub fn founding(view: &dyn View) -> Result<FoundingRecord, ViewError> {
 ///
 /// # Errors
 /// Fails if the state cannot be read.
-pub fn had_users(view: &dyn View) -> Result<bool, ViewError> {
+pub fn had_users(view: &dyn StateReader) -> Result<bool, StateError> {
     let meta = view.get_record::<Meta>(&())?.unwrap_or_default();
     Ok(founding(view)?.had_users(&meta))
 }
@@ -101,10 +101,10 @@ pub fn had_users(view: &dyn View) -> Result<bool, ViewError> {
 /// # Errors
 /// Fails if a record cannot be read or encoded.
 pub fn found_from(
-    before: &dyn View,
+    before: &dyn StateReader,
     (cluster, name): (&ClusterId, &str),
     founding: FoundingRecord,
-) -> Result<Vec<Change>, ViewError> {
+) -> Result<Vec<StateChange>, StateError> {
     let mut meta = before.get_record::<Meta>(&())?.unwrap_or_default();
     meta.cluster = Some(cluster.clone());
     name.clone_into(&mut meta.name);
@@ -112,7 +112,7 @@ pub fn found_from(
     meta.raised_to = meta.raised_to.max(protocol::RECOVERY);
     meta.restored_at = founding.at;
     let users_skipped = self::founding(before)?.users_skipped;
-    let founding = skip_numbers(&mut meta, FoundingRecord { users_skipped, ..founding }, FOUNDED);
+    let founding = skip_numbers(&mut meta, FoundingRecord { users_skipped, ..founding }, RESTORE_MARGINS);
     let (meta_key, founding_key) = (stored_key::<Meta>(&()), stored_key::<Founding>(&()));
     let meta = stored_record::<Meta>(&meta_key, &meta)?;
     let founding = stored_record::<Founding>(&founding_key, &founding)?;
@@ -120,9 +120,9 @@ pub fn found_from(
 }
 
 /// Advances all counters and returns the updated founding record.
-pub(super) fn skip_numbers(meta: &mut MetaRecord, founding: FoundingRecord, margins: Margins) -> FoundingRecord {
+pub(super) fn skip_numbers(meta: &mut MetaRecord, founding: FoundingRecord, margins: CounterMargins) -> FoundingRecord {
     let had_users = founding.had_users(meta);
-    let of_people = [
+    let manual = [
         &mut meta.node_last,
         &mut meta.user_last,
         &mut meta.team_last,
@@ -130,9 +130,9 @@ pub(super) fn skip_numbers(meta: &mut MetaRecord, founding: FoundingRecord, marg
         &mut meta.pipeline_last,
         &mut meta.schedule_last,
     ];
-    of_people.into_iter().for_each(|counter| *counter += margins.of_people);
-    let of_programs = [&mut meta.run_last, &mut meta.batch_last];
-    of_programs.into_iter().for_each(|counter| *counter += margins.of_programs);
+    manual.into_iter().for_each(|counter| *counter += margins.manual);
+    let bulk = [&mut meta.run_last, &mut meta.batch_last];
+    bulk.into_iter().for_each(|counter| *counter += margins.bulk);
     let internal = [
         &mut meta.material_last,
         &mut meta.generation_last,
@@ -148,9 +148,9 @@ pub(super) fn skip_numbers(meta: &mut MetaRecord, founding: FoundingRecord, marg
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::core::view::Memory;
+    use crate::core::state_reader::MemoryState;
 
-    fn found(before: &Memory) -> Memory {
+    fn found(before: &MemoryState) -> MemoryState {
         let cluster = ClusterId::from_random(7);
         let changes = found_from(before, (&cluster, "lab"), FoundingRecord::default()).unwrap();
         changes.into_iter().map(|(key, record)| (key, record.unwrap())).collect()
@@ -162,7 +162,7 @@ mod tests {
             MetaRecord { node_last: 3, user_last: 2, generation_last: 900, materials: 5, ..Default::default() };
         let key = stored_key::<Meta>(&());
         let record = stored_record::<Meta>(&key, &before).unwrap();
-        let state = found(&Memory::from([(key, record)]));
+        let state = found(&MemoryState::from([(key, record)]));
         let after = state.get_record::<Meta>(&()).unwrap().unwrap();
         assert_eq!((after.node_last, after.user_last, after.materials), (100_003, 100_002, 5));
         assert!(after.generation_last > 900 + (1 << 35));
@@ -171,7 +171,7 @@ mod tests {
 
     #[test]
     fn a_state_without_a_backup_has_no_users_and_skips_small_ids() {
-        let state = found(&Memory::new());
+        let state = found(&MemoryState::new());
         assert!(!had_users(&state).unwrap());
         assert!(!had_users(&found(&state)).unwrap(), "also when it is founded once more");
         assert!(state.get_record::<Meta>(&()).unwrap().unwrap().user_last >= 100_000);

@@ -13,37 +13,37 @@
 //! - API responses ([`present`]).
 
 pub mod access;
-mod affinity;
 pub mod apply;
-pub mod audit;
+pub mod audit_event;
 pub mod balance;
 pub mod batches;
-pub mod calendar;
+mod clone_rate;
 pub mod command;
-pub mod departure;
-mod draft;
-pub mod form;
+pub mod concatenation;
+pub mod cron;
+pub mod dedup;
 pub mod founding;
+pub mod idle_expiry;
 pub mod input_folder;
-pub mod joins;
-pub mod keys;
-pub mod observed;
-pub mod operate;
+pub mod inventory;
+pub mod key_encoding;
+pub mod node_operations;
+pub mod node_preference;
+pub mod node_status;
+pub mod observations;
 pub mod orders;
-mod pace;
+pub mod parameter_schema;
 pub mod pipelines;
 pub mod placement;
 pub mod plan;
-pub mod preference;
 pub mod present;
-pub mod roster;
-pub mod same;
+pub mod removal_preview;
+mod replica_summary;
 pub mod schedules;
-pub mod settle;
-mod standing;
+pub mod state_reader;
 pub mod tables;
-pub mod uses;
-pub mod view;
+mod transaction;
+mod upload_affinity;
 
 #[cfg(test)]
 mod tests;

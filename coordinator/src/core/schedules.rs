@@ -2,12 +2,12 @@
 
 use super::{
     access::Principal,
-    batches::{Selection, deed, doer},
-    calendar,
-    command::Begins,
-    pipelines::choose,
-    tables::{DueSchedules, Manner, Materials, ScheduleRecord, Schedules},
-    view::{Typed, View, ViewError},
+    batches::{BatchSelection, dedup_key, find_previous_run},
+    command::ScheduledAction,
+    cron,
+    pipelines::resolve_pipeline,
+    state_reader::{StateError, StateReader, TableReader},
+    tables::{DueSchedules, Materials, RunOptions, ScheduleRecord, Schedules},
 };
 use microtome_proto::{
     ScheduleId, Timestamp,
@@ -17,7 +17,7 @@ use microtome_proto::{
 use std::collections::BTreeSet;
 
 /// Maximum number of schedules fired at a time.
-const AT_ONCE_MAX: usize = 20;
+const DUE_MAX: usize = 20;
 /// An occurrence overdue by this much was missed because there was no leader.
 const MISSED_AFTER_MS: u64 = 120_000;
 
@@ -25,9 +25,9 @@ const MISSED_AFTER_MS: u64 = 120_000;
 ///
 /// # Errors
 /// Fails if the state cannot be read.
-pub fn due(view: &dyn View, at: Timestamp) -> Result<Vec<(Timestamp, ScheduleId, ScheduleRecord)>, ViewError> {
+pub fn due(view: &dyn StateReader, at: Timestamp) -> Result<Vec<(Timestamp, ScheduleId, ScheduleRecord)>, StateError> {
     let mut all = Vec::new();
-    for entry in view.scan_keys::<DueSchedules>(&[], None).take(AT_ONCE_MAX) {
+    for entry in view.scan_keys::<DueSchedules>(&[], None).take(DUE_MAX) {
         let (due, id) = entry?;
         if due > at {
             break;
@@ -39,7 +39,7 @@ pub fn due(view: &dyn View, at: Timestamp) -> Result<Vec<(Timestamp, ScheduleId,
 
 /// Returns whether an occurrence was missed and should be skipped.
 pub fn is_missed(record: &ScheduleRecord, due: Timestamp, at: Timestamp) -> bool {
-    at.millis_since(due) > MISSED_AFTER_MS && record.wanted.missed == Missed::Skip && record.trigger().is_none()
+    at.millis_since(due) > MISSED_AFTER_MS && record.definition.missed == Missed::Skip && record.trigger().is_none()
 }
 
 /// Returns the next occurrence. `None` if there is none or the schedule is triggered by events.
@@ -47,23 +47,23 @@ pub fn next(record: &ScheduleRecord, at: Timestamp) -> Option<Timestamp> {
     if record.trigger().is_some() {
         return None;
     }
-    calendar::next(&record.wanted.cron, at).ok().flatten()
+    cron::next(&record.definition.cron, at).ok().flatten()
 }
 
 /// Checks whether a new schedule would trigger itself endlessly. Returns the schedule that closes the cycle.
 ///
 /// # Errors
 /// Fails if the state cannot be read.
-pub fn leads_back(view: &dyn View, wanted: &CreateSchedule) -> Result<Option<ScheduleId>, ViewError> {
+pub fn find_cycle(view: &dyn StateReader, request: &CreateSchedule) -> Result<Option<ScheduleId>, StateError> {
     let all = view.scan_records::<Schedules>(&[], None).collect::<Result<Vec<_>, _>>()?;
-    let (mut seen, mut next) = (BTreeSet::new(), vec![(None, wanted)]);
+    let (mut visited, mut next) = (BTreeSet::new(), vec![(None, request)]);
     while let Some((id, schedule)) = next.pop() {
-        if id.is_some() && begins_by(wanted, id, schedule) {
+        if id.is_some() && is_triggered_by(request, id, schedule) {
             return Ok(id.cloned());
         }
         for (other, record) in &all {
-            if begins_by(&record.wanted, id, schedule) && seen.insert(other) {
-                next.push((Some(other), &record.wanted));
+            if is_triggered_by(&record.definition, id, schedule) && visited.insert(other) {
+                next.push((Some(other), &record.definition));
             }
         }
     }
@@ -71,15 +71,15 @@ pub fn leads_back(view: &dyn View, wanted: &CreateSchedule) -> Result<Option<Sch
 }
 
 /// Returns whether a schedule is triggered by another one's completion or outputs.
-fn begins_by(wanted: &CreateSchedule, other: Option<&ScheduleId>, schedule: &CreateSchedule) -> bool {
+fn is_triggered_by(request: &CreateSchedule, other: Option<&ScheduleId>, schedule: &CreateSchedule) -> bool {
     let arrives = |to: &Destination| {
-        let beginning = to.key.split('{').next().unwrap_or_default();
-        let prefix = &wanted.batch.prefix;
-        wanted.batch.space.as_ref() == Some(&to.space)
-            && (beginning.starts_with(prefix.as_str()) || prefix.starts_with(beginning))
+        let key_prefix = to.key.split('{').next().unwrap_or_default();
+        let prefix = &request.batch.prefix;
+        request.batch.space.as_ref() == Some(&to.space)
+            && (key_prefix.starts_with(prefix.as_str()) || prefix.starts_with(key_prefix))
     };
-    (other.is_some() && wanted.after.as_ref() == other)
-        || (wanted.on_arrival && schedule.batch.to.as_ref().is_some_and(arrives))
+    (other.is_some() && request.after.as_ref() == other)
+        || (request.on_arrival && schedule.batch.to.as_ref().is_some_and(arrives))
 }
 
 /// Prepares the input selection for a schedule, or returns why it cannot start. Skips inputs that are deleted, no
@@ -87,48 +87,49 @@ fn begins_by(wanted: &CreateSchedule, other: Option<&ScheduleId>, schedule: &Cre
 ///
 /// # Errors
 /// Fails if the state cannot be read.
-pub fn prepare(view: &dyn View, record: &ScheduleRecord) -> Result<Result<Selection, String>, ViewError> {
-    let mut wanted = record.wanted.batch.clone();
-    let Some(pipeline) = choose(view, &wanted.pipeline)? else {
-        return Ok(Err(format!("the pipeline '{}' no longer exists", wanted.pipeline)));
+pub fn prepare(view: &dyn StateReader, record: &ScheduleRecord) -> Result<Result<BatchSelection, String>, StateError> {
+    let mut request = record.definition.batch.clone();
+    let Some(pipeline) = resolve_pipeline(view, &request.pipeline)? else {
+        return Ok(Err(format!("the pipeline '{}' no longer exists", request.pipeline)));
     };
     // The pipeline may have been upgraded since the schedule was created.
-    if let Err(reason) = pipeline.fits(view, &wanted.inputs, &wanted.parameters)? {
+    if let Err(reason) = pipeline.validate_parameters(view, &request.inputs, &request.parameters)? {
         return Ok(Err(reason));
     }
-    let manner = match pipeline.manner(view, &wanted.parameters, None)? {
-        Ok(manner) => Manner { priority: wanted.priority, to: wanted.to.clone(), ..manner },
+    let options = match pipeline.options(view, &request.parameters, None)? {
+        Ok(options) => RunOptions { priority: request.priority, to: request.to.clone(), ..options },
         Err(reason) => return Ok(Err(reason)),
     };
-    wanted.pipeline = pipeline.title();
-    wanted.name = Some(record.wanted.name.clone());
+    request.pipeline = pipeline.title();
+    request.name = Some(record.definition.name.clone());
     let owner = Principal::of_owner(view, record.owner.as_ref())?;
-    if let Some(to) = &wanted.to {
+    if let Some(to) = &request.to {
         let rights = owner.rights_in(view, &to.space)?;
         if !rights.read || !rights.write {
             return Ok(Err(format!("the schedule's owner may no longer overwrite files in the space '{}'", to.space)));
         }
     }
     let mut inputs = Vec::new();
-    for input in &wanted.inputs {
+    for input in &request.inputs {
         let Some(material) = view.get_record::<Materials>(input)?.filter(|material| !material.is_deleted()) else {
             continue;
         };
-        let deed = deed(&wanted.pipeline, &wanted.parameters, &manner, std::slice::from_ref(input));
-        let is_done =
-            !wanted.force && !wanted.together && doer(view, &deed)?.is_some_and(|(_, state)| state.is_final());
+        let key = dedup_key(&request.pipeline, &request.parameters, &options, std::slice::from_ref(input));
+        let is_done = !request.force
+            && !request.together
+            && find_previous_run(view, &key)?.is_some_and(|(_, state)| state.is_final());
         if !is_done && owner.rights_on(view, input, &material)?.read {
             inputs.push(input.clone());
         }
     }
-    wanted.inputs = inputs;
-    Ok(Ok(Selection::new(owner, wanted, manner, pipeline.inputs())))
+    request.inputs = inputs;
+    Ok(Ok(BatchSelection::new(owner, request, options, pipeline.inputs())))
 }
 
 /// Converts a finished selection into the schedule's action.
-pub fn begins(selection: Selection, record: &ScheduleRecord) -> Begins {
+pub fn scheduled_action(selection: BatchSelection, record: &ScheduleRecord) -> ScheduledAction {
     match selection.batch(record.owner.clone()) {
-        Ok(batch) => Begins::Batch { batch: Box::new(batch) },
-        Err(reason) => Begins::Nothing { reason },
+        Ok(batch) => ScheduledAction::Batch { batch: Box::new(batch) },
+        Err(reason) => ScheduledAction::Nothing { reason },
     }
 }

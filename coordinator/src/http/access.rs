@@ -9,8 +9,8 @@ use crate::{
     core::{
         access::{Principal, Rights},
         command::Actor,
+        state_reader::{StateError, StateReader, TableReader as _},
         tables::{Materials, Sessions, Users},
-        view::{Typed as _, View, ViewError},
     },
 };
 use axum::{
@@ -26,18 +26,18 @@ use microtome_proto::{
     material::Owner,
     token::Role,
 };
-use microtome_server::auth::Asker;
+use microtome_server::auth::Caller;
 use std::sync::Arc;
 
 /// The permission that a route requires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Need {
+enum RequiredPermission {
     /// Any valid token.
     Token,
     /// Checked by the handler, which inspects the body or filters a list.
     Handler,
     /// A valid token, plus the handler's own checks.
-    Known,
+    TokenAndHandler,
     /// Read access to the material in the path.
     Read,
     /// Permission to change that material.
@@ -48,7 +48,7 @@ enum Need {
     Administrator,
 }
 
-impl Need {
+impl RequiredPermission {
     fn of(method: &Method, route: &str) -> Self {
         let reads = matches!(*method, Method::GET | Method::HEAD);
         match (method.as_str(), route) {
@@ -57,21 +57,21 @@ impl Need {
             (_, "/v1/materials" | "/v1/spaces") if reads => Self::Handler,
             (_, "/v1/spaces/{space}" | "/v1/spaces/{space}/files" | "/v1/spaces/{space}/files/{*key}") => Self::Handler,
             (_, "/v1/me") if reads => Self::Token,
-            ("PATCH", "/v1/me") => Self::Known,
+            ("PATCH", "/v1/me") => Self::TokenAndHandler,
             ("PUT", "/v1/me/password") | ("POST", "/v1/logout" | "/v1/tokens/revoke") => Self::Token,
             // The handler checks ownership.
-            (_, "/v1/users/{id}" | "/v1/users/{id}/sessions") if reads => Self::Known,
-            ("DELETE", "/v1/users/{id}/sessions/{session}") => Self::Known,
-            (_, "/v1/people") if reads => Self::Known,
-            (_, route) if is_of_makers(route) => Self::Known,
+            (_, "/v1/users/{id}" | "/v1/users/{id}/sessions") if reads => Self::TokenAndHandler,
+            ("DELETE", "/v1/users/{id}/sessions/{session}") => Self::TokenAndHandler,
+            (_, "/v1/people") if reads => Self::TokenAndHandler,
+            (_, route) if is_owned_resource_route(route) => Self::TokenAndHandler,
             (_, "/v1/runs" | "/v1/runs/{id}" | "/v1/runs/{id}/outputs" | "/v1/runs/{id}/logs/{stream}") if reads => {
-                Self::Known
+                Self::TokenAndHandler
             }
             ("POST", "/v1/runs" | "/v1/runs/{id}/pause" | "/v1/runs/{id}/resume" | "/v1/runs/{id}/cancel") => {
-                Self::Known
+                Self::TokenAndHandler
             }
             // Events are filtered by read access.
-            (_, "/v1/events") if reads => Self::Known,
+            (_, "/v1/events") if reads => Self::TokenAndHandler,
             ("PATCH", "/v1/materials/{id}") => Self::Change,
             ("DELETE", "/v1/materials/{id}") => Self::Delete,
             ("POST", "/v1/materials/{id}/tokens") => Self::Read,
@@ -79,20 +79,20 @@ impl Need {
             (_, "/v1/pipelines" | "/v1/pipelines/{id}" | "/v1/pipelines/{id}/documents/{*path}") if reads => {
                 Self::Token
             }
-            (_, route) if reads && is_of_material(route) => Self::Read,
+            (_, route) if reads && is_material_route(route) => Self::Read,
             _ => Self::Administrator,
         }
     }
 }
 
 /// Whether the route serves owned resources, which its handler hides from other users.
-fn is_of_makers(route: &str) -> bool {
+fn is_owned_resource_route(route: &str) -> bool {
     ["/v1/teams", "/v1/cases", "/v1/invitations", "/v1/batches", "/v1/schedules"]
         .iter()
         .any(|start| route.strip_prefix(start).is_some_and(|rest| rest.is_empty() || rest.starts_with('/')))
 }
 
-fn is_of_material(route: &str) -> bool {
+fn is_material_route(route: &str) -> bool {
     ["/v1/materials/{id}", "/tiles/{id}/", "/dzi/{name}", "/iiif/{version}/{id}", "/regions/{id}"]
         .iter()
         .any(|start| route.starts_with(start))
@@ -102,18 +102,18 @@ fn is_of_material(route: &str) -> bool {
 /// material.
 pub(super) async fn guard(State(app): Shared, request: Request, next: Next) -> Response {
     let (mut parts, body) = request.into_parts();
-    let asker = match Asker::of(&parts.extensions) {
+    let caller = match Caller::of(&parts.extensions) {
         // Requests that need no token, such as preflights, have no caller and do not read the state.
         Err(_) if parts.method == Method::OPTIONS => return next.run(Request::from_parts(parts, body)).await,
         Err(problem) => return problem.into_response(),
-        Ok(asker) => asker.clone(),
+        Ok(caller) => caller.clone(),
     };
-    if let Err(problem) = app.meet(&asker).await {
+    if let Err(problem) = app.record_activity(&caller).await {
         return problem.into_response();
     }
-    let read = match asker.is_by_books() {
-        true => app.admit(&mut parts, &asker).await,
-        false => Ok(app.auth.material_needing_token(&asker, (&parts.method, &parts.uri, &parts.headers))),
+    let read = match caller.needs_permission_check() {
+        true => app.authorise(&mut parts, &caller).await,
+        false => Ok(app.auth.material_needing_token(&caller, (&parts.method, &parts.uri, &parts.headers))),
     };
     let read = match read {
         Ok(read) => read,
@@ -122,7 +122,7 @@ pub(super) async fn guard(State(app): Shared, request: Request, next: Next) -> R
     let mut response = next.run(Request::from_parts(parts, body)).await;
     if let Some(id) = read
         && response.status() == StatusCode::TEMPORARY_REDIRECT
-        && let Err(problem) = app.auth.hand_on(&asker, &id, &mut response)
+        && let Err(problem) = app.auth.add_redirect_token(&caller, &id, &mut response)
     {
         return problem.into_response();
     }
@@ -131,22 +131,31 @@ pub(super) async fn guard(State(app): Shared, request: Request, next: Next) -> R
 
 impl App {
     /// Checks the route's permission. Returns the material that the request is about, if any.
-    async fn admit(&self, parts: &mut Parts, asker: &Asker) -> Result<Option<MaterialId>, Problem> {
+    async fn authorise(&self, parts: &mut Parts, caller: &Caller) -> Result<Option<MaterialId>, Problem> {
         let route = parts.extract::<MatchedPath>().await;
         let route = route.as_ref().map_or("", MatchedPath::as_str);
-        let need = Need::of(&parts.method, route);
+        let required = RequiredPermission::of(&parts.method, route);
         self.group.linearize_by_lease().await?;
-        let principal = self.principal(asker)?;
-        if principal == Principal::Nobody && need != Need::Read && need != Need::Handler {
+        let principal = self.principal(caller)?;
+        if principal == Principal::Anonymous
+            && required != RequiredPermission::Read
+            && required != RequiredPermission::Handler
+        {
             return Err(denied(&principal, ""));
         }
-        let allows: fn(Rights) -> bool = match need {
-            Need::Token | Need::Known | Need::Handler => return Ok(None),
-            Need::Administrator if self.books(|view| principal.is_administrator(view))? => return Ok(None),
-            Need::Administrator => return Err(forbidden("only an administrator of the cluster may do this")),
-            Need::Read => |rights| rights.read,
-            Need::Change => |rights| rights.change,
-            Need::Delete => |rights| rights.delete,
+        let allows: fn(Rights) -> bool = match required {
+            RequiredPermission::Token | RequiredPermission::TokenAndHandler | RequiredPermission::Handler => {
+                return Ok(None);
+            }
+            RequiredPermission::Administrator if self.read_state(|view| principal.is_administrator(view))? => {
+                return Ok(None);
+            }
+            RequiredPermission::Administrator => {
+                return Err(forbidden("only an administrator of the cluster may do this"));
+            }
+            RequiredPermission::Read => |rights| rights.read,
+            RequiredPermission::Change => |rights| rights.change,
+            RequiredPermission::Delete => |rights| rights.delete,
         };
         let id = material_in(
             &parts
@@ -158,7 +167,7 @@ impl App {
         let Some(id) = id else { return Ok(None) };
         match self.rights_on(&principal, &id)? {
             // Do not reveal to anonymous callers whether a material exists.
-            None if principal == Principal::Nobody => Err(denied(&principal, "")),
+            None if principal == Principal::Anonymous => Err(denied(&principal, "")),
             Some(rights) if !allows(rights) => {
                 Err(denied(&principal, &format!("you do not have this permission on {id}")))
             }
@@ -170,22 +179,22 @@ impl App {
     ///
     /// # Errors
     /// `token_revoked` if the token's session has ended.
-    pub(super) fn principal(&self, asker: &Asker) -> Result<Principal, Problem> {
-        match asker.bearer() {
+    pub(super) fn principal(&self, caller: &Caller) -> Result<Principal, Problem> {
+        match caller.bearer() {
             Some(bearer) => self.principal_of(&Reader::from(bearer), bearer.material.as_ref()),
-            None => Ok(if asker.is_by_books() { Principal::Nobody } else { Principal::Administrator }),
+            None => Ok(if caller.needs_permission_check() { Principal::Anonymous } else { Principal::Administrator }),
         }
     }
 
     /// Returns the caller's account, if any. Also works for administrators from an identity provider.
-    pub(super) fn account_of(&self, asker: &Asker) -> Result<Option<UserId>, Problem> {
-        if let Some(user) = self.principal(asker)?.user() {
+    pub(super) fn account_of(&self, caller: &Caller) -> Result<Option<UserId>, Problem> {
+        if let Some(user) = self.principal(caller)?.user() {
             return Ok(Some(user.clone()));
         }
-        match asker.bearer().and_then(|bearer| bearer.person.as_ref()) {
+        match caller.bearer().and_then(|bearer| bearer.person.as_ref()) {
             Some(person) => {
-                let is_there = self.books(|view| view.get_record::<Users>(&person.user))?.is_some();
-                Ok(is_there.then(|| person.user.clone()))
+                let exists = self.read_state(|view| view.get_record::<Users>(&person.user))?.is_some();
+                Ok(exists.then(|| person.user.clone()))
             }
             None => Ok(None),
         }
@@ -199,12 +208,12 @@ impl App {
             Role::Server | Role::Administrator => Principal::Administrator,
             Role::Member => {
                 let account = match &bearer.user {
-                    Some(id) => self.books(|view| view.get_record::<Users>(id))?.map(|user| (id, user)),
+                    Some(id) => self.read_state(|view| view.get_record::<Users>(id))?.map(|user| (id, user)),
                     None => None,
                 };
                 match (account, &bearer.space, &bearer.user) {
-                    (Some((_, user)), ..) if user.disabled => return Err(shut_out()),
-                    (Some((id, _)), Some(_), _) => Principal::Person(id.clone(), owner(&bearer.space)),
+                    (Some((_, user)), ..) if user.disabled => return Err(account_disabled()),
+                    (Some((id, _)), Some(_), _) => Principal::ProviderUser(id.clone(), owner(&bearer.space)),
                     // A user without an account has no rights.
                     (_, None, Some(id)) => Principal::User(id.clone()),
                     _ => Principal::Member(owner(&bearer.space)),
@@ -214,7 +223,7 @@ impl App {
             Role::Viewer => Principal::Viewer(material.cloned().ok_or_else(ended)?),
             Role::User => {
                 let session = bearer.session.as_ref().ok_or_else(ended)?;
-                let session = self.books(|view| view.get_record::<Sessions>(session))?.ok_or_else(ended)?;
+                let session = self.read_state(|view| view.get_record::<Sessions>(session))?.ok_or_else(ended)?;
                 if session.user.as_str() != bearer.name || session.ends_at <= Timestamp::now() {
                     return Err(ended());
                 }
@@ -224,7 +233,7 @@ impl App {
     }
 
     /// Checks on behalf of a node that `reader` may read a material.
-    pub(super) fn must_read(&self, reader: &Reader, id: &MaterialId) -> Result<(), Problem> {
+    pub(super) fn require_read(&self, reader: &Reader, id: &MaterialId) -> Result<(), Problem> {
         let principal = self.principal_of(reader, None)?;
         match self.rights_on(&principal, id)? {
             Some(rights) if rights.read => Ok(()),
@@ -235,37 +244,40 @@ impl App {
 
     /// Returns the principal's rights on a material, or `None` if it does not exist.
     pub(super) fn rights_on(&self, principal: &Principal, id: &MaterialId) -> Result<Option<Rights>, Problem> {
-        self.books(|view| match view.get_record::<Materials>(id)? {
+        self.read_state(|view| match view.get_record::<Materials>(id)? {
             Some(record) => principal.rights_on(view, id, &record).map(Some),
             None => Ok(None),
         })
     }
 
     /// Reads this coordinator's copy of the cluster state.
-    pub(super) fn books<T>(&self, read: impl FnOnce(&dyn View) -> Result<T, ViewError>) -> Result<T, Problem> {
+    pub(super) fn read_state<T>(
+        &self,
+        read: impl FnOnce(&dyn StateReader) -> Result<T, StateError>,
+    ) -> Result<T, Problem> {
         self.group.read(read).map_err(|error| unreadable(&error))
     }
 }
 
 /// Extractor for the actor to record in the audit log. `None` if a server acts on its own behalf.
-pub(super) struct By(pub(super) Option<Actor>);
+pub(super) struct RequestActor(pub(super) Option<Actor>);
 
-impl By {
+impl RequestActor {
     pub(super) async fn of(app: &App, parts: &Parts) -> Result<Self, Problem> {
-        let asker = Asker::of(&parts.extensions)?;
-        let name = match asker.bearer().map(|bearer| bearer.role) {
+        let caller = Caller::of(&parts.extensions)?;
+        let name = match caller.bearer().map(|bearer| bearer.role) {
             // A server may act on behalf of a user.
             Some(Role::Server) => match parts.headers.get(ASKED_BY).map(HeaderValue::to_str) {
                 Some(Ok(name)) => name,
                 _ => return Ok(Self(None)),
             },
-            _ => asker.name(),
+            _ => caller.name(),
         };
-        Ok(Self(Some(Actor { name: name.to_owned(), address: leader::address(app, parts).await })))
+        Ok(Self(Some(Actor { name: name.to_owned(), address: leader::verified_peer(app, parts).await })))
     }
 }
 
-impl FromRequestParts<Arc<App>> for By {
+impl FromRequestParts<Arc<App>> for RequestActor {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Self, Problem> {
@@ -275,7 +287,7 @@ impl FromRequestParts<Arc<App>> for By {
 
 /// Extracts the material id from the path.
 fn material_in(params: &RawPathParams) -> Option<MaterialId> {
-    let named = |wanted: &str| params.iter().find(|(name, _)| *name == wanted).map(|(_, value)| value);
+    let named = |expected: &str| params.iter().find(|(name, _)| *name == expected).map(|(_, value)| value);
     match (named("id"), named("name")) {
         (Some(id), _) => id.parse().ok(),
         (None, Some(name)) => name.strip_suffix(".dzi").or(name.strip_suffix("_files"))?.parse().ok(),
@@ -286,13 +298,13 @@ fn material_in(params: &RawPathParams) -> Option<MaterialId> {
 /// Returns 401 for anonymous callers and 403 for all others.
 pub(super) fn denied(principal: &Principal, detail: &str) -> Problem {
     match principal {
-        Principal::Nobody => Problem::new(Code::Unauthorized, "the request carries no token"),
+        Principal::Anonymous => Problem::new(Code::Unauthorized, "the request carries no token"),
         _ => forbidden(detail),
     }
 }
 
 /// The error for a disabled account from an identity provider.
-pub(super) fn shut_out() -> Problem {
+pub(super) fn account_disabled() -> Problem {
     forbidden("your account is disabled: ask an administrator of the cluster")
 }
 
@@ -306,9 +318,9 @@ mod tests {
 
     #[test]
     fn unlisted_routes_require_an_administrator() {
-        let need = |request: &str| {
+        let required = |request: &str| {
             let (method, route) = request.split_once(' ').unwrap();
-            Need::of(&method.parse().unwrap(), route)
+            RequiredPermission::of(&method.parse().unwrap(), route)
         };
         for request in [
             "PUT /v1/materials/{id}",
@@ -329,42 +341,42 @@ mod tests {
             "GET /v1/teamsters",
             "GET ",
         ] {
-            assert_eq!(need(request), Need::Administrator, "{request}");
+            assert_eq!(required(request), RequiredPermission::Administrator, "{request}");
         }
-        for (request, wanted) in [
-            ("GET /v1/materials/{id}", Need::Read),
-            ("HEAD /v1/materials/{id}/file", Need::Read),
-            ("GET /tiles/{id}/{*rest}", Need::Read),
-            ("GET /dzi/{name}", Need::Read),
-            ("GET /iiif/{version}/{id}/{*rest}", Need::Read),
-            ("GET /regions/{id}", Need::Read),
-            ("POST /v1/materials/{id}/tokens", Need::Read),
-            ("PATCH /v1/materials/{id}", Need::Change),
-            ("DELETE /v1/materials/{id}", Need::Delete),
-            ("POST /v1/uploads", Need::Handler),
-            ("GET /v1/materials", Need::Handler),
-            ("PUT /v1/spaces/{space}/files/{*key}", Need::Handler),
-            ("GET /v1/me", Need::Token),
-            ("PUT /v1/me/password", Need::Token),
-            ("POST /v1/logout", Need::Token),
-            ("POST /v1/tokens/revoke", Need::Token),
-            ("GET /v1/users/{id}", Need::Known),
-            ("PUT /v1/teams/{id}/members/{user}", Need::Known),
-            ("DELETE /v1/cases/{id}", Need::Known),
-            ("POST /v1/runs", Need::Known),
-            ("POST /v1/runs/{id}/cancel", Need::Known),
-            ("GET /v1/runs/{id}/logs/{stream}", Need::Known),
-            ("GET /v1/events", Need::Known),
-            ("POST /v1/batches", Need::Known),
-            ("DELETE /v1/schedules/{id}", Need::Known),
-            ("GET /v1/cluster", Need::Token),
-            ("PATCH /v1/me", Need::Known),
-            ("GET /v1/people", Need::Known),
-            ("POST /v1/invitations", Need::Known),
-            ("DELETE /v1/invitations/{id}", Need::Known),
-            ("POST /v1/invitations/accept", Need::Known),
+        for (request, expected) in [
+            ("GET /v1/materials/{id}", RequiredPermission::Read),
+            ("HEAD /v1/materials/{id}/file", RequiredPermission::Read),
+            ("GET /tiles/{id}/{*rest}", RequiredPermission::Read),
+            ("GET /dzi/{name}", RequiredPermission::Read),
+            ("GET /iiif/{version}/{id}/{*rest}", RequiredPermission::Read),
+            ("GET /regions/{id}", RequiredPermission::Read),
+            ("POST /v1/materials/{id}/tokens", RequiredPermission::Read),
+            ("PATCH /v1/materials/{id}", RequiredPermission::Change),
+            ("DELETE /v1/materials/{id}", RequiredPermission::Delete),
+            ("POST /v1/uploads", RequiredPermission::Handler),
+            ("GET /v1/materials", RequiredPermission::Handler),
+            ("PUT /v1/spaces/{space}/files/{*key}", RequiredPermission::Handler),
+            ("GET /v1/me", RequiredPermission::Token),
+            ("PUT /v1/me/password", RequiredPermission::Token),
+            ("POST /v1/logout", RequiredPermission::Token),
+            ("POST /v1/tokens/revoke", RequiredPermission::Token),
+            ("GET /v1/users/{id}", RequiredPermission::TokenAndHandler),
+            ("PUT /v1/teams/{id}/members/{user}", RequiredPermission::TokenAndHandler),
+            ("DELETE /v1/cases/{id}", RequiredPermission::TokenAndHandler),
+            ("POST /v1/runs", RequiredPermission::TokenAndHandler),
+            ("POST /v1/runs/{id}/cancel", RequiredPermission::TokenAndHandler),
+            ("GET /v1/runs/{id}/logs/{stream}", RequiredPermission::TokenAndHandler),
+            ("GET /v1/events", RequiredPermission::TokenAndHandler),
+            ("POST /v1/batches", RequiredPermission::TokenAndHandler),
+            ("DELETE /v1/schedules/{id}", RequiredPermission::TokenAndHandler),
+            ("GET /v1/cluster", RequiredPermission::Token),
+            ("PATCH /v1/me", RequiredPermission::TokenAndHandler),
+            ("GET /v1/people", RequiredPermission::TokenAndHandler),
+            ("POST /v1/invitations", RequiredPermission::TokenAndHandler),
+            ("DELETE /v1/invitations/{id}", RequiredPermission::TokenAndHandler),
+            ("POST /v1/invitations/accept", RequiredPermission::TokenAndHandler),
         ] {
-            assert_eq!(need(request), wanted, "{request}");
+            assert_eq!(required(request), expected, "{request}");
         }
     }
 }

@@ -1,36 +1,36 @@
 //! Records user activity and creates accounts for users of identity providers. Both are triggered by requests, at most
 //! once per hour and user.
 
-use super::{App, access::shut_out};
+use super::{App, access::account_disabled};
 use crate::core::{
-    command::{AccountCommand, Command, PeopleCommand, ProviderUser},
+    command::{AccountCommand, Command, ProviderUser, UserLifecycleCommand},
+    state_reader::TableReader as _,
     tables::{UserRecord, Users},
-    view::Typed as _,
 };
 use microtome_proto::{
     Problem, Timestamp, UserId, protocol,
     token::{Bearer, Person, Role},
 };
-use microtome_server::auth::Asker;
+use microtome_server::auth::Caller;
 use parking_lot::Mutex;
 use std::{collections::HashSet, sync::Arc};
 
 /// Resolution of the last-activity time, in milliseconds.
-const EXACT_TO_MS: i64 = 3_600_000;
+const RESOLUTION_MS: i64 = 3_600_000;
 /// Maximum number of concurrent activity writes.
 const WRITING_MAX: usize = 64;
 
 /// Users whose activity is being written.
 #[derive(Default)]
-pub(super) struct Writing(Arc<Mutex<HashSet<UserId>>>);
+pub(super) struct ActivityWrites(Arc<Mutex<HashSet<UserId>>>);
 
 impl App {
     /// Records that a user is active. Users of an identity provider get an account on their first request.
     ///
     /// # Errors
     /// Fails if the account cannot be created or is disabled.
-    pub(super) async fn meet(&self, asker: &Asker) -> Result<(), Problem> {
-        let Some(bearer) = asker.bearer() else { return Ok(()) };
+    pub(super) async fn record_activity(&self, caller: &Caller) -> Result<(), Problem> {
+        let Some(bearer) = caller.bearer() else { return Ok(()) };
         let user = match (&bearer.person, bearer.role) {
             (Some(person), _) => person.user.clone(),
             (None, Role::User) => match bearer.name.parse() {
@@ -42,17 +42,19 @@ impl App {
         if self.group.protocol() < protocol::RECOVERY {
             return Ok(());
         }
-        let record = self.books(|view| view.get_record::<Users>(&user))?;
+        let record = self.read_state(|view| view.get_record::<Users>(&user))?;
         let Some(person) = &bearer.person else {
-            if record.is_some_and(|record| is_old(&record)) {
-                self.write(user.clone(), PeopleCommand::Active { user });
+            if record.is_some_and(|record| is_activity_stale(&record)) {
+                self.propose_in_background(user.clone(), UserLifecycleCommand::Active { user });
             }
             return Ok(());
         };
-        let command = || PeopleCommand::Meet(Box::new(provider_user(bearer, person)));
+        let command = || UserLifecycleCommand::SyncProviderUser(Box::new(provider_user(bearer, person)));
         match record {
-            Some(record) if record.disabled => return Err(shut_out()),
-            Some(record) if is_old(&record) || differs(&record, person) => self.write(user, command()),
+            Some(record) if record.disabled => return Err(account_disabled()),
+            Some(record) if is_activity_stale(&record) || differs(&record, person) => {
+                self.propose_in_background(user, command())
+            }
             Some(_) => {}
             None => drop(self.propose_for_people(None, command()).await?),
         }
@@ -60,8 +62,8 @@ impl App {
     }
 
     /// Proposes the command without delaying the request.
-    fn write(&self, user: UserId, command: PeopleCommand) {
-        let writing = Arc::clone(&self.writing.0);
+    fn propose_in_background(&self, user: UserId, command: UserLifecycleCommand) {
+        let writing = Arc::clone(&self.activity_writes.0);
         {
             let mut writing = writing.lock();
             if writing.len() >= WRITING_MAX || !writing.insert(user.clone()) {
@@ -70,7 +72,7 @@ impl App {
         }
         let group = Arc::clone(&self.group);
         tokio::spawn(async move {
-            if let Err(error) = group.propose(Command::Account(AccountCommand::People(command))).await {
+            if let Err(error) = group.propose(Command::Account(AccountCommand::Lifecycle(command))).await {
                 tracing::debug!(%error, "cannot record user activity; will retry");
             }
             writing.lock().remove(&user);
@@ -78,14 +80,14 @@ impl App {
     }
 }
 
-fn is_old(record: &UserRecord) -> bool {
+fn is_activity_stale(record: &UserRecord) -> bool {
     let now = Timestamp::now().as_millis();
-    record.last_active_at.is_none_or(|at| now - at.as_millis() >= EXACT_TO_MS)
+    record.last_active_at.is_none_or(|at| now - at.as_millis() >= RESOLUTION_MS)
 }
 
 /// Whether the token has a new display name or e-mail address.
 fn differs(record: &UserRecord, person: &Person) -> bool {
-    let is_other = |told: &Option<String>, known: &Option<String>| told.is_some() && told != known;
+    let is_other = |claimed: &Option<String>, stored: &Option<String>| claimed.is_some() && claimed != stored;
     is_other(&person.display_name, &record.display_name) || is_other(&person.email, &record.email)
 }
 

@@ -10,60 +10,60 @@ use microtome_proto::{
 use microtome_server::ClientAddresses;
 
 /// A response that contains server URLs.
-pub(super) trait Addresses {
+pub(super) trait HasAddresses {
     fn addresses(&mut self) -> Vec<&mut String>;
 }
 
 /// Rewrites the URLs for `client` and wraps the value in a JSON response.
-pub(super) fn shown<T: Addresses>(client: &ClientAddresses, mut answer: T) -> axum::Json<T> {
-    rewrite(client, &mut answer);
-    axum::Json(answer)
+pub(super) fn json_for<T: HasAddresses>(client: &ClientAddresses, mut value: T) -> axum::Json<T> {
+    rewrite(client, &mut value);
+    axum::Json(value)
 }
 
 /// Replaces server URLs with those that the client can use.
-pub(super) fn rewrite<T: Addresses>(client: &ClientAddresses, answer: &mut T) {
-    for address in answer.addresses() {
+pub(super) fn rewrite<T: HasAddresses>(client: &ClientAddresses, value: &mut T) {
+    for address in value.addresses() {
         *address = client.address(address).into_owned();
     }
 }
 
-impl Addresses for Material {
+impl HasAddresses for Material {
     fn addresses(&mut self) -> Vec<&mut String> {
         self.replicas.iter_mut().map(|replica| &mut replica.url).chain(&mut self.upload_url).collect()
     }
 }
 
-impl Addresses for Node {
+impl HasAddresses for Node {
     fn addresses(&mut self) -> Vec<&mut String> {
         vec![&mut self.url]
     }
 }
 
-impl Addresses for Candidate {
+impl HasAddresses for Candidate {
     fn addresses(&mut self) -> Vec<&mut String> {
         vec![&mut self.url]
     }
 }
 
-impl Addresses for Coordinator {
+impl HasAddresses for Coordinator {
     fn addresses(&mut self) -> Vec<&mut String> {
         vec![&mut self.url]
     }
 }
 
-impl Addresses for Cluster {
+impl HasAddresses for Cluster {
     fn addresses(&mut self) -> Vec<&mut String> {
         self.coordinators.addresses()
     }
 }
 
-impl<T: Addresses> Addresses for Vec<T> {
+impl<T: HasAddresses> HasAddresses for Vec<T> {
     fn addresses(&mut self) -> Vec<&mut String> {
         self.iter_mut().flat_map(T::addresses).collect()
     }
 }
 
-impl<T: Addresses> Addresses for Page<T> {
+impl<T: HasAddresses> HasAddresses for Page<T> {
     fn addresses(&mut self) -> Vec<&mut String> {
         self.items.addresses()
     }

@@ -14,5 +14,5 @@ pub(super) async fn list(
     State(app): Shared,
     Query(query): Query<PageQuery>,
 ) -> Result<axum::Json<Page<AuditEntry>>, Problem> {
-    app.show(|scene| scene.audit(&query)).await.map(axum::Json)
+    app.read(|snapshot| snapshot.audit(&query)).await.map(axum::Json)
 }

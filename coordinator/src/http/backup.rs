@@ -2,8 +2,8 @@
 
 use super::{App, Shared};
 use crate::{
-    backup::{self, Header},
-    core::{tables::Meta, view::Typed as _},
+    backup::{self, BackupHeader},
+    core::{state_reader::TableReader as _, tables::Meta},
 };
 use axum::{
     body::Body,
@@ -31,7 +31,7 @@ pub(super) async fn show(State(app): Shared) -> Result<Response, Problem> {
     let (sender, receiver) = mpsc::channel(CHUNKS_MAX);
     let state = Arc::clone(app.group.state());
     spawn_blocking(move || {
-        let mut to = BufWriter::with_capacity(CHUNK_LEN, Chunks(sender.clone()));
+        let mut to = BufWriter::with_capacity(CHUNK_LEN, ChunkWriter(sender.clone()));
         if let Err(error) = backup::write(&state, header, &mut to) {
             tracing::warn!(%error, "a backup could not be completed");
             // Abort the response so that the client does not mistake it for a complete backup.
@@ -43,29 +43,29 @@ pub(super) async fn show(State(app): Shared) -> Result<Response, Problem> {
     });
     let headers: [(HeaderName, HeaderValue); 2] = [
         (header::CONTENT_TYPE, HeaderValue::from_static("application/octet-stream")),
-        (header::CONTENT_DISPOSITION, HeaderValue::try_from(name).map_err(|_| unnamed())?),
+        (header::CONTENT_DISPOSITION, HeaderValue::try_from(name).map_err(|_| not_initialised())?),
     ];
     Ok((headers, Body::from_stream(chunks)).into_response())
 }
 
 impl App {
-    fn backup_header(&self) -> Result<Header, Problem> {
-        let meta = self.books(|view| view.get_record::<Meta>(&()))?.unwrap_or_default();
+    fn backup_header(&self) -> Result<BackupHeader, Problem> {
+        let meta = self.read_state(|view| view.get_record::<Meta>(&()))?.unwrap_or_default();
         let protocol = meta.protocol();
-        let cluster = meta.cluster.ok_or_else(unnamed)?;
+        let cluster = meta.cluster.ok_or_else(not_initialised)?;
         let saved = self.config.configuration.clone();
-        Ok(Header::new((cluster, meta.name), self.group.id(), protocol, (saved.text, saved.left_out)))
+        Ok(BackupHeader::new((cluster, meta.name), self.group.id(), protocol, (saved.text, saved.left_out)))
     }
 }
 
-fn unnamed() -> Problem {
+fn not_initialised() -> Problem {
     Problem::new(Code::NotReady, "the cluster is being initialised")
 }
 
 /// Sends each write as one chunk.
-struct Chunks(mpsc::Sender<io::Result<Bytes>>);
+struct ChunkWriter(mpsc::Sender<io::Result<Bytes>>);
 
-impl Write for Chunks {
+impl Write for ChunkWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let sent = self.0.blocking_send(Ok(Bytes::copy_from_slice(bytes)));
         sent.map(|()| bytes.len()).map_err(|_| io::Error::new(io::ErrorKind::BrokenPipe, "the client disconnected"))

@@ -19,15 +19,15 @@ const URL_LEN_MAX: usize = 300;
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
 /// Validates a user-visible name.
-pub(super) fn name(what: &str, name: &str) -> Result<(), Problem> {
+pub(super) fn name(field: &str, name: &str) -> Result<(), Problem> {
     if name.is_empty() {
-        return Err(bad(format!("{what} is empty")));
+        return Err(bad_request(format!("{field} is empty")));
     }
     if name.len() > NAME_LEN_MAX {
-        return Err(bad(format!("{what} has {} bytes: at most {NAME_LEN_MAX} are allowed", name.len())));
+        return Err(bad_request(format!("{field} has {} bytes: at most {NAME_LEN_MAX} are allowed", name.len())));
     }
     if name.chars().any(char::is_control) {
-        return Err(bad(format!("{what} contains a control character")));
+        return Err(bad_request(format!("{field} contains a control character")));
     }
     Ok(())
 }
@@ -40,15 +40,15 @@ pub(super) fn space_name(text: &str) -> Result<(), Problem> {
 /// Validates a file key: names separated by slashes, without empty, `.` or `..` segments.
 pub(super) fn file_key(key: &str) -> Result<(), Problem> {
     if key.is_empty() || key.len() > FILE_KEY_LEN_MAX {
-        return Err(bad(format!("key has {} bytes: it must have 1 to {FILE_KEY_LEN_MAX}", key.len())));
+        return Err(bad_request(format!("key has {} bytes: it must have 1 to {FILE_KEY_LEN_MAX}", key.len())));
     }
     if key.chars().any(char::is_control) {
-        return Err(bad("key contains a control character"));
+        return Err(bad_request("key contains a control character"));
     }
     match key.split('/').find(|part| matches!(*part, "" | "." | "..")) {
-        Some(part) => {
-            Err(bad(format!("key contains the invalid segment '{part}': use names separated by single slashes")))
-        }
+        Some(part) => Err(bad_request(format!(
+            "key contains the invalid segment '{part}': use names separated by single slashes"
+        ))),
         None => Ok(()),
     }
 }
@@ -57,7 +57,7 @@ pub(super) fn user_name(text: &str) -> Result<(), Problem> {
     name("name", text)?;
     match text.chars().count() {
         chars if chars > USER_NAME_CHARS_MAX => {
-            Err(bad(format!("name has {chars} characters: at most {USER_NAME_CHARS_MAX} are allowed")))
+            Err(bad_request(format!("name has {chars} characters: at most {USER_NAME_CHARS_MAX} are allowed")))
         }
         _ => Ok(()),
     }
@@ -67,23 +67,27 @@ pub(super) fn user_name(text: &str) -> Result<(), Problem> {
 pub(super) fn password(password: &Confidential) -> Result<(), Problem> {
     match password.0.len() {
         PASSWORD_LEN_MIN..=PASSWORD_LEN_MAX => Ok(()),
-        len => Err(bad(format!("the password has {len} bytes: it must have {PASSWORD_LEN_MIN} to {PASSWORD_LEN_MAX}"))),
+        len => Err(bad_request(format!(
+            "the password has {len} bytes: it must have {PASSWORD_LEN_MIN} to {PASSWORD_LEN_MAX}"
+        ))),
     }
 }
 
 /// Validates a case description.
 pub(super) fn description(text: &str) -> Result<(), Problem> {
     match text.len() > DESCRIPTION_LEN_MAX {
-        true => Err(bad(format!("description has {} bytes: at most {DESCRIPTION_LEN_MAX} are allowed", text.len()))),
+        true => {
+            Err(bad_request(format!("description has {} bytes: at most {DESCRIPTION_LEN_MAX} are allowed", text.len())))
+        }
         false => Ok(()),
     }
 }
 
 /// Validates a duration in seconds.
-pub(super) fn life(what: &str, seconds: Option<u64>) -> Result<(), Problem> {
+pub(super) fn lifetime(field: &str, seconds: Option<u64>) -> Result<(), Problem> {
     match seconds {
         Some(seconds) if !(1..=LIFE_S_MAX).contains(&seconds) => {
-            Err(bad(format!("{what} is {seconds}: it must be 1 to {LIFE_S_MAX} seconds")))
+            Err(bad_request(format!("{field} is {seconds}: it must be 1 to {LIFE_S_MAX} seconds")))
         }
         _ => Ok(()),
     }
@@ -92,7 +96,10 @@ pub(super) fn life(what: &str, seconds: Option<u64>) -> Result<(), Problem> {
 /// Validates a material's size.
 pub(super) fn size(size: u64) -> Result<(), Problem> {
     if size > MATERIAL_SIZE_MAX {
-        return Err(Problem::new(Code::TooLarge, format!("{size} bytes: a material is limited to {MATERIAL_SIZE_MAX}")));
+        return Err(Problem::new(
+            Code::TooLarge,
+            format!("{size} bytes: a material is limited to {MATERIAL_SIZE_MAX}"),
+        ));
     }
     Ok(())
 }
@@ -108,17 +115,17 @@ pub(super) fn population(population: u32) -> Result<(), Problem> {
     if (1..=POPULATION_MAX).contains(&population) {
         return Ok(());
     }
-    Err(bad(format!("population is {population}: it must be 1 to {POPULATION_MAX}")))
+    Err(bad_request(format!("population is {population}: it must be 1 to {POPULATION_MAX}")))
 }
 
 /// Validates `type/subtype` with optional parameters.
 pub(super) fn media_type(text: &str) -> Result<(), Problem> {
     let whole = text.split(';').next().unwrap_or_default().trim().split_once('/');
-    let fits = whole.is_some_and(|(kind, rest)| is_token(kind) && is_token(rest));
-    if fits && text.len() <= MEDIA_TYPE_LEN_MAX && text.bytes().all(|byte| (0x20..0x7f).contains(&byte)) {
+    let is_valid = whole.is_some_and(|(kind, rest)| is_token(kind) && is_token(rest));
+    if is_valid && text.len() <= MEDIA_TYPE_LEN_MAX && text.bytes().all(|byte| (0x20..0x7f).contains(&byte)) {
         return Ok(());
     }
-    Err(bad(format!("media_type must be TYPE/SUBTYPE in at most {MEDIA_TYPE_LEN_MAX} characters")))
+    Err(bad_request(format!("media_type must be TYPE/SUBTYPE in at most {MEDIA_TYPE_LEN_MAX} characters")))
 }
 
 fn is_token(text: &str) -> bool {
@@ -130,7 +137,7 @@ pub(super) fn blake3(text: &str) -> Result<String, Problem> {
     if text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return Ok(text.to_ascii_lowercase());
     }
-    Err(bad("blake3 must be 64 hexadecimal digits"))
+    Err(bad_request("blake3 must be 64 hexadecimal digits"))
 }
 
 /// Validates a server's base URL.
@@ -138,21 +145,21 @@ pub(super) fn base_url(text: &str) -> Result<(), Problem> {
     if text.len() <= URL_LEN_MAX && is_base_url(text) && !text.ends_with('/') {
         return Ok(());
     }
-    Err(bad(format!("url must be http://HOST:PORT in at most {URL_LEN_MAX} bytes, without a trailing slash")))
+    Err(bad_request(format!("url must be http://HOST:PORT in at most {URL_LEN_MAX} bytes, without a trailing slash")))
 }
 
 /// Validates and returns the `Idempotency-Key` header, if present.
 pub(super) fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, Problem> {
     let Some(value) = headers.get(IDEMPOTENCY_KEY) else { return Ok(None) };
     let text = value.to_str().unwrap_or_default();
-    let fits = (1..=KEY_LEN_MAX).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_graphic());
-    if !fits {
-        return Err(bad(format!("Idempotency-Key must be 1 to {KEY_LEN_MAX} visible ASCII characters")));
+    let is_valid = (1..=KEY_LEN_MAX).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_graphic());
+    if !is_valid {
+        return Err(bad_request(format!("Idempotency-Key must be 1 to {KEY_LEN_MAX} visible ASCII characters")));
     }
     Ok(Some(text.to_owned()))
 }
 
-pub(super) fn bad(detail: impl Into<String>) -> Problem {
+pub(super) fn bad_request(detail: impl Into<String>) -> Problem {
     Problem::new(Code::BadRequest, detail)
 }
 
@@ -181,7 +188,9 @@ mod tests {
             assert!(file_key(key).is_err(), "{key}");
         }
         assert!(space_name("Prüfstelle/7").is_ok() && space_name("").is_err() && space_name("a\0").is_err());
-        assert!(life("x", Some(0)).is_err() && life("x", Some(u64::MAX)).is_err() && life("x", None).is_ok());
+        assert!(
+            lifetime("x", Some(0)).is_err() && lifetime("x", Some(u64::MAX)).is_err() && lifetime("x", None).is_ok()
+        );
     }
 
     #[test]

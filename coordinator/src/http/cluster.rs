@@ -1,12 +1,12 @@
 //! `/v1/cluster`.
 
-use super::{App, Shared, access::By, addresses::shown, check};
+use super::{App, Shared, access::RequestActor, addresses::json_for, check};
 use crate::core::command::{AccountCommand, Actor, Command, Outcome};
 use axum::{extract::State, http::StatusCode};
 use microtome_proto::{
     Code, CoordinatorId, Problem,
-    cluster::{AddCoordinator, Checks, Cluster, Coordinator},
-    operation::{How, Rebalanced},
+    cluster::{AddCoordinator, AuthMode, Cluster, Coordinator},
+    operation::{OperationOptions, RebalanceResult},
 };
 use microtome_server::{
     ClientAddresses,
@@ -15,9 +15,9 @@ use microtome_server::{
 
 /// `GET /v1/cluster`.
 pub(super) async fn show(State(app): Shared, client: ClientAddresses) -> Result<axum::Json<Cluster>, Problem> {
-    let (overview, rebalance) = app.study(|scene| Ok((scene.overview()?, scene.rebalance()?))).await?;
+    let (overview, rebalance) = app.scan(|snapshot| Ok((snapshot.overview()?, snapshot.rebalance_progress()?))).await?;
     let id = overview.id.ok_or_else(|| Problem::new(Code::NotReady, "the cluster is being initialised"))?;
-    let healing = app.control.healing().await?;
+    let healing = app.control.repair_status().await?;
     let (term, _) = app.group.position();
     let mut coordinators = app.group.coordinators();
     for coordinator in &mut coordinators {
@@ -28,7 +28,7 @@ pub(super) async fn show(State(app): Shared, client: ClientAddresses) -> Result<
         name: overview.name,
         version: env!("CARGO_PKG_VERSION").to_owned(),
         protocol: app.group.protocol(),
-        auth: if app.auth.is_on() { Checks::On } else { Checks::Off },
+        auth: if app.auth.is_on() { AuthMode::On } else { AuthMode::Off },
         term,
         leader: app.group.id(),
         coordinators,
@@ -40,15 +40,15 @@ pub(super) async fn show(State(app): Shared, client: ClientAddresses) -> Result<
         rebalance,
         expiry_paused: app.control.expiry_paused(),
     };
-    Ok(shown(&client, cluster))
+    Ok(json_for(&client, cluster))
 }
 
 /// `POST /v1/coordinators`. Returns the new list of coordinators, or the current one for a dry run.
 pub(super) async fn add_coordinator(
     State(app): Shared,
     client: ClientAddresses,
-    Query(how): Query<How>,
-    By(by): By,
+    Query(options): Query<OperationOptions>,
+    RequestActor(by): RequestActor,
     Json(new): Json<AddCoordinator>,
 ) -> Result<axum::Json<Vec<Coordinator>>, Problem> {
     check::base_url(&new.url)?;
@@ -56,9 +56,9 @@ pub(super) async fn add_coordinator(
         return Err(Problem::new(Code::BadRequest, "coordinators are numbered from 1"));
     }
     app.group.linearize().await?;
-    app.group.add(new.id, &new.url, how.dry_run).await?;
-    app.note(by.filter(|_| !how.dry_run), "add_coordinator", format!("{} at {}", new.id, new.url)).await;
-    Ok(shown(&client, app.group.coordinators()))
+    app.group.add(new.id, &new.url, options.dry_run).await?;
+    app.audit(by.filter(|_| !options.dry_run), "add_coordinator", format!("{} at {}", new.id, new.url)).await;
+    Ok(json_for(&client, app.group.coordinators()))
 }
 
 /// `DELETE /v1/coordinators/{id}`. Returns the remaining coordinators.
@@ -66,35 +66,38 @@ pub(super) async fn remove_coordinator(
     State(app): Shared,
     client: ClientAddresses,
     Path(id): Path<CoordinatorId>,
-    Query(how): Query<How>,
-    By(by): By,
+    Query(options): Query<OperationOptions>,
+    RequestActor(by): RequestActor,
 ) -> Result<axum::Json<Vec<Coordinator>>, Problem> {
     app.group.linearize().await?;
-    app.group.remove(id, how.dry_run).await?;
-    app.note(by.filter(|_| !how.dry_run), "remove_coordinator", id.to_string()).await;
-    Ok(shown(&client, app.group.coordinators()))
+    app.group.remove(id, options.dry_run).await?;
+    app.audit(by.filter(|_| !options.dry_run), "remove_coordinator", id.to_string()).await;
+    Ok(json_for(&client, app.group.coordinators()))
 }
 
 /// `POST /v1/cluster/rebalance`. Rebalancing stops automatically when it is done.
 pub(super) async fn rebalance(
     State(app): Shared,
-    Query(how): Query<How>,
-    By(by): By,
-) -> Result<axum::Json<Rebalanced>, Problem> {
-    let mut told = app.study(|scene| scene.rebalanced()).await?;
-    told.dry_run = how.dry_run;
-    let is_due = told.to_move.copies > 0 || !told.waits_for.is_empty();
-    if is_due && !how.dry_run && !told.goes_on {
-        app.group.propose_by(by, Command::Rebalance { wanted: true }).await?.accepted()?;
+    Query(options): Query<OperationOptions>,
+    RequestActor(by): RequestActor,
+) -> Result<axum::Json<RebalanceResult>, Problem> {
+    let mut status = app.scan(|snapshot| snapshot.rebalance_preview()).await?;
+    status.dry_run = options.dry_run;
+    let is_due = status.to_move.copies > 0 || !status.waits_for.is_empty();
+    if is_due && !options.dry_run && !status.goes_on {
+        app.group.propose_by(by, Command::Rebalance { wanted: true }).await?.into_result()?;
         tracing::info!("rebalancing started");
-        told.goes_on = true;
+        status.goes_on = true;
     }
-    Ok(axum::Json(told))
+    Ok(axum::Json(status))
 }
 
 /// `DELETE /v1/cluster/rebalance`. Aborts moves in progress. Completed moves are not undone.
-pub(super) async fn leave_as_it_is(State(app): Shared, By(by): By) -> Result<StatusCode, Problem> {
-    app.group.propose_by(by, Command::Rebalance { wanted: false }).await?.accepted()?;
+pub(super) async fn cancel_rebalance(
+    State(app): Shared,
+    RequestActor(by): RequestActor,
+) -> Result<StatusCode, Problem> {
+    app.group.propose_by(by, Command::Rebalance { wanted: false }).await?.into_result()?;
     tracing::info!("rebalancing cancelled");
     Ok(StatusCode::NO_CONTENT)
 }
@@ -102,10 +105,10 @@ pub(super) async fn leave_as_it_is(State(app): Shared, By(by): By) -> Result<Sta
 impl App {
     /// Adds an audit log entry for an action that is not a command. The action has already happened, so a failure is
     /// only logged.
-    async fn note(&self, by: Option<Actor>, act: &str, object: String) {
+    async fn audit(&self, by: Option<Actor>, act: &str, object: String) {
         let Some(actor) = by else { return };
-        let note = Command::Account(AccountCommand::Note { act: act.to_owned(), object });
-        match self.group.propose_by(Some(actor), note).await.map(Outcome::accepted) {
+        let audit = Command::Account(AccountCommand::Audit { act: act.to_owned(), object });
+        match self.group.propose_by(Some(actor), audit).await.map(Outcome::into_result) {
             Ok(Ok(_)) => {}
             Ok(Err(error)) => tracing::warn!(target: "audit", act, %error, "cannot write to the audit log"),
             Err(error) => tracing::warn!(target: "audit", act, %error, "cannot write to the audit log"),

@@ -1,6 +1,6 @@
 //! `If-Match` and `If-None-Match` preconditions for writes to a key.
 
-use super::check::bad;
+use super::check::bad_request;
 use axum::http::{HeaderMap, header};
 use microtome_proto::{Problem, limits::CONDITION_TAGS_MAX, material::Condition};
 
@@ -10,7 +10,7 @@ pub(super) fn condition(headers: &HeaderMap) -> Result<Option<Condition>, Proble
         None => Ok(None),
         Some(value) => match value.to_str() {
             Ok(text) => Ok(Some(text.trim())),
-            Err(_) => Err(bad(format!("the header '{name}' contains non-ASCII characters"))),
+            Err(_) => Err(bad_request(format!("the header '{name}' contains non-ASCII characters"))),
         },
     };
     match (text(header::IF_MATCH)?, text(header::IF_NONE_MATCH)?) {
@@ -18,8 +18,8 @@ pub(super) fn condition(headers: &HeaderMap) -> Result<Option<Condition>, Proble
         (Some("*"), None) => Ok(Some(Condition::Something)),
         (Some(tags), None) => matching(tags).map(Some),
         (None, Some("*")) => Ok(Some(Condition::Nothing)),
-        (None, Some(_)) => Err(bad("If-None-Match must be '*' for a write")),
-        (Some(_), Some(_)) => Err(bad("If-Match and If-None-Match are mutually exclusive")),
+        (None, Some(_)) => Err(bad_request("If-None-Match must be '*' for a write")),
+        (Some(_), Some(_)) => Err(bad_request("If-Match and If-None-Match are mutually exclusive")),
     }
 }
 
@@ -28,11 +28,12 @@ fn matching(tags: &str) -> Result<Condition, Problem> {
     let mut hashes = Vec::new();
     for (nth, tag) in tags.split(',').map(str::trim).enumerate() {
         if nth == CONDITION_TAGS_MAX {
-            return Err(bad(format!("If-Match has more than {CONDITION_TAGS_MAX} ETags")));
+            return Err(bad_request(format!("If-Match has more than {CONDITION_TAGS_MAX} ETags")));
         }
         let opaque = tag.strip_prefix("W/").unwrap_or(tag);
         let opaque = opaque.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
-        let opaque = opaque.ok_or_else(|| bad(format!("If-Match: {tag} is not a valid ETag: it must be quoted")))?;
+        let opaque =
+            opaque.ok_or_else(|| bad_request(format!("If-Match: {tag} is not a valid ETag: it must be quoted")))?;
         if !tag.starts_with("W/") {
             hashes.push(opaque.to_owned());
         }

@@ -3,28 +3,28 @@
 use super::{
     App,
     access::forbidden,
-    check::{bad, file_key, space_name},
+    check::{bad_request, file_key, space_name},
     unicode::nfc,
 };
 use crate::core::{
     access,
+    state_reader::TableReader as _,
     tables::{MaterialRecord, Materials, RunRecord},
-    view::Typed as _,
 };
 use microtome_proto::{
     Problem, RunId,
-    material::{CreateMaterial, Terms},
+    material::{CreateMaterial, StorageOptions},
     run::{Destination, PLACEHOLDERS},
 };
-use microtome_server::auth::Asker;
+use microtome_server::auth::Caller;
 
 /// Whether the key template differs between runs.
-pub(super) fn is_of_each_run(key: &str) -> bool {
+pub(super) fn varies_per_run(key: &str) -> bool {
     ["{key}", "{name}", "{run}"].iter().any(|placeholder| key.contains(placeholder))
 }
 
 /// Substitutes the placeholders in a key template.
-fn filled(key: &str, values: &[String; PLACEHOLDERS.len()]) -> String {
+fn expand(key: &str, values: &[String; PLACEHOLDERS.len()]) -> String {
     let (mut text, mut rest) = (String::new(), key);
     while let Some(start) = rest.find('{') {
         let (before, from) = rest.split_at(start);
@@ -51,17 +51,20 @@ impl App {
     ///
     /// # Errors
     /// Fails if the key is invalid or the caller may not overwrite files in the space.
-    pub(super) fn destination(&self, asker: &Asker, to: &Destination) -> Result<Destination, Problem> {
+    pub(super) fn destination(&self, caller: &Caller, to: &Destination) -> Result<Destination, Problem> {
         space_name(&to.space)?;
-        let space = self.stored_space(asker, &to.space)?;
+        let space = self.stored_space(caller, &to.space)?;
         let key = nfc(&to.key);
-        let sample = filled(&key, &PLACEHOLDERS.map(|_| "x".to_owned()));
+        let sample = expand(&key, &PLACEHOLDERS.map(|_| "x".to_owned()));
         if let Some(at) = sample.find('{').filter(|at| sample[*at..].contains('}')) {
             let unknown: String = sample[at..].chars().take(40).collect();
-            return Err(bad(format!("the key has an unknown placeholder at '{unknown}': use one of {}", PLACEHOLDERS.join(", "))));
+            return Err(bad_request(format!(
+                "the key has an unknown placeholder at '{unknown}': use one of {}",
+                PLACEHOLDERS.join(", ")
+            )));
         }
         file_key(&sample)?;
-        let (_, rights) = self.rights_in(asker, &space)?;
+        let (_, rights) = self.rights_in(caller, &space)?;
         match rights.read && rights.write {
             true => Ok(Destination { space, key }),
             false => Err(forbidden(&format!("you may not overwrite files in the space '{space}'"))),
@@ -69,15 +72,15 @@ impl App {
     }
 
     /// Returns the storage options for an output of a run with a destination.
-    pub(super) fn terms_at(
+    pub(super) fn destination_options(
         &self,
         run: (&RunId, &RunRecord),
         to: &Destination,
-        made: &CreateMaterial,
-    ) -> Result<Terms, Problem> {
+        output: &CreateMaterial,
+    ) -> Result<StorageOptions, Problem> {
         let (id, run) = run;
-        let input = match run.inputs.first().filter(|_| run.manner.input_folder.is_none()) {
-            Some(input) => self.books(|view| view.get_record::<Materials>(input))?,
+        let input = match run.inputs.first().filter(|_| run.options.input_folder.is_none()) {
+            Some(input) => self.read_state(|view| view.get_record::<Materials>(input))?,
             None => None,
         };
         let name = input.as_ref().map_or(&run.name, |input| &input.name);
@@ -85,19 +88,19 @@ impl App {
         let values = [
             input.clone().map_or_else(|| run.name.clone(), key_of_input),
             stem(name),
-            made.key.clone().unwrap_or_else(|| made.name.replace('/', "_")),
+            output.key.clone().unwrap_or_else(|| output.name.replace('/', "_")),
             run.created_at.to_string().chars().take("2026-12-24".len()).collect(),
             id.to_string(),
         ];
-        let key = nfc(&filled(&to.key, &values));
+        let key = nfc(&expand(&to.key, &values));
         file_key(&key)?;
-        let space = self.books(|view| access::space(view, &to.space))?;
-        Ok(Terms {
+        let space = self.read_state(|view| access::space(view, &to.space))?;
+        Ok(StorageOptions {
             space: Some(to.space.clone()),
             key: Some(self.stored_key(&to.space, &key)?),
-            expires_at: space.expires_in_s.map(super::terms::ends_at),
+            expires_at: space.expires_in_s.map(super::storage_options::ends_at),
             idle_s: space.idle_expires_in_s,
-            ..Terms::default()
+            ..StorageOptions::default()
         })
     }
 }
@@ -109,9 +112,9 @@ mod tests {
     #[test]
     fn placeholders_are_filled_in_once() {
         let values = ["P/6/a.pdf", "{date}", "text.csv", "2026-12-24", "r-7"].map(str::to_owned);
-        assert_eq!(filled("out/{date}/{name}-{output}", &values), "out/2026-12-24/{date}-text.csv");
-        assert_eq!(filled("{key}.{run}{", &values), "P/6/a.pdf.r-7{");
-        assert!(is_of_each_run("a/{name}") && !is_of_each_run("aps_{date}.csv"));
+        assert_eq!(expand("out/{date}/{name}-{output}", &values), "out/2026-12-24/{date}-text.csv");
+        assert_eq!(expand("{key}.{run}{", &values), "P/6/a.pdf.r-7{");
+        assert!(varies_per_run("a/{name}") && !varies_per_run("aps_{date}.csv"));
         assert_eq!(
             (stem("a.b.svs"), stem(".svs"), stem("a/b")),
             ("a.b".to_owned(), ".svs".to_owned(), "a_b".to_owned())

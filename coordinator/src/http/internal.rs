@@ -4,24 +4,24 @@ mod registration;
 
 use super::{App, Shared, check, runs::check_sized};
 use crate::{
+    changes::ChangedObject,
     control::{accounts::revoked_since, cluster, unreadable},
     core::{
-        command::{Command, Life, Outcome, RecoveryCommand, Work},
-        form,
-        orders::{Told, misses_upload, orders},
-        settle::settle,
+        command::{Command, Outcome, PipelineCommand, RecoveryCommand, RetentionCommand},
+        idle_expiry,
+        inventory::reconcile_inventory,
+        orders::{NodeOrders, lacks_assigned_upload, orders},
+        parameter_schema,
+        state_reader::TableReader as _,
         tables::{Meta, NodeRecord, Nodes, Runs},
-        uses,
-        view::Typed as _,
     },
-    news::Changed,
 };
 use axum::{extract::State, http::StatusCode};
 use microtome_proto::{
     ClusterId, Code, Generation, MaterialId, NodeId, Problem, RunId, Timestamp,
     internal::{
-        Counting, Heartbeat, HeartbeatAnswer, Inventory, Located, Reader, Register, Registered, ReplicaReport,
-        RevokedTokens, RunReport, Settled,
+        Heartbeat, HeartbeatResponse, Inventory, InventoryResponse, InventoryTicket, Located, Reader, Register,
+        Registered, ReplicaReport, RevokedTokens, RunReport,
     },
     limits::{INVENTORY_PAGE_MAX, LABELS_MAX, LOG_TAIL_LEN_MAX, ORDERS_MAX, RUN_OUTPUTS_MAX, RUN_PARAMETERS_LEN_MAX},
     material::CheckResult,
@@ -38,7 +38,7 @@ const REASON_LEN_MAX: usize = 4 << 10;
 /// Maximum number of checker names per file: one program and one service.
 const CHECKED_BY_MAX: usize = 2;
 /// Maximum number of incoming materials per heartbeat for which progress events are sent.
-const ARRIVING_TOLD_MAX: usize = 100;
+const INCOMING_EVENTS_MAX: usize = 100;
 
 /// `POST /internal/v1/nodes`.
 pub(super) async fn register(
@@ -46,15 +46,15 @@ pub(super) async fn register(
     Json(node): Json<Register>,
 ) -> Result<axum::Json<Registered>, Problem> {
     check_registration(&node)?;
-    let spoken = app.group.peers().protocol;
-    if !protocol::work_together(node.protocol, spoken) {
-        let detail = format!("node {} speaks protocol {}, the coordinators {spoken}", node.name, node.protocol);
+    let own_protocol = app.group.peers().protocol;
+    if !protocol::work_together(node.protocol, own_protocol) {
+        let detail = format!("node {} speaks protocol {}, the coordinators {own_protocol}", node.name, node.protocol);
         return Err(Problem::new(Code::VersionGap, detail));
     }
     app.group.linearize().await?;
     let own = app.cluster_id().inspect_err(|problem| {
         if let (Code::NotReady, Some(other)) = (problem.code, &node.cluster) {
-            app.control.hold_founding(&node, other);
+            app.control.block_init(&node, other);
         }
     })?;
     if let Some(other) = node.cluster.as_ref().filter(|other| **other != own) {
@@ -62,7 +62,7 @@ pub(super) async fn register(
         return Err(Problem::new(Code::WrongCluster, detail));
     }
     app.check_identity(&node).await?;
-    let warning = app.silent_namesake(&node)?;
+    let warning = app.unmounted_disk_warning(&node)?;
     let command = Command::RegisterNode {
         instance: node.instance,
         name: node.name,
@@ -71,12 +71,12 @@ pub(super) async fn register(
         labels: node.labels,
         version: node.version,
     };
-    let Outcome::Node { node: id } = app.group.propose(command).await?.accepted()? else {
+    let Outcome::Node { node: id } = app.group.propose(command).await?.into_result()? else {
         return Err(Problem::new(Code::Internal, "a command returned an unexpected outcome"));
     };
     let (now_ms, timing) = (app.control.now_ms(), *app.control.timing());
-    app.public_urls.forget();
-    app.control.hear(|observed| {
+    app.public_urls.invalidate();
+    app.control.observe(|observed| {
         observed.registered(&id, now_ms, Timestamp::now(), &node.report, &timing);
         observed.started(&id, node.start);
     });
@@ -86,7 +86,7 @@ pub(super) async fn register(
         cluster: own,
         heartbeat_ms: app.config.heartbeat_ms,
         coordinators: app.group.urls(),
-        protocol: spoken,
+        protocol: own_protocol,
         warning,
     }))
 }
@@ -95,12 +95,12 @@ pub(super) async fn register(
 pub(super) async fn begin_inventory(
     State(app): Shared,
     Path(id): Path<NodeId>,
-) -> Result<axum::Json<Counting>, Problem> {
+) -> Result<axum::Json<InventoryTicket>, Problem> {
     app.group.linearize().await?;
-    app.member(&id)?;
+    app.require_member(&id)?;
     let count = rand::random();
-    app.control.hear(|observed| observed.inventory_began(&id, Some(count)));
-    Ok(axum::Json(Counting { count }))
+    app.control.observe(|observed| observed.inventory_started(&id, Some(count)));
+    Ok(axum::Json(InventoryTicket { count }))
 }
 
 /// `POST /internal/v1/nodes/{id}/inventory`.
@@ -108,23 +108,32 @@ pub(super) async fn inventory(
     State(app): Shared,
     Path(id): Path<NodeId>,
     Json(page): Json<Inventory>,
-) -> Result<axum::Json<Settled>, Problem> {
+) -> Result<axum::Json<InventoryResponse>, Problem> {
     if page.held.len() > INVENTORY_PAGE_MAX {
-        return Err(check::bad(format!("{} replicas: a page is limited to {INVENTORY_PAGE_MAX}", page.held.len())));
+        return Err(check::bad_request(format!(
+            "{} replicas: a page is limited to {INVENTORY_PAGE_MAX}",
+            page.held.len()
+        )));
     }
     if !page.held.is_sorted_by(|a, b| a.material < b.material) {
-        return Err(check::bad("replicas must be sorted by material id"));
+        return Err(check::bad_request("replicas must be sorted by material id"));
     }
     app.group.linearize().await?;
-    app.member(&id)?;
-    let _settling = app.control.settling().await;
+    app.require_member(&id)?;
+    let _guard = app.control.lock_inventory().await;
     match page.count {
-        Some(count) if app.control.hear(|observed| observed.is_counting(&id, count)) => {}
-        Some(_) => return Err(Problem::new(Code::Conflict, format!("the replicas of {id} have changed since its inventory started: start a new one"))),
-        None if page.after.is_none() => app.control.hear(|observed| observed.inventory_began(&id, None)),
+        Some(count) if app.control.observe(|observed| observed.is_inventory_current(&id, count)) => {}
+        Some(_) => {
+            return Err(Problem::new(
+                Code::Conflict,
+                format!("the replicas of {id} have changed since its inventory started: start a new one"),
+            ));
+        }
+        None if page.after.is_none() => app.control.observe(|observed| observed.inventory_started(&id, None)),
         None => {}
     }
-    let (commands, answer) = app.glance(|scene| settle(&scene, Timestamp::now(), &id, &page))?;
+    let (commands, response) =
+        app.read_local(|snapshot| reconcile_inventory(&snapshot, Timestamp::now(), &id, &page))?;
     for command in commands {
         if let Command::Recovery(RecoveryCommand::RaiseCounters { generation }) = &command {
             tracing::warn!(
@@ -134,13 +143,13 @@ pub(super) async fn inventory(
                  Raising all counters; use 'microtome recover' to recover the newer files"
             );
         }
-        app.group.propose(command).await?.accepted()?;
+        app.group.propose(command).await?.into_result()?;
     }
     if page.last {
-        app.control.hear(|observed| observed.inventory_settled(&id));
+        app.control.observe(|observed| observed.inventory_reconciled(&id));
         app.control.wake();
     }
-    Ok(axum::Json(answer))
+    Ok(axum::Json(response))
 }
 
 /// `POST /internal/v1/nodes/{id}/heartbeat`.
@@ -148,51 +157,52 @@ pub(super) async fn heartbeat(
     State(app): Shared,
     Path(id): Path<NodeId>,
     Json(beat): Json<Heartbeat>,
-) -> Result<axum::Json<HeartbeatAnswer>, Problem> {
+) -> Result<axum::Json<HeartbeatResponse>, Problem> {
     app.group.linearize_by_lease().await?;
     if app.group.peers().cluster().is_none() {
         app.control.await_registration();
     }
-    let record = app.member(&id)?;
+    let record = app.require_member(&id)?;
     if record.instance != beat.instance {
         return Err(Problem::new(Code::WrongCluster, format!("{id} is another node's id")));
     }
-    if !app.control.hear(|observed| observed.admit_process(&id, beat.start.as_deref())) {
+    if !app.control.observe(|observed| observed.admit_process(&id, beat.start.as_deref())) {
         return Err(identity_taken(&record.url));
     }
-    app.note_older_state(&id, beat.applied).await?;
+    app.detect_rollback(&id, beat.applied).await?;
     let now_ms = app.control.now_ms();
     let timing = *app.control.timing();
     let at = Timestamp::now();
-    let due = app.books(|view| uses::due(view, at, &beat.uses))?;
+    let due = app.read_state(|view| idle_expiry::pending_reads(view, at, &beat.uses))?;
     app.log_unknown(&id, &beat.report);
     let reads_due = due.keys().cloned().collect();
-    app.control.hear(|observed| {
-        observed.beat(&id, now_ms, at, &beat, &timing);
-        observed.read(&id, due);
+    app.control.observe(|observed| {
+        observed.heartbeat(&id, now_ms, at, &beat, &timing);
+        observed.set_pending_reads(&id, due);
     });
-    let runs = beat.runs.iter().map(|run| Changed::Run(run.run.clone()));
-    let arriving = beat.incoming.iter().take(ARRIVING_TOLD_MAX).map(|one| Changed::Material(one.material.clone()));
-    app.group.news().tell(runs.chain(arriving).chain([Changed::Node(id.clone())]));
-    let (orders, settled) = app.glance(|scene| {
-        let Told { orders, keeps_last } = orders(&scene, &id)?;
-        let settled = scene.observed.seen(&id).is_none_or(|seen| seen.settled);
-        let differs = keeps_last || misses_upload(scene.view, &id, scene.observed, Timestamp::now())?;
-        Ok::<_, crate::core::view::ViewError>((orders, settled && !differs))
+    let runs = beat.runs.iter().map(|run| ChangedObject::Run(run.run.clone()));
+    let arriving =
+        beat.incoming.iter().take(INCOMING_EVENTS_MAX).map(|one| ChangedObject::Material(one.material.clone()));
+    app.group.changes().publish(runs.chain(arriving).chain([ChangedObject::Node(id.clone())]));
+    let (orders, is_reconciled) = app.read_local(|snapshot| {
+        let NodeOrders { orders, holds_last_replica: keeps_last } = orders(&snapshot, &id)?;
+        let is_reconciled = snapshot.observations.observation(&id).is_none_or(|seen| seen.inventory_reported);
+        let differs = keeps_last || lacks_assigned_upload(snapshot.view, &id, snapshot.observations, Timestamp::now())?;
+        Ok::<_, crate::core::state_reader::StateError>((orders, is_reconciled && !differs))
     })?;
     let revoked = match app.auth.is_on() {
-        true => app.books(|view| revoked_since(view, beat.revoked_version))?,
+        true => app.read_state(|view| revoked_since(view, beat.revoked_version))?,
         false => None,
     };
     let revoked = revoked.map(|(version, tokens)| RevokedTokens { version, tokens });
     debug_assert!(orders.len() <= ORDERS_MAX);
     let coordinators = app.group.urls();
-    Ok(axum::Json(HeartbeatAnswer {
+    Ok(axum::Json(HeartbeatResponse {
         public: app.public_urls_of(&coordinators),
         coordinators,
         leader: app.group.id(),
         at: Some(Timestamp::now()),
-        inventory_wanted: !settled,
+        inventory_wanted: !is_reconciled,
         reads_due,
         orders,
         revoked,
@@ -212,41 +222,43 @@ pub(super) async fn replica(
         // its inventory.
         return Ok(StatusCode::NO_CONTENT);
     }
-    app.control.overtake(&node).await;
+    app.control.invalidate_inventory(&node).await;
     let command = match report {
         ReplicaReport::Verified { generation, size, blake3 } => {
             let blake3 = check::blake3(&blake3)?;
             Command::ReplicaVerified { material, node, generation, size, blake3 }
         }
         ReplicaReport::Dropped { generation } => {
-            if let Some(read) = app.books(|view| uses::before_leaving(view, Timestamp::now(), [&material]))? {
-                app.group.propose(read).await?.accepted()?;
+            if let Some(read) =
+                app.read_state(|view| idle_expiry::touch_before_removal(view, Timestamp::now(), [&material]))?
+            {
+                app.group.propose(read).await?.into_result()?;
             }
             Command::ReplicaGone { material, node, generation }
         }
         ReplicaReport::Failed { generation, reason } => {
-            let reason = shortened(reason);
+            let reason = truncate_reason(reason);
             tracing::warn!(%material, %node, reason, "a node cannot store a replica");
             let now_ms = app.control.now_ms();
-            app.control.hear(|observed| observed.replica_failed(&material, &node, now_ms));
+            app.control.observe(|observed| observed.replica_failed(&material, &node, now_ms));
             Command::ReplicaGone { material, node, generation }
         }
         ReplicaReport::Refused { generation, reason } => {
-            let reason = shortened(reason);
+            let reason = truncate_reason(reason);
             tracing::info!(%material, %node, reason, "a node's check rejected an upload");
             // Coordinators of the previous version do not send this notification.
             let reason = Some(reason).filter(|_| app.group.protocol() >= protocol::RECOVERY);
-            Command::Life(Life::Refuse { material, node, generation, reason })
+            Command::Retention(RetentionCommand::RejectUpload { material, node, generation, reason })
         }
         ReplicaReport::Checked { generation, result } => {
             let result = CheckResult {
-                by: result.by.into_iter().take(CHECKED_BY_MAX).map(shortened).collect(),
-                not_scanned: result.not_scanned.map(shortened),
+                by: result.by.into_iter().take(CHECKED_BY_MAX).map(truncate_reason).collect(),
+                not_scanned: result.not_scanned.map(truncate_reason),
             };
-            Command::Life(Life::Check { material, node, generation, result })
+            Command::Retention(RetentionCommand::Check { material, node, generation, result })
         }
     };
-    app.group.propose(command).await?.accepted()?;
+    app.group.propose(command).await?.into_result()?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -258,27 +270,27 @@ pub(super) async fn run(
 ) -> Result<StatusCode, Problem> {
     let command = match report {
         RunReport::Started { attempt } => Command::RunStarted { run, attempt },
-        RunReport::Finalizing { attempt } => Command::Work(Work::Finalizing { run, attempt }),
+        RunReport::Finalizing { attempt } => Command::Pipeline(PipelineCommand::Finalizing { run, attempt }),
         RunReport::Done { attempt, outputs, result, bytes_moved, logs } => {
-            let logs = kept(logs);
-            match app.fault_of_done(&run, &outputs, &result)? {
+            let logs = truncate_logs(logs);
+            match app.validate_run_result(&run, &outputs, &result)? {
                 // A retry on another node would fail the same way.
-                Some(reason) => Command::RunFailed { run, attempt, reason: shortened(reason), logs },
+                Some(reason) => Command::RunFailed { run, attempt, reason: truncate_reason(reason), logs },
                 None => Command::RunDone { run, attempt, outputs, result, bytes_moved, logs },
             }
         }
         RunReport::Failed { attempt, reason, logs } => {
-            Command::RunFailed { run, attempt, reason: shortened(reason), logs: kept(logs) }
+            Command::RunFailed { run, attempt, reason: truncate_reason(reason), logs: truncate_logs(logs) }
         }
         RunReport::Refused { attempt, reason } => {
-            let reason = shortened(reason);
+            let reason = truncate_reason(reason);
             tracing::warn!(%run, %node, reason, "a node cannot execute a run");
             let now_ms = app.control.now_ms();
-            app.control.hear(|observed| observed.run_refused(&run, &node, now_ms));
+            app.control.observe(|observed| observed.run_rejected(&run, &node, now_ms));
             Command::RequeueRun { run, attempt, reason }
         }
     };
-    app.group.propose(command).await?.accepted()?;
+    app.group.propose(command).await?.into_result()?;
     // A slot may have become free, or shards may be ready to merge.
     app.control.wake();
     Ok(StatusCode::NO_CONTENT)
@@ -298,23 +310,23 @@ pub(super) async fn reader(
     Json(reader): Json<Reader>,
 ) -> Result<StatusCode, Problem> {
     app.group.linearize_by_lease().await?;
-    app.must_read(&reader, &id).map(|()| StatusCode::NO_CONTENT)
+    app.require_read(&reader, &id).map(|()| StatusCode::NO_CONTENT)
 }
 
 impl App {
     fn cluster_id(&self) -> Result<ClusterId, Problem> {
         let found = self.group.read(cluster).map_err(|error| unreadable(&error))?;
-        found.ok_or_else(|| Problem::new(Code::NotReady, self.unfounded()))
+        found.ok_or_else(|| Problem::new(Code::NotReady, self.uninitialised_reason()))
     }
 
     /// Validates the outputs and result of an attempt. Returns the reason if they are invalid.
-    fn fault_of_done(
+    fn validate_run_result(
         &self,
         run: &RunId,
         outputs: &[Output],
         result: &serde_json::Value,
     ) -> Result<Option<String>, Problem> {
-        let record = self.books(|view| view.get_record::<Runs>(run))?;
+        let record = self.read_state(|view| view.get_record::<Runs>(run))?;
         let installs = record.is_some_and(|record| record.pipeline == INSTALL);
         // The result of an installation holds the package's manifest and parameter schema.
         let len_max = if installs { 2 * PIPELINE_TEXT_LEN_MAX + 1_000 } else { RUN_PARAMETERS_LEN_MAX };
@@ -327,28 +339,28 @@ impl App {
         let misnamed = outputs.iter().find_map(|output| check::name("an output's name", &output.name).err());
         Ok(misnamed
             .map(|problem| problem.detail)
-            .or_else(|| if installs { form::fault(&result["form"]) } else { None }))
+            .or_else(|| if installs { parameter_schema::schema_error(&result["form"]) } else { None }))
     }
 
     /// Detects that the state was rolled back, because a node has seen a higher log index than exists. Expiry must
     /// pause and no id may be reissued until the node's inventory shows how much is missing.
-    async fn note_older_state(&self, node: &NodeId, heard: u64) -> Result<(), Problem> {
-        if heard <= *self.group.applied().borrow() || self.group.protocol() < protocol::RECOVERY {
+    async fn detect_rollback(&self, node: &NodeId, node_applied: u64) -> Result<(), Problem> {
+        if node_applied <= *self.group.applied().borrow() || self.group.protocol() < protocol::RECOVERY {
             return Ok(());
         }
-        let meta = self.books(|view| view.get_record::<Meta>(&()))?.unwrap_or_default();
-        if meta.was_restored_lately(Timestamp::now()) {
+        let meta = self.read_state(|view| view.get_record::<Meta>(&()))?.unwrap_or_default();
+        if meta.was_restored_recently(Timestamp::now()) {
             return Ok(());
         }
         tracing::warn!(%node, "a node has seen a newer cluster state: this one was restored from an older copy");
         let generation = Generation(meta.generation_last + 1);
         let command = Command::Recovery(RecoveryCommand::RaiseCounters { generation });
-        self.group.propose(command).await?.accepted()?;
+        self.group.propose(command).await?.into_result()?;
         // Nodes that kept running during the restore hold files that this state does not know.
-        self.control.recount_all().map_err(|error| unreadable(&error))
+        self.control.request_all_inventories().map_err(|error| unreadable(&error))
     }
 
-    fn member(&self, id: &NodeId) -> Result<NodeRecord, Problem> {
+    fn require_member(&self, id: &NodeId) -> Result<NodeRecord, Problem> {
         let found = self.group.read(|view| view.get_record::<Nodes>(id)).map_err(|error| unreadable(&error))?;
         let record = found.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no node {id}")))?;
         match record.lifecycle {
@@ -361,14 +373,14 @@ impl App {
 fn check_registration(node: &Register) -> Result<(), Problem> {
     let digits = node.instance.bytes().all(|byte| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte));
     if node.instance.len() != 32 || !digits {
-        return Err(check::bad("instance must be 32 hexadecimal digits"));
+        return Err(check::bad_request("instance must be 32 hexadecimal digits"));
     }
     check::name("name", &node.name)?;
     check::base_url(&node.url)?;
     check::name("version", &node.version)?;
     node.zone.as_deref().map_or(Ok(()), |zone| check::name("zone", zone))?;
     if node.labels.len() > LABELS_MAX {
-        return Err(check::bad(format!("{} labels: at most {LABELS_MAX} are allowed", node.labels.len())));
+        return Err(check::bad_request(format!("{} labels: at most {LABELS_MAX} are allowed", node.labels.len())));
     }
     for (key, value) in &node.labels {
         check::name("a label's name", key)?;
@@ -379,13 +391,13 @@ fn check_registration(node: &Register) -> Result<(), Problem> {
     Ok(())
 }
 
-fn shortened(mut reason: String) -> String {
+fn truncate_reason(mut reason: String) -> String {
     reason.truncate(reason.floor_char_boundary(REASON_LEN_MAX));
     reason
 }
 
 /// Truncates the log tails to the length stored in the cluster state.
-fn kept(logs: Tails) -> Tails {
+fn truncate_logs(logs: Tails) -> Tails {
     let last = |text: String| text[text.ceil_char_boundary(text.len().saturating_sub(LOG_TAIL_LEN_MAX))..].to_owned();
     Tails { stdout: last(logs.stdout), stderr: last(logs.stderr) }
 }

@@ -2,13 +2,13 @@
 
 use super::{
     App, Shared,
-    access::{By, forbidden},
+    access::{RequestActor, forbidden},
     check,
     registration::email,
     users::unexpected,
 };
 use crate::{
-    core::{access::Principal, command::PeopleCommand, tables::TeamRole},
+    core::{access::Principal, command::UserLifecycleCommand, tables::TeamRole},
     login::InvitationToken,
 };
 use axum::{
@@ -27,7 +27,7 @@ use microtome_proto::{
     page::{Page, PageQuery},
 };
 use microtome_server::{
-    auth::Asker,
+    auth::Caller,
     extract::{Json, Path, Query},
 };
 use serde::Deserialize;
@@ -35,7 +35,7 @@ use std::sync::Arc;
 
 /// The query of [`list`].
 #[derive(Debug, Deserialize)]
-struct OfTeam {
+struct InvitationListQuery {
     team: Option<TeamId>,
     limit: Option<u32>,
     cursor: Option<String>,
@@ -43,7 +43,7 @@ struct OfTeam {
 
 /// The query of [`find`].
 #[derive(Debug, Deserialize)]
-struct Search {
+struct PeopleQuery {
     q: String,
 }
 
@@ -52,75 +52,75 @@ pub(super) fn routes() -> Router<Arc<App>> {
     Router::new()
         .route("/v1/people", get(find))
         .route("/v1/invitations", get(list).post(create))
-        .route("/v1/invitations/{id}", delete(take_back))
+        .route("/v1/invitations/{id}", delete(revoke))
         .route("/v1/invitations/accept", post(accept))
 }
 
 /// `GET /v1/people`.
 async fn find(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
-    Query(Search { q }): Query<Search>,
+    Extension(caller): Extension<Caller>,
+    Query(PeopleQuery { q }): Query<PeopleQuery>,
 ) -> Result<axum::Json<Page<FoundUser>>, Problem> {
     app.group.linearize().await?;
-    let principal = app.principal(&asker)?;
-    if !app.glance(|scene| scene.may_invite(&principal))? {
+    let principal = app.principal(&caller)?;
+    if !app.read_local(|snapshot| snapshot.may_invite(&principal))? {
         return Err(forbidden("only team administrators can search for people: create a team first"));
     }
-    let items = app.glance(|scene| scene.find_people(&q))?;
+    let items = app.read_local(|snapshot| snapshot.search_users(&q))?;
     Ok(axum::Json(Page { items, next_cursor: None }))
 }
 
 /// `GET /v1/invitations`, optionally filtered by `?team=`.
 async fn list(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
-    Query(OfTeam { team, limit, cursor }): Query<OfTeam>,
+    Extension(caller): Extension<Caller>,
+    Query(InvitationListQuery { team, limit, cursor }): Query<InvitationListQuery>,
 ) -> Result<axum::Json<Page<Invitation>>, Problem> {
-    let (principal, query) = (app.principal(&asker)?, PageQuery { limit, cursor });
-    app.show(|scene| scene.invitations(&principal, team.as_ref(), &query)).await.map(axum::Json)
+    let (principal, query) = (app.principal(&caller)?, PageQuery { limit, cursor });
+    app.read(|snapshot| snapshot.invitations(&principal, team.as_ref(), &query)).await.map(axum::Json)
 }
 
 /// `POST /v1/invitations`.
 async fn create(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
-    By(by): By,
-    Json(wanted): Json<CreateInvitation>,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
+    Json(params): Json<CreateInvitation>,
 ) -> Result<Response, Problem> {
-    let seconds = wanted.expires_in_s.unwrap_or(INVITATION_S);
+    let seconds = params.expires_in_s.unwrap_or(INVITATION_S);
     if !(1..=INVITATION_S_MAX).contains(&seconds) {
-        return Err(check::bad(format!("expires_in_s is {seconds}: it must be 1 to {INVITATION_S_MAX}")));
+        return Err(check::bad_request(format!("expires_in_s is {seconds}: it must be 1 to {INVITATION_S_MAX}")));
     }
-    if let Some(address) = &wanted.email {
+    if let Some(address) = &params.email {
         email(address)?;
-        app.must_reach(address)?;
+        app.require_mailable(address)?;
     }
-    let principal = match &wanted.team {
+    let principal = match &params.team {
         Some(team) => {
-            app.must_head_team(&asker, team).await?;
-            app.principal(&asker)?
+            app.require_team_admin(&caller, team).await?;
+            app.principal(&caller)?
         }
-        None => app.must_invite_alone(&asker).await?,
+        None => app.require_admin_to_invite(&caller).await?,
     };
-    if let Some(address) = &wanted.email {
+    if let Some(address) = &params.email {
         app.count_registration(address, by.as_ref().map_or("", |by| by.address.as_str()))?;
     }
-    let drawn = InvitationToken::draw();
-    let id = drawn.pass.invitation.clone();
-    let command = PeopleCommand::Invite {
+    let generated = InvitationToken::generate();
+    let id = generated.pass.invitation.clone();
+    let command = UserLifecycleCommand::Invite {
         invitation: id.clone(),
-        token: drawn.pass.token,
-        team: wanted.team,
-        role: wanted.role.unwrap_or(TeamRole::Member),
-        email: wanted.email.clone(),
+        token: generated.pass.token,
+        team: params.team,
+        role: params.role.unwrap_or(TeamRole::Member),
+        email: params.email.clone(),
         invited_by: principal.user().cloned(),
         ends_at: Timestamp::now().plus_millis(seconds * 1_000),
     };
     app.propose_for_people(by, command).await?;
-    let invitation = app.glance(|scene| scene.invitation(&id))?.ok_or_else(unexpected)?;
-    let url = app.link("invitation", &drawn.text.0);
-    let made = match &wanted.email {
+    let invitation = app.read_local(|snapshot| snapshot.invitation(&id))?.ok_or_else(unexpected)?;
+    let url = app.link("invitation", &generated.text.0);
+    let created = match &params.email {
         Some(address) => {
             let team = invitation.team_name.as_ref().map(|name| format!("the team '{name}' in ")).unwrap_or_default();
             let text = format!(
@@ -128,70 +128,70 @@ async fn create(
                  account, or the second if you have one:\n\n    microtome register NAME --with {token}\n    \
                  microtome teams accept {token}\n",
                 app.config.cluster_name,
-                token = drawn.text.0,
+                token = generated.text.0,
             );
-            app.registrations.letters.post(address, &format!("Invitation to {}", app.config.cluster_name), text);
+            app.registrations.mailer.send(address, &format!("Invitation to {}", app.config.cluster_name), text);
             // Only the invitee receives the token, which verifies the address.
             CreatedInvitation { invitation, token: None, url: None }
         }
-        None => CreatedInvitation { invitation, token: Some(drawn.text), url: Some(Confidential(url)) },
+        None => CreatedInvitation { invitation, token: Some(generated.text), url: Some(Confidential(url)) },
     };
     let location = [(header::LOCATION, format!("/v1/invitations/{id}"))];
-    Ok((StatusCode::CREATED, location, axum::Json(made)).into_response())
+    Ok((StatusCode::CREATED, location, axum::Json(created)).into_response())
 }
 
 /// `DELETE /v1/invitations/{id}`.
-async fn take_back(
+async fn revoke(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
-    By(by): By,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
     Path(id): Path<InvitationId>,
 ) -> Result<StatusCode, Problem> {
     app.group.linearize().await?;
-    let principal = app.principal(&asker)?;
-    let found = app.glance(|scene| scene.invitation(&id))?;
-    let not_there =
+    let principal = app.principal(&caller)?;
+    let found = app.read_local(|snapshot| snapshot.invitation(&id))?;
+    let not_found =
         || Problem::new(Code::NotFound, format!("there is no invitation {id} to a team that you administer"));
-    let found = found.ok_or_else(not_there)?;
-    if !app.glance(|scene| scene.may_take_back(&principal, found.team.as_ref()))? {
-        return Err(not_there());
+    let found = found.ok_or_else(not_found)?;
+    if !app.read_local(|snapshot| snapshot.may_manage_invitations(&principal, found.team.as_ref()))? {
+        return Err(not_found());
     }
-    app.propose_for_people(by, PeopleCommand::Uninvite { invitation: id }).await?;
+    app.propose_for_people(by, UserLifecycleCommand::Uninvite { invitation: id }).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 /// `POST /v1/invitations/accept`.
 async fn accept(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
-    By(by): By,
-    Json(wanted): Json<AcceptInvitation>,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
+    Json(params): Json<AcceptInvitation>,
 ) -> Result<axum::Json<Team>, Problem> {
-    let none = || Problem::new(Code::NotFound, "this is not a valid invitation token: make sure to copy all of it");
-    let pass = InvitationToken::parse(&wanted.token.0).ok_or_else(none)?;
+    let invalid = || Problem::new(Code::NotFound, "this is not a valid invitation token: make sure to copy all of it");
+    let pass = InvitationToken::parse(&params.token.0).ok_or_else(invalid)?;
     app.group.linearize().await?;
-    let Some(user) = app.account_of(&asker)? else {
+    let Some(user) = app.account_of(&caller)? else {
         return Err(Problem::new(
             Code::Conflict,
             "your token does not belong to a user: log in, then accept the invitation",
         ));
     };
-    let team = app.glance(|scene| scene.invitation(&pass.invitation))?.and_then(|invitation| invitation.team);
-    app.propose_for_people(by, PeopleCommand::Accept { pass, user }).await?;
+    let team = app.read_local(|snapshot| snapshot.invitation(&pass.invitation))?.and_then(|invitation| invitation.team);
+    app.propose_for_people(by, UserLifecycleCommand::Accept { pass, user }).await?;
     let team = team.ok_or_else(unexpected)?;
-    app.glance(|scene| scene.team(&team))?.map(axum::Json).ok_or_else(unexpected)
+    app.read_local(|snapshot| snapshot.team(&team))?.map(axum::Json).ok_or_else(unexpected)
 }
 
 impl App {
     /// Requires a cluster administrator, who alone may invite without a team.
-    pub(super) async fn must_invite_alone(&self, asker: &Asker) -> Result<Principal, Problem> {
+    pub(super) async fn require_admin_to_invite(&self, caller: &Caller) -> Result<Principal, Problem> {
         self.group.linearize().await?;
-        let principal = self.principal(asker)?;
-        match self.books(|view| principal.is_administrator(view))? {
+        let principal = self.principal(caller)?;
+        match self.read_state(|view| principal.is_administrator(view))? {
             true => Ok(principal),
-            false => {
-                Err(forbidden("specify a 'team' that you administer: only cluster administrators can invite without one"))
-            }
+            false => Err(forbidden(
+                "specify a 'team' that you administer: only cluster administrators can invite without one",
+            )),
         }
     }
 }

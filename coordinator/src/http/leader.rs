@@ -1,6 +1,6 @@
 //! Forwarding of requests from followers to the leader.
 
-use super::{Shared, public::ENTRY_COORDINATOR};
+use super::{Shared, public_urls::ENTRY_COORDINATOR};
 use crate::raft::Leader;
 use axum::{
     body::Body,
@@ -11,7 +11,7 @@ use axum::{
 };
 use bytes::Bytes;
 use microtome_proto::{Code, Problem, token::Role};
-use microtome_server::{Peer, Scheme, extract};
+use microtome_server::{ClientIp, Scheme, extract};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -24,11 +24,11 @@ const SCHEME: HeaderName = HeaderName::from_static("microtome-scheme");
 /// Server token of the forwarding coordinator. It authenticates the client address.
 const VOUCHER: HeaderName = HeaderName::from_static("microtome-voucher");
 /// How long a request waits for a leader to be elected.
-const LEADER_WITHIN: Duration = Duration::from_millis(2_500);
+const LEADER_TIMEOUT: Duration = Duration::from_millis(2_500);
 /// Timeout for the leader's response.
-const ANSWER_WITHIN: Duration = Duration::from_secs(20);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Delay before retrying an unreachable leader, which may be outdated or still starting.
-const AGAIN_AFTER: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// Hop-by-hop headers, which are not forwarded.
 const HOP_BY_HOP: [HeaderName; 8] = [
     header::CONNECTION,
@@ -42,42 +42,45 @@ const HOP_BY_HOP: [HeaderName; 8] = [
 ];
 
 /// Middleware that handles the request on the leader and forwards it on a follower.
-pub(super) async fn lead(State(app): Shared, request: Request, next: Next) -> Response {
-    let deadline = Instant::now() + LEADER_WITHIN;
+pub(super) async fn forward_to_leader(State(app): Shared, request: Request, next: Next) -> Response {
+    let deadline = Instant::now() + LEADER_TIMEOUT;
     let mut leader = app.group.leader();
     if leader == Leader::Unknown {
         leader = app.group.leader_after(&Leader::Unknown, deadline).await;
     }
-    if leader == Leader::Own {
-        return lead_on(&app, request, next).await;
+    if leader == Leader::Local {
+        return handle_locally(&app, request, next).await;
     }
     if was_forwarded(request.headers()) {
         return Problem::new(Code::NoLeader, "this coordinator is no longer the leader").into_response();
     }
     let (parts, body) = request.into_parts();
-    let body = match extract::whole(body).await {
+    let body = match extract::read_body(body).await {
         Ok(body) => body,
         Err(problem) => return problem.into_response(),
     };
     loop {
         match &leader {
-            Leader::Own => return lead_on(&app, Request::from_parts(parts, Body::from(body)), next).await,
-            Leader::Unknown => return nobody().into_response(),
+            Leader::Local => return handle_locally(&app, Request::from_parts(parts, Body::from(body)), next).await,
+            Leader::Unknown => return no_leader().into_response(),
             Leader::Other(_, url) => {
                 let failure = match forward(&app, url, &parts, body.clone()).await {
-                    Ok(answer) => return answer,
+                    Ok(upstream) => return upstream,
                     Err(failure) => failure,
                 };
                 // Only connection errors are safe to retry, because the request was never sent.
                 if !failure.is_connect() {
                     tracing::warn!(error = %failure, %url, "the leader did not respond to a forwarded request");
-                    return Problem::new(Code::NoLeader, "the leader did not respond: the request may or may not have taken effect")
-                        .into_response();
+                    return Problem::new(
+                        Code::NoLeader,
+                        "the leader did not respond: the request may or may not have taken effect",
+                    )
+                    .into_response();
                 }
-                if Instant::now() + AGAIN_AFTER >= deadline {
-                    return nobody().into_response();
+                if Instant::now() + RETRY_DELAY >= deadline {
+                    return no_leader().into_response();
                 }
-                let until = Instant::now() + AGAIN_AFTER;
+                let until = Instant::now() + RETRY_DELAY;
                 leader = app.group.leader_after(&leader, until).await;
             }
         }
@@ -85,48 +88,48 @@ pub(super) async fn lead(State(app): Shared, request: Request, next: Next) -> Re
 }
 
 /// Like [`forward_to_leader`], but streams the response.
-pub(super) async fn lead_stream(State(app): Shared, request: Request, next: Next) -> Response {
-    let leader = app.group.leader_after(&Leader::Unknown, Instant::now() + LEADER_WITHIN).await;
+pub(super) async fn forward_stream(State(app): Shared, request: Request, next: Next) -> Response {
+    let leader = app.group.leader_after(&Leader::Unknown, Instant::now() + LEADER_TIMEOUT).await;
     match leader {
-        Leader::Own => lead_on(&app, request, next).await,
-        Leader::Unknown => nobody().into_response(),
+        Leader::Local => handle_locally(&app, request, next).await,
+        Leader::Unknown => no_leader().into_response(),
         Leader::Other(..) if was_forwarded(request.headers()) => {
             Problem::new(Code::NoLeader, "this coordinator is no longer the leader").into_response()
         }
         Leader::Other(_, url) => {
             let (parts, _) = request.into_parts();
-            let asked = passed_on(&app, &url, &parts).await.send();
-            match tokio::time::timeout(ANSWER_WITHIN, asked).await {
-                Ok(Ok(mut answer)) => {
-                    let (status, headers) = (answer.status(), end_to_end(&std::mem::take(answer.headers_mut())));
-                    let mut response = Response::new(Body::from_stream(answer.bytes_stream()));
+            let pending = leader_request(&app, &url, &parts).await.send();
+            match tokio::time::timeout(RESPONSE_TIMEOUT, pending).await {
+                Ok(Ok(mut upstream)) => {
+                    let (status, headers) = (upstream.status(), end_to_end(&std::mem::take(upstream.headers_mut())));
+                    let mut response = Response::new(Body::from_stream(upstream.bytes_stream()));
                     *response.status_mut() = status;
                     *response.headers_mut() = headers;
                     response
                 }
-                Ok(Err(_)) | Err(_) => nobody().into_response(),
+                Ok(Err(_)) | Err(_) => no_leader().into_response(),
             }
         }
     }
 }
 
 /// Handles the request here, using the original client's scheme and addresses in the response.
-async fn lead_on(app: &super::App, mut request: Request, next: Next) -> Response {
-    let told = request.headers().get(SCHEME).filter(|_| request.headers().contains_key(FORWARDED));
-    if let Some(told) = told {
-        let scheme = if told == Scheme::Https.as_str() { Scheme::Https } else { Scheme::Http };
+async fn handle_locally(app: &super::App, mut request: Request, next: Next) -> Response {
+    let value = request.headers().get(SCHEME).filter(|_| request.headers().contains_key(FORWARDED));
+    if let Some(value) = value {
+        let scheme = if value == Scheme::Https.as_str() { Scheme::Https } else { Scheme::Http };
         request.extensions_mut().insert(scheme);
     }
     let scheme = Scheme::of(request.extensions());
     let addresses = app.client_addresses(request.headers(), request.extensions(), scheme);
     request.extensions_mut().insert(addresses.clone());
-    addresses.lead_on(next.run(request).await)
+    addresses.rewrite_location(next.run(request).await)
 }
 
 /// Like [`forward_to_leader`], for routes that redirect. Drops the body, which is meant for the redirect target.
-pub(super) async fn lead_unread(state: Shared, request: Request, next: Next) -> Response {
+pub(super) async fn forward_without_body(state: Shared, request: Request, next: Next) -> Response {
     let (parts, _unread) = request.into_parts();
-    lead(state, Request::from_parts(parts, Body::empty()), next).await
+    forward_to_leader(state, Request::from_parts(parts, Body::empty()), next).await
 }
 
 /// Whether another coordinator forwarded the request.
@@ -135,44 +138,46 @@ pub(super) fn was_forwarded(headers: &HeaderMap) -> bool {
 }
 
 async fn forward(app: &super::App, leader: &str, parts: &Parts, body: Bytes) -> Result<Response, reqwest::Error> {
-    let request = passed_on(app, leader, parts).await;
+    let request = leader_request(app, leader, parts).await;
     // The error is logged, and the URL may contain a token.
-    let sent = request.body(body).timeout(ANSWER_WITHIN).send().await;
-    let mut answer = sent.map_err(reqwest::Error::without_url)?;
-    let (status, headers) = (answer.status(), end_to_end(&std::mem::take(answer.headers_mut())));
-    let mut response = Response::new(Body::from(answer.bytes().await.map_err(reqwest::Error::without_url)?));
+    let sent = request.body(body).timeout(RESPONSE_TIMEOUT).send().await;
+    let mut upstream = sent.map_err(reqwest::Error::without_url)?;
+    let (status, headers) = (upstream.status(), end_to_end(&std::mem::take(upstream.headers_mut())));
+    let mut response = Response::new(Body::from(upstream.bytes().await.map_err(reqwest::Error::without_url)?));
     *response.status_mut() = status;
     *response.headers_mut() = headers;
     Ok(response)
 }
 
 /// Builds the request to the leader, without a body.
-async fn passed_on(app: &super::App, leader: &str, parts: &Parts) -> reqwest::RequestBuilder {
+async fn leader_request(app: &super::App, leader: &str, parts: &Parts) -> reqwest::RequestBuilder {
     let path = parts.uri.path_and_query().map_or("/", |path| path.as_str());
     let mut headers = end_to_end(&parts.headers);
     headers.insert(FORWARDED, HeaderValue::from_static("1"));
     headers.remove(PEER);
     headers.remove(VOUCHER);
-    headers.extend(HeaderValue::try_from(address(app, parts).await).map(|peer| (PEER, peer)));
+    headers.extend(HeaderValue::try_from(verified_peer(app, parts).await).map(|peer| (PEER, peer)));
     let voucher = app.auth.server_token(&format!("coordinator {}", app.group.id())).map(HeaderValue::try_from);
     headers.extend(voucher.and_then(Result::ok).map(|voucher| (VOUCHER, voucher)));
     headers.insert(SCHEME, HeaderValue::from_static(Scheme::of(&parts.extensions).as_str()));
     headers.remove(ENTRY_COORDINATOR);
-    headers.extend(app.asked_header(&parts.headers, &parts.extensions).map(|asked| (ENTRY_COORDINATOR, asked)));
-    app.group.peers().pass_on(parts.method.clone(), &format!("{leader}{path}")).headers(headers)
+    headers.extend(
+        app.entry_coordinator_header(&parts.headers, &parts.extensions).map(|entry| (ENTRY_COORDINATOR, entry)),
+    );
+    app.group.peers().proxy_request(parts.method.clone(), &format!("{leader}{path}")).headers(headers)
 }
 
 /// Returns the original client's address without verifying it, or an empty string if it is unknown.
 pub(super) fn peer(parts: &Parts) -> String {
     match parts.headers.get(PEER).filter(|_| was_forwarded(&parts.headers)) {
-        Some(told) => told.to_str().unwrap_or_default().to_owned(),
-        None => parts.extensions.get::<Peer>().map(|peer| peer.0.to_string()).unwrap_or_default(),
+        Some(value) => value.to_str().unwrap_or_default().to_owned(),
+        None => parts.extensions.get::<ClientIp>().map(|peer| peer.0.to_string()).unwrap_or_default(),
     }
 }
 
 /// Like [`peer`], but with authentication on, trusts a forwarded address only if it comes with a server token.
-pub(super) async fn address(app: &super::App, parts: &Parts) -> String {
-    let own = || parts.extensions.get::<Peer>().map(|peer| peer.0.to_string()).unwrap_or_default();
+pub(super) async fn verified_peer(app: &super::App, parts: &Parts) -> String {
+    let own = || parts.extensions.get::<ClientIp>().map(|peer| peer.0.to_string()).unwrap_or_default();
     if !parts.headers.contains_key(FORWARDED) || !app.auth.is_on() {
         return peer(parts);
     }
@@ -191,6 +196,9 @@ fn end_to_end(headers: &HeaderMap) -> HeaderMap {
     kept
 }
 
-fn nobody() -> Problem {
-    Problem::new(Code::NoLeader, "there is no leader: an election is in progress, or too few coordinators are running for a majority")
+fn no_leader() -> Problem {
+    Problem::new(
+        Code::NoLeader,
+        "there is no leader: an election is in progress, or too few coordinators are running for a majority",
+    )
 }

@@ -3,8 +3,8 @@
 
 use super::{App, Shared, events::UNBUFFERED, runs::no_run};
 use crate::core::{
+    state_reader::TableReader as _,
     tables::{Nodes, RunRecord, Runs},
-    view::Typed as _,
 };
 use axum::{
     Extension,
@@ -15,16 +15,16 @@ use axum::{
 };
 use microtome_proto::{Code, Problem, RunId, run::LogStream};
 use microtome_server::{
-    auth::Asker,
+    auth::Caller,
     extract::{Path, Query},
 };
 use serde::Deserialize;
 use std::time::Duration;
 
 /// Timeout for the node's response headers.
-const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Marks a response that only contains the last lines.
-const CUT: HeaderName = HeaderName::from_static("microtome-log");
+const TRUNCATED: HeaderName = HeaderName::from_static("microtome-log");
 
 #[derive(Debug, Deserialize)]
 pub(super) struct LogQuery {
@@ -39,13 +39,13 @@ pub(super) struct LogQuery {
 /// `GET /v1/runs/{id}/logs/{stream}`.
 pub(super) async fn show(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
+    Extension(caller): Extension<Caller>,
     Path((id, stream)): Path<(RunId, LogStream)>,
     Query(query): Query<LogQuery>,
 ) -> Result<Response, Problem> {
     app.group.linearize().await?;
-    app.rights_on_run(&asker, &id)?;
-    let record = app.books(|view| view.get_record::<Runs>(&id))?.ok_or_else(|| no_run(&id))?;
+    app.rights_on_run(&caller, &id)?;
+    let record = app.read_state(|view| view.get_record::<Runs>(&id))?.ok_or_else(|| no_run(&id))?;
     if let Some(text) = app.log_at_node(&id, &record, stream, &query).await? {
         return Ok((text_headers(), text).into_response());
     }
@@ -53,7 +53,7 @@ pub(super) async fn show(
         LogStream::Stdout => record.logs.stdout,
         LogStream::Stderr => record.logs.stderr,
     };
-    Ok((text_headers(), [(CUT, HeaderValue::from_static("last-lines"))], last).into_response())
+    Ok((text_headers(), [(TRUNCATED, HeaderValue::from_static("last-lines"))], last).into_response())
 }
 
 fn text_headers() -> [(HeaderName, HeaderValue); 2] {
@@ -72,14 +72,14 @@ impl App {
         query: &LogQuery,
     ) -> Result<Option<Body>, Problem> {
         let Some(node) = &record.node else { return Ok(None) };
-        let Some(node) = self.books(|view| view.get_record::<Nodes>(node))? else { return Ok(None) };
+        let Some(node) = self.read_state(|view| view.get_record::<Nodes>(node))? else { return Ok(None) };
         let LogQuery { offset, follow } = query;
         let attempt = record.attempt;
         let url = format!("{}/internal/v1/runs/{id}/{attempt}/logs/{stream}?offset={offset}&follow={follow}", node.url);
-        let asked = self.group.peers().call(Method::GET, &url).send();
-        match tokio::time::timeout(ANSWER_WITHIN, asked).await {
-            Ok(Ok(answer)) if answer.status().is_success() => Ok(Some(Body::from_stream(answer.bytes_stream()))),
-            Ok(Ok(answer)) if answer.status().is_client_error() => Ok(None),
+        let pending = self.group.peers().call(Method::GET, &url).send();
+        match tokio::time::timeout(RESPONSE_TIMEOUT, pending).await {
+            Ok(Ok(response)) if response.status().is_success() => Ok(Some(Body::from_stream(response.bytes_stream()))),
+            Ok(Ok(response)) if response.status().is_client_error() => Ok(None),
             Ok(Ok(_)) | Ok(Err(_)) | Err(_) if record.state.is_final() => Ok(None),
             _ => {
                 let detail = format!("the node that executes run {id} is currently unreachable");

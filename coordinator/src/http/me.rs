@@ -1,14 +1,14 @@
 //! `/v1/me` and `/v1/logout`: the caller's own account.
 
-use super::{App, Shared, access::By, check, registration::email};
+use super::{App, Shared, access::RequestActor, check, registration::email};
 use crate::{
     core::{
         access::Principal,
-        command::{AccountCommand, Command, PeopleCommand},
+        command::{AccountCommand, Command, UserLifecycleCommand},
+        state_reader::TableReader as _,
         tables::Users,
-        view::Typed as _,
     },
-    login::proof,
+    login::password_digest,
 };
 use axum::{Extension, extract::State, http::StatusCode};
 use microtome_proto::{
@@ -16,20 +16,20 @@ use microtome_proto::{
     account::{ChangePassword, Me, PatchMe, User},
     token::Role,
 };
-use microtome_server::{auth::Asker, extract::Json};
+use microtome_server::{auth::Caller, extract::Json};
 
 /// `GET /v1/me`.
-pub(super) async fn show(State(app): Shared, Extension(asker): Extension<Asker>) -> Result<axum::Json<Me>, Problem> {
+pub(super) async fn show(State(app): Shared, Extension(caller): Extension<Caller>) -> Result<axum::Json<Me>, Problem> {
     app.group.linearize().await?;
-    let principal = app.principal(&asker)?;
-    let administrator = app.books(|view| principal.is_administrator(view))?;
-    let (user, teams) = match app.account_of(&asker)? {
-        Some(id) => {
-            app.glance(|scene| Ok::<_, crate::core::view::ViewError>((scene.user(&id)?, scene.memberships(&id)?)))?
-        }
+    let principal = app.principal(&caller)?;
+    let administrator = app.read_state(|view| principal.is_administrator(view))?;
+    let (user, teams) = match app.account_of(&caller)? {
+        Some(id) => app.read_local(|snapshot| {
+            Ok::<_, crate::core::state_reader::StateError>((snapshot.user(&id)?, snapshot.memberships(&id)?))
+        })?,
         None => (None, Vec::new()),
     };
-    let role = match asker.bearer().map(|bearer| bearer.role) {
+    let role = match caller.bearer().map(|bearer| bearer.role) {
         Some(Role::Server) => "server",
         Some(Role::Administrator) => "administrator",
         Some(Role::User) => "user",
@@ -41,28 +41,29 @@ pub(super) async fn show(State(app): Shared, Extension(asker): Extension<Asker>)
     let ends = |until_s: u64| Timestamp::from_millis(i64::try_from(until_s.saturating_mul(1000)).unwrap_or(i64::MAX));
     Ok(axum::Json(Me {
         role: role.to_owned(),
-        name: asker.name().to_owned(),
+        name: caller.name().to_owned(),
         administrator,
         user,
         teams,
-        space: asker.bearer().and_then(|bearer| bearer.space.clone()),
-        expires_at: asker.bearer().map(|bearer| ends(bearer.validity.until_s)),
+        space: caller.bearer().and_then(|bearer| bearer.space.clone()),
+        expires_at: caller.bearer().map(|bearer| ends(bearer.validity.until_s)),
     }))
 }
 
 /// `PATCH /v1/me`.
 pub(super) async fn update(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
-    By(by): By,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
     Json(patch): Json<PatchMe>,
 ) -> Result<axum::Json<User>, Problem> {
     patch.display_name.iter().flatten().try_for_each(|name| check::name("display_name", name))?;
     patch.email.iter().flatten().try_for_each(|address| email(address))?;
     app.group.linearize().await?;
-    let not_there = || Problem::new(Code::Conflict, "your token does not belong to a user of this cluster: log in first");
-    let user = app.account_of(&asker)?.ok_or_else(not_there)?;
-    let record = app.books(|view| view.get_record::<Users>(&user))?.ok_or_else(not_there)?;
+    let no_account =
+        || Problem::new(Code::Conflict, "your token does not belong to a user of this cluster: log in first");
+    let user = app.account_of(&caller)?.ok_or_else(no_account)?;
+    let record = app.read_state(|view| view.get_record::<Users>(&user))?.ok_or_else(no_account)?;
     if let Some(identity) = &record.identity {
         let detail = format!("your name and address come from {}: change them there", identity.issuer);
         return Err(Problem::new(Code::Conflict, detail));
@@ -70,65 +71,67 @@ pub(super) async fn update(
     if patch.email.is_some() {
         // The address allows a password reset, so an open session alone must not be enough to change it.
         let Some(password) = &patch.password else {
-            return Err(check::bad("password is missing: changing 'email' requires the current password"));
+            return Err(check::bad_request("password is missing: changing 'email' requires the current password"));
         };
         let address = by.as_ref().map(|by| by.address.clone()).unwrap_or_default();
-        app.prove_password(&record.name, &address, password, record.password.as_ref()).await?;
+        app.verify_password(&record.name, &address, password, record.password.as_ref()).await?;
     }
-    let command = PeopleCommand::Describe {
+    let command = UserLifecycleCommand::UpdateProfile {
         user: user.clone(),
         display_name: patch.display_name.map(Option::unwrap_or_default),
         email: patch.email.map(Option::unwrap_or_default),
     };
     app.propose_for_people(by, command).await?;
-    app.glance(|scene| scene.user(&user))?.map(axum::Json).ok_or_else(not_there)
+    app.read_local(|snapshot| snapshot.user(&user))?.map(axum::Json).ok_or_else(no_account)
 }
 
 /// `PUT /v1/me/password`.
 pub(super) async fn change_password(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
-    By(by): By,
-    Json(wanted): Json<ChangePassword>,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
+    Json(params): Json<ChangePassword>,
 ) -> Result<StatusCode, Problem> {
-    check::password(&wanted.new)?;
+    check::password(&params.new)?;
     app.group.linearize().await?;
-    let (user, session) = app.logged_in_as(&asker)?;
-    let record = app.books(|view| view.get_record::<Users>(&user))?;
+    let (user, session) = app.logged_in_as(&caller)?;
+    let record = app.read_state(|view| view.get_record::<Users>(&user))?;
     let record = record.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no user {user}")))?;
     let Some(hash) = &record.password else {
         return Err(Problem::new(Code::Conflict, format!("{user} has no local password to change")));
     };
     let address = by.as_ref().map(|by| by.address.clone()).unwrap_or_default();
-    app.prove_password(&record.name, &address, &wanted.old, Some(hash)).await?;
-    let password = app.passwords.hash(&wanted.new.0).await?;
-    let command = AccountCommand::ChangePassword { user, proven: proof(hash), password, keep: Some(session) };
-    app.group.propose_by(by, Command::Account(command)).await?.accepted()?;
+    app.verify_password(&record.name, &address, &params.old, Some(hash)).await?;
+    let password = app.passwords.hash(&params.new.0).await?;
+    let command = AccountCommand::ChangePassword {
+        user,
+        expected_password_digest: password_digest(hash),
+        password,
+        keep: Some(session),
+    };
+    app.group.propose_by(by, Command::Account(command)).await?.into_result()?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 /// `POST /v1/logout`.
 pub(super) async fn logout(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
-    By(by): By,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
 ) -> Result<StatusCode, Problem> {
-    let (user, session) = app.logged_in_as(&asker)?;
+    let (user, session) = app.logged_in_as(&caller)?;
     let command = AccountCommand::EndSession { user, session };
-    app.group.propose_by(by, Command::Account(command)).await?.accepted()?;
+    app.group.propose_by(by, Command::Account(command)).await?.into_result()?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 impl App {
     /// Returns the caller's user and session.
-    fn logged_in_as(&self, asker: &Asker) -> Result<(UserId, SessionId), Problem> {
-        let session = asker.bearer().and_then(|bearer| bearer.session.clone());
-        match (self.principal(asker)?, session) {
+    fn logged_in_as(&self, caller: &Caller) -> Result<(UserId, SessionId), Problem> {
+        let session = caller.bearer().and_then(|bearer| bearer.session.clone());
+        match (self.principal(caller)?, session) {
             (Principal::User(user), Some(session)) => Ok((user, session)),
-            _ => Err(Problem::new(
-                Code::Conflict,
-                "this is not a login token: it does not belong to a local user",
-            )),
+            _ => Err(Problem::new(Code::Conflict, "this is not a login token: it does not belong to a local user")),
         }
     }
 }

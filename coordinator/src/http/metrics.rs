@@ -1,7 +1,7 @@
 //! Coordinator metrics, collected at scrape time.
 
 use super::App;
-use crate::core::{present::Scene, view::ViewError};
+use crate::core::{present::ClusterSnapshot, state_reader::StateError};
 use microtome_server::Metrics;
 use prometheus_client::{
     collector::Collector,
@@ -39,8 +39,10 @@ impl Collector for Gauges {
             ("passwords_hashed", "Passwords hashed since the start", app.passwords.computed()),
         ];
         // Only the leader receives heartbeats.
-        let look = |scene: Scene<'_>| Ok::<_, ViewError>((scene.overview()?, scene.observed.clock_offset_max_ms()));
-        if leads && let Ok((overview, clocks_ms)) = app.glance(look) {
+        let read = |snapshot: ClusterSnapshot<'_>| {
+            Ok::<_, StateError>((snapshot.overview()?, snapshot.observations.clock_offset_max_ms()))
+        };
+        if leads && let Ok((overview, clocks_ms)) = app.read_local(read) {
             gauges.extend([
                 ("nodes", "Nodes that belong to the cluster", overview.nodes),
                 ("nodes_up", "Nodes that are up", overview.nodes_up),
@@ -49,7 +51,7 @@ impl Collector for Gauges {
                 ("materials_bytes", "Bytes of materials, each counted once", overview.bytes),
             ]);
         }
-        if let Some(healing) = app.control.healing_found() {
+        if let Some(healing) = app.control.last_repair_status() {
             gauges.extend([
                 ("healing_materials", "Under-replicated materials", healing.materials),
                 ("healing_copies", "Clones in progress", healing.copies),

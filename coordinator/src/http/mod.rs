@@ -15,14 +15,15 @@ mod cases;
 mod check;
 mod cluster;
 mod condition;
-mod data;
+mod dedup;
 mod destination;
 mod events;
 mod files;
-mod former;
 mod internal;
 mod invitations;
+mod key_locks;
 mod leader;
+mod legacy_urls;
 mod login;
 mod logs;
 mod maintenance;
@@ -30,23 +31,22 @@ mod materials;
 mod me;
 mod metrics;
 mod nodes;
-mod once;
 mod openapi;
 mod pipelines;
-mod public;
+mod public_urls;
 mod raft;
 mod recovery;
+mod redirects;
 mod registration;
 mod runs;
 mod schedules;
 mod spaces;
+mod storage_options;
 mod swift;
 mod teams;
-mod terms;
 mod tokens;
-mod transfer;
-mod turns;
 mod unicode;
+mod upload_proxy;
 mod uploads;
 mod users;
 
@@ -54,11 +54,11 @@ use crate::{
     Config,
     control::{Control, unreadable},
     core::{
-        present::{PresentError, Scene},
-        view::ViewError,
+        present::{ClusterSnapshot, PresentError},
+        state_reader::StateError,
     },
-    login::{Attempts, Passwords},
-    raft::Group,
+    login::{AttemptLimiter, Passwords},
+    raft::RaftGroup,
 };
 use axum::{
     Router,
@@ -75,17 +75,17 @@ use std::sync::Arc;
 
 /// State shared by all handlers.
 pub(crate) struct App {
-    group: Arc<Group>,
+    group: Arc<RaftGroup>,
     control: Arc<Control>,
     auth: Auth,
     tls: Tls,
     config: Config,
-    turns: turns::Turns,
+    key_locks: key_locks::KeyLocks,
     passwords: Arc<Passwords>,
-    attempts: Mutex<Attempts>,
+    attempts: Mutex<AttemptLimiter>,
     registrations: registration::Registrations,
-    writing: activity::Writing,
-    public_urls: public::PublicUrls,
+    activity_writes: activity::ActivityWrites,
+    public_urls: public_urls::PublicUrls,
 }
 
 /// Extractor for [`App`].
@@ -93,7 +93,7 @@ type Shared = axum::extract::State<Arc<App>>;
 
 impl App {
     pub(crate) fn new(
-        group: Arc<Group>,
+        group: Arc<RaftGroup>,
         control: Arc<Control>,
         (auth, tls): (Auth, Tls),
         config: Config,
@@ -106,78 +106,84 @@ impl App {
             auth,
             tls,
             config,
-            turns: turns::Turns::default(),
+            key_locks: key_locks::KeyLocks::default(),
             passwords,
             attempts: Mutex::default(),
             registrations,
-            writing: activity::Writing::default(),
-            public_urls: public::PublicUrls::default(),
+            activity_writes: activity::ActivityWrites::default(),
+            public_urls: public_urls::PublicUrls::default(),
         }
     }
 
     /// Performs a linearizable read, which sees every write acknowledged before the call.
-    async fn show<T, E: Into<PresentError>>(&self, look: impl FnOnce(Scene<'_>) -> Result<T, E>) -> Result<T, Problem> {
+    async fn read<T, E: Into<PresentError>>(
+        &self,
+        read: impl FnOnce(ClusterSnapshot<'_>) -> Result<T, E>,
+    ) -> Result<T, Problem> {
         self.group.linearize().await?;
-        self.glance(look)
+        self.read_local(read)
     }
 
     /// Performs an expensive linearizable read on a blocking thread.
-    async fn study<T: Send + 'static>(
+    async fn scan<T: Send + 'static>(
         &self,
-        look: impl FnOnce(Scene<'_>) -> Result<T, ViewError> + Send + 'static,
+        read: impl FnOnce(ClusterSnapshot<'_>) -> Result<T, StateError> + Send + 'static,
     ) -> Result<T, Problem> {
         self.group.linearize().await?;
-        self.control.study(look).await.map_err(|error| unreadable(&error))
+        self.control.scan(read).await.map_err(|error| unreadable(&error))
     }
 
     /// Reads the locally applied state, which may be stale.
-    fn glance<T, E: Into<PresentError>>(&self, look: impl FnOnce(Scene<'_>) -> Result<T, E>) -> Result<T, Problem> {
-        self.control.scene(look).map_err(|error| match error.into() {
-            PresentError::View(error) => unreadable(&error),
+    fn read_local<T, E: Into<PresentError>>(
+        &self,
+        read: impl FnOnce(ClusterSnapshot<'_>) -> Result<T, E>,
+    ) -> Result<T, Problem> {
+        self.control.with_snapshot(read).map_err(|error| match error.into() {
+            PresentError::State(error) => unreadable(&error),
             PresentError::Query(problem) => *problem,
         })
     }
 
     /// Explains why the cluster does not exist yet.
-    fn unfounded(&self) -> String {
-        self.control.founding_obstacle().unwrap_or_else(|| "the cluster is being initialised".to_owned())
+    fn uninitialised_reason(&self) -> String {
+        self.control.init_blocker().unwrap_or_else(|| "the cluster is being initialised".to_owned())
     }
 
     fn ready(&self) -> Result<(), String> {
-        if !self.group.takes_part() {
+        if !self.group.is_participating() {
             return Err("waiting for the other coordinators to start".to_owned());
         }
-        if let Some(reason) = self.group.without_majority() {
+        if let Some(reason) = self.group.no_quorum_reason() {
             return Err(reason.to_owned());
         }
         match self.group.peers().cluster() {
             Some(_) => Ok(()),
-            None => Err(self.unfounded()),
+            None => Err(self.uninitialised_reason()),
         }
     }
 }
 
 /// Builds the router with all routes.
 pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, console: Router) -> Router {
-    let lead = middleware::from_fn_with_state(Arc::clone(app), leader::lead);
+    let lead = middleware::from_fn_with_state(Arc::clone(app), leader::forward_to_leader);
     let guard = middleware::from_fn_with_state(Arc::clone(app), access::guard);
-    let led = Router::new()
+    let leader_routes = Router::new()
         .route("/v1/materials", get(materials::list).post(materials::create))
         .route("/v1/materials/{id}", get(materials::show).patch(materials::update).delete(materials::delete))
         .route("/v1/materials/{id}/tokens", post(tokens::create))
         .route("/v1/spaces", get(spaces::list))
         .route("/v1/spaces/{space}", get(spaces::show).put(spaces::put).patch(spaces::patch).delete(spaces::delete))
         .route("/v1/spaces/{space}/files", get(files::list))
-        .route("/v1/spaces/{space}/arrivals", post(spaces::tell_arrival))
+        .route("/v1/spaces/{space}/arrivals", post(spaces::notify_arrival))
         .route("/v1/nodes", get(nodes::list))
         .route("/v1/nodes/candidates", get(nodes::candidates))
         .route("/v1/nodes/{id}", get(nodes::show))
-        .route("/v1/nodes/{id}/maintenance", post(maintenance::begin).delete(maintenance::end))
+        .route("/v1/nodes/{id}/maintenance", post(maintenance::start).delete(maintenance::end))
         .route("/v1/nodes/{id}/{act}", post(nodes::operate))
         .route("/v1/cluster", get(cluster::show))
         .route("/v1/coordinators", post(cluster::add_coordinator))
         .route("/v1/coordinators/{id}", delete(cluster::remove_coordinator))
-        .route("/v1/cluster/rebalance", post(cluster::rebalance).delete(cluster::leave_as_it_is))
+        .route("/v1/cluster/rebalance", post(cluster::rebalance).delete(cluster::cancel_rebalance))
         .route("/v1/logout", post(me::logout))
         .route("/v1/me", get(me::show).patch(me::update))
         .route("/v1/me/password", put(me::change_password))
@@ -210,20 +216,20 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, console: Router) -> Rout
         .route("/v1/schedules/{id}", get(schedules::show).patch(schedules::update).delete(schedules::delete))
         .route("/v1/schedules/{id}/run", post(schedules::run))
         .route("/v1/pipelines/{id}", get(pipelines::show).delete(pipelines::remove))
-        .route("/v1/materials/{id}/file", get(data::material))
-        .route("/v1/materials/{id}/slide", get(data::material))
-        .route("/v1/materials/{id}/icc", get(data::material))
-        .route("/v1/materials/{id}/associated/{name}", get(data::associated))
-        .route("/tiles/{id}/{*rest}", get(data::tile))
-        .route("/dzi/{name}", get(data::deep_zoom))
-        .route("/dzi/{name}/{*rest}", get(data::deep_zoom_tile))
-        .route("/iiif/{version}/{id}", get(data::iiif))
-        .route("/iiif/{version}/{id}/{*rest}", get(data::iiif_rest))
-        .route("/regions/{id}", get(data::material))
+        .route("/v1/materials/{id}/file", get(redirects::material))
+        .route("/v1/materials/{id}/slide", get(redirects::material))
+        .route("/v1/materials/{id}/icc", get(redirects::material))
+        .route("/v1/materials/{id}/associated/{name}", get(redirects::associated))
+        .route("/tiles/{id}/{*rest}", get(redirects::tile))
+        .route("/dzi/{name}", get(redirects::deep_zoom))
+        .route("/dzi/{name}/{*rest}", get(redirects::deep_zoom_tile))
+        .route("/iiif/{version}/{id}", get(redirects::iiif))
+        .route("/iiif/{version}/{id}/{*rest}", get(redirects::iiif_rest))
+        .route("/regions/{id}", get(redirects::material))
         .route_layer(guard.clone())
         .route_layer(lead.clone());
     // Runs before forwarding, so that upload data in the request is not sent to the leader.
-    let tus = middleware::from_fn_with_state(Arc::clone(app), uploads::speak_tus);
+    let tus = middleware::from_fn_with_state(Arc::clone(app), uploads::tus_middleware);
     let created = Router::new().route("/v1/uploads", post(uploads::create));
     // The creation URL used by clients of tusd and goup.
     let created = created.route("/files/", post(uploads::create));
@@ -235,7 +241,7 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, console: Router) -> Rout
     let with_package = middleware::from_fn_with_state(Arc::clone(app), pipelines::with_package);
     let pipelines = Router::new().route("/v1/pipelines", get(pipelines::list).post(pipelines::install));
     let pipelines = pipelines.route_layer(guard.clone()).route_layer(lead.clone()).route_layer(with_package);
-    let lead_stream = middleware::from_fn_with_state(Arc::clone(app), leader::lead_stream);
+    let lead_stream = middleware::from_fn_with_state(Arc::clone(app), leader::forward_stream);
     let streams = Router::new()
         .route("/v1/events", get(events::listen))
         .route("/v1/cluster/backup", get(backup::show))
@@ -243,28 +249,28 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, console: Router) -> Rout
         .route("/v1/pipelines/{id}/documents/{*path}", get(pipelines::document))
         .route_layer(guard.clone())
         .route_layer(lead_stream);
-    let unread = middleware::from_fn_with_state(Arc::clone(app), leader::lead_unread);
+    let unread = middleware::from_fn_with_state(Arc::clone(app), leader::forward_without_body);
     // tus discovery needs no user, and does not read the cluster state.
-    let of_tus = get(data::upload).post(data::upload).patch(data::upload).delete(data::upload);
-    let sent_on = Router::new().route("/v1/uploads/{id}", of_tus.route_layer(unread).options(uploads::options));
+    let tus_methods = get(redirects::upload).post(redirects::upload).patch(redirects::upload).delete(redirects::upload);
+    let redirected = Router::new().route("/v1/uploads/{id}", tus_methods.route_layer(unread).options(uploads::options));
     let users = Router::new()
         .route("/v1/uploads", axum::routing::options(uploads::options))
         .route("/files/", axum::routing::options(uploads::options))
         .route_layer(guard)
-        .merge(led)
+        .merge(leader_routes)
         .merge(created)
         .merge(files)
         .merge(pipelines)
         .merge(streams)
-        .merge(sent_on)
-        .layer(middleware::from_fn(never_kept))
+        .merge(redirected)
+        .layer(middleware::from_fn(no_store))
         .with_state(Arc::clone(app));
     // Login routes require no token.
     let open = Router::new()
         .route("/v1/login", post(login::login))
         .route("/v1/login/refresh", post(login::refresh))
         .route_layer(lead.clone())
-        .layer(middleware::from_fn(never_kept))
+        .layer(middleware::from_fn(no_store))
         .with_state(Arc::clone(app))
         .merge(registration::routes(app))
         .merge(console);
@@ -282,17 +288,17 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, console: Router) -> Rout
         .merge(raft::routes())
         .with_state(Arc::clone(app));
     metrics::register(metrics, app);
-    let asked = Arc::clone(app);
+    let ready_app = Arc::clone(app);
     let open = open.merge(openapi::routes(app.auth.is_on()));
     let former = Arc::clone(app);
-    let elsewhere = move |method: Method, uri: Uri| former::lead(Arc::clone(&former), method, uri);
+    let fallback = move |method: Method, uri: Uri| legacy_urls::redirect(Arc::clone(&former), method, uri);
     let api =
-        assemble((&app.auth, &app.tls), metrics, Arc::new(move || asked.ready()), users, servers, open, elsewhere);
+        assemble((&app.auth, &app.tls), metrics, Arc::new(move || ready_app.ready()), users, servers, open, fallback);
     swift::routes(api.clone(), Arc::clone(&app.group)).merge(api)
 }
 
 /// Adds `Cache-Control: no-store` unless the handler has set the header.
-async fn never_kept(request: Request, next: Next) -> Response {
+async fn no_store(request: Request, next: Next) -> Response {
     let mut response = next.run(request).await;
     response.headers_mut().entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
     response

@@ -1,12 +1,12 @@
 //! `/v1/nodes`.
 
-use super::{Shared, access::By, addresses::shown, check};
-use crate::core::{operate, placement};
+use super::{Shared, access::RequestActor, addresses::json_for, check};
+use crate::core::{node_operations, placement};
 use axum::extract::State;
 use microtome_proto::{
     Code, NodeId, Problem,
     node::{Candidate, Node},
-    operation::{How, Operated, Operation},
+    operation::{NodeOperationResult, Operation, OperationOptions},
     page::{Page, PageQuery},
 };
 use microtome_server::{
@@ -21,7 +21,7 @@ pub(super) async fn list(
     client: ClientAddresses,
     Query(query): Query<PageQuery>,
 ) -> Result<axum::Json<Page<Node>>, Problem> {
-    app.show(|scene| scene.nodes(&query)).await.map(|page| shown(&client, page))
+    app.read(|snapshot| snapshot.nodes(&query)).await.map(|page| json_for(&client, page))
 }
 
 /// `GET /v1/nodes/{id}`.
@@ -30,49 +30,49 @@ pub(super) async fn show(
     client: ClientAddresses,
     Path(id): Path<NodeId>,
 ) -> Result<axum::Json<Node>, Problem> {
-    let found = app.show(|scene| scene.node(&id)).await?;
-    found.map(|node| shown(&client, node)).ok_or_else(|| unknown(&id))
+    let found = app.read(|snapshot| snapshot.node(&id)).await?;
+    found.map(|node| json_for(&client, node)).ok_or_else(|| no_node(&id))
 }
 
 /// `POST /v1/nodes/{id}/{cordon|uncordon|drain|remove}`.
 pub(super) async fn operate(
     State(app): Shared,
-    Path((id, act)): Path<(NodeId, String)>,
-    Query(how): Query<How>,
-    By(by): By,
-) -> Result<axum::Json<Operated>, Problem> {
-    let known = Operation::ALL.into_iter().find(|operation| operation.as_str() == act);
+    Path((id, action)): Path<(NodeId, String)>,
+    Query(options): Query<OperationOptions>,
+    RequestActor(by): RequestActor,
+) -> Result<axum::Json<NodeOperationResult>, Problem> {
+    let known = Operation::ALL.into_iter().find(|operation| operation.as_str() == action);
     let operation = known.ok_or_else(|| {
         let known = Operation::ALL.map(Operation::as_str).join(", ");
         Problem::new(Code::NotFound, format!("unknown node operation: use one of {known}"))
     })?;
     let node = id.clone();
-    let foreseen = app.study(move |scene| operate::foresee(&scene, &node, operation, how)).await?;
-    let (operated, refusal) = foreseen.ok_or_else(|| unknown(&id))?;
-    if how.dry_run {
-        return Ok(axum::Json(operated));
+    let preview = app.scan(move |snapshot| node_operations::preview(&snapshot, &node, operation, options)).await?;
+    let (result, rejection) = preview.ok_or_else(|| no_node(&id))?;
+    if options.dry_run {
+        return Ok(axum::Json(result));
     }
-    if let Some(refusal) = refusal {
-        return Err(refusal);
+    if let Some(rejection) = rejection {
+        return Err(rejection);
     }
-    if operated.changes {
-        app.group.propose_by(by, operate::command(&id, operation, how)).await?.accepted()?;
-        tracing::info!(node = %id, name = operated.name, %operation, force = how.force, "node operation applied");
+    if result.changes {
+        app.group.propose_by(by, node_operations::command(&id, operation, options)).await?.into_result()?;
+        tracing::info!(node = %id, name = result.name, %operation, force = options.force, "node operation applied");
     }
     if operation == Operation::Drain {
         // Runs in the background because it waits for nodes.
         tokio::spawn(async move { app.control.move_empty_uploads(&id).await });
     }
-    Ok(axum::Json(operated))
+    Ok(axum::Json(result))
 }
 
-fn unknown(id: &NodeId) -> Problem {
+fn no_node(id: &NodeId) -> Problem {
     Problem::new(Code::NotFound, format!("there is no node {id}"))
 }
 
 /// The query of [`candidates`].
 #[derive(Debug, Deserialize)]
-pub(super) struct Wanted {
+pub(super) struct CandidatesQuery {
     /// Bytes.
     #[serde(default)]
     size: u64,
@@ -82,10 +82,11 @@ pub(super) struct Wanted {
 pub(super) async fn candidates(
     State(app): Shared,
     client: ClientAddresses,
-    Query(wanted): Query<Wanted>,
+    Query(query): Query<CandidatesQuery>,
 ) -> Result<axum::Json<Page<Candidate>>, Problem> {
-    check::size(wanted.size)?;
-    let find =
-        app.show(|scene| placement::candidates(scene.view, scene.observed, wanted.size, scene.now_ms, scene.timing));
-    Ok(shown(&client, Page { items: find.await?.unwrap_or_default(), next_cursor: None }))
+    check::size(query.size)?;
+    let find = app.read(|snapshot| {
+        placement::candidates(snapshot.view, snapshot.observations, query.size, snapshot.now_ms, snapshot.timing)
+    });
+    Ok(json_for(&client, Page { items: find.await?.unwrap_or_default(), next_cursor: None }))
 }

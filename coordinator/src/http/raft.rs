@@ -2,7 +2,7 @@
 
 use super::{App, Shared};
 use crate::raft::{
-    bootstrap::Standing,
+    bootstrap::RaftStatus,
     network::{CLUSTER, LINEAGE, PROTOCOL, TO, VOTE},
     types::Vote,
 };
@@ -25,7 +25,7 @@ const MESSAGE_LEN_MAX: usize = 32 << 20;
 
 pub(super) fn routes() -> Router<Arc<App>> {
     Router::new()
-        .route("/internal/v1/raft/standing", get(standing))
+        .route("/internal/v1/raft/standing", get(status))
         .route("/internal/v1/raft/append", post(append))
         .route("/internal/v1/raft/vote", post(vote))
         .route("/internal/v1/raft/pre-vote", post(pre_vote))
@@ -35,12 +35,12 @@ pub(super) fn routes() -> Router<Arc<App>> {
 
 /// The query of [`status`].
 #[derive(Debug, Deserialize)]
-struct Asked {
+struct StatusQuery {
     of: CoordinatorId,
 }
 
-async fn standing(State(app): Shared, Query(asked): Query<Asked>) -> axum::Json<Standing> {
-    axum::Json(app.group.standing(asked.of).await)
+async fn status(State(app): Shared, Query(query): Query<StatusQuery>) -> axum::Json<RaftStatus> {
+    axum::Json(app.group.status(query.of).await)
 }
 
 async fn append(State(app): Shared, request: Request) -> Result<axum::Json<impl Serialize>, Problem> {
@@ -61,7 +61,7 @@ async fn transfer(State(app): Shared, request: Request) -> Result<axum::Json<imp
 
 /// The body is the snapshot's file; the leader's vote comes in a header.
 async fn snapshot(State(app): Shared, headers: HeaderMap, body: Body) -> Result<axum::Json<impl Serialize>, Problem> {
-    app.meant_for_us(&headers)?;
+    app.check_recipient(&headers)?;
     let vote = headers.get(VOTE).map(|vote| serde_json::from_slice::<Vote>(vote.as_bytes()));
     let vote = vote.and_then(Result::ok).ok_or_else(|| Problem::new(Code::BadRequest, "the vote is missing"))?;
     let failed = |error: io::Error| {
@@ -83,13 +83,14 @@ async fn snapshot(State(app): Shared, headers: HeaderMap, body: Body) -> Result<
 impl App {
     /// Checks a message's recipient and parses it.
     async fn message<T: DeserializeOwned>(&self, request: Request) -> Result<T, Problem> {
-        self.meant_for_us(request.headers())?;
+        self.check_recipient(request.headers())?;
         let bytes = axum::body::to_bytes(request.into_body(), MESSAGE_LEN_MAX).await;
         let bytes = bytes.map_err(|error| Problem::new(Code::TooLarge, format!("cannot read the message: {error}")))?;
-        serde_json::from_slice(&bytes).map_err(|error| Problem::new(Code::BadRequest, format!("invalid message: {error}")))
+        serde_json::from_slice(&bytes)
+            .map_err(|error| Problem::new(Code::BadRequest, format!("invalid message: {error}")))
     }
 
-    fn meant_for_us(&self, headers: &HeaderMap) -> Result<(), Problem> {
+    fn check_recipient(&self, headers: &HeaderMap) -> Result<(), Problem> {
         let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
         let own = self.group.id();
         if text(TO).and_then(|to| to.parse().ok()) != Some(own) {
@@ -113,14 +114,15 @@ impl App {
             tracing::warn!(detail, "rejected a coordinator with a different state");
             return Err(Problem::new(Code::WrongCluster, detail));
         }
-        let theirs = text(PROTOCOL).and_then(|protocol| protocol.parse().ok()).unwrap_or_else(protocol::untold);
+        let theirs =
+            text(PROTOCOL).and_then(|protocol| protocol.parse().ok()).unwrap_or_else(protocol::default_version);
         let ours = self.group.peers().protocol;
         if !protocol::work_together(theirs, ours) {
             let detail = format!("coordinator {own} speaks protocol {ours}, the sender {theirs}");
             tracing::warn!(detail, "rejected a coordinator with an incompatible version");
             return Err(Problem::new(Code::VersionGap, detail));
         }
-        if !self.group.takes_part() {
+        if !self.group.is_participating() {
             return Err(Problem::new(Code::NotReady, format!("coordinator {own} is starting")));
         }
         Ok(())

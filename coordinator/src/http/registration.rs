@@ -3,15 +3,15 @@
 //! No token is required. Without a link or an invitation, neither the response nor its timing reveals whether an
 //! account exists.
 
-use super::{App, Shared, check, leader, never_kept, users::unexpected};
+use super::{App, Shared, check, leader, no_store, users::unexpected};
 use crate::{
-    control::messages::{self, Letters},
+    control::notifications::{self, AccountMailer},
     core::{
-        command::{AccountCommand, Actor, Command, NewUser, Outcome, PeopleCommand},
-        tables::{Hidden, UserRecord, Users},
-        view::Typed as _,
+        command::{AccountCommand, Actor, Command, NewUser, Outcome, UserLifecycleCommand},
+        state_reader::TableReader as _,
+        tables::{StoredPasswordHash, UserRecord, Users},
     },
-    login::{Attempts, InvitationToken, proof},
+    login::{AttemptLimiter, InvitationToken, password_digest},
 };
 use axum::{
     Router,
@@ -42,13 +42,13 @@ const RESET_LINKS_MAX: usize = 5;
 
 /// Mailer and rate limiter for registrations.
 pub(super) struct Registrations {
-    pub(super) letters: Letters,
-    attempts: Mutex<Attempts>,
+    pub(super) mailer: AccountMailer,
+    attempts: Mutex<AttemptLimiter>,
 }
 
 impl Registrations {
     pub(super) fn new(config: &crate::Config) -> Self {
-        Self { letters: Letters::new(&config.messages), attempts: Mutex::new(Attempts::to_register()) }
+        Self { mailer: AccountMailer::new(&config.messages), attempts: Mutex::new(AttemptLimiter::for_registration()) }
     }
 }
 
@@ -59,8 +59,8 @@ pub(super) fn routes(app: &Arc<App>) -> Router {
         .route("/v1/register/mail", post(register_by_mail))
         .route("/v1/login/forgotten", post(forgotten))
         .route("/v1/login/reset", post(reset))
-        .route_layer(middleware::from_fn_with_state(Arc::clone(app), leader::lead))
-        .layer(middleware::from_fn(never_kept))
+        .route_layer(middleware::from_fn_with_state(Arc::clone(app), leader::forward_to_leader))
+        .layer(middleware::from_fn(no_store))
         .with_state(Arc::clone(app))
 }
 
@@ -71,29 +71,29 @@ async fn show(State(app): Shared) -> axum::Json<Registration> {
         RegistrationMode::Domain => accounts.mail_domains.clone(),
         _ => Vec::new(),
     };
-    let password_reset = app.auth.is_on() && app.registrations.letters.can_send();
+    let password_reset = app.auth.is_on() && app.registrations.mailer.can_send();
     axum::Json(Registration { mode: accounts.registration, domains, password_reset })
 }
 
 /// `POST /v1/register`.
-async fn register(State(app): Shared, parts: Parts, Json(wanted): Json<Register>) -> Result<Response, Problem> {
+async fn register(State(app): Shared, parts: Parts, Json(params): Json<Register>) -> Result<Response, Problem> {
     app.auth.must_be_on()?;
-    check::user_name(&wanted.name)?;
-    check::password(&wanted.password)?;
-    wanted.display_name.as_deref().map_or(Ok(()), |name| check::name("display_name", name))?;
-    wanted.email.as_deref().map_or(Ok(()), email)?;
+    check::user_name(&params.name)?;
+    check::password(&params.password)?;
+    params.display_name.as_deref().map_or(Ok(()), |name| check::name("display_name", name))?;
+    params.email.as_deref().map_or(Ok(()), email)?;
     let mode = app.config.accounts.registration;
-    let mut new = NewUser { name: wanted.name, display_name: wanted.display_name, ..NewUser::default() };
-    match &wanted.token {
+    let mut new = NewUser { name: params.name, display_name: params.display_name, ..NewUser::default() };
+    match &params.token {
         None if mode == RegistrationMode::Open => {}
         None => return Err(app.not_open()),
         Some(_) if mode == RegistrationMode::Closed => return Err(app.not_open()),
         Some(token) if token.0.len() > LINK_TOKEN_LEN_MAX => {
-            return Err(check::bad(format!("token has more than {LINK_TOKEN_LEN_MAX} bytes")));
+            return Err(check::bad_request(format!("token has more than {LINK_TOKEN_LEN_MAX} bytes")));
         }
         Some(token) => match InvitationToken::parse(&token.0) {
             Some(pass) => {
-                let invited = app.show(|scene| scene.invitation(&pass.invitation)).await?;
+                let invited = app.read(|snapshot| snapshot.invitation(&pass.invitation)).await?;
                 new.email = invited.and_then(|invitation| invitation.email);
                 new.invitation = Some(pass);
             }
@@ -105,21 +105,21 @@ async fn register(State(app): Shared, parts: Parts, Json(wanted): Json<Register>
     }
     // Keep the address that the link has verified.
     if !new.by_mail {
-        new.email = wanted.email.or(new.email);
+        new.email = params.email.or(new.email);
     }
-    let address = leader::address(&app, &parts).await;
+    let address = leader::verified_peer(&app, &parts).await;
     app.count_registration(&new.name, &address)?;
-    new.password = Some(app.passwords.hash(&wanted.password.0).await?);
+    new.password = Some(app.passwords.hash(&params.password.0).await?);
     let by = Actor { name: new.name.clone(), address };
-    let has_token = wanted.token.is_some();
-    let made = app.propose_for_people(Some(by), PeopleCommand::Add(Box::new(new))).await;
-    match made {
+    let has_token = params.token.is_some();
+    let result = app.propose_for_people(Some(by), UserLifecycleCommand::Add(Box::new(new))).await;
+    match result {
         // Respond identically without a token, to prevent user name enumeration.
         Ok(_) if !has_token => Ok(StatusCode::ACCEPTED.into_response()),
         Err(problem) if !has_token && problem.code == Code::Conflict => Ok(StatusCode::ACCEPTED.into_response()),
         Err(problem) => Err(problem),
         Ok(Outcome::User { user }) => {
-            let user = app.glance(|scene| scene.user(&user))?.ok_or_else(unexpected)?;
+            let user = app.read_local(|snapshot| snapshot.user(&user))?.ok_or_else(unexpected)?;
             let location = [(header::LOCATION, format!("/v1/users/{}", user.id))];
             Ok((StatusCode::CREATED, location, axum::Json(user)).into_response())
         }
@@ -131,23 +131,26 @@ async fn register(State(app): Shared, parts: Parts, Json(wanted): Json<Register>
 async fn register_by_mail(
     State(app): Shared,
     parts: Parts,
-    Json(wanted): Json<RegisterByMail>,
+    Json(params): Json<RegisterByMail>,
 ) -> Result<StatusCode, Problem> {
     app.auth.must_be_on()?;
-    email(&wanted.email)?;
+    email(&params.email)?;
     let accounts = &app.config.accounts;
     if !matches!(accounts.registration, RegistrationMode::Domain | RegistrationMode::Open) {
         return Err(app.not_open());
     }
-    if !accounts.allows(&wanted.email) {
+    if !accounts.allows(&params.email) {
         let domains = accounts.mail_domains.join(", ");
-        return Err(Problem::new(Code::Forbidden, format!("only addresses in these domains can register here: {domains}")));
+        return Err(Problem::new(
+            Code::Forbidden,
+            format!("only addresses in these domains can register here: {domains}"),
+        ));
     }
-    app.must_reach(&wanted.email)?;
-    let address = leader::address(&app, &parts).await;
-    app.count_registration(&wanted.email, &address)?;
+    app.require_mailable(&params.email)?;
+    let address = leader::verified_peer(&app, &parts).await;
+    app.count_registration(&params.email, &address)?;
     app.group.linearize().await?;
-    in_background(move || app.send_registration_link(&wanted.email));
+    in_background(move || app.send_registration_link(&params.email));
     Ok(StatusCode::ACCEPTED)
 }
 
@@ -155,38 +158,47 @@ async fn register_by_mail(
 async fn forgotten(
     State(app): Shared,
     parts: Parts,
-    Json(wanted): Json<ForgottenPassword>,
+    Json(params): Json<ForgottenPassword>,
 ) -> Result<StatusCode, Problem> {
     app.auth.must_be_on()?;
-    check::name("user", &wanted.user)?;
-    if !app.registrations.letters.can_send() {
+    check::name("user", &params.user)?;
+    if !app.registrations.mailer.can_send() {
         return Err(no_mail_server("ask an administrator for a new password"));
     }
-    let address = leader::address(&app, &parts).await;
-    app.count_registration(&wanted.user, &address)?;
+    let address = leader::verified_peer(&app, &parts).await;
+    app.count_registration(&params.user, &address)?;
     app.group.linearize().await?;
-    in_background(move || app.send_reset_links(&wanted.user));
+    in_background(move || app.send_reset_links(&params.user));
     Ok(StatusCode::ACCEPTED)
 }
 
 /// `POST /v1/login/reset`.
-async fn reset(State(app): Shared, parts: Parts, Json(wanted): Json<ResetPassword>) -> Result<StatusCode, Problem> {
+async fn reset(State(app): Shared, parts: Parts, Json(params): Json<ResetPassword>) -> Result<StatusCode, Problem> {
     app.auth.must_be_on()?;
-    check::password(&wanted.password)?;
+    check::password(&params.password)?;
     let used = || {
-        Problem::new(Code::TokenRevoked, "the link was already used, or the password has changed since: request a new one")
+        Problem::new(
+            Code::TokenRevoked,
+            "the link was already used, or the password has changed since: request a new one",
+        )
     };
-    let link = app.auth.check_link(&wanted.token.0, Purpose::PasswordReset)?;
-    let (Ok(user), Some(proven)) = (link.sub.parse::<UserId>(), link.proof) else { return Err(used()) };
-    let address = leader::address(&app, &parts).await;
+    let link = app.auth.check_link(&params.token.0, Purpose::PasswordReset)?;
+    let (Ok(user), Some(expected_password_digest)) = (link.sub.parse::<UserId>(), link.proof) else {
+        return Err(used());
+    };
+    let address = leader::verified_peer(&app, &parts).await;
     app.group.linearize().await?;
-    let record = app.books(|view| view.get_record::<Users>(&user))?.ok_or_else(used)?;
+    let record = app.read_state(|view| view.get_record::<Users>(&user))?.ok_or_else(used)?;
     // Reject a used link before the expensive hash.
-    if record.password.as_ref().is_none_or(|hash| proof(hash).0 != proven) {
+    if record.password.as_ref().is_none_or(|hash| password_digest(hash).0 != expected_password_digest) {
         return Err(used());
     }
-    let password = app.passwords.hash(&wanted.password.0).await?;
-    let command = PeopleCommand::ResetPassword { user: user.clone(), proven: Hidden(proven), password };
+    let password = app.passwords.hash(&params.password.0).await?;
+    let command = UserLifecycleCommand::ResetPassword {
+        user: user.clone(),
+        expected_password_digest: StoredPasswordHash(expected_password_digest),
+        password,
+    };
     let by = Actor { name: user.to_string(), address: address.clone() };
     match app.propose_for_people(Some(by), command).await {
         Ok(_) => {
@@ -210,12 +222,12 @@ fn in_background(send: impl FnOnce() -> Result<(), Problem> + Send + 'static) {
 
 impl App {
     fn send_registration_link(&self, email: &str) -> Result<(), Problem> {
-        let text = match self.glance(|scene| scene.users_with_email(email))?.first() {
+        let text = match self.read_local(|snapshot| snapshot.users_with_email(email))?.first() {
             Some((_, user)) => format!(
                 "We received a request to register with this e-mail address.\n\nIt already belongs to the account \
                  {}. If you forgot the password, request a new one at\n{}\n",
                 user.name,
-                self.page()
+                self.web_url()
             ),
             None => {
                 let link = Link::new(Purpose::Registration, email, now_s(), REGISTRATION_LINK_S);
@@ -227,26 +239,26 @@ impl App {
                 )
             }
         };
-        self.registrations.letters.post(email, &format!("{}: register", self.config.cluster_name), text);
+        self.registrations.mailer.send(email, &format!("{}: register", self.config.cluster_name), text);
         Ok(())
     }
 
     fn send_reset_links(&self, user: &str) -> Result<(), Problem> {
-        let users = self.glance(|scene| scene.users_called(user))?;
+        let users = self.read_local(|snapshot| snapshot.users_by_name_or_email(user))?;
         let can_reset =
             |(_, user): &(UserId, UserRecord)| !user.disabled && user.has_password() && user.email.is_some();
         for (id, user) in users.into_iter().filter(can_reset).take(RESET_LINKS_MAX) {
             let (Some(email), Some(hash)) = (&user.email, &user.password) else { continue };
-            self.must_reach(email)?;
+            self.require_mailable(email)?;
             let link = Link::new(Purpose::PasswordReset, id.as_str(), now_s(), RESET_LINK_S);
-            let token = self.auth.link_token(&Link { proof: Some(proof(hash).0), ..link })?;
+            let token = self.auth.link_token(&Link { proof: Some(password_digest(hash).0), ..link })?;
             let text = format!(
                 "To set a new password for the account {}, open this link within an hour:\n\n{}\n\nor run:\n\n    microtome \
                  passwd --reset {token}\n\nIf you did not ask for it, ignore this e-mail: your password will not change.\n",
                 user.name,
                 self.link("reset", &token)
             );
-            self.registrations.letters.post(email, &format!("{}: new password", self.config.cluster_name), text);
+            self.registrations.mailer.send(email, &format!("{}: new password", self.config.cluster_name), text);
         }
         Ok(())
     }
@@ -255,13 +267,13 @@ impl App {
     pub(super) async fn propose_for_people(
         &self,
         by: Option<Actor>,
-        command: PeopleCommand,
+        command: UserLifecycleCommand,
     ) -> Result<Outcome, Problem> {
-        self.group.propose_by(by, Command::Account(AccountCommand::People(command))).await?.accepted()
+        self.group.propose_by(by, Command::Account(AccountCommand::Lifecycle(command))).await?.into_result()
     }
 
     /// The web page's address.
-    pub(super) fn page(&self) -> String {
+    pub(super) fn web_url(&self) -> String {
         let configured = self.config.accounts.url.as_ref().or(self.config.proxy.public_url.as_ref()).cloned();
         let own = || self.group.peers().url(self.group.id(), None);
         let url = configured.or_else(own).unwrap_or_default();
@@ -270,20 +282,20 @@ impl App {
 
     /// Builds a link to the web page. The token is in the fragment, which browsers do not send to servers.
     pub(super) fn link(&self, kind: &str, token: &str) -> String {
-        format!("{}#{kind}={token}", self.page())
+        format!("{}#{kind}={token}", self.web_url())
     }
 
     /// Checks that e-mail can be sent to the address.
-    pub(super) fn must_reach(&self, email: &str) -> Result<(), Problem> {
-        if !self.registrations.letters.can_send() {
+    pub(super) fn require_mailable(&self, email: &str) -> Result<(), Problem> {
+        if !self.registrations.mailer.can_send() {
             return Err(no_mail_server("ask an administrator of the cluster"));
         }
-        messages::check(&[format!("mailto:{email}")], &self.config.messages).map_err(check::bad)
+        notifications::check(&[format!("mailto:{email}")], &self.config.messages).map_err(check::bad_request)
     }
 
     /// Applies the rate limit for registrations and account e-mails.
     pub(super) fn count_registration(&self, name: &str, address: &str) -> Result<(), Problem> {
-        self.registrations.attempts.lock().begin(name, address, self.control.now_ms()).map_err(|wait_s| {
+        self.registrations.attempts.lock().try_attempt(name, address, self.control.now_ms()).map_err(|wait_s| {
             tracing::warn!(target: "audit", name, address, wait_s, "a registration was refused: too many attempts");
             let detail = format!("too many requests for this account or from this address: try again in {wait_s} s");
             Problem { retry_after_s: Some(wait_s), ..Problem::new(Code::TooManyRequests, detail) }
@@ -306,11 +318,13 @@ impl App {
 pub(super) fn email(text: &str) -> Result<(), Problem> {
     match is_email(text) {
         true => Ok(()),
-        false => Err(check::bad(format!("email must be like ada@lab.example, in at most {EMAIL_LEN_MAX} bytes"))),
+        false => {
+            Err(check::bad_request(format!("email must be like ada@lab.example, in at most {EMAIL_LEN_MAX} bytes")))
+        }
     }
 }
 
-fn no_mail_server(way_out: &str) -> Problem {
-    let detail = format!("no e-mail can be sent: there is no mail server ('smtp' under [messages]); {way_out}");
+fn no_mail_server(hint: &str) -> Problem {
+    let detail = format!("no e-mail can be sent: there is no mail server ('smtp' under [messages]); {hint}");
     Problem::new(Code::Conflict, detail)
 }

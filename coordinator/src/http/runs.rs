@@ -2,18 +2,18 @@
 
 use super::{
     App, Shared,
-    access::{By, forbidden},
+    access::{RequestActor, forbidden},
     check,
 };
 use crate::{
-    control::messages,
+    control::notifications,
     core::{
         access::{Principal, Rights},
-        command::{Actor, Command, Outcome, Work},
+        command::{Actor, Command, Outcome, PipelineCommand},
         input_folder::folder_required,
-        pipelines::{Chosen, choose},
-        tables::{Manner, Requests, Runs, WaitingRuns},
-        view::Typed as _,
+        pipelines::{ResolvedPipeline, resolve_pipeline},
+        state_reader::TableReader as _,
+        tables::{Requests, RunOptions, Runs, WaitingRuns},
     },
 };
 use axum::{
@@ -30,7 +30,7 @@ use microtome_proto::{
     run::{CreateRun, Output, Run},
 };
 use microtome_server::{
-    auth::Asker,
+    auth::Caller,
     extract::{Json, Path, Query},
 };
 use std::collections::BTreeSet;
@@ -38,175 +38,177 @@ use std::collections::BTreeSet;
 /// `GET /v1/runs`.
 pub(super) async fn list(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
+    Extension(caller): Extension<Caller>,
     Query(query): Query<PageQuery>,
 ) -> Result<axum::Json<Page<Run>>, Problem> {
-    let asker = app.principal(&asker)?;
-    app.show(|scene| scene.runs(&asker, &query)).await.map(axum::Json)
+    let caller = app.principal(&caller)?;
+    app.read(|snapshot| snapshot.runs(&caller, &query)).await.map(axum::Json)
 }
 
 /// `GET /v1/runs/{id}`.
 pub(super) async fn show(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
+    Extension(caller): Extension<Caller>,
     Path(id): Path<RunId>,
 ) -> Result<axum::Json<Run>, Problem> {
-    app.run(&asker, &id).await.map(axum::Json)
+    app.run(&caller, &id).await.map(axum::Json)
 }
 
 /// `GET /v1/runs/{id}/outputs`.
 pub(super) async fn outputs(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
+    Extension(caller): Extension<Caller>,
     Path(id): Path<RunId>,
 ) -> Result<axum::Json<Page<Output>>, Problem> {
-    Ok(axum::Json(Page { items: app.run(&asker, &id).await?.outputs, next_cursor: None }))
+    Ok(axum::Json(Page { items: app.run(&caller, &id).await?.outputs, next_cursor: None }))
 }
 
 /// `POST /v1/runs`.
 pub(super) async fn create(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
-    By(by): By,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
     headers: HeaderMap,
-    Json(wanted): Json<CreateRun>,
+    Json(params): Json<CreateRun>,
 ) -> Result<Response, Problem> {
-    check_run(&wanted)?;
-    let principal = app.principal(&asker)?;
-    app.must_read_all(&principal, &wanted.inputs)?;
-    app.check_notify(&wanted.notify)?;
-    let to = wanted.to.as_ref().map(|to| app.destination(&asker, to)).transpose()?;
+    check_run(&params)?;
+    let principal = app.principal(&caller)?;
+    app.require_read_all(&principal, &params.inputs)?;
+    app.check_notify(&params.notify)?;
+    let to = params.to.as_ref().map(|to| app.destination(&caller, to)).transpose()?;
     let request = check::idempotency_key(&headers)?;
-    if !app.is_known(request.as_ref())? {
-        app.check_waiting(1)?;
+    if !app.is_retry(request.as_ref())? {
+        app.check_queue_capacity(1)?;
     }
-    let (pipeline, manner) = app.pipeline(&wanted.pipeline, &wanted.inputs, &wanted.parameters, wanted.parts)?;
-    if manner.input_folder.is_some() {
+    let (pipeline, options) = app.pipeline(&params.pipeline, &params.inputs, &params.parameters, params.parts)?;
+    if options.input_folder.is_some() {
         return Err(Problem::new(Code::BadRun, folder_required(&pipeline)));
     }
     let command = Command::CreateRun {
         request,
-        name: wanted.name.unwrap_or_else(|| pipeline.clone()),
+        name: params.name.unwrap_or_else(|| pipeline.clone()),
         pipeline,
-        inputs: wanted.inputs,
-        parameters: wanted.parameters,
-        owner: asker.owner(),
-        manner: Manner { priority: wanted.priority, notify: wanted.notify, to, ..manner },
+        inputs: params.inputs,
+        parameters: params.parameters,
+        owner: caller.owner(),
+        options: RunOptions { priority: params.priority, notify: params.notify, to, ..options },
     };
-    let Outcome::Run { run } = app.group.propose_by(by, command).await?.accepted()? else {
+    let Outcome::Run { run } = app.group.propose_by(by, command).await?.into_result()? else {
         return Err(Problem::new(Code::Internal, "a command returned an unexpected outcome"));
     };
     app.control.wake();
-    let run = app.run_as_written(&run)?;
+    let run = app.local_run(&run)?;
     Ok((StatusCode::CREATED, [(header::LOCATION, format!("/v1/runs/{}", run.id))], axum::Json(run)).into_response())
 }
 
 /// `POST /v1/runs/{id}/pause`.
 pub(super) async fn pause(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
-    By(by): By,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
     Path(id): Path<RunId>,
 ) -> Result<axum::Json<Run>, Problem> {
-    app.change_run(&asker, by, &id, Command::Work(Work::Pause { run: id.clone() })).await
+    app.change_run(&caller, by, &id, Command::Pipeline(PipelineCommand::Pause { run: id.clone() })).await
 }
 
 /// `POST /v1/runs/{id}/resume`.
 pub(super) async fn resume(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
-    By(by): By,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
     Path(id): Path<RunId>,
 ) -> Result<axum::Json<Run>, Problem> {
-    app.change_run(&asker, by, &id, Command::Work(Work::Resume { run: id.clone() })).await
+    app.change_run(&caller, by, &id, Command::Pipeline(PipelineCommand::Resume { run: id.clone() })).await
 }
 
 /// `POST /v1/runs/{id}/cancel`.
 pub(super) async fn cancel(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
-    By(by): By,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
     Path(id): Path<RunId>,
 ) -> Result<axum::Json<Run>, Problem> {
-    app.change_run(&asker, by, &id, Command::CancelRun { run: id.clone() }).await
+    app.change_run(&caller, by, &id, Command::CancelRun { run: id.clone() }).await
 }
 
 impl App {
     /// Pauses, resumes or cancels a run and notifies its nodes.
     async fn change_run(
         &self,
-        asker: &Asker,
+        caller: &Caller,
         by: Option<Actor>,
         id: &RunId,
         command: Command,
     ) -> Result<axum::Json<Run>, Problem> {
         self.group.linearize().await?;
-        if !self.rights_on_run(asker, id)?.change {
-            return Err(forbidden("to pause, resume or cancel a run, you must have submitted it or be allowed to change all its inputs"));
+        if !self.rights_on_run(caller, id)?.change {
+            return Err(forbidden(
+                "to pause, resume or cancel a run, you must have submitted it or be allowed to change all its inputs",
+            ));
         }
-        self.group.propose_by(by, command).await?.accepted()?;
-        self.tell_doers(id)?;
-        self.run_as_written(id).map(axum::Json)
+        self.group.propose_by(by, command).await?.into_result()?;
+        self.notify_run_nodes(id)?;
+        self.local_run(id).map(axum::Json)
     }
 
     /// Resolves a pipeline name and validates the inputs and parameters. Returns the pipeline's title and the run
     /// options.
     pub(super) fn pipeline(
         &self,
-        named: &str,
+        reference: &str,
         inputs: &[MaterialId],
         parameters: &serde_json::Value,
         parts: Option<u32>,
-    ) -> Result<(String, Manner), Problem> {
+    ) -> Result<(String, RunOptions), Problem> {
         let bad_run = |detail: String| Problem::new(Code::BadRun, detail);
-        let pipeline = self.chosen(named)?;
+        let pipeline = self.resolve_pipeline(reference)?;
         let (Inputs { min, max }, count) = (pipeline.inputs(), inputs.len());
         if count < min as usize || count > max as usize {
-            let wanted = if min == max { min.to_string() } else { format!("{min} to {max}") };
-            return Err(bad_run(format!("{count} inputs: a run of '{}' takes {wanted}", pipeline.title())));
+            let expected = if min == max { min.to_string() } else { format!("{min} to {max}") };
+            return Err(bad_run(format!("{count} inputs: a run of '{}' takes {expected}", pipeline.title())));
         }
-        self.books(|view| pipeline.fits(view, inputs, parameters))?.map_err(bad_run)?;
-        let manner = self.books(|view| pipeline.manner(view, parameters, parts))?.map_err(bad_run)?;
-        Ok((pipeline.title(), manner))
+        self.read_state(|view| pipeline.validate_parameters(view, inputs, parameters))?.map_err(bad_run)?;
+        let options = self.read_state(|view| pipeline.options(view, parameters, parts))?.map_err(bad_run)?;
+        Ok((pipeline.title(), options))
     }
 
-    pub(super) fn chosen(&self, named: &str) -> Result<Chosen, Problem> {
-        self.books(|view| choose(view, named))?.ok_or_else(|| {
-            let shown: String = named.chars().filter(|char| !char.is_control()).take(60).collect();
-            Problem::new(Code::BadRun, format!("there is no pipeline '{shown}'"))
+    pub(super) fn resolve_pipeline(&self, reference: &str) -> Result<ResolvedPipeline, Problem> {
+        self.read_state(|view| resolve_pipeline(view, reference))?.ok_or_else(|| {
+            let label: String = reference.chars().filter(|char| !char.is_control()).take(60).collect();
+            Problem::new(Code::BadRun, format!("there is no pipeline '{label}'"))
         })
     }
 
     /// Checks that all notification recipients are allowed.
     pub(super) fn check_notify(&self, notify: &[String]) -> Result<(), Problem> {
-        messages::check(notify, &self.config.messages).map_err(check::bad)
+        notifications::check(notify, &self.config.messages).map_err(check::bad_request)
     }
 
     /// Notifies the nodes of a run and of its shards.
-    fn tell_doers(&self, run: &RunId) -> Result<(), Problem> {
-        let nodes = self.books(|view| {
+    fn notify_run_nodes(&self, run: &RunId) -> Result<(), Problem> {
+        let nodes = self.read_state(|view| {
             let Some(record) = view.get_record::<Runs>(run)? else { return Ok(Vec::new()) };
             let mut nodes: Vec<_> = record.node.iter().cloned().collect();
-            for part in record.parts() {
+            for part in record.shards() {
                 nodes.extend(view.get_record::<Runs>(part)?.and_then(|part| part.node));
             }
             Ok(nodes)
         })?;
-        self.control.prompt(&nodes);
+        self.control.notify_nodes(&nodes);
         self.control.wake();
         Ok(())
     }
 
     /// Whether the idempotency key has been used before.
-    pub(super) fn is_known(&self, request: Option<&String>) -> Result<bool, Problem> {
+    pub(super) fn is_retry(&self, request: Option<&String>) -> Result<bool, Problem> {
         let Some(request) = request else { return Ok(false) };
-        self.books(|view| Ok(view.get_record::<Requests>(request)?.is_some()))
+        self.read_state(|view| Ok(view.get_record::<Requests>(request)?.is_some()))
     }
 
     /// Checks that the queue can take `more` runs.
-    pub(super) fn check_waiting(&self, more: usize) -> Result<(), Problem> {
-        let is_full =
-            self.books(|view| Ok(view.scan_keys::<WaitingRuns>(&[], None).nth(RUNS_WAITING_MAX - more).is_some()))?;
+    pub(super) fn check_queue_capacity(&self, more: usize) -> Result<(), Problem> {
+        let is_full = self
+            .read_state(|view| Ok(view.scan_keys::<WaitingRuns>(&[], None).nth(RUNS_WAITING_MAX - more).is_some()))?;
         if !is_full {
             return Ok(());
         }
@@ -216,16 +218,16 @@ impl App {
     }
 
     /// Returns a run if the caller may read it.
-    async fn run(&self, asker: &Asker, id: &RunId) -> Result<Run, Problem> {
+    async fn run(&self, caller: &Caller, id: &RunId) -> Result<Run, Problem> {
         self.group.linearize().await?;
-        self.rights_on_run(asker, id)?;
-        self.run_as_written(id)
+        self.rights_on_run(caller, id)?;
+        self.local_run(id)
     }
 
     /// Returns the caller's rights on a run. Without read access, the run is reported as not found.
-    pub(super) fn rights_on_run(&self, asker: &Asker, id: &RunId) -> Result<Rights, Problem> {
-        let principal = self.principal(asker)?;
-        let rights = self.books(|view| match view.get_record::<Runs>(id)? {
+    pub(super) fn rights_on_run(&self, caller: &Caller, id: &RunId) -> Result<Rights, Problem> {
+        let principal = self.principal(caller)?;
+        let rights = self.read_state(|view| match view.get_record::<Runs>(id)? {
             Some(run) => principal.rights_on_run(view, &run).map(Some),
             None => Ok(None),
         })?;
@@ -233,7 +235,7 @@ impl App {
     }
 
     /// Requires read access to all inputs.
-    pub(super) fn must_read_all(&self, principal: &Principal, inputs: &[MaterialId]) -> Result<(), Problem> {
+    pub(super) fn require_read_all(&self, principal: &Principal, inputs: &[MaterialId]) -> Result<(), Problem> {
         for input in inputs {
             if self.rights_on(principal, input)?.is_some_and(|rights| !rights.read) {
                 return Err(forbidden(&format!("you may not read {input}")));
@@ -243,8 +245,8 @@ impl App {
     }
 
     /// Returns a run from the local state. See [`App::local_material`].
-    fn run_as_written(&self, id: &RunId) -> Result<Run, Problem> {
-        let found = self.glance(|scene| scene.run(id))?;
+    fn local_run(&self, id: &RunId) -> Result<Run, Problem> {
+        let found = self.read_local(|snapshot| snapshot.run(id))?;
         found.ok_or_else(|| no_run(id))
     }
 }
@@ -253,20 +255,22 @@ pub(super) fn no_run(id: &RunId) -> Problem {
     Problem::new(Code::NotFound, format!("there is no run {id}"))
 }
 
-fn check_run(wanted: &CreateRun) -> Result<(), Problem> {
-    wanted.name.as_deref().map_or(Ok(()), |name| check::name("name", name))?;
-    check_priority(wanted.priority)?;
-    if wanted.parts.is_some_and(|parts| !(1..=RUN_PARTS_MAX).contains(&parts)) {
-        return Err(check::bad(format!("parts must be 1 to {RUN_PARTS_MAX}")));
+fn check_run(params: &CreateRun) -> Result<(), Problem> {
+    params.name.as_deref().map_or(Ok(()), |name| check::name("name", name))?;
+    check_priority(params.priority)?;
+    if params.parts.is_some_and(|parts| !(1..=RUN_PARTS_MAX).contains(&parts)) {
+        return Err(check::bad_request(format!("parts must be 1 to {RUN_PARTS_MAX}")));
     }
-    check_inputs(&wanted.inputs)?;
-    check_object("parameters", &wanted.parameters)
+    check_inputs(&params.inputs)?;
+    check_object("parameters", &params.parameters)
 }
 
 pub(super) fn check_priority(priority: i8) -> Result<(), Problem> {
     match (-PRIORITY_MAX..=PRIORITY_MAX).contains(&priority) {
         true => Ok(()),
-        false => Err(check::bad(format!("priority is {priority}: it must be -{PRIORITY_MAX} to {PRIORITY_MAX}"))),
+        false => {
+            Err(check::bad_request(format!("priority is {priority}: it must be -{PRIORITY_MAX} to {PRIORITY_MAX}")))
+        }
     }
 }
 
@@ -318,18 +322,18 @@ mod tests {
     #[test]
     fn invalid_runs_are_rejected_with_a_reason() {
         let input: MaterialId = "m-0000000001".parse().unwrap();
-        let fits = CreateRun::of("tissue", vec![input.clone()]);
-        assert!(check_run(&fits).is_ok());
-        let refusal = |run: CreateRun| check_run(&run).unwrap_err().detail;
-        assert!(refusal(CreateRun { inputs: vec![input.clone(), input], ..fits.clone() }).contains("twice"));
-        assert!(refusal(CreateRun { parameters: json!([]), ..fits.clone() }).contains("object"));
-        assert!(refusal(CreateRun { priority: 101, ..fits.clone() }).contains("priority"));
-        assert!(refusal(CreateRun { parts: Some(0), ..fits.clone() }).contains("parts"));
+        let valid = CreateRun::of("tissue", vec![input.clone()]);
+        assert!(check_run(&valid).is_ok());
+        let error_detail = |run: CreateRun| check_run(&run).unwrap_err().detail;
+        assert!(error_detail(CreateRun { inputs: vec![input.clone(), input], ..valid.clone() }).contains("twice"));
+        assert!(error_detail(CreateRun { parameters: json!([]), ..valid.clone() }).contains("object"));
+        assert!(error_detail(CreateRun { priority: 101, ..valid.clone() }).contains("priority"));
+        assert!(error_detail(CreateRun { parts: Some(0), ..valid.clone() }).contains("parts"));
         let large = json!({ "x": "y".repeat(RUN_PARAMETERS_LEN_MAX) });
-        assert!(refusal(CreateRun { parameters: large, ..fits.clone() }).contains("at most"));
+        assert!(error_detail(CreateRun { parameters: large, ..valid.clone() }).contains("at most"));
         let nested = |levels| (0..levels).fold(json!(1), |inner, _| json!({ "x": inner }));
-        assert!(check_run(&CreateRun { parameters: nested(RUN_PARAMETERS_DEPTH_MAX), ..fits.clone() }).is_ok());
-        let deeper = CreateRun { parameters: nested(RUN_PARAMETERS_DEPTH_MAX + 1), ..fits };
-        assert!(refusal(deeper).contains("deeper than"));
+        assert!(check_run(&CreateRun { parameters: nested(RUN_PARAMETERS_DEPTH_MAX), ..valid.clone() }).is_ok());
+        let deeper = CreateRun { parameters: nested(RUN_PARAMETERS_DEPTH_MAX + 1), ..valid };
+        assert!(error_detail(deeper).contains("deeper than"));
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{
     App, Shared,
-    access::{By, forbidden},
+    access::{RequestActor, forbidden},
     check,
     users::unexpected,
 };
@@ -22,151 +22,149 @@ use microtome_proto::{
     page::{Page, PageQuery},
 };
 use microtome_server::{
-    auth::Asker,
+    auth::Caller,
     extract::{Json, Path, Query},
 };
 
 /// `GET /v1/teams`.
 pub(super) async fn list(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
+    Extension(caller): Extension<Caller>,
     Query(query): Query<PageQuery>,
 ) -> Result<axum::Json<Page<Team>>, Problem> {
-    let principal = app.principal(&asker)?;
-    app.show(|scene| scene.teams(&principal, &query)).await.map(axum::Json)
+    let principal = app.principal(&caller)?;
+    app.read(|snapshot| snapshot.teams(&principal, &query)).await.map(axum::Json)
 }
 
 /// `POST /v1/teams`.
 pub(super) async fn create(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
-    By(by): By,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
     headers: HeaderMap,
-    Json(wanted): Json<CreateTeam>,
+    Json(params): Json<CreateTeam>,
 ) -> Result<Response, Problem> {
-    check::name("name", &wanted.name)?;
+    check::name("name", &params.name)?;
     app.group.linearize().await?;
-    let principal = app.principal(&asker)?;
-    let own = app.account_of(&asker)?;
-    let administrator = match (&wanted.administrator, own) {
+    let principal = app.principal(&caller)?;
+    let own = app.account_of(&caller)?;
+    let administrator = match (&params.administrator, own) {
         (None, Some(user)) => user,
         (None, None) => {
-            return Err(check::bad(
+            return Err(check::bad_request(
                 "administrator is missing: it is required if the caller has no user account",
             ));
         }
         (Some(named), own) => {
             let user = app.user_named(named)?;
-            if own.as_ref() != Some(&user) && !app.books(|view| principal.is_administrator(view))? {
-                return Err(forbidden(
-                    "only cluster administrators can name another user as 'administrator'",
-                ));
+            if own.as_ref() != Some(&user) && !app.read_state(|view| principal.is_administrator(view))? {
+                return Err(forbidden("only cluster administrators can name another user as 'administrator'"));
             }
             user
         }
     };
     let request = check::idempotency_key(&headers)?;
-    let command = AccountCommand::CreateTeam { request, name: wanted.name, administrator };
-    let made = app.group.propose_by(by, Command::Account(command)).await?.accepted()?;
-    let Outcome::Team { team } = made else { return Err(unexpected()) };
-    let team = app.team_as_written(&team)?;
+    let command = AccountCommand::CreateTeam { request, name: params.name, administrator };
+    let outcome = app.group.propose_by(by, Command::Account(command)).await?.into_result()?;
+    let Outcome::Team { team } = outcome else { return Err(unexpected()) };
+    let team = app.local_team(&team)?;
     Ok((StatusCode::CREATED, [(header::LOCATION, format!("/v1/teams/{}", team.id))], axum::Json(team)).into_response())
 }
 
 /// `GET /v1/teams/{id}`.
 pub(super) async fn show(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
+    Extension(caller): Extension<Caller>,
     Path(id): Path<TeamId>,
 ) -> Result<axum::Json<Team>, Problem> {
-    app.role_in_team(&asker, &id).await?;
-    app.team_as_written(&id).map(axum::Json)
+    app.role_in_team(&caller, &id).await?;
+    app.local_team(&id).map(axum::Json)
 }
 
 /// `PATCH /v1/teams/{id}`.
 pub(super) async fn update(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
-    By(by): By,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
     Path(id): Path<TeamId>,
     Json(patch): Json<PatchTeam>,
 ) -> Result<axum::Json<Team>, Problem> {
     patch.name.as_deref().map_or(Ok(()), |name| check::name("name", name))?;
-    app.must_head_team(&asker, &id).await?;
+    app.require_team_admin(&caller, &id).await?;
     let command = AccountCommand::UpdateTeam { team: id.clone(), name: patch.name };
-    app.group.propose_by(by, Command::Account(command)).await?.accepted()?;
-    app.team_as_written(&id).map(axum::Json)
+    app.group.propose_by(by, Command::Account(command)).await?.into_result()?;
+    app.local_team(&id).map(axum::Json)
 }
 
 /// `DELETE /v1/teams/{id}`.
 pub(super) async fn delete(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
-    By(by): By,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
     Path(id): Path<TeamId>,
 ) -> Result<StatusCode, Problem> {
-    app.must_head_team(&asker, &id).await?;
-    app.group.propose_by(by, Command::Account(AccountCommand::DeleteTeam { team: id })).await?.accepted()?;
+    app.require_team_admin(&caller, &id).await?;
+    app.group.propose_by(by, Command::Account(AccountCommand::DeleteTeam { team: id })).await?.into_result()?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 /// `PUT /v1/teams/{id}/members/{user}`. Adds a user, given by id or name, without an invitation.
 pub(super) async fn set_member(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
-    By(by): By,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
     Path((id, user)): Path<(TeamId, String)>,
-    Json(wanted): Json<PutMember>,
+    Json(params): Json<PutMember>,
 ) -> Result<axum::Json<Team>, Problem> {
-    app.must_head_team(&asker, &id).await?;
+    app.require_team_admin(&caller, &id).await?;
     let user = app.user_named(&user)?;
-    let command = AccountCommand::SetMember { team: id.clone(), user, role: wanted.role };
-    app.group.propose_by(by, Command::Account(command)).await?.accepted()?;
-    app.team_as_written(&id).map(axum::Json)
+    let command = AccountCommand::SetMember { team: id.clone(), user, role: params.role };
+    app.group.propose_by(by, Command::Account(command)).await?.into_result()?;
+    app.local_team(&id).map(axum::Json)
 }
 
 /// `DELETE /v1/teams/{id}/members/{user}`, by user id or name. Members may remove themselves.
 pub(super) async fn remove_member(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
-    By(by): By,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
     Path((id, user)): Path<(TeamId, String)>,
 ) -> Result<StatusCode, Problem> {
-    let role = app.role_in_team(&asker, &id).await?;
+    let role = app.role_in_team(&caller, &id).await?;
     let user = app.user_named(&user)?;
-    if role != TeamRole::Administrator && app.account_of(&asker)?.as_ref() != Some(&user) {
-        return Err(not_head(&id));
+    if role != TeamRole::Administrator && app.account_of(&caller)?.as_ref() != Some(&user) {
+        return Err(not_team_admin(&id));
     }
     let command = AccountCommand::RemoveMember { team: id, user };
-    app.group.propose_by(by, Command::Account(command)).await?.accepted()?;
+    app.group.propose_by(by, Command::Account(command)).await?.into_result()?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 impl App {
     /// Returns the caller's role in a team, using a linearizable read.
-    pub(super) async fn role_in_team(&self, asker: &Asker, team: &TeamId) -> Result<TeamRole, Problem> {
+    pub(super) async fn role_in_team(&self, caller: &Caller, team: &TeamId) -> Result<TeamRole, Problem> {
         self.group.linearize().await?;
-        let principal = self.principal(asker)?;
-        let is_there = self.glance(|scene| scene.team(team))?.is_some();
-        let role = self.books(|view| principal.role_in(view, team))?;
-        role.filter(|_| is_there).ok_or_else(|| no_team(team))
+        let principal = self.principal(caller)?;
+        let exists = self.read_local(|snapshot| snapshot.team(team))?.is_some();
+        let role = self.read_state(|view| principal.role_in(view, team))?;
+        role.filter(|_| exists).ok_or_else(|| no_team(team))
     }
 
-    pub(super) async fn must_head_team(&self, asker: &Asker, team: &TeamId) -> Result<(), Problem> {
-        match self.role_in_team(asker, team).await? {
+    pub(super) async fn require_team_admin(&self, caller: &Caller, team: &TeamId) -> Result<(), Problem> {
+        match self.role_in_team(caller, team).await? {
             TeamRole::Administrator => Ok(()),
-            TeamRole::Member => Err(not_head(team)),
+            TeamRole::Member => Err(not_team_admin(team)),
         }
     }
 
     fn user_named(&self, text: &str) -> Result<UserId, Problem> {
-        let found = self.glance(|scene| scene.user_named(text))?;
-        let shown: String = text.chars().filter(|char| !char.is_control()).take(64).collect();
-        found.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no user '{shown}'")))
+        let found = self.read_local(|snapshot| snapshot.user_named(text))?;
+        let label: String = text.chars().filter(|char| !char.is_control()).take(64).collect();
+        found.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no user '{label}'")))
     }
 
-    fn team_as_written(&self, id: &TeamId) -> Result<Team, Problem> {
-        self.glance(|scene| scene.team(id))?.ok_or_else(|| no_team(id))
+    fn local_team(&self, id: &TeamId) -> Result<Team, Problem> {
+        self.read_local(|snapshot| snapshot.team(id))?.ok_or_else(|| no_team(id))
     }
 }
 
@@ -174,6 +172,6 @@ fn no_team(id: &TeamId) -> Problem {
     Problem::new(Code::NotFound, format!("there is no team {id} that you belong to"))
 }
 
-fn not_head(id: &TeamId) -> Problem {
+fn not_team_admin(id: &TeamId) -> Problem {
     forbidden(&format!("only the administrators of {id} may do this"))
 }

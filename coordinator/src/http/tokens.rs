@@ -2,11 +2,11 @@
 
 use super::{
     Shared,
-    access::{By, forbidden},
-    check::bad,
+    access::{RequestActor, forbidden},
+    check::bad_request,
 };
 use crate::{
-    control::accounts::tell_revoked,
+    control::accounts::sync_revoked,
     core::{
         access,
         command::{AccountCommand, Command},
@@ -24,7 +24,7 @@ use microtome_proto::{
     token::{Bearer, CreateToken, LEEWAY_S, MATERIAL_TOKEN_S, MATERIAL_TOKEN_S_MAX, Role},
 };
 use microtome_server::{
-    auth::{Asker, token_hash},
+    auth::{Caller, token_hash},
     extract::{Json, Path},
 };
 
@@ -33,33 +33,33 @@ use microtome_server::{
 pub(super) async fn create(
     State(app): Shared,
     Path(id): Path<MaterialId>,
-    Extension(asker): Extension<Asker>,
+    Extension(caller): Extension<Caller>,
     body: Option<Json<CreateToken>>,
 ) -> Result<Response, Problem> {
-    let wanted = body.map(|Json(wanted)| wanted).unwrap_or_default();
-    let seconds = wanted.expires_in_s.unwrap_or(MATERIAL_TOKEN_S);
+    let params = body.map(|Json(params)| params).unwrap_or_default();
+    let seconds = params.expires_in_s.unwrap_or(MATERIAL_TOKEN_S);
     if !(1..=MATERIAL_TOKEN_S_MAX).contains(&seconds) {
-        return Err(bad(format!("expires_in_s is {seconds}: it must be 1 to {MATERIAL_TOKEN_S_MAX}")));
+        return Err(bad_request(format!("expires_in_s is {seconds}: it must be 1 to {MATERIAL_TOKEN_S_MAX}")));
     }
     app.material(&id).await?;
-    let made = app.auth.material_token(&asker, &id, seconds)?;
-    Ok((StatusCode::CREATED, axum::Json(made)).into_response())
+    let created = app.auth.material_token(&caller, &id, seconds)?;
+    Ok((StatusCode::CREATED, axum::Json(created)).into_response())
 }
 
 /// `POST /v1/tokens/revoke`. Takes effect here immediately, and on nodes with their next heartbeat. Succeeds if the
 /// token is already expired or revoked.
 pub(super) async fn revoke(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
-    By(by): By,
-    Json(wanted): Json<Revoke>,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
+    Json(params): Json<Revoke>,
 ) -> Result<StatusCode, Problem> {
-    let token = &wanted.token.0;
+    let token = &params.token.0;
     let bearer = match app.auth.bearer(token).await {
         Ok(bearer) => bearer,
-        Err(problem) if ENDED.contains(&problem.code) => return Ok(StatusCode::NO_CONTENT),
+        Err(problem) if ALREADY_INVALID.contains(&problem.code) => return Ok(StatusCode::NO_CONTENT),
         Err(problem) if problem.code == Code::Unauthorized => {
-            return Err(bad(format!("the token is not valid for this cluster: {}", problem.detail)));
+            return Err(bad_request(format!("the token is not valid for this cluster: {}", problem.detail)));
         }
         Err(problem) => return Err(problem),
     };
@@ -69,15 +69,14 @@ pub(super) async fn revoke(
         ));
     }
     app.group.linearize().await?;
-    let principal = app.principal(&asker)?;
-    let is_own = asker.bearer().is_some_and(|own| is_same(own, &bearer));
-    if !app.books(|view| principal.is_administrator(view))? {
+    let principal = app.principal(&caller)?;
+    let is_own = caller.bearer().is_some_and(|own| is_same(own, &bearer));
+    if !app.read_state(|view| principal.is_administrator(view))? {
         if !is_own {
             return Err(forbidden("only an administrator of the cluster can revoke other users' tokens"));
         }
-        if !app.books(access::may_revoke_own)? {
-            let detail =
-                "too many tokens are revoked already: wait until some of them expire, or ask an administrator";
+        if !app.read_state(access::may_revoke_own)? {
+            let detail = "too many tokens are revoked already: wait until some of them expire, or ask an administrator";
             return Err(Problem::new(Code::TooManyRequests, detail));
         }
     }
@@ -87,16 +86,16 @@ pub(super) async fn revoke(
         until: Timestamp::from_millis(i64::try_from(until_ms).unwrap_or(i64::MAX)),
         bearer: bearer.name.clone(),
     };
-    app.group.propose_by(by, Command::Account(command)).await?.accepted()?;
-    tell_revoked(&app.group, &app.auth);
+    app.group.propose_by(by, Command::Account(command)).await?.into_result()?;
+    sync_revoked(&app.group, &app.auth);
     Ok(StatusCode::NO_CONTENT)
 }
 
 /// Error codes of tokens that need no revocation.
-const ENDED: [Code; 3] = [Code::TokenExpired, Code::MaterialTokenExpired, Code::TokenRevoked];
+const ALREADY_INVALID: [Code; 3] = [Code::TokenExpired, Code::MaterialTokenExpired, Code::TokenRevoked];
 
 /// Whether `other` is the caller's own token: one of the same kind, or a material token that they created.
 fn is_same(own: &Bearer, other: &Bearer) -> bool {
-    let is_of_kind = (own.role, &own.space, &own.material) == (other.role, &other.space, &other.material);
-    own.name == other.name && !own.name.is_empty() && (is_of_kind || other.role == Role::Viewer)
+    let is_same_kind = (own.role, &own.space, &own.material) == (other.role, &other.space, &other.material);
+    own.name == other.name && !own.name.is_empty() && (is_same_kind || other.role == Role::Viewer)
 }

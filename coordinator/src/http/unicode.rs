@@ -5,11 +5,11 @@
 
 use super::App;
 use crate::core::{
-    tables::{Keys, SpaceTotals, Spaces},
-    view::{Typed as _, View, ViewError},
+    state_reader::{StateError, StateReader, TableReader as _},
+    tables::{FilesByKey, SpaceTotals, Spaces},
 };
 use microtome_proto::{Problem, material::CreateMaterial};
-use microtome_server::auth::Asker;
+use microtome_server::auth::Caller;
 use unicode_normalization::{UnicodeNormalization as _, is_nfc};
 
 pub(super) fn nfc(text: &str) -> String {
@@ -21,47 +21,49 @@ pub(super) fn nfd(text: &str) -> String {
 }
 
 /// Returns the form in which the name already exists, or else NFC.
-fn stored(name: &str, mut is_there: impl FnMut(&String) -> Result<bool, ViewError>) -> Result<String, ViewError> {
+fn stored(name: &str, mut exists: impl FnMut(&String) -> Result<bool, StateError>) -> Result<String, StateError> {
     if name.is_ascii() {
         return Ok(name.to_owned());
     }
     for form in [name.to_owned(), nfc(name), nfd(name)] {
-        if is_there(&form)? {
+        if exists(&form)? {
             return Ok(form);
         }
     }
     Ok(nfc(name))
 }
 
-fn has_space(view: &dyn View, name: &String) -> Result<bool, ViewError> {
+fn has_space(view: &dyn StateReader, name: &String) -> Result<bool, StateError> {
     Ok(view.get_record::<Spaces>(name)?.is_some() || view.get_record::<SpaceTotals>(name)?.is_some())
 }
 
 impl App {
     /// Returns the stored form of a space name. The token's own space keeps the token's spelling.
-    pub(super) fn stored_space(&self, asker: &Asker, name: &str) -> Result<String, Problem> {
-        let own = asker.bearer().and_then(|bearer| bearer.space.as_ref());
+    pub(super) fn stored_space(&self, caller: &Caller, name: &str) -> Result<String, Problem> {
+        let own = caller.bearer().and_then(|bearer| bearer.space.as_ref());
         match own.filter(|own| nfc(own) == nfc(name)) {
             Some(own) => Ok(own.clone()),
-            None => self.books(|view| stored(name, |form| has_space(view, form))),
+            None => self.read_state(|view| stored(name, |form| has_space(view, form))),
         }
     }
 
     /// Returns the stored form of a file key.
     pub(super) fn stored_key(&self, space: &str, key: &str) -> Result<String, Problem> {
-        self.books(|view| stored(key, |form| Ok(view.get_record::<Keys>(&(space.to_owned(), form.clone()))?.is_some())))
+        self.read_state(|view| {
+            stored(key, |form| Ok(view.get_record::<FilesByKey>(&(space.to_owned(), form.clone()))?.is_some()))
+        })
     }
 
     /// Converts the space and key of a request to their stored forms. The material's name is unchanged.
-    pub(super) fn with_stored_names(&self, asker: &Asker, wanted: CreateMaterial) -> Result<CreateMaterial, Problem> {
-        let space = wanted.space.as_deref().map(|space| self.stored_space(asker, space)).transpose()?;
+    pub(super) fn with_stored_names(&self, caller: &Caller, params: CreateMaterial) -> Result<CreateMaterial, Problem> {
+        let space = params.space.as_deref().map(|space| self.stored_space(caller, space)).transpose()?;
         // The key is looked up in the requested space, although the token may select another.
-        let own = asker.bearer().and_then(|bearer| bearer.space.as_deref());
-        let key = match (&wanted.key, space.as_deref().or(own)) {
+        let own = caller.bearer().and_then(|bearer| bearer.space.as_deref());
+        let key = match (&params.key, space.as_deref().or(own)) {
             (Some(key), Some(space)) => Some(self.stored_key(space, key)?),
             (key, _) => key.as_deref().map(nfc),
         };
-        Ok(CreateMaterial { space, key, ..wanted })
+        Ok(CreateMaterial { space, key, ..params })
     }
 }
 

@@ -2,11 +2,11 @@
 
 use super::{
     App, Shared,
-    access::{By, forbidden},
+    access::{RequestActor, forbidden},
     check,
     registration::email,
 };
-use crate::core::command::{AccountCommand, Command, NewUser, Outcome, PeopleCommand};
+use crate::core::command::{AccountCommand, Command, NewUser, Outcome, UserLifecycleCommand};
 use axum::{
     Extension,
     extract::State,
@@ -20,14 +20,14 @@ use microtome_proto::{
     page::{Page, PageQuery},
 };
 use microtome_server::{
-    auth::Asker,
+    auth::Caller,
     extract::{Json, Path, Query},
 };
 use serde::Deserialize;
 
 /// The query of [`list`].
 #[derive(Debug, Deserialize)]
-pub(super) struct Wanted {
+pub(super) struct UserListQuery {
     unused_for_s: Option<u64>,
     limit: Option<u32>,
     cursor: Option<String>,
@@ -35,7 +35,7 @@ pub(super) struct Wanted {
 
 /// The query of [`delete`].
 #[derive(Debug, Deserialize)]
-pub(super) struct Removal {
+pub(super) struct DeleteUserQuery {
     #[serde(default)]
     materials: bool,
 }
@@ -43,67 +43,67 @@ pub(super) struct Removal {
 /// `GET /v1/users`. `?unused_for_s=` selects accounts that have been inactive for that long.
 pub(super) async fn list(
     State(app): Shared,
-    Query(Wanted { unused_for_s, limit, cursor }): Query<Wanted>,
+    Query(UserListQuery { unused_for_s, limit, cursor }): Query<UserListQuery>,
 ) -> Result<axum::Json<Page<User>>, Problem> {
     let query = PageQuery { limit, cursor };
     match unused_for_s {
         Some(seconds) => {
-            check::life("unused_for_s", Some(seconds))?;
+            check::lifetime("unused_for_s", Some(seconds))?;
             let before = Timestamp::now().minus_millis(seconds * 1_000);
-            app.show(|scene| scene.unused_users(before, &query)).await.map(axum::Json)
+            app.read(|snapshot| snapshot.unused_users(before, &query)).await.map(axum::Json)
         }
-        None => app.show(|scene| scene.users(&query)).await.map(axum::Json),
+        None => app.read(|snapshot| snapshot.users(&query)).await.map(axum::Json),
     }
 }
 
 /// `POST /v1/users`.
 pub(super) async fn create(
     State(app): Shared,
-    By(by): By,
+    RequestActor(by): RequestActor,
     headers: HeaderMap,
-    Json(wanted): Json<CreateUser>,
+    Json(params): Json<CreateUser>,
 ) -> Result<Response, Problem> {
-    check::user_name(&wanted.name)?;
-    let password = match &wanted.password {
+    check::user_name(&params.name)?;
+    let password = match &params.password {
         Some(password) => {
             check::password(password)?;
             Some(app.passwords.hash(&password.0).await?)
         }
         None => None,
     };
-    wanted.display_name.as_deref().map_or(Ok(()), |name| check::name("display_name", name))?;
-    wanted.email.as_deref().map_or(Ok(()), email)?;
+    params.display_name.as_deref().map_or(Ok(()), |name| check::name("display_name", name))?;
+    params.email.as_deref().map_or(Ok(()), email)?;
     let request = check::idempotency_key(&headers)?;
-    let CreateUser { name, service, administrator, display_name, email, .. } = wanted;
+    let CreateUser { name, service, administrator, display_name, email, .. } = params;
     let command = match (&display_name, &email) {
         // All versions support this command.
         (None, None) => AccountCommand::CreateUser { request, name, service, administrator, password },
         _ => {
             let new =
                 NewUser { request, name, service, administrator, password, display_name, email, ..NewUser::default() };
-            AccountCommand::People(PeopleCommand::Add(Box::new(new)))
+            AccountCommand::Lifecycle(UserLifecycleCommand::Add(Box::new(new)))
         }
     };
-    let made = app.group.propose_by(by, Command::Account(command)).await?.accepted()?;
-    let Outcome::User { user } = made else { return Err(unexpected()) };
-    let user = app.user_as_written(&user)?;
+    let created = app.group.propose_by(by, Command::Account(command)).await?.into_result()?;
+    let Outcome::User { user } = created else { return Err(unexpected()) };
+    let user = app.local_user(&user)?;
     Ok((StatusCode::CREATED, [(header::LOCATION, format!("/v1/users/{}", user.id))], axum::Json(user)).into_response())
 }
 
 /// `GET /v1/users/{id}`.
 pub(super) async fn show(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
+    Extension(caller): Extension<Caller>,
     Path(id): Path<UserId>,
 ) -> Result<axum::Json<User>, Problem> {
-    app.must_be_or_head(&asker, &id).await?;
-    app.user_as_written(&id).map(axum::Json)
+    app.require_self_or_admin(&caller, &id).await?;
+    app.local_user(&id).map(axum::Json)
 }
 
 /// `PATCH /v1/users/{id}`.
 pub(super) async fn update(
     State(app): Shared,
-    By(by): By,
+    RequestActor(by): RequestActor,
     Path(id): Path<UserId>,
     Json(patch): Json<PatchUser>,
 ) -> Result<axum::Json<User>, Problem> {
@@ -118,98 +118,99 @@ pub(super) async fn update(
     let PatchUser { name, administrator, disabled, display_name, email: address, .. } = patch;
     display_name.iter().flatten().try_for_each(|name| check::name("display_name", name))?;
     address.iter().flatten().try_for_each(|address| email(address))?;
-    let describes = display_name.is_some() || address.is_some();
-    if !describes || name.is_some() || password.is_some() || administrator.is_some() || disabled.is_some() {
+    let changes_profile = display_name.is_some() || address.is_some();
+    if !changes_profile || name.is_some() || password.is_some() || administrator.is_some() || disabled.is_some() {
         let command = AccountCommand::UpdateUser { user: id.clone(), name, password, administrator, disabled };
-        app.group.propose_by(by.clone(), Command::Account(command)).await?.accepted()?;
+        app.group.propose_by(by.clone(), Command::Account(command)).await?.into_result()?;
     }
-    if describes {
+    if changes_profile {
         let (display_name, email) =
             (display_name.map(Option::unwrap_or_default), address.map(Option::unwrap_or_default));
-        app.propose_for_people(by, PeopleCommand::Describe { user: id.clone(), display_name, email }).await?;
+        app.propose_for_people(by, UserLifecycleCommand::UpdateProfile { user: id.clone(), display_name, email })
+            .await?;
     }
-    app.user_as_written(&id).map(axum::Json)
+    app.local_user(&id).map(axum::Json)
 }
 
 /// `DELETE /v1/users/{id}`. With `?materials=true`, the files are deleted in the background, followed by the user.
 pub(super) async fn delete(
     State(app): Shared,
-    By(by): By,
+    RequestActor(by): RequestActor,
     Path(id): Path<UserId>,
-    Query(Removal { materials }): Query<Removal>,
+    Query(DeleteUserQuery { materials }): Query<DeleteUserQuery>,
 ) -> Result<StatusCode, Problem> {
     if materials {
-        app.propose_for_people(by, PeopleCommand::RemoveWithMaterials { user: id }).await?;
+        app.propose_for_people(by, UserLifecycleCommand::RemoveWithMaterials { user: id }).await?;
         return Ok(StatusCode::ACCEPTED);
     }
-    app.group.propose_by(by, Command::Account(AccountCommand::DeleteUser { user: id })).await?.accepted()?;
+    app.group.propose_by(by, Command::Account(AccountCommand::DeleteUser { user: id })).await?.into_result()?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 /// `POST /v1/users/{id}/tokens`.
 pub(super) async fn create_token(
     State(app): Shared,
-    By(by): By,
+    RequestActor(by): RequestActor,
     Path(id): Path<UserId>,
-    Json(wanted): Json<CreateAccessToken>,
+    Json(params): Json<CreateAccessToken>,
 ) -> Result<Response, Problem> {
     app.auth.must_be_on()?;
-    check::name("label", &wanted.label)?;
-    let seconds = wanted.expires_in_s;
+    check::name("label", &params.label)?;
+    let seconds = params.expires_in_s;
     if !(1..=ACCESS_TOKEN_S_MAX).contains(&seconds) {
-        return Err(check::bad(format!("expires_in_s is {seconds}: it must be 1 to {ACCESS_TOKEN_S_MAX}")));
+        return Err(check::bad_request(format!("expires_in_s is {seconds}: it must be 1 to {ACCESS_TOKEN_S_MAX}")));
     }
     let session = SessionId::from_random(rand::random());
     let command = AccountCommand::StartTokenSession {
         session: session.clone(),
         user: id.clone(),
-        label: wanted.label,
+        label: params.label,
         ends_at: Timestamp::now().plus_millis(seconds * 1000),
     };
-    app.group.propose_by(by, Command::Account(command)).await?.accepted()?;
+    app.group.propose_by(by, Command::Account(command)).await?.into_result()?;
     let access_token = Confidential(app.auth.user_token(&id, &session, seconds)?);
-    let session = app.glance(|scene| scene.session(&session))?.ok_or_else(unexpected)?;
-    let made = CreatedAccessToken { access_token, token_type: "Bearer".to_owned(), session };
-    Ok((StatusCode::CREATED, axum::Json(made)).into_response())
+    let session = app.read_local(|snapshot| snapshot.session(&session))?.ok_or_else(unexpected)?;
+    let created = CreatedAccessToken { access_token, token_type: "Bearer".to_owned(), session };
+    Ok((StatusCode::CREATED, axum::Json(created)).into_response())
 }
 
 /// `GET /v1/users/{id}/sessions`.
 pub(super) async fn sessions(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
+    Extension(caller): Extension<Caller>,
     Path(id): Path<UserId>,
     Query(query): Query<PageQuery>,
 ) -> Result<axum::Json<Page<Session>>, Problem> {
-    app.must_be_or_head(&asker, &id).await?;
-    app.user_as_written(&id)?;
-    app.glance(|scene| scene.sessions(&id, &query)).map(axum::Json)
+    app.require_self_or_admin(&caller, &id).await?;
+    app.local_user(&id)?;
+    app.read_local(|snapshot| snapshot.sessions(&id, &query)).map(axum::Json)
 }
 
 /// `DELETE /v1/users/{id}/sessions/{session}`.
 pub(super) async fn end_session(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
-    By(by): By,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
     Path((user, session)): Path<(UserId, SessionId)>,
 ) -> Result<StatusCode, Problem> {
-    app.must_be_or_head(&asker, &user).await?;
+    app.require_self_or_admin(&caller, &user).await?;
     let command = AccountCommand::EndSession { user, session };
-    app.group.propose_by(by, Command::Account(command)).await?.accepted()?;
+    app.group.propose_by(by, Command::Account(command)).await?.into_result()?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 impl App {
-    async fn must_be_or_head(&self, asker: &Asker, user: &UserId) -> Result<(), Problem> {
+    async fn require_self_or_admin(&self, caller: &Caller, user: &UserId) -> Result<(), Problem> {
         self.group.linearize().await?;
-        let principal = self.principal(asker)?;
-        if principal.user() == Some(user) || self.books(|view| principal.is_administrator(view))? {
+        let principal = self.principal(caller)?;
+        if principal.user() == Some(user) || self.read_state(|view| principal.is_administrator(view))? {
             return Ok(());
         }
         Err(forbidden("only an administrator of the cluster can access other users"))
     }
 
-    fn user_as_written(&self, id: &UserId) -> Result<User, Problem> {
-        let found = self.glance(|scene| scene.user(id))?;
+    fn local_user(&self, id: &UserId) -> Result<User, Problem> {
+        let found = self.read_local(|snapshot| snapshot.user(id))?;
         found.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no user {id}")))
     }
 }

@@ -10,7 +10,7 @@ pub(crate) struct InvitationToken {
 }
 
 impl InvitationToken {
-    pub(crate) fn draw() -> Self {
+    pub(crate) fn generate() -> Self {
         let id = InvitationId::from_random(rand::random());
         let bits = rand::random::<[u128; 2]>();
         let text = format!("{id}.{:032x}{:032x}", bits[0], bits[1]);
@@ -36,10 +36,10 @@ mod tests {
 
     #[test]
     fn a_token_round_trips_and_differs_from_its_hash() {
-        let drawn = InvitationToken::draw();
-        assert_eq!(InvitationToken::parse(&drawn.text.0), Some(drawn.pass.clone()));
-        assert!(!drawn.text.0.contains(&drawn.pass.token));
-        for other in ["", "i-1", "i-1.", &drawn.text.0[1..], "eyJh.eyJz.c2ln"] {
+        let generated = InvitationToken::generate();
+        assert_eq!(InvitationToken::parse(&generated.text.0), Some(generated.pass.clone()));
+        assert!(!generated.text.0.contains(&generated.pass.token));
+        for other in ["", "i-1", "i-1.", &generated.text.0[1..], "eyJh.eyJz.c2ln"] {
             assert_eq!(InvitationToken::parse(other), None, "{other}");
         }
     }

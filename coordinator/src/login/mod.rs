@@ -1,16 +1,16 @@
 //! The parts of logging in that run outside the state machine: password hashing, rate limiting and token generation.
 
-mod attempts;
 mod invitation;
 mod passwords;
+mod rate_limit;
 mod refresh;
 mod settings;
 
-pub(crate) use attempts::Attempts;
 pub(crate) use invitation::InvitationToken;
-pub(crate) use passwords::{Passwords, proof};
+pub(crate) use passwords::{Passwords, password_digest};
+pub(crate) use rate_limit::AttemptLimiter;
 pub(crate) use refresh::RefreshToken;
-pub use settings::{Accounts, Unused};
+pub use settings::{AccountSettings, UnusedAccountPolicy};
 
 /// How long a refresh token lives, in seconds: thirty days from the last refresh.
 pub(crate) const REFRESH_S: u64 = 30 * 86_400;

@@ -2,7 +2,7 @@
 //!
 //! Unknown and disabled users are checked against a dummy hash, so the response time reveals nothing.
 
-use crate::core::tables::Hidden;
+use crate::core::tables::StoredPasswordHash;
 use argon2::{
     Algorithm, Argon2, Params, PasswordHash, PasswordHasher as _, PasswordVerifier as _, Version,
     password_hash::SaltString,
@@ -17,9 +17,9 @@ use tokio::sync::Semaphore;
 /// Memory in KiB, passes and lanes: the OWASP minimum. If they change, each password is rehashed at the next login.
 const PARAMETERS: (u32, u32, u32) = (19 * 1024, 2, 1);
 /// Number of concurrent hashes. Each uses 19 MiB.
-const AT_ONCE: usize = 2;
+const CONCURRENCY: usize = 2;
 /// Used when there is no real hash. No password for it is known.
-const NOBODYS: &str =
+const DUMMY_HASH: &str =
     "$argon2id$v=19$m=19456,t=2,p=1$AAAAAAAAAAAAAAAAAAAAAA$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
 
 /// Hashes passwords and checks them.
@@ -32,8 +32,8 @@ pub(crate) struct Passwords {
 
 /// Result of verifying a password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Verdict {
-    pub(crate) is_right: bool,
+pub(crate) struct PasswordCheck {
+    pub(crate) is_correct: bool,
     /// Whether the hash uses outdated parameters.
     pub(crate) is_outdated: bool,
 }
@@ -41,35 +41,41 @@ pub(crate) struct Verdict {
 impl Passwords {
     pub(crate) fn new() -> Self {
         Self {
-            computing: Arc::new(Semaphore::new(AT_ONCE)),
+            computing: Arc::new(Semaphore::new(CONCURRENCY)),
             waiting: Arc::new(Semaphore::new(LOGINS_WAITING_MAX)),
             computed: Arc::default(),
         }
     }
 
     /// Hashes a password into the PHC string format.
-    pub(crate) async fn hash(&self, password: &str) -> Result<Hidden, Problem> {
+    pub(crate) async fn hash(&self, password: &str) -> Result<StoredPasswordHash, Problem> {
         let password = password.to_owned();
         let hash = move || {
             let salt = SaltString::encode_b64(&rand::random::<[u8; 16]>());
             let hashed =
                 salt.and_then(|salt| argon2()?.hash_password(password.as_bytes(), &salt).map(|it| it.to_string()));
             hashed
-                .map(Hidden)
+                .map(StoredPasswordHash)
                 .map_err(|error| Problem::new(Code::Internal, format!("a password cannot be hashed: {error}")))
         };
         self.compute(hash).await?
     }
 
     /// Verifies a password. Takes equally long if there is no hash.
-    pub(crate) async fn check(&self, password: &str, hash: Option<&Hidden>) -> Result<Verdict, Problem> {
-        let is_somebodys = hash.is_some();
-        let (password, hash) = (password.to_owned(), hash.map_or_else(|| NOBODYS.to_owned(), |hash| hash.0.clone()));
+    pub(crate) async fn check(
+        &self,
+        password: &str,
+        hash: Option<&StoredPasswordHash>,
+    ) -> Result<PasswordCheck, Problem> {
+        let has_hash = hash.is_some();
+        let (password, hash) = (password.to_owned(), hash.map_or_else(|| DUMMY_HASH.to_owned(), |hash| hash.0.clone()));
         let check = move || {
-            let Ok(hash) = PasswordHash::new(&hash) else { return Verdict { is_right: false, is_outdated: false } };
+            let Ok(hash) = PasswordHash::new(&hash) else {
+                return PasswordCheck { is_correct: false, is_outdated: false };
+            };
             // Uses the parameters stored in the hash.
-            let is_right = Argon2::default().verify_password(password.as_bytes(), &hash).is_ok();
-            Verdict { is_right: is_right && is_somebodys, is_outdated: is_outdated(&hash) }
+            let is_correct = Argon2::default().verify_password(password.as_bytes(), &hash).is_ok();
+            PasswordCheck { is_correct: is_correct && has_hash, is_outdated: is_outdated(&hash) }
         };
         self.compute(check).await
     }
@@ -81,14 +87,14 @@ impl Passwords {
 
     async fn compute<T: Send + 'static>(&self, compute: impl FnOnce() -> T + Send + 'static) -> Result<T, Problem> {
         let busy = || Problem::new(Code::TooManyRequests, format!("{LOGINS_WAITING_MAX} logins are already waiting"));
-        let place = Arc::clone(&self.waiting).try_acquire_owned().map_err(|_| busy())?;
-        let turn = Arc::clone(&self.computing).acquire_owned().await.map_err(|_| busy())?;
-        drop(place);
+        let queue_slot = Arc::clone(&self.waiting).try_acquire_owned().map_err(|_| busy())?;
+        let permit = Arc::clone(&self.computing).acquire_owned().await.map_err(|_| busy())?;
+        drop(queue_slot);
         self.computed.fetch_add(1, Ordering::Relaxed);
         // The task keeps running if the caller is cancelled, so it must hold the permit.
         let computed = tokio::task::spawn_blocking(move || {
             let computed = compute();
-            drop(turn);
+            drop(permit);
             computed
         });
         computed.await.map_err(|error| Problem::new(Code::Internal, error.to_string()))
@@ -96,8 +102,8 @@ impl Passwords {
 }
 
 /// Returns a digest of a password hash. Commands carry it to detect a password change since verification.
-pub(crate) fn proof(hash: &Hidden) -> Hidden {
-    Hidden(blake3::hash(hash.0.as_bytes()).to_hex().to_string())
+pub(crate) fn password_digest(hash: &StoredPasswordHash) -> StoredPasswordHash {
+    StoredPasswordHash(blake3::hash(hash.0.as_bytes()).to_hex().to_string())
 }
 
 fn argon2() -> Result<Argon2<'static>, argon2::password_hash::Error> {
@@ -124,15 +130,15 @@ mod tests {
         let hash = passwords.hash("correct horse").await.unwrap();
         assert!(hash.0.starts_with("$argon2id$v=19$m=19456,t=2,p=1$"), "{}", hash.0);
         assert_ne!(hash, passwords.hash("correct horse").await.unwrap(), "salted");
-        let right = Verdict { is_right: true, is_outdated: false };
+        let right = PasswordCheck { is_correct: true, is_outdated: false };
         assert_eq!(passwords.check("correct horse", Some(&hash)).await.unwrap(), right);
-        assert!(!passwords.check("correct horsf", Some(&hash)).await.unwrap().is_right);
+        assert!(!passwords.check("correct horsf", Some(&hash)).await.unwrap().is_correct);
         let weak = Argon2::new(Algorithm::Argon2id, Version::V0x13, Params::new(8, 1, 1, None).unwrap());
         let salt = SaltString::encode_b64(&[7; 16]).unwrap();
-        let old = Hidden(weak.hash_password(b"correct horse", &salt).unwrap().to_string());
+        let old = StoredPasswordHash(weak.hash_password(b"correct horse", &salt).unwrap().to_string());
         assert_eq!(
             passwords.check("correct horse", Some(&old)).await.unwrap(),
-            Verdict { is_right: true, is_outdated: true }
+            PasswordCheck { is_correct: true, is_outdated: true }
         );
         assert_eq!(format!("{hash:?}"), "…");
     }
@@ -141,9 +147,9 @@ mod tests {
     async fn an_unknown_user_costs_the_same_and_never_matches() {
         let passwords = Passwords::new();
         let before = passwords.computed();
-        assert!(!passwords.check("", None).await.unwrap().is_right);
+        assert!(!passwords.check("", None).await.unwrap().is_correct);
         assert_eq!(passwords.computed(), before + 1);
-        assert!(!is_outdated(&PasswordHash::new(NOBODYS).unwrap()), "the same cost as a real hash");
+        assert!(!is_outdated(&PasswordHash::new(DUMMY_HASH).unwrap()), "the same cost as a real hash");
     }
 
     #[tokio::test]

@@ -10,7 +10,7 @@ pub(crate) struct RefreshToken {
 
 impl RefreshToken {
     /// Generates the next token for a session.
-    pub(crate) fn draw(session: &SessionId) -> Self {
+    pub(crate) fn generate(session: &SessionId) -> Self {
         let bits = rand::random::<[u128; 2]>();
         Self { session: session.clone(), text: format!("{session}.{:032x}{:032x}", bits[0], bits[1]) }
     }
@@ -41,8 +41,8 @@ mod tests {
 
     #[test]
     fn only_well_formed_tokens_are_parsed() {
-        let drawn = RefreshToken::draw(&SessionId::from_random(7));
-        let (hash, text) = (drawn.hash(), drawn.into_text().0);
+        let generated = RefreshToken::generate(&SessionId::from_random(7));
+        let (hash, text) = (generated.hash(), generated.into_text().0);
         let read = RefreshToken::parse(&text).unwrap();
         assert_eq!((read.hash(), read.session), (hash, SessionId::from_random(7)));
         assert!(text.len() <= REFRESH_TOKEN_LEN_MAX);

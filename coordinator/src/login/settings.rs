@@ -9,7 +9,7 @@ const UNUSED_AFTER_MIN: Duration = Duration::from_secs(86_400);
 
 /// Account settings, the same on all coordinators.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Accounts {
+pub struct AccountSettings {
     /// Who may register.
     pub registration: RegistrationMode,
     /// The domains of e-mail addresses that may register.
@@ -19,12 +19,12 @@ pub struct Accounts {
     /// Inactivity after which an account counts as unused. `None` disables the check.
     pub unused_after: Option<Duration>,
     /// What happens to unused accounts.
-    pub unused: Unused,
+    pub unused: UnusedAccountPolicy,
 }
 
 /// What happens to unused accounts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum Unused {
+pub enum UnusedAccountPolicy {
     /// Report each account to the administrators once.
     #[default]
     Report,
@@ -34,7 +34,7 @@ pub enum Unused {
     RemoveWithMaterials,
 }
 
-impl Unused {
+impl UnusedAccountPolicy {
     const ALL: [Self; 3] = [Self::Report, Self::Remove, Self::RemoveWithMaterials];
 
     const fn as_str(self) -> &'static str {
@@ -46,7 +46,7 @@ impl Unused {
     }
 }
 
-impl std::str::FromStr for Unused {
+impl std::str::FromStr for UnusedAccountPolicy {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
@@ -55,7 +55,7 @@ impl std::str::FromStr for Unused {
     }
 }
 
-impl Accounts {
+impl AccountSettings {
     /// Validates the settings.
     ///
     /// # Errors
@@ -80,7 +80,7 @@ impl Accounts {
         }
         match self.unused_after {
             Some(after) if after < UNUSED_AFTER_MIN => Err("unused_after must be at least a day".to_owned()),
-            None if self.unused != Unused::Report => {
+            None if self.unused != UnusedAccountPolicy::Report => {
                 Err("unused has no effect without 'unused_after': set both".to_owned())
             }
             _ => Ok(()),
@@ -105,19 +105,19 @@ mod tests {
     #[test]
     fn validation_errors_name_the_key() {
         let day = Duration::from_secs(86_400);
-        let domain = Accounts {
+        let domain = AccountSettings {
             registration: RegistrationMode::Domain,
             mail_domains: vec!["lab.example".to_owned()],
-            ..Accounts::default()
+            ..AccountSettings::default()
         };
-        assert!(domain.check(true).is_ok() && Accounts::default().check(false).is_ok());
+        assert!(domain.check(true).is_ok() && AccountSettings::default().check(false).is_ok());
         assert!(domain.check(false).unwrap_err().contains("smtp"));
         for (wrong, key) in [
-            (Accounts { mail_domains: Vec::new(), ..domain.clone() }, "mail_domains"),
-            (Accounts { mail_domains: vec!["@lab".to_owned()], ..domain.clone() }, "mail_domains"),
-            (Accounts { url: Some("lab.example".to_owned()), ..Accounts::default() }, "url"),
-            (Accounts { unused: Unused::Remove, ..Accounts::default() }, "unused_after"),
-            (Accounts { unused_after: Some(day / 2), ..Accounts::default() }, "unused_after"),
+            (AccountSettings { mail_domains: Vec::new(), ..domain.clone() }, "mail_domains"),
+            (AccountSettings { mail_domains: vec!["@lab".to_owned()], ..domain.clone() }, "mail_domains"),
+            (AccountSettings { url: Some("lab.example".to_owned()), ..AccountSettings::default() }, "url"),
+            (AccountSettings { unused: UnusedAccountPolicy::Remove, ..AccountSettings::default() }, "unused_after"),
+            (AccountSettings { unused_after: Some(day / 2), ..AccountSettings::default() }, "unused_after"),
         ] {
             assert!(wrong.check(true).unwrap_err().contains(key), "{key}");
         }

@@ -8,7 +8,7 @@
 //! - If a group exists, it waits to be contacted. But if the group already knows it, it has lost votes and acknowledged
 //!   entries with its folder, and must not rejoin.
 
-use super::Group;
+use super::RaftGroup;
 use crate::CoordinatorError;
 use microtome_proto::{ClusterId, CoordinatorId, protocol};
 use openraft::{
@@ -19,14 +19,14 @@ use openraft::{
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, time::Duration};
 
-const ASK_EVERY: Duration = Duration::from_millis(150);
-const ANSWER_WITHIN: Duration = Duration::from_millis(700);
+const POLL_INTERVAL: Duration = Duration::from_millis(150);
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(700);
 /// Interval between warnings about missing coordinators.
-const COMPLAIN_EVERY: Duration = Duration::from_secs(10);
+const WARN_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Response of `GET /internal/v1/raft/standing?of=ID`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Standing {
+pub(crate) struct RaftStatus {
     /// The responding coordinator.
     pub(crate) id: CoordinatorId,
     /// Its cluster, once it knows it.
@@ -39,32 +39,33 @@ pub(crate) struct Standing {
     /// Whether it is the leader and has committed an entry in its term.
     pub(crate) leads: bool,
     /// On a leader, whether the caller has acknowledged entries.
-    pub(crate) knows_asker: bool,
+    #[serde(rename = "knows_asker")]
+    pub(crate) knows_caller: bool,
     /// Its protocol version.
-    #[serde(default = "protocol::untold")]
+    #[serde(default = "protocol::default_version")]
     pub(crate) protocol: u32,
     /// The lineage of its state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) lineage: Option<String>,
 }
 
-impl Group {
+impl RaftGroup {
     /// Returns this coordinator's status with respect to `caller`.
-    pub(crate) async fn standing(&self, asker: CoordinatorId) -> Standing {
+    pub(crate) async fn status(&self, caller: CoordinatorId) -> RaftStatus {
         let is_member = self.raft().is_initialized().await.unwrap_or(false);
         let metrics = self.raft().metrics();
         let metrics = metrics.borrow_watched();
         // Until it has committed an entry in its own term, a leader does not know which earlier entries are committed.
         // The caller may have acknowledged some of them.
-        let agreed_in = metrics.last_applied.as_ref().map(|applied| applied.leader_id.term);
-        let matched = metrics.replication.as_ref().and_then(|all| all.get(&asker));
-        Standing {
+        let applied_term = metrics.last_applied.as_ref().map(|applied| applied.leader_id.term);
+        let matched = metrics.replication.as_ref().and_then(|all| all.get(&caller));
+        RaftStatus {
             id: self.id(),
             cluster: self.peers().cluster(),
             is_member,
             has_history: metrics.last_log_index.is_some_and(|index| index > 0),
-            leads: metrics.state.is_leader() && agreed_in == Some(metrics.current_term),
-            knows_asker: matched.is_some_and(Option::is_some),
+            leads: metrics.state.is_leader() && applied_term == Some(metrics.current_term),
+            knows_caller: matched.is_some_and(Option::is_some),
             protocol: self.peers().protocol,
             lineage: self.lineage().flatten(),
         }
@@ -74,31 +75,31 @@ impl Group {
     pub(crate) async fn bootstrap(&self) -> Result<(), CoordinatorError> {
         let stopped = |error: String| CoordinatorError::Stopped(error);
         if self.raft().is_initialized().await.map_err(|error| stopped(error.to_string()))? {
-            self.take_part();
+            self.start_participating();
             return Ok(());
         }
         let members = self.peers().configured().clone();
-        let mut complained = tokio::time::Instant::now();
+        let mut warned_at = tokio::time::Instant::now();
         loop {
-            let standings = self.ask(&members).await;
-            match decide(self.id(), members.len(), &standings) {
-                Decision::Begin => break,
-                Decision::Follow => {
+            let statuses = self.fetch_statuses(&members).await;
+            match decide(self.id(), members.len(), &statuses) {
+                BootstrapAction::Initialise => break,
+                BootstrapAction::Follow => {
                     // A candidate with an abandoned state must not win this coordinator's vote.
-                    if let Some(leader) = standings.values().find(|standing| standing.leads)
+                    if let Some(leader) = statuses.values().find(|status| status.leads)
                         && let Some(cluster) = &leader.cluster
                     {
-                        self.peers().belong_to(cluster);
-                        self.peers().keep_lineage(leader.lineage.clone());
+                        self.peers().set_cluster(cluster);
+                        self.peers().set_lineage(leader.lineage.clone());
                     }
-                    self.take_part();
+                    self.start_participating();
                     return Ok(());
                 }
-                Decision::Lost => return Err(CoordinatorError::LostFolder(self.id())),
-                Decision::Wait => {
-                    if complained.elapsed() > COMPLAIN_EVERY {
-                        complained = tokio::time::Instant::now();
-                        let missing: Vec<_> = members.keys().filter(|id| !standings.contains_key(id)).collect();
+                BootstrapAction::Lost => return Err(CoordinatorError::LostFolder(self.id())),
+                BootstrapAction::Wait => {
+                    if warned_at.elapsed() > WARN_INTERVAL {
+                        warned_at = tokio::time::Instant::now();
+                        let missing: Vec<_> = members.keys().filter(|id| !statuses.contains_key(id)).collect();
                         tracing::warn!(
                             ?missing,
                             "this data folder is empty, and the missing coordinators may have the cluster state: \
@@ -106,11 +107,11 @@ impl Group {
                              remove any that do not exist from 'coordinators'"
                         );
                     }
-                    tokio::time::sleep(ASK_EVERY).await;
+                    tokio::time::sleep(POLL_INTERVAL).await;
                 }
             }
         }
-        self.take_part();
+        self.start_participating();
         let nodes: BTreeMap<_, _> = members.into_iter().map(|(id, url)| (id, BasicNode { addr: url })).collect();
         match self.raft().initialize(nodes).await {
             Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Ok(()),
@@ -118,44 +119,44 @@ impl Group {
         }
     }
 
-    async fn ask(&self, members: &BTreeMap<CoordinatorId, String>) -> BTreeMap<CoordinatorId, Standing> {
+    async fn fetch_statuses(&self, members: &BTreeMap<CoordinatorId, String>) -> BTreeMap<CoordinatorId, RaftStatus> {
         let others = members.iter().filter(|(id, _)| **id != self.id());
-        let asked = others.map(|(id, url)| async move {
+        let requests = others.map(|(id, url)| async move {
             let url = format!("{url}/internal/v1/raft/standing?of={}", self.id());
-            let request = self.peers().request(reqwest::Method::GET, &url, *id).timeout(ANSWER_WITHIN);
-            let standing: Standing = request.send().await.ok()?.error_for_status().ok()?.json().await.ok()?;
-            if standing.id != *id {
-                tracing::warn!(%url, expected = id, found = standing.id, "a different coordinator is running at this URL");
+            let request = self.peers().request(reqwest::Method::GET, &url, *id).timeout(RESPONSE_TIMEOUT);
+            let status: RaftStatus = request.send().await.ok()?.error_for_status().ok()?.json().await.ok()?;
+            if status.id != *id {
+                tracing::warn!(%url, expected = id, found = status.id, "a different coordinator is running at this URL");
                 return None;
             }
-            Some((*id, standing))
+            Some((*id, status))
         });
-        futures_util::future::join_all(asked).await.into_iter().flatten().collect()
+        futures_util::future::join_all(requests).await.into_iter().flatten().collect()
     }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Decision {
-    Begin,
+enum BootstrapAction {
+    Initialise,
     Follow,
     Wait,
     Lost,
 }
 
 /// Decides what a coordinator that has never been a member does, given the others' statuses.
-fn decide(own: CoordinatorId, members: usize, standings: &BTreeMap<CoordinatorId, Standing>) -> Decision {
-    debug_assert!(!standings.contains_key(&own));
-    if let Some(leader) = standings.values().find(|standing| standing.leads) {
-        return if leader.knows_asker { Decision::Lost } else { Decision::Follow };
+fn decide(own: CoordinatorId, members: usize, statuses: &BTreeMap<CoordinatorId, RaftStatus>) -> BootstrapAction {
+    debug_assert!(!statuses.contains_key(&own));
+    if let Some(leader) = statuses.values().find(|status| status.leads) {
+        return if leader.knows_caller { BootstrapAction::Lost } else { BootstrapAction::Follow };
     }
     // A group with a history has had a leader; only a leader knows whether this one belongs to that history.
-    if standings.values().any(|standing| standing.has_history) {
-        return Decision::Wait;
+    if statuses.values().any(|status| status.has_history) {
+        return BootstrapAction::Wait;
     }
-    if standings.values().any(|standing| standing.is_member) {
-        return Decision::Follow;
+    if statuses.values().any(|status| status.is_member) {
+        return BootstrapAction::Follow;
     }
-    if standings.len() + 1 == members { Decision::Begin } else { Decision::Wait }
+    if statuses.len() + 1 == members { BootstrapAction::Initialise } else { BootstrapAction::Wait }
 }
 
 #[cfg(test)]
@@ -168,7 +169,7 @@ mod tests {
             open,
             types::{TypeConfig, Vote},
         },
-        store::folder::Folder,
+        store::folder::DataFolder,
     };
     use axum::{Json, Router, http::StatusCode, routing::post};
     use openraft::{
@@ -181,13 +182,13 @@ mod tests {
     };
 
     /// Generous enough for a busy machine.
-    const PATIENCE: Duration = Duration::from_secs(240);
+    const TIMEOUT: Duration = Duration::from_secs(240);
 
     /// Starts a mock coordinator that grants every vote and accepts entries while `agrees` is set. Returns its URL.
     async fn voter(agrees: &Arc<AtomicBool>) -> String {
         let agrees = Arc::clone(agrees);
-        let vote = |Json(asked): Json<VoteRequest<TypeConfig>>| async move {
-            Json(VoteResponse::<TypeConfig>::new(asked.vote, asked.last_log_id, true))
+        let vote = |Json(request): Json<VoteRequest<TypeConfig>>| async move {
+            Json(VoteResponse::<TypeConfig>::new(request.vote, request.last_log_id, true))
         };
         let append = move || async move {
             let taken = Json(AppendEntriesResponse::<TypeConfig>::Success);
@@ -203,8 +204,8 @@ mod tests {
         url
     }
 
-    async fn until(group: &Group, is_so: impl Fn(&RaftMetrics<TypeConfig>) -> bool + Send) {
-        group.raft().wait(Some(PATIENCE)).metrics(is_so, "in time").await.unwrap();
+    async fn until(group: &RaftGroup, condition: impl Fn(&RaftMetrics<TypeConfig>) -> bool + Send) {
+        group.raft().wait(Some(TIMEOUT)).metrics(condition, "in time").await.unwrap();
     }
 
     /// Regression test: a new leader did not know that the caller had acknowledged entries, and admitted it with a lost
@@ -214,17 +215,17 @@ mod tests {
         let agrees = Arc::new(AtomicBool::new(false));
         let members = BTreeMap::from([(1, "http://127.0.0.1:1".to_owned()), (2, voter(&agrees).await)]);
         let root = tempfile::tempdir().unwrap();
-        let (folder, _lock) = Folder::open(root.path(), 1, "lab").unwrap();
+        let (folder, _lock) = DataFolder::open(root.path(), 1, "lab").unwrap();
         let peers = Peers::new(1, members.clone(), None, protocol::PROTOCOL, Default::default()).unwrap();
         let group = open(Arc::new(folder), Arc::new(peers), Tuning::default()).await.unwrap();
         let nodes: BTreeMap<_, _> = members.into_iter().map(|(id, url)| (id, BasicNode { addr: url })).collect();
         group.raft().initialize(nodes).await.unwrap();
         until(&group, |metrics| metrics.state.is_leader()).await;
-        assert!(!group.standing(2).await.leads);
+        assert!(!group.status(2).await.leads);
         agrees.store(true, Ordering::Release);
         until(&group, |metrics| metrics.last_applied.is_some_and(|applied| applied.leader_id.term > 0)).await;
-        let standing = group.standing(2).await;
-        assert!(standing.leads && standing.knows_asker);
+        let status = group.status(2).await;
+        assert!(status.leads && status.knows_caller);
 
         // Another leader takes over and fails. After re-election, all applied entries are from an earlier term.
         agrees.store(false, Ordering::Release);
@@ -232,32 +233,32 @@ mod tests {
         let (vote, prev_log_id, entries, leader_commit) = (Vote::new_committed(term, 2), None, Vec::new(), None);
         group.append(AppendEntriesRequest { vote, prev_log_id, entries, leader_commit }).await.unwrap();
         until(&group, |metrics| metrics.state.is_leader() && metrics.current_term > term).await;
-        let standing = group.standing(2).await;
-        assert!(!standing.leads && !standing.knows_asker);
+        let status = group.status(2).await;
+        assert!(!status.leads && !status.knows_caller);
         group.stop().await;
     }
 
-    fn standing(id: u64, is_member: bool, has_history: bool, leads: bool, knows_asker: bool) -> (u64, Standing) {
-        (id, Standing { id, cluster: None, is_member, has_history, leads, knows_asker, protocol: 1, lineage: None })
+    fn status(id: u64, is_member: bool, has_history: bool, leads: bool, knows_caller: bool) -> (u64, RaftStatus) {
+        (id, RaftStatus { id, cluster: None, is_member, has_history, leads, knows_caller, protocol: 1, lineage: None })
     }
 
     #[test]
     fn a_group_is_initialised_once_and_a_lost_folder_is_rejected() {
-        let decide = |standings: &[(u64, Standing)]| decide(1, 3, &standings.iter().cloned().collect());
-        assert_eq!(decide(&[]), Decision::Wait);
-        let empty = |id| standing(id, false, false, false, false);
-        assert_eq!(decide(&[empty(2)]), Decision::Wait, "the third may have the state");
-        assert_eq!(decide(&[empty(2), empty(3)]), Decision::Begin);
-        assert_eq!(decide(&[standing(2, true, false, false, false)]), Decision::Follow);
-        assert_eq!(decide(&[standing(2, true, true, true, false)]), Decision::Follow);
-        assert_eq!(decide(&[standing(2, true, true, false, false)]), Decision::Wait);
-        assert_eq!(decide(&[standing(2, true, true, true, true)]), Decision::Lost);
-        let both = [standing(2, true, true, false, false), standing(3, true, true, true, true)];
-        assert_eq!(decide(&both), Decision::Lost);
+        let decide = |statuses: &[(u64, RaftStatus)]| decide(1, 3, &statuses.iter().cloned().collect());
+        assert_eq!(decide(&[]), BootstrapAction::Wait);
+        let empty = |id| status(id, false, false, false, false);
+        assert_eq!(decide(&[empty(2)]), BootstrapAction::Wait, "the third may have the state");
+        assert_eq!(decide(&[empty(2), empty(3)]), BootstrapAction::Initialise);
+        assert_eq!(decide(&[status(2, true, false, false, false)]), BootstrapAction::Follow);
+        assert_eq!(decide(&[status(2, true, true, true, false)]), BootstrapAction::Follow);
+        assert_eq!(decide(&[status(2, true, true, false, false)]), BootstrapAction::Wait);
+        assert_eq!(decide(&[status(2, true, true, true, true)]), BootstrapAction::Lost);
+        let both = [status(2, true, true, false, false), status(3, true, true, true, true)];
+        assert_eq!(decide(&both), BootstrapAction::Lost);
     }
 
     #[test]
     fn a_single_coordinator_initialises_immediately() {
-        assert_eq!(decide(1, 1, &BTreeMap::new()), Decision::Begin);
+        assert_eq!(decide(1, 1, &BTreeMap::new()), BootstrapAction::Initialise);
     }
 }

@@ -2,20 +2,20 @@
 
 use super::{
     Leader,
-    machine::Machine,
     network::Peers,
+    state_machine::StateMachine,
     types::{TypeConfig, Vote},
 };
 use crate::{
+    changes::ChangeBroadcast,
     core::{
-        audit::{Deed, describe},
+        audit_event::{AuditEvent, describe},
         command::{Actor, Command, Outcome, Proposal},
         founding::founding,
-        plan::Touched,
+        plan::ChangedMaterials,
+        state_reader::{StateReader, TableReader as _},
         tables::Meta,
-        view::{Typed as _, View},
     },
-    news::News,
     store::{StoreError, log::Log, snapshot::Snapshot, snapshots::Snapshots, state::State},
 };
 use futures_util::StreamExt as _;
@@ -40,18 +40,18 @@ use std::{
 };
 use tokio::{sync::watch, time::timeout};
 
-type Raft = openraft::Raft<TypeConfig, Machine>;
+type Raft = openraft::Raft<TypeConfig, StateMachine>;
 /// Result of an incoming RPC. Fails if raft has stopped.
-type Answered<T> = Result<T, Unavailable>;
+type RpcResult<T> = Result<T, RaftUnavailable>;
 
 /// How long a proposal may take to be applied.
-const WRITE_WITHIN: Duration = Duration::from_secs(10);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for confirming leadership with a quorum.
-const READ_WITHIN: Duration = Duration::from_secs(3);
+const READ_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The group cannot serve requests at the moment.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Unavailable {
+pub(crate) enum RaftUnavailable {
     #[error("this coordinator is not the leader")]
     NotLeader,
     /// This coordinator is the leader but has no quorum.
@@ -65,10 +65,10 @@ pub(crate) enum Unavailable {
     Stopped(String),
 }
 
-impl From<Unavailable> for Problem {
-    fn from(error: Unavailable) -> Self {
+impl From<RaftUnavailable> for Problem {
+    fn from(error: RaftUnavailable) -> Self {
         let code = match error {
-            Unavailable::Stopped(_) => Code::NotReady,
+            RaftUnavailable::Stopped(_) => Code::NotReady,
             _ => Code::NoLeader,
         };
         Self::new(code, error.to_string())
@@ -76,34 +76,34 @@ impl From<Unavailable> for Problem {
 }
 
 /// This coordinator's handle to the raft group.
-pub(crate) struct Group {
+pub(crate) struct RaftGroup {
     raft: Raft,
     log: Log,
     state: Arc<State>,
     snapshots: Arc<Snapshots>,
     peers: Arc<Peers>,
     applied: watch::Receiver<u64>,
-    touched: Arc<Mutex<Touched>>,
-    news: News,
+    touched: Arc<Mutex<ChangedMaterials>>,
+    changes: ChangeBroadcast,
     /// False until bootstrap finishes. A coordinator that has lost its data must neither vote nor follow.
-    takes_part: AtomicBool,
+    is_participating: AtomicBool,
     /// The reason why the cluster still uses an older protocol than this coordinator.
-    pub(super) held_back: Mutex<String>,
+    pub(super) upgrade_blocker: Mutex<String>,
     /// Time of the last message from a leader.
-    heard: Mutex<Option<Instant>>,
+    last_leader_contact: Mutex<Option<Instant>>,
     /// Time without contact after which the leader counts as lost. Includes slack for busy machines.
-    silence_max: Duration,
+    contact_timeout: Duration,
 }
 
-impl Group {
+impl RaftGroup {
     pub(super) fn new(
         raft: Raft,
         log: Log,
         state: Arc<State>,
         snapshots: Arc<Snapshots>,
         peers: Arc<Peers>,
-        (applied, touched, news): (watch::Receiver<u64>, Arc<Mutex<Touched>>, News),
-        silence_max: Duration,
+        (applied, touched, changes): (watch::Receiver<u64>, Arc<Mutex<ChangedMaterials>>, ChangeBroadcast),
+        contact_timeout: Duration,
     ) -> Self {
         Self {
             raft,
@@ -113,11 +113,11 @@ impl Group {
             peers,
             applied,
             touched,
-            news,
-            takes_part: AtomicBool::new(false),
-            held_back: Mutex::default(),
-            heard: Mutex::default(),
-            silence_max,
+            changes,
+            is_participating: AtomicBool::new(false),
+            upgrade_blocker: Mutex::default(),
+            last_leader_contact: Mutex::default(),
+            contact_timeout,
         }
     }
 
@@ -135,101 +135,102 @@ impl Group {
     }
 
     /// Returns the changes since the last call. Inside [`RaftGroup::read`], they match exactly the state being read.
-    pub(crate) fn take_touched(&self) -> Touched {
+    pub(crate) fn take_touched(&self) -> ChangedMaterials {
         mem::take(&mut *self.touched.lock())
     }
 
-    pub(crate) fn news(&self) -> &News {
-        &self.news
+    pub(crate) fn changes(&self) -> &ChangeBroadcast {
+        &self.changes
     }
 
     /// Reads a consistent view of the applied state.
-    pub(crate) fn read<T>(&self, read: impl FnOnce(&dyn View) -> T) -> T {
+    pub(crate) fn read<T>(&self, read: impl FnOnce(&dyn StateReader) -> T) -> T {
         self.state.read(read)
     }
 
     /// Replicates a command. On return it is durable on a majority and applied here. Commands that not all coordinators
     /// support yet are rejected.
-    pub(crate) async fn propose(&self, command: Command) -> Result<Outcome, Unavailable> {
+    pub(crate) async fn propose(&self, command: Command) -> Result<Outcome, RaftUnavailable> {
         self.propose_by(None, command).await
     }
 
     /// Like [`RaftGroup::propose`], and records the actor in the audit log and the server log.
-    pub(crate) async fn propose_by(&self, by: Option<Actor>, command: Command) -> Result<Outcome, Unavailable> {
-        if let Some(refused) = self.not_understood(&command) {
-            return Ok(refused);
+    pub(crate) async fn propose_by(&self, by: Option<Actor>, command: Command) -> Result<Outcome, RaftUnavailable> {
+        if let Some(rejection) = self.reject_unsupported(&command) {
+            return Ok(rejection);
         }
-        let told = by.clone().map(|by| (by, command.clone()));
-        let by = by.filter(|_| self.protocol() >= protocol::BELONGING);
+        let audited = by.clone().map(|by| (by, command.clone()));
+        let by = by.filter(|_| self.protocol() >= protocol::ACCOUNTS_AND_SPACES);
         let proposal = Proposal { at: Timestamp::now(), by, command };
         let outcome = self.write(proposal).await?;
-        if let Some((by, command)) = told
-            && let Some(deed) = describe(&command, &outcome)
+        if let Some((by, command)) = audited
+            && let Some(event) = describe(&command, &outcome)
         {
             let Actor { name, address } = by;
-            let Deed { act, object, detail } = deed;
+            let AuditEvent { action: act, object, detail } = event;
             tracing::info!(target: "audit", by = name, address, act = %act, object, detail, "done");
         }
         Ok(outcome)
     }
 
-    async fn write(&self, proposal: Proposal) -> Result<Outcome, Unavailable> {
-        let written = timeout(WRITE_WITHIN, self.raft.client_write(proposal)).await;
-        match written.map_err(|_| Unavailable::Unconfirmed)? {
+    async fn write(&self, proposal: Proposal) -> Result<Outcome, RaftUnavailable> {
+        let written = timeout(WRITE_TIMEOUT, self.raft.client_write(proposal)).await;
+        match written.map_err(|_| RaftUnavailable::Unconfirmed)? {
             Ok(response) => Ok(response.data),
-            Err(RaftError::APIError(error)) => Err(refused(&error)),
+            Err(RaftError::APIError(error)) => Err(write_error(&error)),
             Err(RaftError::Fatal(fatal)) => Err(stopped(&fatal)),
         }
     }
 
     /// Replicates a batch of commands. Returns the outcomes in the same order.
-    pub(crate) async fn propose_all(&self, commands: Vec<Command>) -> Result<Vec<Outcome>, Unavailable> {
+    pub(crate) async fn propose_all(&self, commands: Vec<Command>) -> Result<Vec<Outcome>, RaftUnavailable> {
         let write = async {
             let proposals: Vec<Proposal> = commands.into_iter().map(proposal).collect();
-            let mut answers = self.raft.client_write_many(proposals).await.map_err(|fatal| stopped(&fatal))?;
+            let mut results = self.raft.client_write_many(proposals).await.map_err(|fatal| stopped(&fatal))?;
             let mut outcomes = Vec::new();
-            while let Some(answer) = answers.next().await {
-                let written = answer.map_err(|fatal| stopped(&fatal))?;
-                outcomes.push(written.map_err(|error| refused(&error))?.response);
+            while let Some(result) = results.next().await {
+                let written = result.map_err(|fatal| stopped(&fatal))?;
+                outcomes.push(written.map_err(|error| write_error(&error))?.response);
             }
-            Ok::<_, Unavailable>(outcomes)
+            Ok::<_, RaftUnavailable>(outcomes)
         };
-        timeout(WRITE_WITHIN, write).await.unwrap_or(Err(Unavailable::Unconfirmed))
+        timeout(WRITE_TIMEOUT, write).await.unwrap_or(Err(RaftUnavailable::Unconfirmed))
     }
 
     /// Confirms leadership with a quorum, so that subsequent reads see all acknowledged writes. Does not depend on
     /// clocks.
-    pub(crate) async fn linearize(&self) -> Result<(), Unavailable> {
+    pub(crate) async fn linearize(&self) -> Result<(), RaftUnavailable> {
         self.ensure(ReadPolicy::ReadIndex.into()).await
     }
 
     /// Like [`RaftGroup::linearize`], but relies on the leader lease. For frequent reads that tolerate staleness caused
     /// by clock drift.
-    pub(crate) async fn linearize_by_lease(&self) -> Result<(), Unavailable> {
+    pub(crate) async fn linearize_by_lease(&self) -> Result<(), RaftUnavailable> {
         self.ensure(LinearizerOption::new(None, true)).await
     }
 
-    async fn ensure(&self, option: LinearizerOption) -> Result<(), Unavailable> {
-        let ensured = timeout(READ_WITHIN, self.raft.ensure_linearizable(option.with_wait_timeout(READ_WITHIN))).await;
-        match ensured.map_err(|_| Unavailable::NoMajority)? {
+    async fn ensure(&self, option: LinearizerOption) -> Result<(), RaftUnavailable> {
+        let ensured =
+            timeout(READ_TIMEOUT, self.raft.ensure_linearizable(option.with_wait_timeout(READ_TIMEOUT))).await;
+        match ensured.map_err(|_| RaftUnavailable::NoMajority)? {
             Ok(_) => Ok(()),
             Err(RaftError::APIError(openraft::errors::LinearizableReadError::QuorumNotEnough(_))) => {
-                Err(Unavailable::NoMajority)
+                Err(RaftUnavailable::NoMajority)
             }
-            Err(RaftError::APIError(_)) => Err(Unavailable::NotLeader),
+            Err(RaftError::APIError(_)) => Err(RaftUnavailable::NotLeader),
             Err(RaftError::Fatal(fatal)) => Err(stopped(&fatal)),
         }
     }
 
     /// Waits until raft stops unexpectedly and returns the cause.
-    pub(crate) async fn failed(&self) -> Unavailable {
+    pub(crate) async fn failed(&self) -> RaftUnavailable {
         let mut metrics = self.raft.metrics();
         loop {
             if let Err(fatal) = &metrics.borrow_watched().running_state {
                 return stopped(fatal);
             }
             if metrics.changed().await.is_err() {
-                return Unavailable::Stopped("raft has ended".to_owned());
+                return RaftUnavailable::Stopped("raft has ended".to_owned());
             }
         }
     }
@@ -247,19 +248,19 @@ impl Group {
                 if has_state { founding(view).map(|founding| Some(founding.lineage)) } else { Ok(None) }
             });
             if let Ok(Some(lineage)) = lineage {
-                self.peers.keep_lineage(lineage);
+                self.peers.set_lineage(lineage);
             }
         }
         self.peers.lineage().cloned()
     }
 
     /// Whether this coordinator participates in raft. See [`super::bootstrap`].
-    pub(crate) fn takes_part(&self) -> bool {
-        self.takes_part.load(Ordering::Acquire)
+    pub(crate) fn is_participating(&self) -> bool {
+        self.is_participating.load(Ordering::Acquire)
     }
 
-    pub(super) fn take_part(&self) {
-        self.takes_part.store(true, Ordering::Release);
+    pub(super) fn start_participating(&self) {
+        self.is_participating.store(true, Ordering::Release);
     }
 
     pub(super) fn raft(&self) -> &Raft {
@@ -270,44 +271,46 @@ impl Group {
     pub(crate) async fn append(
         &self,
         message: AppendEntriesRequest<TypeConfig>,
-    ) -> Answered<AppendEntriesResponse<TypeConfig>> {
-        *self.heard.lock() = Some(Instant::now());
-        self.raft.append_entries(message).await.map_err(|error| Unavailable::Stopped(error.to_string()))
+    ) -> RpcResult<AppendEntriesResponse<TypeConfig>> {
+        *self.last_leader_contact.lock() = Some(Instant::now());
+        self.raft.append_entries(message).await.map_err(|error| RaftUnavailable::Stopped(error.to_string()))
     }
 
     /// Handles a vote request.
-    pub(crate) async fn vote(&self, message: VoteRequest<TypeConfig>) -> Answered<VoteResponse<TypeConfig>> {
-        self.raft.vote(message).await.map_err(|error| Unavailable::Stopped(error.to_string()))
+    pub(crate) async fn vote(&self, message: VoteRequest<TypeConfig>) -> RpcResult<VoteResponse<TypeConfig>> {
+        self.raft.vote(message).await.map_err(|error| RaftUnavailable::Stopped(error.to_string()))
     }
 
     /// Handles a pre-vote request.
-    pub(crate) async fn pre_vote(&self, message: VoteRequest<TypeConfig>) -> Answered<VoteResponse<TypeConfig>> {
-        self.raft.pre_vote(message).await.map_err(|error| Unavailable::Stopped(error.to_string()))
+    pub(crate) async fn pre_vote(&self, message: VoteRequest<TypeConfig>) -> RpcResult<VoteResponse<TypeConfig>> {
+        self.raft.pre_vote(message).await.map_err(|error| RaftUnavailable::Stopped(error.to_string()))
     }
 
     /// Handles a leadership transfer.
     pub(crate) async fn transfer(
         &self,
         message: TransferLeaderRequest<TypeConfig>,
-    ) -> Answered<TransferLeaderResponse<TypeConfig>> {
+    ) -> RpcResult<TransferLeaderResponse<TypeConfig>> {
         self.raft.handle_transfer_leader(message).await.map_err(|fatal| stopped(&fatal))
     }
 
     /// Returns the reason if this coordinator currently sees no quorum.
-    pub(crate) fn without_majority(&self) -> Option<&'static str> {
-        let is_recent = |at: Option<Instant>| at.is_some_and(|at| at.elapsed() < self.silence_max);
+    pub(crate) fn no_quorum_reason(&self) -> Option<&'static str> {
+        let is_recent = |at: Option<Instant>| at.is_some_and(|at| at.elapsed() < self.contact_timeout);
         match self.leader() {
             Leader::Unknown => Some("there is no leader: more than half of the coordinators must be running"),
-            Leader::Own if self.is_confirmed(self.silence_max) => None,
-            Leader::Own => Some("this coordinator is the leader, but cannot reach a majority of the coordinators"),
-            Leader::Other(..) if is_recent(*self.heard.lock()) => None,
-            Leader::Other(..) => Some("lost contact with the leader: more than half of the coordinators must be running"),
+            Leader::Local if self.is_confirmed(self.contact_timeout) => None,
+            Leader::Local => Some("this coordinator is the leader, but cannot reach a majority of the coordinators"),
+            Leader::Other(..) if is_recent(*self.last_leader_contact.lock()) => None,
+            Leader::Other(..) => {
+                Some("lost contact with the leader: more than half of the coordinators must be running")
+            }
         }
     }
 
     /// Installs a snapshot received from the leader.
     pub(crate) async fn install(&self, vote: Vote, snapshot: Snapshot) -> io::Result<SnapshotResponse<TypeConfig>> {
-        let snapshot = super::machine::with_meta(snapshot)?;
+        let snapshot = super::state_machine::with_meta(snapshot)?;
         self.raft.install_full_snapshot(vote, snapshot).await.map_err(|fatal| io::Error::other(fatal.to_string()))
     }
 
@@ -322,7 +325,7 @@ impl Group {
 
     /// Transfers leadership to the most up-to-date follower, stops raft and flushes the state.
     pub(crate) async fn stop(&self) {
-        self.give_way().await;
+        self.transfer_leadership().await;
         if let Err(error) = self.raft.shutdown().await {
             tracing::warn!(%error, "raft did not shut down cleanly");
         }
@@ -336,13 +339,13 @@ fn proposal(command: Command) -> Proposal {
     Proposal { at: Timestamp::now(), by: None, command }
 }
 
-fn refused(error: &ClientWriteError<TypeConfig>) -> Unavailable {
+fn write_error(error: &ClientWriteError<TypeConfig>) -> RaftUnavailable {
     match error {
-        ClientWriteError::LogEntryDiscarded(_) => Unavailable::Unconfirmed,
-        _ => Unavailable::NotLeader,
+        ClientWriteError::LogEntryDiscarded(_) => RaftUnavailable::Unconfirmed,
+        _ => RaftUnavailable::NotLeader,
     }
 }
 
-fn stopped(fatal: &Fatal<TypeConfig>) -> Unavailable {
-    Unavailable::Stopped(fatal.to_string())
+fn stopped(fatal: &Fatal<TypeConfig>) -> RaftUnavailable {
+    RaftUnavailable::Stopped(fatal.to_string())
 }

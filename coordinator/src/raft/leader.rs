@@ -1,6 +1,6 @@
 //! Leader tracking, follower progress and leadership transfer.
 
-use super::{Group, types::TypeConfig};
+use super::{RaftGroup, types::TypeConfig};
 use microtome_proto::{CoordinatorId, cluster::Coordinator};
 use openraft::{
     BasicNode, Instant as _, RaftMetrics, alias::WatchReceiverOf, async_runtime::watch::WatchReceiver as _,
@@ -11,16 +11,16 @@ use tokio::time::{Instant, timeout, timeout_at};
 type Metrics = WatchReceiverOf<TypeConfig, RaftMetrics<TypeConfig>>;
 
 /// How long to wait for a leadership transfer.
-const TRANSFER_WITHIN: Duration = Duration::from_secs(2);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 /// A follower counts as live if it has responded within this time.
-const LIVE_WITHIN: Duration = Duration::from_secs(2);
+const LIVENESS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Time without a leader after which a warning is logged.
 const LEADERLESS_MAX: Duration = Duration::from_secs(5);
 
 /// Logs each change of the leader, until raft ends.
 pub(super) async fn log_changes(own: CoordinatorId, mut metrics: Metrics) {
-    let (mut last, mut without_since, mut complained) = (None, Instant::now(), false);
+    let (mut last, mut leaderless_since, mut warned) = (None, Instant::now(), false);
     loop {
         let (now, term) = {
             let metrics = metrics.borrow_and_update();
@@ -29,7 +29,7 @@ pub(super) async fn log_changes(own: CoordinatorId, mut metrics: Metrics) {
         };
         match (now, last) {
             (Some(leader), _) if now != last => {
-                let silent_ms = without_since.elapsed().as_millis();
+                let silent_ms = leaderless_since.elapsed().as_millis();
                 match last {
                     None => tracing::info!(leader, term, "coordinator {leader} leads"),
                     Some(before) => tracing::info!(
@@ -42,8 +42,8 @@ pub(super) async fn log_changes(own: CoordinatorId, mut metrics: Metrics) {
                 }
                 last = now;
             }
-            (None, _) if without_since.elapsed() > LEADERLESS_MAX && !complained => {
-                complained = true;
+            (None, _) if leaderless_since.elapsed() > LEADERLESS_MAX && !warned => {
+                warned = true;
                 tracing::warn!(
                     before = last,
                     "there is no leader: a majority of the coordinators cannot be reached, or their disks are too \
@@ -53,7 +53,7 @@ pub(super) async fn log_changes(own: CoordinatorId, mut metrics: Metrics) {
             _ => {}
         }
         if now.is_some() {
-            (without_since, complained) = (Instant::now(), false);
+            (leaderless_since, warned) = (Instant::now(), false);
         }
         if let Ok(Err(_)) = timeout(LEADERLESS_MAX, metrics.changed()).await {
             return;
@@ -65,21 +65,21 @@ pub(super) async fn log_changes(own: CoordinatorId, mut metrics: Metrics) {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Leader {
     /// This coordinator.
-    Own,
+    Local,
     /// Another one, at this base URL.
     Other(CoordinatorId, String),
     /// No leader is known.
     Unknown,
 }
 
-impl Group {
+impl RaftGroup {
     pub(crate) fn leader(&self) -> Leader {
-        self.look(|metrics| self.leader_in(metrics))
+        self.with_metrics(|metrics| self.leader_in(metrics))
     }
 
     /// The term in which this coordinator leads, if it does.
     pub(crate) fn leads_in_term(&self) -> Option<u64> {
-        self.look(|metrics| (self.leader_in(metrics) == Leader::Own).then_some(metrics.current_term))
+        self.with_metrics(|metrics| (self.leader_in(metrics) == Leader::Local).then_some(metrics.current_term))
     }
 
     /// Waits until there is a leader other than `before`, or until `deadline`.
@@ -103,12 +103,12 @@ impl Group {
 
     /// Raft's term, and the index of the last entry applied.
     pub(crate) fn position(&self) -> (u64, u64) {
-        self.look(|metrics| (metrics.current_term, metrics.last_applied.map_or(0, |applied| applied.index)))
+        self.with_metrics(|metrics| (metrics.current_term, metrics.last_applied.map_or(0, |applied| applied.index)))
     }
 
     /// All coordinators, as this one knows them.
     pub(crate) fn coordinators(&self) -> Vec<Coordinator> {
-        self.look(|metrics| {
+        self.with_metrics(|metrics| {
             let nodes = metrics.membership_config.nodes();
             nodes.map(|(id, node)| self.coordinator(*id, node, metrics)).collect()
         })
@@ -122,32 +122,32 @@ impl Group {
     }
 
     /// Transfers leadership if this coordinator is the leader.
-    pub(super) async fn give_way(&self) {
-        if let Some(heir) = self.look(|metrics| self.heir(metrics)) {
-            tracing::info!(to = heir, "transferring leadership before stopping");
-            let deadline = Instant::now() + TRANSFER_WITHIN;
-            if self.raft().trigger().transfer_leader(heir).await.is_ok() {
-                self.leader_after(&Leader::Own, deadline).await;
+    pub(super) async fn transfer_leadership(&self) {
+        if let Some(successor) = self.with_metrics(|metrics| self.successor(metrics)) {
+            tracing::info!(to = successor, "transferring leadership before stopping");
+            let deadline = Instant::now() + TRANSFER_TIMEOUT;
+            if self.raft().trigger().transfer_leader(successor).await.is_ok() {
+                self.leader_after(&Leader::Local, deadline).await;
             }
         }
     }
 
     /// Whether a majority has confirmed within that time that this coordinator leads.
     pub(super) fn is_confirmed(&self, within: Duration) -> bool {
-        self.look(|metrics| {
+        self.with_metrics(|metrics| {
             let is_alone = metrics.membership_config.voter_ids().eq([self.id()]);
             is_alone || metrics.last_quorum_acked.as_ref().is_some_and(|acked| acked.elapsed() < within)
         })
     }
 
-    fn look<T>(&self, look: impl FnOnce(&RaftMetrics<TypeConfig>) -> T) -> T {
+    fn with_metrics<T>(&self, with_metrics: impl FnOnce(&RaftMetrics<TypeConfig>) -> T) -> T {
         let metrics = self.raft().metrics();
-        look(&metrics.borrow_watched())
+        with_metrics(&metrics.borrow_watched())
     }
 
     fn leader_in(&self, metrics: &RaftMetrics<TypeConfig>) -> Leader {
         match metrics.current_leader {
-            Some(leader) if leader == self.id() && metrics.state.is_leader() => Leader::Own,
+            Some(leader) if leader == self.id() && metrics.state.is_leader() => Leader::Local,
             Some(leader) if leader != self.id() => {
                 let node = metrics.membership_config.get_node(&leader);
                 self.peers().url(leader, node).map_or(Leader::Unknown, |url| Leader::Other(leader, url))
@@ -158,22 +158,22 @@ impl Group {
 
     fn coordinator(&self, id: CoordinatorId, node: &BasicNode, metrics: &RaftMetrics<TypeConfig>) -> Coordinator {
         let is_own = id == self.id();
-        let heard = metrics.heartbeat.as_ref().and_then(|all| all.get(&id)).and_then(Option::as_ref);
+        let last_ack = metrics.heartbeat.as_ref().and_then(|all| all.get(&id)).and_then(Option::as_ref);
         let matched = metrics.replication.as_ref().and_then(|all| all.get(&id)).and_then(Option::as_ref);
         let lag = matched.map(|matched| metrics.last_log_index.unwrap_or(0).saturating_sub(matched.index));
         Coordinator {
             id,
             url: self.peers().url(id, Some(node)).unwrap_or_default(),
             leader: metrics.current_leader == Some(id),
-            live: is_own || heard.is_some_and(|heard| heard.elapsed() < LIVE_WITHIN),
+            live: is_own || last_ack.is_some_and(|last_ack| last_ack.elapsed() < LIVENESS_TIMEOUT),
             lag: if is_own { Some(0) } else { lag },
             clock_offset_ms: None,
         }
     }
 
     /// On the leader, returns the most up-to-date voting follower.
-    fn heir(&self, metrics: &RaftMetrics<TypeConfig>) -> Option<CoordinatorId> {
-        if self.leader_in(metrics) != Leader::Own {
+    fn successor(&self, metrics: &RaftMetrics<TypeConfig>) -> Option<CoordinatorId> {
+        if self.leader_in(metrics) != Leader::Local {
             return None;
         }
         let matched = metrics.replication.as_ref()?;

@@ -1,7 +1,7 @@
 //! Adapts the on-disk log to openraft. Entries are stored as JSON.
 
 use super::types::{Entry, LogId, TypeConfig, Vote};
-use crate::store::log::{Fact, Log};
+use crate::store::log::{Log, MetadataKey};
 use openraft::{
     LogState, OptionalSend, RaftLogReader,
     entry::RaftEntry as _,
@@ -23,11 +23,11 @@ const MESSAGE_LEN_MAX: usize = 4 << 20;
 #[derive(Clone)]
 pub(crate) struct RaftLog {
     log: Log,
-    facts: Arc<Mutex<Facts>>,
+    metadata: Arc<Mutex<LogMetadata>>,
 }
 
 #[derive(Default)]
-struct Facts {
+struct LogMetadata {
     vote: Option<Vote>,
     purged: Option<LogId>,
     committed: Option<LogId>,
@@ -35,24 +35,24 @@ struct Facts {
 
 impl RaftLog {
     pub(crate) fn new(log: Log) -> io::Result<Self> {
-        let facts = Facts {
-            vote: log.fact(Fact::Vote)?.as_deref().map(decode).transpose()?,
-            purged: log.fact(Fact::Purged)?.as_deref().map(decode).transpose()?,
-            committed: log.fact(Fact::Committed)?.as_deref().map(decode).transpose()?,
+        let metadata = LogMetadata {
+            vote: log.metadata(MetadataKey::Vote)?.as_deref().map(decode).transpose()?,
+            purged: log.metadata(MetadataKey::Purged)?.as_deref().map(decode).transpose()?,
+            committed: log.metadata(MetadataKey::Committed)?.as_deref().map(decode).transpose()?,
         };
-        Ok(Self { log, facts: Arc::new(Mutex::new(facts)) })
+        Ok(Self { log, metadata: Arc::new(Mutex::new(metadata)) })
     }
 
     /// The id of the last entry, purged ones included.
     pub(crate) fn last(&self) -> io::Result<Option<LogId>> {
         let end = self.log.bounds().end;
         let last = self.entries(end.saturating_sub(1)..end, usize::MAX)?.pop();
-        Ok(last.map(|entry| entry.log_id()).or(self.facts.lock().purged))
+        Ok(last.map(|entry| entry.log_id()).or(self.metadata.lock().purged))
     }
 
     /// The id of the last purged entry.
     pub(crate) fn purged(&self) -> Option<LogId> {
-        self.facts.lock().purged
+        self.metadata.lock().purged
     }
 
     /// The entries of a range, or as many of them as fit into `len_max` bytes, at least one.
@@ -74,7 +74,7 @@ impl RaftLogReader<TypeConfig> for RaftLog {
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
-        Ok(self.facts.lock().vote)
+        Ok(self.metadata.lock().vote)
     }
 }
 
@@ -83,7 +83,7 @@ impl RaftLogStorage<TypeConfig> for RaftLog {
 
     async fn get_log_state(&mut self) -> io::Result<LogState<TypeConfig>> {
         let last_log_id = self.last()?;
-        Ok(LogState { last_purged_log_id: self.facts.lock().purged, last_log_id })
+        Ok(LogState { last_purged_log_id: self.metadata.lock().purged, last_log_id })
     }
 
     async fn get_log_reader(&mut self) -> Self {
@@ -92,18 +92,18 @@ impl RaftLogStorage<TypeConfig> for RaftLog {
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         self.log.save_vote(encode(vote)?).await?;
-        self.facts.lock().vote = Some(*vote);
+        self.metadata.lock().vote = Some(*vote);
         Ok(())
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
         self.log.note_committed(committed.as_ref().map(encode).transpose()?);
-        self.facts.lock().committed = committed;
+        self.metadata.lock().committed = committed;
         Ok(())
     }
 
     async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
-        Ok(self.facts.lock().committed)
+        Ok(self.metadata.lock().committed)
     }
 
     async fn append<I>(&mut self, entries: I, flushed: IOFlushed<TypeConfig>) -> io::Result<()>
@@ -121,7 +121,7 @@ impl RaftLogStorage<TypeConfig> for RaftLog {
     }
 
     async fn purge(&mut self, upto: LogId) -> io::Result<()> {
-        self.facts.lock().purged = Some(upto);
+        self.metadata.lock().purged = Some(upto);
         self.log.purge(upto.index, encode(&upto)?).await
     }
 }

@@ -3,7 +3,7 @@
 //! A new coordinator catches up as a learner before it becomes a voter, so an empty coordinator never votes. Each step
 //! is idempotent, and a retry continues where the last attempt stopped.
 
-use super::{Group, bootstrap::Standing, types::TypeConfig};
+use super::{RaftGroup, bootstrap::RaftStatus, types::TypeConfig};
 use microtome_proto::{Code, CoordinatorId, Problem, cluster::Coordinator, limits::COORDINATORS_MAX};
 use openraft::{
     BasicNode, ChangeMembers, RaftMetrics,
@@ -13,20 +13,20 @@ use openraft::{
 use std::{collections::BTreeSet, time::Duration};
 use tokio::time::timeout;
 
-const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout for a learner to catch up, and for a membership change to commit.
-const CHANGE_WITHIN: Duration = Duration::from_secs(15);
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// A member as the leader knows it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Member {
+pub(super) struct RaftMember {
     pub(super) coordinator: Coordinator,
-    votes: bool,
+    is_voter: bool,
 }
 
 /// The remaining steps for adding a coordinator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Join {
+enum JoinStep {
     Nothing,
     Vote,
     LearnAndVote,
@@ -34,14 +34,14 @@ enum Join {
 
 /// The step needed to remove a coordinator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Leave {
+enum LeaveStep {
     Nothing,
     /// It stopped while catching up and never became a voter.
     Learner,
     Voter,
 }
 
-impl Group {
+impl RaftGroup {
     /// Adds a coordinator that is running at `url` with an empty data folder.
     ///
     /// # Errors
@@ -49,19 +49,19 @@ impl Group {
     /// - `not_ready` if it has not caught up yet. The request can be retried.
     pub(crate) async fn add(&self, id: CoordinatorId, url: &str, dry_run: bool) -> Result<(), Problem> {
         let join = join(&self.members(), id, url)?;
-        if join == Join::LearnAndVote {
-            self.fits(id, url).await?;
+        if join == JoinStep::LearnAndVote {
+            self.check_candidate(id, url).await?;
         }
-        if dry_run || join == Join::Nothing {
+        if dry_run || join == JoinStep::Nothing {
             return Ok(());
         }
-        if join == Join::LearnAndVote {
+        if join == JoinStep::LearnAndVote {
             let learning = self.raft().add_learner(id, BasicNode { addr: url.to_owned() }, true);
-            changed(timeout(CHANGE_WITHIN, learning).await)?;
+            check_change(timeout(CHANGE_TIMEOUT, learning).await)?;
         }
-        self.has_learned(id).await?;
+        self.wait_for_catch_up(id).await?;
         let vote = self.raft().change_membership(ChangeMembers::AddVoterIds(BTreeSet::from([id])), false);
-        changed(timeout(CHANGE_WITHIN, vote).await)?;
+        check_change(timeout(CHANGE_TIMEOUT, vote).await)?;
         tracing::info!(coordinator = id, %url, "a coordinator has joined");
         Ok(())
     }
@@ -70,15 +70,16 @@ impl Group {
     ///
     /// openraft's own wait tolerates a lag as long as the retained log, so in a young group it does not wait at all.
     /// Promoting a learner that accepts no entries would stall a group of one.
-    async fn has_learned(&self, id: CoordinatorId) -> Result<(), Problem> {
+    async fn wait_for_catch_up(&self, id: CoordinatorId) -> Result<(), Problem> {
         let all = self.raft().metrics().borrow_watched().last_log_index;
         let has_all = |metrics: &RaftMetrics<TypeConfig>| {
             let matched = metrics.replication.as_ref().and_then(|matched| matched.get(&id)).and_then(Option::as_ref);
             matched.map(|matched| matched.index) >= all
         };
-        let waited = self.raft().wait(Some(CHANGE_WITHIN)).metrics(has_all, "a learner has all of the log").await;
+        let waited = self.raft().wait(Some(CHANGE_TIMEOUT)).metrics(has_all, "a learner has all of the log").await;
         waited.map(drop).map_err(|_| {
-            let detail = format!("coordinator {id} is still catching up and cannot vote yet: retry, or remove it again");
+            let detail =
+                format!("coordinator {id} is still catching up and cannot vote yet: retry, or remove it again");
             Problem::new(Code::NotReady, detail)
         })
     }
@@ -90,13 +91,13 @@ impl Group {
     /// - `no_leader` if it is this coordinator, which first transfers leadership. The request can be retried.
     pub(crate) async fn remove(&self, id: CoordinatorId, dry_run: bool) -> Result<(), Problem> {
         let mut members = self.members();
-        self.look_who_lives(&mut members).await;
+        self.probe_members(&mut members).await;
         let leave = leave(&members, id)?;
-        if leave == Leave::Nothing || dry_run {
+        if leave == LeaveStep::Nothing || dry_run {
             return Ok(());
         }
         if id == self.id() {
-            self.give_way().await;
+            self.transfer_leadership().await;
             return Err(Problem::new(
                 Code::NoLeader,
                 format!("coordinator {id} is the leader and is transferring leadership first"),
@@ -104,56 +105,53 @@ impl Group {
         }
         let leaving = BTreeSet::from([id]);
         let change = match leave {
-            Leave::Learner => ChangeMembers::RemoveNodes(leaving),
+            LeaveStep::Learner => ChangeMembers::RemoveNodes(leaving),
             _ => ChangeMembers::RemoveVoters(leaving),
         };
-        changed(timeout(CHANGE_WITHIN, self.raft().change_membership(change, false)).await)?;
+        check_change(timeout(CHANGE_TIMEOUT, self.raft().change_membership(change, false)).await)?;
         tracing::info!(coordinator = id, "a coordinator was removed");
         Ok(())
     }
 
-    pub(super) fn members(&self) -> Vec<Member> {
+    pub(super) fn members(&self) -> Vec<RaftMember> {
         let voters: BTreeSet<_> = self.raft().metrics().borrow_watched().membership_config.voter_ids().collect();
         let coordinators = self.coordinators().into_iter();
-        coordinators.map(|coordinator| Member { votes: voters.contains(&coordinator.id), coordinator }).collect()
+        coordinators.map(|coordinator| RaftMember { is_voter: voters.contains(&coordinator.id), coordinator }).collect()
     }
 
     /// Probes all other members. Without a quorum among the remaining ones, a membership change would be stuck halfway.
-    async fn look_who_lives(&self, members: &mut [Member]) {
-        let asked = members.iter().map(|Member { coordinator, .. }| async move {
-            coordinator.id == self.id() || self.standing_at(coordinator.id, &coordinator.url).await.is_ok()
+    async fn probe_members(&self, members: &mut [RaftMember]) {
+        let probes = members.iter().map(|RaftMember { coordinator, .. }| async move {
+            coordinator.id == self.id() || self.fetch_status(coordinator.id, &coordinator.url).await.is_ok()
         });
-        let live = futures_util::future::join_all(asked).await;
+        let live = futures_util::future::join_all(probes).await;
         for (member, live) in members.iter_mut().zip(live) {
             member.coordinator.live = live;
         }
     }
 
-    pub(super) async fn standing_at(&self, id: CoordinatorId, url: &str) -> reqwest::Result<Standing> {
+    pub(super) async fn fetch_status(&self, id: CoordinatorId, url: &str) -> reqwest::Result<RaftStatus> {
         let address = format!("{url}/internal/v1/raft/standing?of={}", self.id());
-        let request = self.peers().request(reqwest::Method::GET, &address, id).timeout(ANSWER_WITHIN);
+        let request = self.peers().request(reqwest::Method::GET, &address, id).timeout(RESPONSE_TIMEOUT);
         request.send().await?.error_for_status()?.json().await
     }
 
     /// Checks that an empty coordinator with this id is running at `url`.
-    async fn fits(&self, id: CoordinatorId, url: &str) -> Result<(), Problem> {
-        let standing = self.standing_at(id, url).await.map_err(|error| {
-            let detail = format!("no coordinator is reachable at {url}: start it first, on a new data folder ({error})");
+    async fn check_candidate(&self, id: CoordinatorId, url: &str) -> Result<(), Problem> {
+        let status = self.fetch_status(id, url).await.map_err(|error| {
+            let detail =
+                format!("no coordinator is reachable at {url}: start it first, on a new data folder ({error})");
             Problem::new(Code::Conflict, detail)
         })?;
         match () {
-            () if standing.id != id => {
-                Err(Problem::new(Code::Conflict, format!("coordinator {} is running at {url}, not {id}", standing.id)))
+            () if status.id != id => {
+                Err(Problem::new(Code::Conflict, format!("coordinator {} is running at {url}, not {id}", status.id)))
             }
-            () if standing.protocol < self.protocol() => Err(Problem::new(
+            () if status.protocol < self.protocol() => Err(Problem::new(
                 Code::VersionGap,
-                format!(
-                    "coordinator {id} speaks protocol {}, the cluster uses {}",
-                    standing.protocol,
-                    self.protocol()
-                ),
+                format!("coordinator {id} speaks protocol {}, the cluster uses {}", status.protocol, self.protocol()),
             )),
-            () if standing.is_member => Err(Problem::new(
+            () if status.is_member => Err(Problem::new(
                 Code::Conflict,
                 format!(
                     "coordinator {id} at {url} has the state of a cluster: move its data folder to a safe place, and start it on \
@@ -165,7 +163,7 @@ impl Group {
     }
 }
 
-fn join(members: &[Member], id: CoordinatorId, url: &str) -> Result<Join, Problem> {
+fn join(members: &[RaftMember], id: CoordinatorId, url: &str) -> Result<JoinStep, Problem> {
     let conflict = |detail: String| Err(Problem::new(Code::Conflict, detail));
     if let Some(other) = members.iter().find(|member| member.coordinator.id != id && member.coordinator.url == url) {
         return conflict(format!("coordinator {} is already running at {url}", other.coordinator.id));
@@ -175,21 +173,23 @@ fn join(members: &[Member], id: CoordinatorId, url: &str) -> Result<Join, Proble
             "coordinator {id} is at {}: remove it first, or choose an id that has never been used",
             member.coordinator.url
         )),
-        Some(member) => Ok(if member.votes { Join::Nothing } else { Join::Vote }),
+        Some(member) => Ok(if member.is_voter { JoinStep::Nothing } else { JoinStep::Vote }),
         None if members.len() >= COORDINATORS_MAX => {
             conflict(format!("at most {COORDINATORS_MAX} coordinators are allowed: more would only slow down writes"))
         }
-        None => Ok(Join::LearnAndVote),
+        None => Ok(JoinStep::LearnAndVote),
     }
 }
 
 /// Plans a removal. The remaining voters must have a quorum.
-fn leave(members: &[Member], id: CoordinatorId) -> Result<Leave, Problem> {
-    let Some(leaving) = members.iter().find(|member| member.coordinator.id == id) else { return Ok(Leave::Nothing) };
-    let others = || members.iter().filter(|member| member.votes && member.coordinator.id != id);
+fn leave(members: &[RaftMember], id: CoordinatorId) -> Result<LeaveStep, Problem> {
+    let Some(leaving) = members.iter().find(|member| member.coordinator.id == id) else {
+        return Ok(LeaveStep::Nothing);
+    };
+    let others = || members.iter().filter(|member| member.is_voter && member.coordinator.id != id);
     let (all, live) = (others().count(), others().filter(|member| member.coordinator.live).count());
     if live > all / 2 {
-        return Ok(if leaving.votes { Leave::Voter } else { Leave::Learner });
+        return Ok(if leaving.is_voter { LeaveStep::Voter } else { LeaveStep::Learner });
     }
     let detail = match all {
         0 => format!("coordinator {id} is the only one"),
@@ -200,16 +200,16 @@ fn leave(members: &[Member], id: CoordinatorId) -> Result<Leave, Problem> {
     Err(Problem::new(Code::Conflict, detail))
 }
 
-type Written<T> = Result<Result<T, RaftError<TypeConfig, Refusal>>, tokio::time::error::Elapsed>;
-type Refusal = ClientWriteError<TypeConfig>;
+type WriteResult<T> = Result<Result<T, RaftError<TypeConfig, WriteError>>, tokio::time::error::Elapsed>;
+type WriteError = ClientWriteError<TypeConfig>;
 
-fn changed<T>(written: Written<T>) -> Result<(), Problem> {
-    let refused = match written {
+fn check_change<T>(written: WriteResult<T>) -> Result<(), Problem> {
+    let failure = match written {
         Ok(Ok(_)) => return Ok(()),
         Ok(Err(error)) => error,
         Err(_) => return Err(Problem::new(Code::NotReady, "the membership change is still in progress: retry")),
     };
-    Err(match refused {
+    Err(match failure {
         RaftError::APIError(ClientWriteError::ChangeMembershipError(ChangeMembershipError::InProgress(_))) => {
             Problem::new(Code::NotReady, "another membership change is in progress: retry")
         }
@@ -225,18 +225,18 @@ fn changed<T>(written: Written<T>) -> Result<(), Problem> {
 mod tests {
     use super::*;
 
-    fn member(id: CoordinatorId, live: bool, votes: bool) -> Member {
+    fn member(id: CoordinatorId, live: bool, is_voter: bool) -> RaftMember {
         let coordinator =
             Coordinator { id, url: format!("http://c{id}"), leader: id == 1, live, lag: None, clock_offset_ms: None };
-        Member { coordinator, votes }
+        RaftMember { coordinator, is_voter }
     }
 
     #[test]
     fn joining_needs_a_unique_id_and_url_and_can_be_resumed() {
         let members = [member(1, true, true), member(2, true, true), member(3, true, false)];
-        assert_eq!(join(&members, 4, "http://c4"), Ok(Join::LearnAndVote));
-        assert_eq!(join(&members, 3, "http://c3"), Ok(Join::Vote));
-        assert_eq!(join(&members, 2, "http://c2"), Ok(Join::Nothing));
+        assert_eq!(join(&members, 4, "http://c4"), Ok(JoinStep::LearnAndVote));
+        assert_eq!(join(&members, 3, "http://c3"), Ok(JoinStep::Vote));
+        assert_eq!(join(&members, 2, "http://c2"), Ok(JoinStep::Nothing));
         for (id, url) in [(2, "http://other"), (4, "http://c2")] {
             assert_eq!(join(&members, id, url).unwrap_err().code, Code::Conflict, "{id} {url}");
         }
@@ -247,11 +247,11 @@ mod tests {
     #[test]
     fn removal_requires_a_remaining_quorum() {
         let members = |live: &[bool]| -> Vec<_> { (1..).zip(live).map(|(id, &live)| member(id, live, true)).collect() };
-        assert_eq!(leave(&members(&[true, true, true]), 3), Ok(Leave::Voter));
-        assert_eq!(leave(&members(&[true, true, false]), 3), Ok(Leave::Voter), "the one that is dead");
-        assert_eq!(leave(&members(&[true, true, true]), 9), Ok(Leave::Nothing));
-        assert_eq!(leave(&members(&[true, true]), 2), Ok(Leave::Voter));
-        assert_eq!(leave(&[member(1, true, true), member(2, false, false)], 2), Ok(Leave::Learner));
+        assert_eq!(leave(&members(&[true, true, true]), 3), Ok(LeaveStep::Voter));
+        assert_eq!(leave(&members(&[true, true, false]), 3), Ok(LeaveStep::Voter), "the one that is dead");
+        assert_eq!(leave(&members(&[true, true, true]), 9), Ok(LeaveStep::Nothing));
+        assert_eq!(leave(&members(&[true, true]), 2), Ok(LeaveStep::Voter));
+        assert_eq!(leave(&[member(1, true, true), member(2, false, false)], 2), Ok(LeaveStep::Learner));
         for (live, id) in [(&[true][..], 1), (&[true, true, false], 2), (&[true, false], 1)] {
             assert_eq!(leave(&members(live), id).unwrap_err().code, Code::Conflict, "{live:?} {id}");
         }

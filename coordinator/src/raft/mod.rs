@@ -7,21 +7,21 @@ pub(crate) mod bootstrap;
 mod group;
 mod leader;
 mod log;
-pub(crate) mod machine;
 mod members;
 pub(crate) mod network;
 mod open;
 mod protocol;
 mod seed;
+pub(crate) mod state_machine;
 #[cfg(test)]
-mod suite;
+mod storage_tests;
 mod survivor;
 pub(crate) mod types;
 
-pub(crate) use group::Group;
+pub(crate) use group::RaftGroup;
 pub(crate) use leader::Leader;
 pub(crate) use open::open;
-pub(crate) use seed::found_folder;
+pub(crate) use seed::init_folder;
 pub use seed::seed;
 pub(crate) use survivor::keep_only;
 
@@ -45,7 +45,7 @@ pub struct Tuning {
     /// Protocol version of this coordinator.
     pub protocol: u32,
     /// Whether to lengthen the election timeout on slow disks. An election waits for several writes.
-    pub fits_disk: bool,
+    pub adapts_to_disk: bool,
 }
 
 /// An election needs one write on the candidate and one on each voter, and each may queue behind another.
@@ -55,7 +55,7 @@ const ELECTION_MS_MAX: u64 = 20_000;
 
 impl Tuning {
     /// Derives the timing from `election_timeout_ms`, which all coordinators share. Without it, disk latency decides.
-    pub fn of_timeout(election_timeout_ms: Option<u64>) -> Self {
+    pub fn from_timeout(election_timeout_ms: Option<u64>) -> Self {
         let default = Self::default();
         let Some(max) = election_timeout_ms else { return default };
         // About three heartbeats fit into the minimum timeout, so some may be lost.
@@ -63,7 +63,7 @@ impl Tuning {
             heartbeat_ms: (max / 4).max(1),
             election_ms_min: (max * 7 / 10).max(2),
             election_ms_max: max,
-            fits_disk: false,
+            adapts_to_disk: false,
             ..default
         }
     }
@@ -73,7 +73,7 @@ impl Tuning {
     fn for_disk(self, write: Duration) -> Self {
         let write_ms = u64::try_from(write.as_millis()).unwrap_or(u64::MAX);
         let needed_ms = write_ms.saturating_mul(WRITES_PER_ELECTION).min(ELECTION_MS_MAX * 7 / 10);
-        if !self.fits_disk || needed_ms <= self.election_ms_min {
+        if !self.adapts_to_disk || needed_ms <= self.election_ms_min {
             return self;
         }
         let election_ms_max = needed_ms * 10 / 7;
@@ -97,7 +97,7 @@ impl Default for Tuning {
             snapshot_every: 5_000,
             kept_entries: 120_000,
             protocol: PROTOCOL,
-            fits_disk: true,
+            adapts_to_disk: true,
         }
     }
 }
@@ -115,7 +115,7 @@ mod tests {
         assert_eq!(times(slow), (250, 2400, 3428));
         let stuck = Tuning::default().for_disk(Duration::from_secs(3600));
         assert_eq!(stuck.election_ms_max, ELECTION_MS_MAX);
-        let set = Tuning::of_timeout(Some(4000)).for_disk(Duration::from_secs(5));
+        let set = Tuning::from_timeout(Some(4000)).for_disk(Duration::from_secs(5));
         assert_eq!(times(set), (1000, 2800, 4000), "an explicit setting wins");
     }
 }

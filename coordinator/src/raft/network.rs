@@ -39,12 +39,12 @@ pub(crate) const PROTOCOL: &str = "microtome-protocol";
 pub(crate) const VOTE: &str = "microtome-vote";
 
 /// Entries have to reach the follower's disk, which takes longer than a heartbeat may.
-const APPEND_WITHIN_MIN: Duration = Duration::from_secs(2);
-const CONNECT_WITHIN: Duration = Duration::from_millis(500);
+const APPEND_TIMEOUT_MIN: Duration = Duration::from_secs(2);
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 /// Bytes of a snapshot read from disk at once.
 const CHUNK_LEN: usize = 256 << 10;
 
-type Failure = RPCError<TypeConfig>;
+type RpcFailure = RPCError<TypeConfig>;
 
 /// URLs of the coordinators, and the HTTP client for calls to other servers.
 pub(crate) struct Peers {
@@ -69,13 +69,13 @@ impl Peers {
         protocol: u32,
         (auth, tls): (Auth, Tls),
     ) -> Result<Self, String> {
-        let encryption = tls.client_config().map_err(|error| error.to_string())?;
+        let tls_config = tls.client_config().map_err(|error| error.to_string())?;
         let http = reqwest::Client::builder()
-            .tls_backend_preconfigured(encryption)
+            .tls_backend_preconfigured(tls_config)
             .http1_only()
             .no_proxy()
             .redirect(reqwest::redirect::Policy::none())
-            .connect_timeout(CONNECT_WITHIN)
+            .connect_timeout(CONNECT_TIMEOUT)
             .tcp_nodelay(true)
             .build()
             .map_err(|error| error.to_string())?;
@@ -96,7 +96,7 @@ impl Peers {
         self.cluster.lock().clone()
     }
 
-    pub(crate) fn belong_to(&self, cluster: &ClusterId) {
+    pub(crate) fn set_cluster(&self, cluster: &ClusterId) {
         self.cluster.lock().get_or_insert_with(|| cluster.clone());
     }
 
@@ -106,18 +106,18 @@ impl Peers {
     }
 
     /// Sets the lineage once. Messages with another lineage are rejected from then on.
-    pub(crate) fn keep_lineage(&self, lineage: Option<String>) {
+    pub(crate) fn set_lineage(&self, lineage: Option<String>) {
         self.lineage.get_or_init(|| lineage);
     }
 
     /// Builds a request without this server's token. Uses TLS if the cluster does.
-    pub(crate) fn pass_on(&self, method: reqwest::Method, url: &str) -> reqwest::RequestBuilder {
-        self.http.request(method, &*self.tls.call(url))
+    pub(crate) fn proxy_request(&self, method: reqwest::Method, url: &str) -> reqwest::RequestBuilder {
+        self.http.request(method, &*self.tls.request_url(url))
     }
 
     /// Builds a request with this server's token, if authentication is on.
     pub(crate) fn call(&self, method: reqwest::Method, url: &str) -> reqwest::RequestBuilder {
-        let request = self.pass_on(method, url);
+        let request = self.proxy_request(method, url);
         match self.auth.server_token(&format!("coordinator {}", self.id)) {
             Some(token) => request.bearer_auth(token),
             None => request,
@@ -141,50 +141,52 @@ impl Peers {
 pub(crate) struct Network(pub(crate) Arc<Peers>);
 
 impl RaftNetworkFactory<TypeConfig> for Network {
-    type Network = Connection;
+    type Network = PeerConnection;
 
-    async fn new_client(&mut self, target: CoordinatorId, node: &BasicNode) -> Connection {
+    async fn new_client(&mut self, target: CoordinatorId, node: &BasicNode) -> PeerConnection {
         let url = self.0.url(target, Some(node)).unwrap_or_default();
-        Connection { peers: Arc::clone(&self.0), target, url }
+        PeerConnection { peers: Arc::clone(&self.0), target, url }
     }
 }
 
 /// RPC client for one coordinator.
-pub(crate) struct Connection {
+pub(crate) struct PeerConnection {
     peers: Arc<Peers>,
     target: CoordinatorId,
     url: String,
 }
 
-impl Connection {
+impl PeerConnection {
     async fn call<T: DeserializeOwned>(
         &self,
         action: RPCTypes,
         path: &str,
         message: &impl Serialize,
-        within: Duration,
-    ) -> Result<T, Failure> {
+        timeout: Duration,
+    ) -> Result<T, RpcFailure> {
         let url = format!("{}/internal/v1/raft/{path}", self.url);
         let request = self.peers.request(reqwest::Method::POST, &url, self.target).json(message);
-        self.answer(action, request, within).await
+        self.send(action, request, timeout).await
     }
 
-    async fn answer<T: DeserializeOwned>(
+    async fn send<T: DeserializeOwned>(
         &self,
         action: RPCTypes,
         request: reqwest::RequestBuilder,
-        within: Duration,
-    ) -> Result<T, Failure> {
-        let response = request.timeout(within).send().await.map_err(|error| self.failure(action, &error, within))?;
+        timeout: Duration,
+    ) -> Result<T, RpcFailure> {
+        let response = request.timeout(timeout).send().await.map_err(|error| self.failure(action, &error, timeout))?;
         let status = response.status();
         if !status.is_success() {
             let text = response.text().await.unwrap_or_default();
-            return Err(Unreachable::<TypeConfig>::from_string(format!("{} returned {status}: {text}", self.url)).into());
+            return Err(
+                Unreachable::<TypeConfig>::from_string(format!("{} returned {status}: {text}", self.url)).into()
+            );
         }
-        response.json().await.map_err(|error| self.failure(action, &error, within))
+        response.json().await.map_err(|error| self.failure(action, &error, timeout))
     }
 
-    fn failure(&self, action: RPCTypes, error: &reqwest::Error, timeout: Duration) -> Failure {
+    fn failure(&self, action: RPCTypes, error: &reqwest::Error, timeout: Duration) -> RpcFailure {
         if error.is_connect() || error.is_builder() {
             Unreachable::<TypeConfig>::new(error).into()
         } else if error.is_timeout() {
@@ -195,24 +197,24 @@ impl Connection {
     }
 }
 
-impl RaftNetworkV2<TypeConfig> for Connection {
+impl RaftNetworkV2<TypeConfig> for PeerConnection {
     type SnapshotData = Snapshot;
 
     async fn append_entries(
         &mut self,
         message: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, Failure> {
+    ) -> Result<AppendEntriesResponse<TypeConfig>, RpcFailure> {
         let is_heartbeat = message.entries.is_empty();
-        let within = if is_heartbeat { option.soft_ttl() } else { option.soft_ttl().max(APPEND_WITHIN_MIN) };
-        self.call(RPCTypes::AppendEntries, "append", &message, within).await
+        let timeout = if is_heartbeat { option.soft_ttl() } else { option.soft_ttl().max(APPEND_TIMEOUT_MIN) };
+        self.call(RPCTypes::AppendEntries, "append", &message, timeout).await
     }
 
     async fn vote(
         &mut self,
         message: VoteRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<VoteResponse<TypeConfig>, Failure> {
+    ) -> Result<VoteResponse<TypeConfig>, RpcFailure> {
         self.call(RPCTypes::Vote, "vote", &message, option.soft_ttl()).await
     }
 
@@ -220,7 +222,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         &mut self,
         message: VoteRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<VoteResponse<TypeConfig>, Failure> {
+    ) -> Result<VoteResponse<TypeConfig>, RpcFailure> {
         self.call(RPCTypes::Vote, "pre-vote", &message, option.soft_ttl()).await
     }
 
@@ -241,7 +243,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
             .body(reqwest::Body::wrap_stream(chunks(snapshot.snapshot.reader())));
         tokio::select! {
             closed = cancel => Err(closed.into()),
-            answer = self.answer(RPCTypes::InstallSnapshot, request, option.soft_ttl()) => Ok(answer?),
+            answer = self.send(RPCTypes::InstallSnapshot, request, option.soft_ttl()) => Ok(answer?),
         }
     }
 
@@ -249,7 +251,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         &mut self,
         message: TransferLeaderRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<TransferLeaderResponse<TypeConfig>, Failure> {
+    ) -> Result<TransferLeaderResponse<TypeConfig>, RpcFailure> {
         self.call(RPCTypes::TransferLeader, "transfer", &message, option.soft_ttl()).await
     }
 }

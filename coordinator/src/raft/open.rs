@@ -4,21 +4,21 @@
 //! cleared, and openraft rebuilds it from the newest snapshot and the log.
 
 use super::{
-    Group, Tuning,
+    RaftGroup, Tuning,
     leader::log_changes,
     log::RaftLog,
-    machine::{Machine, with_meta},
     network::{Network, Peers},
-    types::{Stamp, TypeConfig},
+    state_machine::{StateMachine, with_meta},
+    types::{AppliedPosition, TypeConfig},
 };
 use crate::{
     CoordinatorError,
     store::{
         StoreError,
-        folder::Folder,
+        folder::DataFolder,
         log::Log,
         snapshots::Snapshots,
-        state::{Opened, State},
+        state::{OpenOutcome, State},
     },
 };
 use openraft::{Raft, SnapshotPolicy};
@@ -26,21 +26,21 @@ use std::{io, sync::Arc, time::Duration};
 use tokio::sync::watch;
 
 /// How long a snapshot may take to reach a follower.
-const SNAPSHOT_WITHIN_MS: u64 = 600_000;
+const SNAPSHOT_TIMEOUT_MS: u64 = 600_000;
 /// Entries in one message to a follower.
 const MESSAGE_ENTRIES_MAX: u64 = 512;
 
-pub(crate) struct Parts {
+pub(crate) struct OpenStore {
     pub(crate) log: Log,
     pub(crate) raft_log: RaftLog,
     pub(crate) state: Arc<State>,
     pub(crate) snapshots: Arc<Snapshots>,
-    pub(crate) stamp: Stamp,
+    pub(crate) position: AppliedPosition,
 }
 
-impl Parts {
+impl OpenStore {
     /// Opens log, snapshots and state, in this order. Blocks.
-    pub(crate) fn open(folder: &Folder) -> Result<Self, StoreError> {
+    pub(crate) fn open(folder: &DataFolder) -> Result<Self, StoreError> {
         if folder.cluster().is_some() && !folder.log().exists() {
             // Votes and acknowledged entries are lost, so it must not rejoin as if it were new.
             return Err(StoreError::Damaged { path: folder.log(), reason: "it is missing".to_owned() });
@@ -53,47 +53,59 @@ impl Parts {
             snapshots.forget_before(purged.index);
         }
         let (state, opened) = State::open(&folder.state())?;
-        let mut stamp = match &opened {
-            Opened::At(stamp) => serde_json::from_slice(stamp).unwrap_or_else(|error| {
+        let mut position = match &opened {
+            OpenOutcome::At(position) => serde_json::from_slice(position).unwrap_or_else(|error| {
                 tracing::warn!(%error, "cannot parse the state's applied position");
-                Stamp::default()
+                AppliedPosition::default()
             }),
-            Opened::Empty => Stamp::default(),
-            Opened::Emptied(reason) => {
+            OpenOutcome::Empty => AppliedPosition::default(),
+            OpenOutcome::Emptied(reason) => {
                 tracing::warn!(reason, "the state was damaged: rebuilding it from the snapshot and the log");
-                Stamp::default()
+                AppliedPosition::default()
             }
         };
         // The state may have reached the disk before the log. Entries missing from the log were never acknowledged
         // here.
         let snapshot = snapshots.newest().map(with_meta).transpose().map_err(unreadable)?;
         let known = raft_log.last().map_err(unreadable)?.max(snapshot.and_then(|snapshot| snapshot.meta.last_log_id));
-        if stamp.applied > known || (stamp == Stamp::default() && opened != Opened::Empty) {
-            stamp = Stamp::default();
+        if position.applied > known || (position == AppliedPosition::default() && opened != OpenOutcome::Empty) {
+            position = AppliedPosition::default();
             state.replace(Vec::new(), std::iter::empty()).map_err(|error| StoreError::io(&folder.state(), error))?;
         }
-        Ok(Self { log, raft_log, state: Arc::new(state), snapshots: Arc::new(snapshots), stamp })
+        Ok(Self { log, raft_log, state: Arc::new(state), snapshots: Arc::new(snapshots), position })
     }
 }
 
 /// Opens the store and starts raft on it.
-pub(crate) async fn open(folder: Arc<Folder>, peers: Arc<Peers>, tuning: Tuning) -> Result<Group, CoordinatorError> {
-    let opened = tokio::task::spawn_blocking(move || Parts::open(&folder)).await;
-    let parts = opened.map_err(|error| CoordinatorError::Stopped(error.to_string()))??;
-    let tuning = tuning.for_disk(parts.log.measure_write().await?);
+pub(crate) async fn open(
+    folder: Arc<DataFolder>,
+    peers: Arc<Peers>,
+    tuning: Tuning,
+) -> Result<RaftGroup, CoordinatorError> {
+    let opened = tokio::task::spawn_blocking(move || OpenStore::open(&folder)).await;
+    let store = opened.map_err(|error| CoordinatorError::Stopped(error.to_string()))??;
+    let tuning = tuning.for_disk(store.log.measure_write().await?);
     let (applied, watched) = watch::channel(0);
-    let machine = Machine::new(Arc::clone(&parts.state), Arc::clone(&parts.snapshots), parts.stamp, applied);
-    let (touched, news) = (machine.touched(), machine.news());
+    let machine = StateMachine::new(Arc::clone(&store.state), Arc::clone(&store.snapshots), store.position, applied);
+    let (touched, changes) = (machine.touched(), machine.broadcast());
     let config = config(tuning).map_err(|error| CoordinatorError::Stopped(error.to_string()))?;
     let network = Network(Arc::clone(&peers));
-    let raft = Raft::<TypeConfig, _>::new(peers.id, Arc::new(config), network, parts.raft_log, machine);
-    let raft = raft.await.map_err(|error| match parts.log.take_fault() {
+    let raft = Raft::<TypeConfig, _>::new(peers.id, Arc::new(config), network, store.raft_log, machine);
+    let raft = raft.await.map_err(|error| match store.log.take_fault() {
         Some(fault) => fault.into(),
         None => CoordinatorError::Unrecoverable(error.to_string()),
     })?;
     tokio::spawn(log_changes(peers.id, raft.metrics()));
-    let silence_max = Duration::from_millis(2 * tuning.election_ms_max);
-    let group = Group::new(raft, parts.log, parts.state, parts.snapshots, peers, (watched, touched, news), silence_max);
+    let contact_timeout = Duration::from_millis(2 * tuning.election_ms_max);
+    let group = RaftGroup::new(
+        raft,
+        store.log,
+        store.state,
+        store.snapshots,
+        peers,
+        (watched, touched, changes),
+        contact_timeout,
+    );
     // Load the lineage before the first message from another coordinator.
     group.lineage();
     Ok(group)
@@ -105,7 +117,7 @@ fn config(tuning: Tuning) -> Result<openraft::Config, openraft::ConfigError> {
         heartbeat_interval: tuning.heartbeat_ms,
         election_timeout_min: tuning.election_ms_min,
         election_timeout_max: tuning.election_ms_max,
-        install_snapshot_timeout: SNAPSHOT_WITHIN_MS,
+        install_snapshot_timeout: SNAPSHOT_TIMEOUT_MS,
         max_payload_entries: MESSAGE_ENTRIES_MAX,
         replication_lag_threshold: tuning.kept_entries,
         snapshot_policy: SnapshotPolicy::LogsSinceLast(tuning.snapshot_every),

@@ -1,21 +1,21 @@
 //! Protocol version negotiation for a group with mixed program versions.
 
-use super::Group;
+use super::RaftGroup;
 use crate::{
     CoordinatorError,
     core::{
         command::{Command, Outcome},
+        state_reader::TableReader as _,
         tables::Meta,
-        view::Typed as _,
     },
 };
 use futures_util::future::join_all;
 use microtome_proto::{Code, CoordinatorId, protocol};
 use std::time::Duration;
 
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-impl Group {
+impl RaftGroup {
     /// Returns the cluster's protocol version according to the local state.
     pub(crate) fn protocol(&self) -> u32 {
         let meta = self.read(|view| view.get_record::<Meta>(&()));
@@ -23,32 +23,33 @@ impl Group {
     }
 
     /// Fails if the cluster uses a newer protocol than this program.
-    pub(crate) fn speaks_enough(&self) -> Result<(), CoordinatorError> {
+    pub(crate) fn check_protocol(&self) -> Result<(), CoordinatorError> {
         let (cluster, own) = (self.protocol(), self.peers().protocol);
         if cluster > own { Err(CoordinatorError::TooOld { cluster, own }) } else { Ok(()) }
     }
 
     /// Waits until an applied entry raises the protocol beyond what this program supports. The state at startup may not
     /// include that entry yet.
-    pub(crate) async fn outgrown(&self) -> CoordinatorError {
+    pub(crate) async fn wait_until_too_old(&self) -> CoordinatorError {
         let mut applied = self.applied();
         loop {
-            if let Err(error) = self.speaks_enough() {
+            if let Err(error) = self.check_protocol() {
                 return error;
             }
             if applied.changed().await.is_err() {
                 std::future::pending::<()>().await;
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Returns a rejection if not all coordinators support the command.
-    pub(super) fn not_understood(&self, command: &Command) -> Option<Outcome> {
+    pub(super) fn reject_unsupported(&self, command: &Command) -> Option<Outcome> {
         let needed = command.protocol();
-        let is_understood = needed <= protocol::FIRST || needed <= self.protocol();
-        let detail = || format!("this request needs coordinators that speak protocol {needed}: {}", self.held_back.lock());
-        (!is_understood).then(|| Outcome::Refused { code: Code::Upgrading, detail: detail() })
+        let is_supported = needed <= protocol::FIRST || needed <= self.protocol();
+        let detail =
+            || format!("this request needs coordinators that speak protocol {needed}: {}", self.upgrade_blocker.lock());
+        (!is_supported).then(|| Outcome::Rejected { code: Code::Upgrading, detail: detail() })
     }
 
     /// Raises the protocol to this coordinator's version if all others support it.
@@ -58,16 +59,19 @@ impl Group {
             return;
         }
         let others = self.members().into_iter().map(|member| member.coordinator).filter(|other| other.id != self.id());
-        let asked = others.map(|other| async move {
-            let standing = self.standing_at(other.id, &other.url).await;
-            (other.id, standing.ok().map(|standing| standing.protocol))
+        let requests = others.map(|other| async move {
+            let status = self.fetch_status(other.id, &other.url).await;
+            (other.id, status.ok().map(|status| status.protocol))
         });
-        let told = join_all(asked).await;
-        let lagging = lagging(own, &told);
+        let versions = join_all(requests).await;
+        let lagging = lagging(own, &versions);
         if !lagging.is_empty() {
-            let mut before = self.held_back.lock();
+            let mut before = self.upgrade_blocker.lock();
             if *before != lagging {
-                tracing::warn!(lagging, "new features of this version are disabled until all coordinators are upgraded");
+                tracing::warn!(
+                    lagging,
+                    "new features of this version are disabled until all coordinators are upgraded"
+                );
                 *before = lagging;
             }
             return;
@@ -80,10 +84,10 @@ impl Group {
 }
 
 /// Describes the coordinators that are unreachable or older than `own`. Empty if there are none.
-fn lagging(own: u32, told: &[(CoordinatorId, Option<u32>)]) -> String {
-    let lagging = told.iter().filter_map(|(id, spoken)| match spoken {
+fn lagging(own: u32, versions: &[(CoordinatorId, Option<u32>)]) -> String {
+    let lagging = versions.iter().filter_map(|(id, version)| match version {
         None => Some(format!("coordinator {id} is unreachable")),
-        Some(spoken) if *spoken < own => Some(format!("coordinator {id} speaks {spoken}")),
+        Some(version) if *version < own => Some(format!("coordinator {id} speaks {version}")),
         Some(_) => None,
     });
     lagging.collect::<Vec<_>>().join(", ")

@@ -1,10 +1,10 @@
 //! Initialises a data folder with a given state, as if it had received a snapshot from a leader.
 
-use super::types::{LogId, Stamp, StoredMembership};
+use super::types::{AppliedPosition, LogId, StoredMembership};
 use crate::{
     Config, CoordinatorError,
-    core::view::Memory,
-    store::{StoreError, folder::Folder, snapshot::Header, snapshots::Snapshots, walk::Record},
+    core::state_reader::MemoryState,
+    store::{StoreError, consistent_scan::Record, folder::DataFolder, snapshot::SnapshotHeader, snapshots::Snapshots},
 };
 use microtome_proto::CoordinatorId;
 use openraft::{BasicNode, Membership, impls::leader_id_adv::LeaderId};
@@ -21,23 +21,23 @@ const CHUNK_LEN: usize = 512;
 ///
 /// # Errors
 /// [`CoordinatorError`] if the folder belongs to another coordinator or cannot be written.
-pub fn seed(config: &Config, books: &Memory) -> Result<(), CoordinatorError> {
-    let mut records = books.iter();
+pub fn seed(config: &Config, state: &MemoryState) -> Result<(), CoordinatorError> {
+    let mut records = state.iter();
     let next = || {
         let chunk: Vec<_> =
             records.by_ref().take(CHUNK_LEN).map(|(key, record)| (key.clone(), record.clone())).collect();
         Ok((!chunk.is_empty()).then_some(chunk))
     };
-    found_folder((&config.data_dir, config.id, &config.cluster_name), books.len() as u64, next)
+    init_folder((&config.data_dir, config.id, &config.cluster_name), state.len() as u64, next)
 }
 
 /// Initialises an empty folder for a sole coordinator with the `count` records that `next` yields. Blocks.
-pub(crate) fn found_folder(
+pub(crate) fn init_folder(
     (path, id, cluster_name): (&Path, CoordinatorId, &str),
     count: u64,
     next: impl FnMut() -> io::Result<Option<Vec<Record>>>,
 ) -> Result<(), CoordinatorError> {
-    Folder::found(path, id, cluster_name, |snapshots| write_first_snapshot(snapshots, id, count, next))?;
+    DataFolder::init(path, id, cluster_name, |snapshots| write_first_snapshot(snapshots, id, count, next))?;
     Ok(())
 }
 
@@ -49,13 +49,13 @@ pub(super) fn write_first_snapshot(
     next: impl FnMut() -> io::Result<Option<Vec<Record>>>,
 ) -> Result<(), StoreError> {
     let failed = |error: io::Error| StoreError::io(folder, error);
-    let begin = LogId::new(LeaderId { term: 1, node_id: id }, 0);
+    let first = LogId::new(LeaderId { term: 1, node_id: id }, 0);
     // The address comes from the configuration at startup.
     let nodes = BTreeMap::from([(id, BasicNode::default())]);
     let membership =
         Membership::new(vec![BTreeSet::from([id])], nodes).map_err(|error| failed(io::Error::other(error)))?;
-    let stamp = Stamp { applied: Some(begin), membership: StoredMembership::new(Some(begin), membership) };
-    let stamp = serde_json::to_string(&stamp).map_err(|error| failed(error.into()))?;
-    Snapshots::open(folder)?.write(&Header::new(begin.index, count, stamp), next).map_err(failed)?;
+    let position = AppliedPosition { applied: Some(first), membership: StoredMembership::new(Some(first), membership) };
+    let position = serde_json::to_string(&position).map_err(|error| failed(error.into()))?;
+    Snapshots::open(folder)?.write(&SnapshotHeader::new(first.index, count, position), next).map_err(failed)?;
     Ok(())
 }

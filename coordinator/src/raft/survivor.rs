@@ -3,12 +3,12 @@
 //! All entries in its log are applied, including uncommitted ones. The group restarts with a snapshot of the result and
 //! an empty log.
 
-use super::{log::RaftLog, machine::apply_one, seed::write_first_snapshot, types::Stamp};
+use super::{log::RaftLog, seed::write_first_snapshot, state_machine::apply_one, types::AppliedPosition};
 use crate::{
     CoordinatorError,
-    core::view::{Change, View, ViewError},
-    news::News,
-    store::{StoreError, folder::Folder, log::Log, snapshots::Snapshots, state::State},
+    changes::ChangeBroadcast,
+    core::state_reader::{StateChange, StateError, StateReader},
+    store::{StoreError, folder::DataFolder, log::Log, snapshots::Snapshots, state::State},
 };
 use microtome_proto::CoordinatorId;
 use parking_lot::Mutex;
@@ -25,12 +25,12 @@ const ENTRIES_LEN: usize = 4 << 20;
 /// old data. Blocks.
 pub(crate) fn keep_only(
     (path, id, cluster_name): (&Path, CoordinatorId, &str),
-    found: impl FnOnce(&dyn View) -> Result<Vec<Change>, ViewError>,
+    init: impl FnOnce(&dyn StateReader) -> Result<Vec<StateChange>, StateError>,
 ) -> Result<PathBuf, CoordinatorError> {
     if !path.is_dir() {
         return Err(StoreError::io(path, io::ErrorKind::NotFound.into()).into());
     }
-    let (folder, _lock) = Folder::open(path, id, cluster_name)?;
+    let (folder, _lock) = DataFolder::open(path, id, cluster_name)?;
     if !folder.log().exists() {
         return Err(StoreError::Damaged { path: folder.log(), reason: "it is missing".to_owned() }.into());
     }
@@ -38,10 +38,10 @@ pub(crate) fn keep_only(
     let scratch = tempfile::tempdir_in(path).map_err(|error| StoreError::io(path, error))?;
     let (state, _) = State::open(&scratch.path().join("state"))?;
     let unusable = |error: io::Error| CoordinatorError::Unrecoverable(error.to_string());
-    let stamp = rebuild(&folder, &state).map_err(unusable)?;
-    let stamp = serde_json::to_vec(&stamp).map_err(|error| unusable(error.into()))?;
-    let changed = state.apply(stamp, |view| Ok((found(view)?, ())));
-    changed.map_err(|error: ViewError| CoordinatorError::Unrecoverable(error.to_string()))?;
+    let position = rebuild(&folder, &state).map_err(unusable)?;
+    let position = serde_json::to_vec(&position).map_err(|error| unusable(error.into()))?;
+    let changed = state.apply(position, |view| Ok((init(view)?, ())));
+    changed.map_err(|error: StateError| CoordinatorError::Unrecoverable(error.to_string()))?;
     let state = Arc::new(state);
     let mut frozen = state.freeze();
     let count = frozen.records();
@@ -50,29 +50,29 @@ pub(crate) fn keep_only(
 }
 
 /// Fills an empty state from the newest snapshot and the log after it.
-fn rebuild(folder: &Folder, state: &State) -> io::Result<Stamp> {
+fn rebuild(folder: &DataFolder, state: &State) -> io::Result<AppliedPosition> {
     let log = Log::open(&folder.log()).map_err(io::Error::other)?;
     let entries = RaftLog::new(log.clone())?;
     let snapshots = Snapshots::open(&folder.snapshots()).map_err(io::Error::other)?;
-    let mut stamp = Stamp::default();
+    let mut position = AppliedPosition::default();
     if let Some(snapshot) = snapshots.newest() {
-        stamp = serde_json::from_str(&snapshot.header().stamp)?;
+        position = serde_json::from_str(&snapshot.header().stamp)?;
         state.replace(snapshot.header().stamp.clone().into_bytes(), snapshot.records()?)?;
     }
     let bounds = log.bounds();
-    let mut next = stamp.applied.map_or(0, |applied| applied.index + 1);
+    let mut next = position.applied.map_or(0, |applied| applied.index + 1);
     if next < bounds.start {
         return Err(io::Error::new(
             io::ErrorKind::InvalidData,
             format!("entries {next} to {} are missing", bounds.start),
         ));
     }
-    let (touched, news) = (Mutex::default(), News::default());
+    let (touched, changes) = (Mutex::default(), ChangeBroadcast::default());
     while next < bounds.end {
         for entry in entries.entries(next..bounds.end, ENTRIES_LEN)? {
-            apply_one(state, (&touched, &news), &mut stamp, &entry)?;
+            apply_one(state, (&touched, &changes), &mut position, &entry)?;
             next += 1;
         }
     }
-    Ok(stamp)
+    Ok(position)
 }

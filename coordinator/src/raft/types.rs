@@ -20,25 +20,25 @@ pub(crate) type SnapshotMeta = openraft::alias::SnapshotMetaOf<TypeConfig>;
 
 /// Position of the applied state in the log. Stored as JSON with the state and in each snapshot.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Stamp {
+pub(crate) struct AppliedPosition {
     /// The last entry applied.
     pub(crate) applied: Option<LogId>,
     /// The last membership applied.
     pub(crate) membership: StoredMembership,
 }
 
-impl Stamp {
+impl AppliedPosition {
     pub(crate) fn meta(self) -> SnapshotMeta {
         SnapshotMeta { last_log_id: self.applied, last_membership: self.membership }
     }
 }
 
 /// Maximum length of a proposal in log messages.
-const SHOWN_LEN_MAX: usize = 200;
+const DISPLAY_LEN_MAX: usize = 200;
 
 impl fmt::Display for Proposal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = format!("{:?}", self.command);
-        f.write_str(text.get(..SHOWN_LEN_MAX).unwrap_or(&text))
+        f.write_str(text.get(..DISPLAY_LEN_MAX).unwrap_or(&text))
     }
 }

@@ -22,10 +22,10 @@ pub enum StoreError {
     NotEmpty(PathBuf),
     /// The folder belongs to another coordinator.
     #[error(
-        "{} belongs to coordinator {found} of cluster '{found_cluster}', not to coordinator {wanted} of '{wanted_cluster}': \
+        "{} belongs to coordinator {found} of cluster '{found_cluster}', not to coordinator {expected} of '{expected_cluster}': \
          correct the id or the cluster's name, or choose another data folder", .path.display()
     )]
-    Stranger {
+    WrongIdentity {
         /// The folder.
         path: PathBuf,
         /// Id of the folder's coordinator.
@@ -33,9 +33,9 @@ pub enum StoreError {
         /// Its cluster.
         found_cluster: String,
         /// Id of the coordinator being started.
-        wanted: CoordinatorId,
+        expected: CoordinatorId,
         /// Its cluster.
-        wanted_cluster: String,
+        expected_cluster: String,
     },
     /// A newer program wrote it.
     #[error("{} was written by a newer version of this program (format {found}): start that version", .path.display())]

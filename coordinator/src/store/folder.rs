@@ -26,7 +26,7 @@ const VERSION: u32 = 1;
 
 /// Contents of `coordinator.json`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Identity {
+struct FolderIdentity {
     version: u32,
     id: CoordinatorId,
     cluster_name: String,
@@ -40,34 +40,34 @@ pub(crate) type Lock = File;
 
 /// A coordinator's data folder.
 #[derive(Debug)]
-pub(crate) struct Folder {
+pub(crate) struct DataFolder {
     path: PathBuf,
-    identity: Mutex<Identity>,
+    identity: Mutex<FolderIdentity>,
 }
 
-impl Folder {
+impl DataFolder {
     /// Opens or creates the folder for coordinator `id`, and locks it.
     pub(crate) fn open(path: &Path, id: CoordinatorId, cluster_name: &str) -> Result<(Self, Lock), StoreError> {
         private::private_folder(path).map_err(|error| StoreError::io(path, error))?;
         let lock = lock(path)?;
         finish_replacement(path).map_err(|error| StoreError::io(path, error))?;
-        close_to_others(path);
-        let wanted = Identity { version: VERSION, id, cluster_name: cluster_name.to_owned(), cluster: None };
+        restrict_permissions(path);
+        let expected = FolderIdentity { version: VERSION, id, cluster_name: cluster_name.to_owned(), cluster: None };
         let identity = match read_identity(&path.join(IDENTITY))? {
             None if path.join(LOG).exists() => {
                 return Err(StoreError::Damaged { path: path.join(IDENTITY), reason: "it is missing".to_owned() });
             }
             None => {
-                write_identity(path, &wanted)?;
-                wanted
+                write_identity(path, &expected)?;
+                expected
             }
             Some(found) if found.id != id || found.cluster_name != cluster_name => {
-                return Err(StoreError::Stranger {
+                return Err(StoreError::WrongIdentity {
                     path: path.to_owned(),
                     found: found.id,
                     found_cluster: found.cluster_name,
-                    wanted: id,
-                    wanted_cluster: cluster_name.to_owned(),
+                    expected: id,
+                    expected_cluster: cluster_name.to_owned(),
                 });
             }
             Some(found) => found,
@@ -77,7 +77,7 @@ impl Folder {
 
     /// Initialises an empty folder for coordinator `id`. `fill` writes the snapshots into the path it is given. The
     /// identity is written last, so an interrupted attempt leaves none.
-    pub(crate) fn found(
+    pub(crate) fn init(
         path: &Path,
         id: CoordinatorId,
         cluster_name: &str,
@@ -90,7 +90,10 @@ impl Folder {
         private::private_folder(path).map_err(io)?;
         let _lock = lock(path)?;
         fill(&path.join(SNAPSHOTS))?;
-        write_identity(path, &Identity { version: VERSION, id, cluster_name: cluster_name.to_owned(), cluster: None })
+        write_identity(
+            path,
+            &FolderIdentity { version: VERSION, id, cluster_name: cluster_name.to_owned(), cluster: None },
+        )
     }
 
     /// Replaces the folder's contents with the snapshots that `fill` writes. Returns the subfolder that holds the old
@@ -104,7 +107,7 @@ impl Folder {
             _ => durable::create_folder(&prepared).map_err(io)?,
         }
         fill(&prepared.join(SNAPSHOTS))?;
-        write_identity(&prepared, &Identity { cluster: None, ..self.identity.lock().clone() })?;
+        write_identity(&prepared, &FolderIdentity { cluster: None, ..self.identity.lock().clone() })?;
         durable::rename(&prepared, &self.path.join(format!("{REPLACEMENT}{since_epoch}"))).map_err(io)?;
         finish_replacement(&self.path).map_err(io)?;
         Ok(self.path.join(format!("{REPLACED}{since_epoch}")))
@@ -116,12 +119,12 @@ impl Folder {
     }
 
     /// Stores the cluster id permanently. Messages from other clusters are rejected from then on.
-    pub(crate) fn belong_to(&self, cluster: &ClusterId) -> Result<(), StoreError> {
+    pub(crate) fn set_cluster(&self, cluster: &ClusterId) -> Result<(), StoreError> {
         let mut identity = self.identity.lock();
         if identity.cluster.is_none() {
-            let known = Identity { cluster: Some(cluster.clone()), ..identity.clone() };
-            write_identity(&self.path, &known)?;
-            *identity = known;
+            let updated = FolderIdentity { cluster: Some(cluster.clone()), ..identity.clone() };
+            write_identity(&self.path, &updated)?;
+            *identity = updated;
         }
         Ok(())
     }
@@ -190,21 +193,21 @@ fn finish_replacement(path: &Path) -> io::Result<()> {
     for entry in fs::read_dir(path)? {
         let entry = entry?;
         let name = entry.file_name();
-        let Some(made) = name.to_str().and_then(|name| name.strip_prefix(REPLACEMENT)) else { continue };
-        let (new, old) = (entry.path(), path.join(format!("{REPLACED}{made}")));
+        let Some(timestamp) = name.to_str().and_then(|name| name.strip_prefix(REPLACEMENT)) else { continue };
+        let (new, old) = (entry.path(), path.join(format!("{REPLACED}{timestamp}")));
         durable::create_folder(&old)?;
-        let is_there = |path: &Path| fs::exists(path);
+        let exists = |path: &Path| fs::exists(path);
         // Move the log first, since it must not be used without its snapshots. Files that have a replacement go last.
-        if is_there(&new.join(SNAPSHOTS))? {
+        if exists(&new.join(SNAPSHOTS))? {
             for name in [LOG, STATE, SNAPSHOTS] {
-                if is_there(&path.join(name))? {
+                if exists(&path.join(name))? {
                     durable::rename(&path.join(name), &old.join(name))?;
                 }
             }
             durable::rename(&new.join(SNAPSHOTS), &path.join(SNAPSHOTS))?;
         }
-        if is_there(&new.join(IDENTITY))? {
-            if is_there(&path.join(IDENTITY))? && !is_there(&old.join(IDENTITY))? {
+        if exists(&new.join(IDENTITY))? {
+            if exists(&path.join(IDENTITY))? && !exists(&old.join(IDENTITY))? {
                 fs::copy(path.join(IDENTITY), old.join(IDENTITY))?;
             }
             durable::rename(&new.join(IDENTITY), &path.join(IDENTITY))?;
@@ -216,7 +219,7 @@ fn finish_replacement(path: &Path) -> io::Result<()> {
 }
 
 /// Restricts the permissions of files created by older versions.
-fn close_to_others(path: &Path) {
+fn restrict_permissions(path: &Path) {
     let files = fs::read_dir(path).into_iter().flatten().flatten();
     for path in files.map(|entry| entry.path()) {
         if let Err(error) = private::restrict(&path) {
@@ -236,7 +239,7 @@ fn lock(folder: &Path) -> Result<Lock, StoreError> {
     }
 }
 
-fn read_identity(path: &Path) -> Result<Option<Identity>, StoreError> {
+fn read_identity(path: &Path) -> Result<Option<FolderIdentity>, StoreError> {
     #[derive(Deserialize)]
     struct Versioned {
         version: u32,
@@ -254,7 +257,7 @@ fn read_identity(path: &Path) -> Result<Option<Identity>, StoreError> {
     serde_json::from_slice(&bytes).map(Some).map_err(damaged)
 }
 
-fn write_identity(folder: &Path, identity: &Identity) -> Result<(), StoreError> {
+fn write_identity(folder: &Path, identity: &FolderIdentity) -> Result<(), StoreError> {
     let path = folder.join(IDENTITY);
     let bytes = serde_json::to_vec_pretty(identity).map_err(|error| StoreError::io(&path, error.into()))?;
     durable::write(&path, &bytes).map_err(|error| StoreError::io(&path, error))
@@ -268,27 +271,27 @@ mod tests {
     fn a_folder_has_one_owner_and_one_process() {
         let root = tempfile::tempdir().unwrap();
         let path = root.path().join("deep/coordinator-1");
-        let (folder, lock) = Folder::open(&path, 1, "lab").unwrap();
-        assert!(matches!(Folder::open(&path, 1, "lab"), Err(StoreError::Locked(_))));
+        let (folder, lock) = DataFolder::open(&path, 1, "lab").unwrap();
+        assert!(matches!(DataFolder::open(&path, 1, "lab"), Err(StoreError::Locked(_))));
         let cluster = ClusterId::from_random(7);
-        folder.belong_to(&cluster).unwrap();
-        folder.belong_to(&ClusterId::from_random(8)).unwrap();
+        folder.set_cluster(&cluster).unwrap();
+        folder.set_cluster(&ClusterId::from_random(8)).unwrap();
         drop(lock);
-        assert!(matches!(Folder::open(&path, 2, "lab"), Err(StoreError::Stranger { found: 1, .. })));
-        assert!(matches!(Folder::open(&path, 1, "other"), Err(StoreError::Stranger { .. })));
-        assert_eq!(Folder::open(&path, 1, "lab").unwrap().0.cluster(), Some(cluster));
+        assert!(matches!(DataFolder::open(&path, 2, "lab"), Err(StoreError::WrongIdentity { found: 1, .. })));
+        assert!(matches!(DataFolder::open(&path, 1, "other"), Err(StoreError::WrongIdentity { .. })));
+        assert_eq!(DataFolder::open(&path, 1, "lab").unwrap().0.cluster(), Some(cluster));
     }
 
     #[test]
     fn an_unreadable_or_newer_identity_is_never_taken_for_an_empty_folder() {
         let folder = tempfile::tempdir().unwrap();
         fs::write(folder.path().join(IDENTITY), b"{").unwrap();
-        assert!(matches!(Folder::open(folder.path(), 1, "lab"), Err(StoreError::Damaged { .. })));
+        assert!(matches!(DataFolder::open(folder.path(), 1, "lab"), Err(StoreError::Damaged { .. })));
         fs::write(folder.path().join(IDENTITY), br#"{"version":9}"#).unwrap();
-        assert!(matches!(Folder::open(folder.path(), 1, "lab"), Err(StoreError::Newer { found: 9, .. })));
+        assert!(matches!(DataFolder::open(folder.path(), 1, "lab"), Err(StoreError::Newer { found: 9, .. })));
         fs::remove_file(folder.path().join(IDENTITY)).unwrap();
         fs::write(folder.path().join(LOG), b"").unwrap();
-        assert!(matches!(Folder::open(folder.path(), 1, "lab"), Err(StoreError::Damaged { .. })));
+        assert!(matches!(DataFolder::open(folder.path(), 1, "lab"), Err(StoreError::Damaged { .. })));
     }
 
     #[test]
@@ -296,6 +299,6 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let text = br#"{"version":1,"id":3,"cluster_name":"lab","cluster":"c-0000000000007"}"#;
         fs::write(folder.path().join(IDENTITY), text).unwrap();
-        assert_eq!(Folder::open(folder.path(), 3, "lab").unwrap().0.cluster(), Some(ClusterId::from_random(7)));
+        assert_eq!(DataFolder::open(folder.path(), 3, "lab").unwrap().0.cluster(), Some(ClusterId::from_random(7)));
     }
 }

@@ -5,8 +5,8 @@
 
 use super::{
     StoreError,
-    database::{Change, Database},
-    tail::{Bytes, Tail},
+    log_database::{LogChange, LogDatabase},
+    tail::{Bytes, LogTail},
 };
 use parking_lot::Mutex;
 use std::{
@@ -19,17 +19,17 @@ use std::{
 };
 use tokio::sync::{mpsc, oneshot};
 
-pub(crate) use super::database::Fact;
+pub(crate) use super::log_database::MetadataKey;
 
 /// Queue capacity. Callers wait when it is full.
 const QUEUE_LEN_MAX: usize = 1024;
 
 /// Called once a write is durable, or has failed.
-pub(crate) type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
+pub(crate) type WriteCallback = Box<dyn FnOnce(io::Result<()>) + Send>;
 
 struct Write {
-    change: Change,
-    done: Done,
+    change: LogChange,
+    done: WriteCallback,
 }
 
 /// The log. Clones share it; it closes when the last one is dropped.
@@ -41,8 +41,8 @@ pub(crate) struct Log {
 
 struct Shared {
     path: PathBuf,
-    db: Database,
-    tail: Mutex<Tail>,
+    db: LogDatabase,
+    tail: Mutex<LogTail>,
     committed: Mutex<Option<Vec<u8>>>,
     fault: Mutex<Option<StoreError>>,
 }
@@ -50,11 +50,11 @@ struct Shared {
 impl Log {
     /// Opens or creates the log.
     pub(crate) fn open(path: &Path) -> Result<Self, StoreError> {
-        let (db, entries) = Database::open(path)?;
+        let (db, entries) = LogDatabase::open(path)?;
         let shared = Arc::new(Shared {
             path: path.to_owned(),
             db,
-            tail: Mutex::new(Tail::new(entries.start, entries.end)),
+            tail: Mutex::new(LogTail::new(entries.start, entries.end)),
             committed: Mutex::default(),
             fault: Mutex::default(),
         });
@@ -66,8 +66,8 @@ impl Log {
     }
 
     /// Reads metadata as of the last durable write.
-    pub(crate) fn fact(&self, fact: Fact) -> io::Result<Option<Vec<u8>>> {
-        self.shared.db.fact(fact)
+    pub(crate) fn metadata(&self, metadata: MetadataKey) -> io::Result<Option<Vec<u8>>> {
+        self.shared.db.metadata(metadata)
     }
 
     /// Returns the half-open range of indexes in the log.
@@ -79,32 +79,32 @@ impl Log {
     /// Reads the entries in `range`, up to `len_max` bytes but at least one.
     pub(crate) fn read(&self, range: Range<u64>, len_max: usize) -> io::Result<Vec<(u64, Bytes)>> {
         // Check memory first. Entries are only evicted once they are on disk.
-        let (from_disk, here) = self.shared.tail.lock().split(range);
-        let mut fitting = Fitting { entries: Vec::new(), len: 0, len_max };
-        if from_disk.is_empty() || self.shared.db.read(from_disk, |index, bytes| fitting.take(index, bytes))? {
-            for (index, bytes) in here {
-                if !fitting.take(index, bytes) {
+        let (from_disk, in_memory) = self.shared.tail.lock().split(range);
+        let mut batch = EntryBatch { entries: Vec::new(), len: 0, len_max };
+        if from_disk.is_empty() || self.shared.db.read(from_disk, |index, bytes| batch.take(index, bytes))? {
+            for (index, bytes) in in_memory {
+                if !batch.take(index, bytes) {
                     break;
                 }
             }
         }
-        consecutive(fitting.entries)
+        consecutive(batch.entries)
     }
 
     /// Appends entries: readable when this returns, durable when `done` is called.
-    pub(crate) async fn append(&self, entries: Vec<(u64, Bytes)>, done: Done) -> io::Result<()> {
+    pub(crate) async fn append(&self, entries: Vec<(u64, Bytes)>, done: WriteCallback) -> io::Result<()> {
         {
             let mut tail = self.shared.tail.lock();
             for (index, bytes) in &entries {
                 tail.push(*index, Arc::clone(bytes));
             }
         }
-        self.write(Change::Append(entries), done).await
+        self.write(LogChange::Append(entries), done).await
     }
 
     /// Saves the vote durably.
     pub(crate) async fn save_vote(&self, value: Vec<u8>) -> io::Result<()> {
-        self.durably(Change::Vote(value)).await
+        self.durably(LogChange::Vote(value)).await
     }
 
     /// Sets the commit index to be saved with the next write.
@@ -115,23 +115,23 @@ impl Log {
     /// Removes the entries from `from` on.
     pub(crate) async fn truncate(&self, from: u64) -> io::Result<()> {
         self.shared.tail.lock().truncate(from);
-        self.durably(Change::Truncate(from)).await
+        self.durably(LogChange::Truncate(from)).await
     }
 
     /// Removes the entries up to and including `upto`, and stores `mark` as the last purged entry.
     pub(crate) async fn purge(&self, upto: u64, mark: Vec<u8>) -> io::Result<()> {
         self.shared.tail.lock().purge(upto);
-        self.durably(Change::Purge { upto, mark }).await
+        self.durably(LogChange::Purge { upto, mark }).await
     }
 
     /// Measures durable write latency as the slowest of three no-op writes.
     pub(crate) async fn measure_write(&self) -> Result<Duration, StoreError> {
         let mut longest = Duration::ZERO;
         for _ in 0..3 {
-            let (begin, end) = (Instant::now(), self.bounds().end);
+            let (started, end) = (Instant::now(), self.bounds().end);
             let written = self.truncate(end).await;
             written.map_err(|error| StoreError::io(&self.shared.path, error))?;
-            longest = longest.max(begin.elapsed());
+            longest = longest.max(started.elapsed());
         }
         Ok(longest)
     }
@@ -141,13 +141,13 @@ impl Log {
         self.shared.fault.lock().take()
     }
 
-    async fn durably(&self, change: Change) -> io::Result<()> {
+    async fn durably(&self, change: LogChange) -> io::Result<()> {
         let (sender, receiver) = oneshot::channel();
         self.write(change, Box::new(move |result| drop(sender.send(result)))).await?;
         receiver.await.unwrap_or_else(|_| Err(stopped()))
     }
 
-    async fn write(&self, change: Change, done: Done) -> io::Result<()> {
+    async fn write(&self, change: LogChange, done: WriteCallback) -> io::Result<()> {
         self.queue.send(Write { change, done }).await.map_err(|_| stopped())
     }
 }
@@ -168,7 +168,7 @@ fn write_all(shared: &Shared, mut queue: mpsc::Receiver<Write>) {
         }
         let result = shared.db.commit(batch.iter().map(|write| &write.change), committed.as_deref());
         if let Ok(Some(end)) = result {
-            shared.tail.lock().durable(end);
+            shared.tail.lock().mark_durable(end);
         }
         if let Err(error) = &result {
             tracing::error!(%error, path = %shared.path.display(), "cannot write vote and log");
@@ -185,13 +185,13 @@ fn write_all(shared: &Shared, mut queue: mpsc::Receiver<Write>) {
 }
 
 /// Collects entries up to `len_max` bytes, but at least one.
-struct Fitting {
+struct EntryBatch {
     entries: Vec<(u64, Bytes)>,
     len: usize,
     len_max: usize,
 }
 
-impl Fitting {
+impl EntryBatch {
     /// Adds an entry if it fits, and returns whether it did.
     fn take(&mut self, index: u64, bytes: impl AsRef<[u8]> + Into<Bytes>) -> bool {
         self.len += bytes.as_ref().len();
@@ -226,7 +226,7 @@ mod tests {
 
     async fn append(log: &Log, indexes: Range<u64>) {
         let (sender, receiver) = oneshot::channel();
-        let done: Done = Box::new(move |result| drop(sender.send(result)));
+        let done: WriteCallback = Box::new(move |result| drop(sender.send(result)));
         log.append(indexes.map(entry).collect(), done).await.unwrap();
         receiver.await.unwrap().unwrap();
     }
@@ -251,9 +251,9 @@ mod tests {
         let log = Log::open(&copy).unwrap();
         assert_eq!(indexes(&log), [3, 4, 5, 6, 7]);
         assert_eq!(log.bounds(), 3..8);
-        assert_eq!(log.fact(Fact::Vote).unwrap().unwrap(), b"vote");
-        assert_eq!(log.fact(Fact::Purged).unwrap().unwrap(), b"two");
-        assert_eq!(log.fact(Fact::Committed).unwrap().unwrap(), b"eight");
+        assert_eq!(log.metadata(MetadataKey::Vote).unwrap().unwrap(), b"vote");
+        assert_eq!(log.metadata(MetadataKey::Purged).unwrap().unwrap(), b"two");
+        assert_eq!(log.metadata(MetadataKey::Committed).unwrap().unwrap(), b"eight");
     }
 
     #[tokio::test]
@@ -263,7 +263,7 @@ mod tests {
         let (sender, mut order) = mpsc::channel(200);
         for index in 0..100 {
             let sender = sender.clone();
-            let done: Done = Box::new(move |result| {
+            let done: WriteCallback = Box::new(move |result| {
                 result.unwrap();
                 sender.try_send(index).unwrap();
             });

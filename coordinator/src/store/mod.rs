@@ -7,17 +7,17 @@
 //!
 //! This module deals only in indexes, keys and bytes. It must not interpret them.
 
-mod database;
+pub(crate) mod consistent_scan;
+mod digest;
 mod error;
-mod examine;
 pub(crate) mod folder;
-mod ledger;
 pub(crate) mod log;
-mod renew;
+mod log_database;
+mod resync;
 pub(crate) mod snapshot;
 pub(crate) mod snapshots;
 pub(crate) mod state;
 mod tail;
-pub(crate) mod walk;
+mod verify;
 
 pub use error::StoreError;

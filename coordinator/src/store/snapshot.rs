@@ -8,7 +8,7 @@
 //! The hash comes last so that a snapshot of any size is written in one pass. It is verified when the file is opened or
 //! received, before any record is used.
 
-use super::walk::Record;
+use super::consistent_scan::Record;
 use serde::{Deserialize, Serialize};
 use std::{
     fs::File,
@@ -26,7 +26,7 @@ const PART_LEN_MAX: u32 = 64 << 20;
 const BUFFER_LEN: usize = 256 << 10;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Header {
+pub(crate) struct SnapshotHeader {
     version: u32,
     /// The index of the last log entry in it.
     pub(crate) index: u64,
@@ -36,7 +36,7 @@ pub(crate) struct Header {
     pub(crate) stamp: String,
 }
 
-impl Header {
+impl SnapshotHeader {
     pub(crate) fn new(index: u64, records: u64, stamp: String) -> Self {
         Self { version: VERSION, index, records, stamp }
     }
@@ -45,7 +45,7 @@ impl Header {
 /// A snapshot whose hash has been verified.
 #[derive(Debug)]
 pub(crate) struct Snapshot {
-    header: Arc<Header>,
+    header: Arc<SnapshotHeader>,
     file: Arc<File>,
     len: u64,
     /// Temporary path until the snapshot is moved into place. The file is deleted on drop.
@@ -56,7 +56,7 @@ impl Snapshot {
     /// Writes the records from `next` into an empty file and syncs it.
     pub(super) fn write(
         to: tempfile::NamedTempFile,
-        header: &Header,
+        header: &SnapshotHeader,
         next: impl FnMut() -> io::Result<Option<Vec<Record>>>,
     ) -> io::Result<Self> {
         let mut out = BufWriter::with_capacity(BUFFER_LEN, to);
@@ -72,19 +72,19 @@ impl Snapshot {
         let len = file.metadata()?.len();
         let file = Arc::new(file);
         let hashed = len.checked_sub(HASH_LEN).ok_or_else(|| damaged("it is too short"))?;
-        let whole = || Positioned { file: Arc::clone(&file), at: 0, end: hashed };
+        let whole = || OffsetReader { file: Arc::clone(&file), at: 0, end: hashed };
         let mut hasher = blake3::Hasher::new();
         io::copy(&mut BufReader::with_capacity(BUFFER_LEN, whole()), &mut hasher)?;
-        let mut wanted = [0; 32];
-        file.read_exact_at(&mut wanted, hashed)?;
-        if hasher.finalize() != wanted {
+        let mut expected = [0; 32];
+        file.read_exact_at(&mut expected, hashed)?;
+        if hasher.finalize() != expected {
             return Err(damaged("its hash is wrong"));
         }
         let header = Arc::new(read_header(&mut whole())?);
         Ok(Self { header, file, len, received: None })
     }
 
-    pub(crate) fn header(&self) -> &Header {
+    pub(crate) fn header(&self) -> &SnapshotHeader {
         &self.header
     }
 
@@ -95,7 +95,7 @@ impl Snapshot {
 
     /// Returns a reader over the entire file.
     pub(crate) fn reader(&self) -> impl Read + Send + use<> {
-        Positioned { file: Arc::clone(&self.file), at: 0, end: self.len }
+        OffsetReader { file: Arc::clone(&self.file), at: 0, end: self.len }
     }
 
     /// Its records, in key order.
@@ -111,7 +111,7 @@ impl Snapshot {
     }
 
     /// Whether both handles refer to the same file.
-    pub(super) fn is(&self, other: &Self) -> bool {
+    pub(super) fn is_same_file(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.file, &other.file)
     }
 }
@@ -123,7 +123,7 @@ pub(crate) fn write_hashed(
     header: &impl Serialize,
     mut next: impl FnMut() -> io::Result<Option<Vec<Record>>>,
 ) -> io::Result<()> {
-    let mut out = Hashing { to, hasher: blake3::Hasher::new() };
+    let mut out = SnapshotWriter { to, hasher: blake3::Hasher::new() };
     let json = serde_json::to_vec(header)?;
     out.put(magic)?;
     out.put(&length(&json)?)?;
@@ -151,8 +151,8 @@ pub(crate) fn read_json(reader: &mut impl Read, magic: &[u8; 8]) -> io::Result<V
     read_part(reader, len)
 }
 
-fn read_header(reader: &mut impl Read) -> io::Result<Header> {
-    let header: Header = serde_json::from_slice(&read_json(reader, MAGIC)?)?;
+fn read_header(reader: &mut impl Read) -> io::Result<SnapshotHeader> {
+    let header: SnapshotHeader = serde_json::from_slice(&read_json(reader, MAGIC)?)?;
     if header.version != VERSION {
         return Err(io::Error::new(io::ErrorKind::Unsupported, "another version of the program wrote it"));
     }
@@ -186,12 +186,12 @@ fn damaged(reason: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, reason)
 }
 
-struct Hashing<'a, W> {
+struct SnapshotWriter<'a, W> {
     to: &'a mut W,
     hasher: blake3::Hasher,
 }
 
-impl<W: Write> Hashing<'_, W> {
+impl<W: Write> SnapshotWriter<'_, W> {
     fn put(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.hasher.update(bytes);
         self.to.write_all(bytes)
@@ -199,13 +199,13 @@ impl<W: Write> Hashing<'_, W> {
 }
 
 /// Reads a shared file with an independent offset.
-struct Positioned {
+struct OffsetReader {
     file: Arc<File>,
     at: u64,
     end: u64,
 }
 
-impl Read for Positioned {
+impl Read for OffsetReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let left = usize::try_from(self.end - self.at).unwrap_or(usize::MAX);
         let len = buffer.len().min(left);

@@ -2,8 +2,8 @@
 
 use super::{
     StoreError,
-    snapshot::{Header, Snapshot, VERSION},
-    walk::Record,
+    consistent_scan::Record,
+    snapshot::{Snapshot, SnapshotHeader, VERSION},
 };
 use microtome_server::durable;
 use parking_lot::Mutex;
@@ -62,22 +62,22 @@ impl Snapshots {
     /// Durably writes a snapshot of the records from `next`.
     pub(crate) fn write(
         &self,
-        header: &Header,
+        header: &SnapshotHeader,
         next: impl FnMut() -> io::Result<Option<Vec<Record>>>,
     ) -> io::Result<Snapshot> {
-        self.keep(Snapshot::write(self.temporary()?, header, next)?)
+        self.persist(Snapshot::write(self.temporary()?, header, next)?)
     }
 
     /// Creates a temporary file for an incoming snapshot.
-    pub(crate) fn receive(&self) -> io::Result<Receiving> {
+    pub(crate) fn receive(&self) -> io::Result<IncomingSnapshot> {
         let (file, path) = self.temporary()?.into_parts();
-        Ok(Receiving { file, path })
+        Ok(IncomingSnapshot { file, path })
     }
 
     /// Durably moves a snapshot into the folder and deletes old ones. Does nothing if it is already there.
-    pub(crate) fn keep(&self, snapshot: Snapshot) -> io::Result<Snapshot> {
-        let is_here =
-            snapshot.received.is_some() || self.newest.lock().as_ref().is_some_and(|newest| newest.is(&snapshot));
+    pub(crate) fn persist(&self, snapshot: Snapshot) -> io::Result<Snapshot> {
+        let is_here = snapshot.received.is_some()
+            || self.newest.lock().as_ref().is_some_and(|newest| newest.is_same_file(&snapshot));
         let mut snapshot = if is_here { snapshot } else { self.copy(&snapshot)? };
         if let Some(received) = snapshot.received.take() {
             let path = received.keep().map_err(|error| error.error)?;
@@ -116,12 +116,12 @@ impl Snapshots {
 }
 
 #[derive(Debug)]
-pub(crate) struct Receiving {
+pub(crate) struct IncomingSnapshot {
     file: File,
     path: tempfile::TempPath,
 }
 
-impl Receiving {
+impl IncomingSnapshot {
     /// Appends bytes.
     pub(crate) fn put(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.file.write_all(bytes)
@@ -167,7 +167,7 @@ mod tests {
 
     fn write(snapshots: &Snapshots, index: u64, records: u64) -> Snapshot {
         let mut left = Some((0..records).map(|n| (n.to_be_bytes().to_vec(), vec![7; 100])).collect());
-        snapshots.write(&Header::new(index, records, format!("at {index}")), || Ok(left.take())).unwrap()
+        snapshots.write(&SnapshotHeader::new(index, records, format!("at {index}")), || Ok(left.take())).unwrap()
     }
 
     #[test]
@@ -216,7 +216,7 @@ mod tests {
         assert!(receive(&bytes[..bytes.len() - 1]).is_err());
         drop(receive(&bytes).unwrap());
         assert_eq!(fs::read_dir(to.path()).unwrap().count(), 0);
-        snapshots.keep(receive(&bytes).unwrap()).unwrap();
+        snapshots.persist(receive(&bytes).unwrap()).unwrap();
         assert_eq!(Snapshots::open(to.path()).unwrap().newest().unwrap().header().records, 1000);
     }
 }

@@ -5,11 +5,11 @@
 
 use super::{
     StoreError,
-    examine::{ABOUT, about, distrust_marker, empty, examine, io_error},
-    ledger::Ledger,
-    walk::{Record, Walk},
+    consistent_scan::{ConsistentScan, Record},
+    digest::StateDigest,
+    verify::{METADATA_KEY, damage_marker, encode_metadata, io_error, open_verified, recreate},
 };
-use crate::core::view::{Change, Entry, View, ViewError};
+use crate::core::state_reader::{ScanEntry, StateChange, StateError, StateReader};
 use parking_lot::RwLock;
 use std::{
     collections::BTreeMap,
@@ -26,7 +26,7 @@ const STEP_LEN: usize = 64;
 
 /// Condition of the state when it was opened.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Opened {
+pub(crate) enum OpenOutcome {
     Empty,
     /// Intact, at this applied position.
     At(Vec<u8>),
@@ -39,58 +39,59 @@ pub(crate) enum Opened {
 pub(crate) struct State {
     path: PathBuf,
     db: sled::Db,
-    gate: RwLock<Gate>,
+    inner: RwLock<StateInner>,
 }
 
 #[derive(Debug, Default)]
-struct Gate {
-    ledger: Ledger,
-    stamp: Vec<u8>,
+struct StateInner {
+    digest: StateDigest,
+    position: Vec<u8>,
     /// Snapshots and backups that are being taken, by number.
-    walks: BTreeMap<u64, Walk>,
-    last_walk: u64,
+    scans: BTreeMap<u64, ConsistentScan>,
+    last_scan: u64,
 }
 
 impl State {
     /// Opens or creates the state.
-    pub(crate) fn open(path: &Path) -> Result<(Self, Opened), StoreError> {
-        let distrusted = distrust_marker(path).exists();
-        let found = if distrusted { Err("a read failed during the previous run".to_owned()) } else { examine(path)? };
-        let (db, ledger, opened) = match found {
-            Ok(found) if found.stamp.is_empty() => (found.db, found.ledger, Opened::Empty),
-            Ok(found) => (found.db, found.ledger, Opened::At(found.stamp)),
-            Err(reason) => (empty(path)?, Ledger::default(), Opened::Emptied(reason)),
+    pub(crate) fn open(path: &Path) -> Result<(Self, OpenOutcome), StoreError> {
+        let is_damaged = damage_marker(path).exists();
+        let found =
+            if is_damaged { Err("a read failed during the previous run".to_owned()) } else { open_verified(path)? };
+        let (db, digest, opened) = match found {
+            Ok(found) if found.position.is_empty() => (found.db, found.digest, OpenOutcome::Empty),
+            Ok(found) => (found.db, found.digest, OpenOutcome::At(found.position)),
+            Err(reason) => (recreate(path)?, StateDigest::default(), OpenOutcome::Emptied(reason)),
         };
-        let stamp = if let Opened::At(stamp) = &opened { stamp.clone() } else { Vec::new() };
-        let gate = RwLock::new(Gate { ledger, stamp, ..Gate::default() });
-        Ok((Self { path: path.to_owned(), db, gate }, opened))
+        let position = if let OpenOutcome::At(position) = &opened { position.clone() } else { Vec::new() };
+        let inner = RwLock::new(StateInner { digest, position, ..StateInner::default() });
+        Ok((Self { path: path.to_owned(), db, inner }, opened))
     }
 
     /// Reads a consistent view of the state.
-    pub(crate) fn read<T>(&self, read: impl FnOnce(&dyn View) -> T) -> T {
-        let _gate = self.gate.read();
-        read(&Records(&self.db))
+    pub(crate) fn read<T>(&self, read: impl FnOnce(&dyn StateReader) -> T) -> T {
+        let _guard = self.inner.read();
+        read(&SledReader(&self.db))
     }
 
     /// Returns the number of records.
     pub(crate) fn records(&self) -> u64 {
-        self.gate.read().ledger.records()
+        self.inner.read().digest.records()
     }
 
     /// Whether no read or write is in progress.
     pub(crate) fn is_idle(&self) -> bool {
-        !self.gate.is_locked()
+        !self.inner.is_locked()
     }
 
     /// Computes changes from the current state and writes them atomically with `position`.
     pub(crate) fn apply<T>(
         &self,
-        stamp: Vec<u8>,
-        decide: impl FnOnce(&dyn View) -> Result<(Vec<Change>, T), ViewError>,
-    ) -> Result<T, ViewError> {
-        let mut gate = self.gate.write();
-        let (changes, answer) = decide(&Records(&self.db))?;
-        let mut ledger = gate.ledger;
+        position: Vec<u8>,
+        decide: impl FnOnce(&dyn StateReader) -> Result<(Vec<StateChange>, T), StateError>,
+    ) -> Result<T, StateError> {
+        let mut inner = self.inner.write();
+        let (changes, result) = decide(&SledReader(&self.db))?;
+        let mut digest = inner.digest;
         let mut batch = sled::Batch::default();
         let mut pending: BTreeMap<&[u8], Option<&[u8]>> = BTreeMap::new();
         for (key, record) in &changes {
@@ -99,40 +100,40 @@ impl State {
         for (key, record) in pending {
             let old = self.db.get(key).map_err(failed)?;
             if let Some(old) = &old {
-                ledger.remove(key, old);
+                digest.remove(key, old);
             }
-            gate.walks.values_mut().for_each(|walk| walk.before_change(key, old.as_deref()));
+            inner.scans.values_mut().for_each(|scan| scan.before_change(key, old.as_deref()));
             match record {
                 Some(record) => {
-                    ledger.add(key, record);
+                    digest.add(key, record);
                     batch.insert(key, record);
                 }
                 None => batch.remove(key),
             }
         }
-        batch.insert(ABOUT, about(&ledger, &stamp));
+        batch.insert(METADATA_KEY, encode_metadata(&digest, &position));
         self.db.apply_batch(batch).map_err(failed)?;
-        gate.ledger = ledger;
-        gate.stamp = stamp;
-        Ok(answer)
+        inner.digest = digest;
+        inner.position = position;
+        Ok(result)
     }
 
     /// Replaces all records. If this is interrupted, verification fails on the next open.
     pub(crate) fn replace(
         &self,
-        stamp: Vec<u8>,
+        position: Vec<u8>,
         mut records: impl Iterator<Item = io::Result<Record>>,
     ) -> io::Result<()> {
-        let mut gate = self.gate.write();
-        *gate = Gate { last_walk: gate.last_walk, ..Gate::default() };
+        let mut inner = self.inner.write();
+        *inner = StateInner { last_scan: inner.last_scan, ..StateInner::default() };
         self.db.clear().map_err(io_error)?;
-        let mut ledger = Ledger::default();
+        let mut digest = StateDigest::default();
         loop {
             let mut batch = sled::Batch::default();
             let mut len = 0;
             for record in records.by_ref().take(CHUNK_LEN) {
                 let (key, record) = record?;
-                ledger.add(&key, &record);
+                digest.add(&key, &record);
                 batch.insert(key, record);
                 len += 1;
             }
@@ -141,31 +142,31 @@ impl State {
                 break;
             }
         }
-        self.db.insert(ABOUT, about(&ledger, &stamp)).map_err(io_error)?;
-        gate.ledger = ledger;
-        gate.stamp = stamp;
+        self.db.insert(METADATA_KEY, encode_metadata(&digest, &position)).map_err(io_error)?;
+        inner.digest = digest;
+        inner.position = position;
         Ok(())
     }
 
     /// Starts a point-in-time scan of the state.
-    pub(crate) fn freeze(self: &Arc<Self>) -> Frozen {
-        let mut gate = self.gate.write();
-        gate.last_walk += 1;
-        let number = gate.last_walk;
-        gate.walks.insert(number, Walk::default());
-        Frozen {
+    pub(crate) fn freeze(self: &Arc<Self>) -> FrozenState {
+        let mut inner = self.inner.write();
+        inner.last_scan += 1;
+        let number = inner.last_scan;
+        inner.scans.insert(number, ConsistentScan::default());
+        FrozenState {
             state: Arc::clone(self),
             number,
-            stamp: gate.stamp.clone(),
-            ledger: gate.ledger,
-            passed: Ledger::default(),
+            position: inner.position.clone(),
+            digest: inner.digest,
+            scanned: StateDigest::default(),
             is_done: false,
         }
     }
 
     /// Marks the state as damaged, so that the next open rebuilds it.
-    pub(crate) fn distrust(&self) {
-        if let Err(error) = fs::write(distrust_marker(&self.path), b"") {
+    pub(crate) fn mark_damaged(&self) {
+        if let Err(error) = fs::write(damage_marker(&self.path), b"") {
             tracing::warn!(%error, path = %self.path.display(), "cannot mark the state as damaged");
         }
     }
@@ -178,33 +179,33 @@ impl State {
 
 /// All records as they were at one moment. See [`State::freeze`].
 #[derive(Debug)]
-pub(crate) struct Frozen {
+pub(crate) struct FrozenState {
     state: Arc<State>,
     number: u64,
-    stamp: Vec<u8>,
-    ledger: Ledger,
-    passed: Ledger,
+    position: Vec<u8>,
+    digest: StateDigest,
+    scanned: StateDigest,
     is_done: bool,
 }
 
-impl Frozen {
+impl FrozenState {
     /// Returns the applied position at the start of the scan.
-    pub(crate) fn stamp(&self) -> &[u8] {
-        &self.stamp
+    pub(crate) fn position(&self) -> &[u8] {
+        &self.position
     }
 
     /// Returns the number of records.
     pub(crate) fn records(&self) -> u64 {
-        self.ledger.records()
+        self.digest.records()
     }
 
     /// Returns the next records in key order. Returns `None` at the end, after verifying the digest.
     pub(crate) fn next(&mut self) -> io::Result<Option<Vec<Record>>> {
         while !self.is_done {
             let records = self.step()?;
-            records.iter().for_each(|(key, record)| self.passed.add(key, record));
-            if self.is_done && self.passed != self.ledger {
-                self.state.distrust();
+            records.iter().for_each(|(key, record)| self.scanned.add(key, record));
+            if self.is_done && self.scanned != self.digest {
+                self.state.mark_damaged();
                 return Err(io::Error::new(io::ErrorKind::InvalidData, "the state does not match its digest"));
             }
             if !records.is_empty() {
@@ -218,17 +219,17 @@ impl Frozen {
     /// had their old values saved.
     fn step(&mut self) -> io::Result<Vec<Record>> {
         let present: Vec<Record> = {
-            let gate = self.state.gate.read();
-            let walk = gate.walks.get(&self.number).ok_or_else(ended)?;
-            let from = walk.passed().map_or(Excluded(ABOUT), Excluded);
+            let inner = self.state.inner.read();
+            let scan = inner.scans.get(&self.number).ok_or_else(ended)?;
+            let from = scan.cursor().map_or(Excluded(METADATA_KEY), Excluded);
             let present = self.state.db.range::<&[u8], _>((from, Unbounded)).take(STEP_LEN);
             let present = present.map(|entry| entry.map(|(key, record)| (key.to_vec(), record.to_vec())));
             present.collect::<Result<_, _>>().map_err(io_error)?
         };
-        let mut gate = self.state.gate.write();
-        let walk = gate.walks.get_mut(&self.number).ok_or_else(ended)?;
+        let mut inner = self.state.inner.write();
+        let scan = inner.scans.get_mut(&self.number).ok_or_else(ended)?;
         self.is_done = present.len() < STEP_LEN;
-        Ok(walk.pass(present, self.is_done))
+        Ok(scan.advance(present, self.is_done))
     }
 }
 
@@ -236,21 +237,21 @@ fn ended() -> io::Error {
     io::Error::new(io::ErrorKind::Interrupted, "a snapshot has replaced the state")
 }
 
-impl Drop for Frozen {
+impl Drop for FrozenState {
     fn drop(&mut self) {
-        self.state.gate.write().walks.remove(&self.number);
+        self.state.inner.write().scans.remove(&self.number);
     }
 }
 
 /// Adapts sled to the core's read interface.
-struct Records<'a>(&'a sled::Db);
+struct SledReader<'a>(&'a sled::Db);
 
-impl View for Records<'_> {
-    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ViewError> {
+impl StateReader for SledReader<'_> {
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StateError> {
         Ok(self.0.get(key).map_err(failed)?.map(|record| record.to_vec()))
     }
 
-    fn scan<'a>(&'a self, prefix: &[u8], after: Option<&[u8]>) -> Box<dyn Iterator<Item = Entry> + 'a> {
+    fn scan<'a>(&'a self, prefix: &[u8], after: Option<&[u8]>) -> Box<dyn Iterator<Item = ScanEntry> + 'a> {
         let prefix = prefix.to_vec();
         let from = match after {
             Some(after) if after >= prefix.as_slice() => Excluded(after.to_vec()),
@@ -267,8 +268,8 @@ impl View for Records<'_> {
 
 // Passed by value for use with `map_err`.
 #[allow(clippy::needless_pass_by_value)]
-fn failed(error: sled::Error) -> ViewError {
-    ViewError::Store(error.to_string())
+fn failed(error: sled::Error) -> StateError {
+    StateError::Store(error.to_string())
 }
 
 #[cfg(test)]

@@ -2,12 +2,12 @@
 
 use super::*;
 
-fn put(state: &State, stamp: &str, changes: &[(&str, Option<&str>)]) {
+fn put(state: &State, position: &str, changes: &[(&str, Option<&str>)]) {
     let changes = changes
         .iter()
         .map(|(key, record)| (key.as_bytes().to_vec(), record.map(|record| record.as_bytes().to_vec())))
         .collect();
-    state.apply(stamp.as_bytes().to_vec(), |_| Ok((changes, ()))).unwrap();
+    state.apply(position.as_bytes().to_vec(), |_| Ok((changes, ()))).unwrap();
 }
 
 fn keys(state: &State) -> Vec<String> {
@@ -22,12 +22,12 @@ fn the_applied_position_survives_reopening() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("state");
     let (state, opened) = State::open(&path).unwrap();
-    assert_eq!(opened, Opened::Empty);
+    assert_eq!(opened, OpenOutcome::Empty);
     put(&state, "one", &[("k1", Some("a")), ("k2", Some("b"))]);
     put(&state, "two", &[("k1", None), ("k3", Some("c")), ("k3", Some("d"))]);
     drop(state);
     let (state, opened) = State::open(&path).unwrap();
-    assert_eq!(opened, Opened::At(b"two".to_vec()));
+    assert_eq!(opened, OpenOutcome::At(b"two".to_vec()));
     assert_eq!(keys(&state), ["k2", "k3"]);
     assert_eq!(state.read(|view| view.get(b"k3").unwrap()).unwrap(), b"d");
 }
@@ -55,15 +55,15 @@ fn an_inconsistent_state_is_cleared() {
     state.db.insert("k1", "older").unwrap();
     drop(state);
     let (state, opened) = State::open(&path).unwrap();
-    assert!(matches!(opened, Opened::Emptied(_)), "{opened:?}");
+    assert!(matches!(opened, OpenOutcome::Emptied(_)), "{opened:?}");
     assert!(keys(&state).is_empty());
     drop(state);
-    assert_eq!(State::open(&path).unwrap().1, Opened::Empty);
+    assert_eq!(State::open(&path).unwrap().1, OpenOutcome::Empty);
 }
 
 #[test]
 fn truncated_and_overwritten_files_are_detected() {
-    for damage in [cut_off as fn(&Path), overwrite] {
+    for damage in [truncate as fn(&Path), overwrite] {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("state");
         let (state, _) = State::open(&path).unwrap();
@@ -76,17 +76,17 @@ fn truncated_and_overwritten_files_are_detected() {
         let (state, opened) = State::open(&path).unwrap();
         match opened {
             // An older but consistent state is fine, since the log is replayed from its position.
-            Opened::At(stamp) => {
-                let stamp = String::from_utf8(stamp).unwrap();
-                let last: usize = stamp.strip_prefix("stamp ").unwrap().parse().unwrap();
+            OpenOutcome::At(position) => {
+                let position = String::from_utf8(position).unwrap();
+                let last: usize = position.strip_prefix("stamp ").unwrap().parse().unwrap();
                 assert_eq!(keys(&state).len(), last + 1);
             }
-            Opened::Empty | Opened::Emptied(_) => assert!(keys(&state).is_empty()),
+            OpenOutcome::Empty | OpenOutcome::Emptied(_) => assert!(keys(&state).is_empty()),
         }
     }
 }
 
-fn cut_off(file: &Path) {
+fn truncate(file: &Path) {
     let len = fs::metadata(file).unwrap().len();
     fs::File::options().write(true).open(file).unwrap().set_len(len / 2).unwrap();
 }
@@ -103,10 +103,10 @@ fn a_state_that_could_not_be_read_is_emptied_at_the_next_start() {
     let path = folder.path().join("state");
     let (state, _) = State::open(&path).unwrap();
     put(&state, "one", &[("k1", Some("a"))]);
-    state.distrust();
+    state.mark_damaged();
     drop(state);
-    assert!(matches!(State::open(&path).unwrap().1, Opened::Emptied(_)));
-    assert_eq!(State::open(&path).unwrap().1, Opened::Empty);
+    assert!(matches!(State::open(&path).unwrap().1, OpenOutcome::Emptied(_)));
+    assert_eq!(State::open(&path).unwrap().1, OpenOutcome::Empty);
 }
 
 #[test]
@@ -130,7 +130,7 @@ fn a_frozen_state_ignores_concurrent_writes() {
         put(&state, "after", &[(format!("later{n}").as_str(), Some("new"))]);
         n += 1;
     }
-    assert_eq!((frozen.stamp(), frozen.records()), (b"before".as_slice(), 2000));
+    assert_eq!((frozen.position(), frozen.records()), (b"before".as_slice(), 2000));
     assert_eq!(seen.len(), 2000);
     assert!(seen.iter().all(|(key, record)| key.starts_with(b"k") && record == b"old"));
 }
@@ -149,6 +149,6 @@ fn replacing_the_state_aborts_scans_and_drops_old_records() {
     drop(frozen);
     drop(state);
     let (state, opened) = State::open(&path).unwrap();
-    assert_eq!(opened, Opened::At(b"nine".to_vec()));
+    assert_eq!(opened, OpenOutcome::At(b"nine".to_vec()));
     assert_eq!(keys(&state).len(), 1500);
 }

@@ -11,7 +11,7 @@ const KEPT_LEN_MAX: usize = 16 << 20;
 
 /// A contiguous suffix of the log.
 #[derive(Debug)]
-pub(crate) struct Tail {
+pub(crate) struct LogTail {
     entries: BTreeMap<u64, Bytes>,
     len: usize,
     /// The index after the last durable entry.
@@ -22,7 +22,7 @@ pub(crate) struct Tail {
     start: u64,
 }
 
-impl Tail {
+impl LogTail {
     /// Creates an empty cache for a log whose entries `start..end` are durable.
     pub(crate) fn new(start: u64, end: u64) -> Self {
         Self { entries: BTreeMap::new(), len: 0, durable_end: end, end, start }
@@ -47,7 +47,7 @@ impl Tail {
     }
 
     /// Marks the entries before `end` as durable and evicts those over the size limit.
-    pub(crate) fn durable(&mut self, end: u64) {
+    pub(crate) fn mark_durable(&mut self, end: u64) {
         self.durable_end = end;
         while self.len > KEPT_LEN_MAX {
             match self.entries.first_entry() {
@@ -81,9 +81,9 @@ impl Tail {
         if range.is_empty() {
             return (0..0, Vec::new());
         }
-        let here = self.entries.first_key_value().map_or(self.end, |(first, _)| *first).clamp(range.start, range.end);
-        let entries = self.entries.range(here..range.end).map(|(index, bytes)| (*index, Arc::clone(bytes))).collect();
-        (range.start..here, entries)
+        let cached = self.entries.first_key_value().map_or(self.end, |(first, _)| *first).clamp(range.start, range.end);
+        let entries = self.entries.range(cached..range.end).map(|(index, bytes)| (*index, Arc::clone(bytes))).collect();
+        (range.start..cached, entries)
     }
 }
 
@@ -91,14 +91,14 @@ impl Tail {
 mod tests {
     use super::*;
 
-    fn indexes(tail: &Tail, range: Range<u64>) -> (Range<u64>, Vec<u64>) {
-        let (disk, here) = tail.split(range);
-        (disk, here.into_iter().map(|(index, _)| index).collect())
+    fn indexes(tail: &LogTail, range: Range<u64>) -> (Range<u64>, Vec<u64>) {
+        let (disk, cached) = tail.split(range);
+        (disk, cached.into_iter().map(|(index, _)| index).collect())
     }
 
     #[test]
     fn a_range_is_split_between_disk_and_memory() {
-        let mut tail = Tail::new(3, 10);
+        let mut tail = LogTail::new(3, 10);
         tail.push(10, vec![0; 4].into());
         tail.push(11, vec![0; 4].into());
         assert_eq!(indexes(&tail, 0..100), (3..10, vec![10, 11]));
@@ -113,13 +113,13 @@ mod tests {
 
     #[test]
     fn only_durable_entries_are_evicted() {
-        let mut tail = Tail::new(0, 0);
+        let mut tail = LogTail::new(0, 0);
         for index in 0..20 {
             tail.push(index, vec![0; 1 << 20].into());
         }
-        tail.durable(2);
+        tail.mark_durable(2);
         assert_eq!(indexes(&tail, 0..20), (0..2, (2..20).collect()));
-        tail.durable(20);
+        tail.mark_durable(20);
         assert_eq!(indexes(&tail, 0..20).0, 0..4);
     }
 }

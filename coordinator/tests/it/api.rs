@@ -37,7 +37,7 @@ async fn clone_and_delete_orders_are_repeated_until_done() {
     let url = format!("{}/v1/materials/{}", server.url, material.id);
     assert_eq!(http().delete(&url).send().await.unwrap().status(), StatusCode::ACCEPTED);
     for node in [&first, &second] {
-        assert_eq!(node.frees(&server, &[]).await, material.id);
+        assert_eq!(node.handle_delete_order(&server, &[]).await, material.id);
         assert!(node.beat(&server).await.orders.is_empty());
     }
     assert_eq!(code(http().get(&url).send().await.unwrap()).await, "not_found");
@@ -51,18 +51,18 @@ async fn a_node_is_notified_of_an_order_immediately() {
     let first = FakeNode::join(&server, "first").await;
     let material = ready(&server, &first, "slide.svs").await;
     let second = FakeNode::join(&server, "second").await;
-    let copying = second.prompted(0).await;
+    let copying = second.wait_for_notification(0).await;
     let orders = second.beat(&server).await.orders;
     assert!(matches!(&orders[..], [Order::Copy { material: ordered, .. }] if *ordered == material.id), "{orders:?}");
     let run = json!({ "pipeline": "tissue", "inputs": [material.id] });
     let _: Run = read(send(http().post(format!("{}/v1/runs", server.url)).json(&run)).await, StatusCode::CREATED).await;
-    let running = first.prompted(0).await;
+    let running = first.wait_for_notification(0).await;
     let orders = first.beat(&server).await.orders;
     assert!(matches!(&orders[..], [Order::Run { .. }]), "{orders:?}");
     let deleted = http().delete(format!("{}/v1/materials/{}", server.url, material.id)).send().await.unwrap();
     assert_eq!(deleted.status(), StatusCode::ACCEPTED);
     for (node, before) in [(&first, running), (&second, copying)] {
-        node.prompted(before).await;
+        node.wait_for_notification(before).await;
         let orders = node.beat(&server).await.orders;
         assert!(orders.iter().any(|order| matches!(order, Order::Drop { .. })), "{orders:?}");
     }
@@ -107,18 +107,21 @@ async fn tus_clients_create_uploads() {
     let old = http().post(&url).header(tus::RESUMABLE, "0.2.2").header(tus::LENGTH, 5).send().await.unwrap();
     assert_eq!(old.headers()[tus::TUS_VERSION], "1.0.0");
     assert_eq!(code(old).await, "tus_version");
-    for (request, wanted) in [
+    for (request, expected) in [
         (post(), "bad_request"),
         (post().header(tus::LENGTH, "many"), "bad_request"),
         (post().header(tus::LENGTH, (1u64 << 40) + 1), "too_large"),
         (post().header(tus::LENGTH, 5).header(tus::METADATA, "filename !"), "bad_request"),
     ] {
-        assert_eq!(code(request.send().await.unwrap()).await, wanted);
+        assert_eq!(code(request.send().await.unwrap()).await, expected);
     }
     let metadata = tus::format_metadata([("filename", "Präparat.svs")]);
-    let made = post().header(tus::LENGTH, 5).header(tus::METADATA, metadata).send().await.unwrap();
-    assert_eq!((made.status(), &made.headers()[tus::RESUMABLE]), (StatusCode::CREATED, &"1.0.0".parse().unwrap()));
-    let location = made.headers()["location"].to_str().unwrap().to_owned();
+    let creation = post().header(tus::LENGTH, 5).header(tus::METADATA, metadata).send().await.unwrap();
+    assert_eq!(
+        (creation.status(), &creation.headers()[tus::RESUMABLE]),
+        (StatusCode::CREATED, &"1.0.0".parse().unwrap())
+    );
+    let location = creation.headers()["location"].to_str().unwrap().to_owned();
     let id = location.strip_prefix(&format!("{}/v1/uploads/", node.url)).unwrap().to_owned();
     let material: Material = server.get(&format!("/v1/materials/{id}")).await;
     assert_eq!((material.name.as_str(), material.state), ("Präparat.svs", MaterialState::Receiving));
@@ -152,9 +155,9 @@ async fn data_requests_are_redirected_to_a_replica() {
         format!("/v1/materials/{id}/associated/label"),
         format!("/v1/uploads/{id}"),
     ] {
-        let answer = http().get(format!("{}{path}", server.url)).send().await.unwrap();
-        assert_eq!(answer.status(), StatusCode::TEMPORARY_REDIRECT, "{path}");
-        assert_eq!(answer.headers()["location"], format!("{}{path}", node.url));
+        let response = http().get(format!("{}{path}", server.url)).send().await.unwrap();
+        assert_eq!(response.status(), StatusCode::TEMPORARY_REDIRECT, "{path}");
+        assert_eq!(response.headers()["location"], format!("{}{path}", node.url));
     }
     let unknown = http().get(format!("{}/tiles/m-0000000000/0/0_0.jpg", server.url)).send().await.unwrap();
     assert_eq!(code(unknown).await, "not_found");
@@ -207,12 +210,12 @@ async fn invalid_requests_are_rejected_with_a_code() {
         ),
         (http().get(at("/nothing")), 404, "not_found"),
     ];
-    for (request, status, wanted) in cases {
+    for (request, status, expected) in cases {
         let (client, request) = request.build_split();
         let request = request.unwrap();
-        let shown = format!("{} {}", request.method(), request.url());
-        let answer = client.execute(request).await.unwrap();
-        assert_eq!((answer.status().as_u16(), code(answer).await.as_str()), (status, wanted), "{shown}");
+        let label = format!("{} {}", request.method(), request.url());
+        let response = client.execute(request).await.unwrap();
+        assert_eq!((response.status().as_u16(), code(response).await.as_str()), (status, expected), "{label}");
     }
     let nodes: Page<Node> = server.get("/v1/nodes").await;
     assert_eq!(nodes.items.len(), 1);

@@ -1,7 +1,7 @@
 //! Three coordinators: electing, writing through any of them, losing the leader, catching up.
 
 use crate::common::{
-    Cluster, FakeNode, PATIENCE, Server, alone, code, configs, created_on, eventually, free_port, http, read, send,
+    Cluster, FakeNode, Server, TIMEOUT, alone, code, configs, created_on, eventually, free_port, http, read, send,
     small,
 };
 use axum::{Router, routing::get};
@@ -34,11 +34,11 @@ async fn a_write_through_any_coordinator_is_visible_on_all() {
     assert!(info.coordinators.iter().all(|one| one.leader == (one.id == info.leader)));
     let node = FakeNode::join(cluster.follower().await, "node a").await;
     for (n, server) in cluster.servers.iter().enumerate() {
-        let made: Material = created_on(&node, server, &format!("slide {n}"), &format!("key-{n}")).await;
-        assert_eq!(made.upload_url, Some(format!("{}/v1/uploads/{}", node.url, made.id)));
+        let material: Material = created_on(&node, server, &format!("slide {n}"), &format!("key-{n}")).await;
+        assert_eq!(material.upload_url, Some(format!("{}/v1/uploads/{}", node.url, material.id)));
         for reader in &cluster.servers {
-            let read: Material = reader.get(&format!("/v1/materials/{}", made.id)).await;
-            assert_eq!((read.name, read.id), (format!("slide {n}"), made.id.clone()));
+            let read: Material = reader.get(&format!("/v1/materials/{}", material.id)).await;
+            assert_eq!((read.name, read.id), (format!("slide {n}"), material.id.clone()));
         }
     }
     let page: Page<Material> = cluster.follower().await.get("/v1/materials?limit=2").await;
@@ -57,25 +57,25 @@ async fn a_lost_leader_is_replaced_and_catches_up_when_it_returns() {
     let before: Material = created_on(&node, &cluster.servers[lost], "before", "k1").await;
     cluster.servers[lost].stop().await;
     let other = &cluster.servers[(lost + 1) % 3];
-    let begin = Instant::now();
+    let started = Instant::now();
     let nodes: Page<Node> = eventually("a new leader", || async {
-        let answer = http().get(format!("{}/v1/nodes", other.url)).send().await.unwrap();
-        if answer.status() == StatusCode::SERVICE_UNAVAILABLE {
-            assert_eq!(answer.headers()["retry-after"], "1");
-            assert_eq!(code(answer).await, "no_leader");
+        let response = http().get(format!("{}/v1/nodes", other.url)).send().await.unwrap();
+        if response.status() == StatusCode::SERVICE_UNAVAILABLE {
+            assert_eq!(response.headers()["retry-after"], "1");
+            assert_eq!(code(response).await, "no_leader");
             return None;
         }
-        Some(read(answer, StatusCode::OK).await)
+        Some(read(response, StatusCode::OK).await)
     })
     .await;
-    assert!(begin.elapsed() < PATIENCE / 3, "{:?}", begin.elapsed());
+    assert!(started.elapsed() < TIMEOUT / 3, "{:?}", started.elapsed());
     assert_eq!(nodes.items[0].id, node.id);
     // The new leader has all state, but no placement candidates until the node's next heartbeat.
     let read_back: Material = other.get(&format!("/v1/materials/{}", before.id)).await;
     assert_eq!(read_back.name, "before");
     let after: Material = created_on(&node, other, "after", "k2").await;
-    cluster.servers[lost].start_again().await.unwrap();
-    cluster.level(3).await;
+    cluster.servers[lost].restart().await.unwrap();
+    cluster.wait_in_sync(3).await;
     let read_back: Material = cluster.servers[lost].get(&format!("/v1/materials/{}", after.id)).await;
     assert_eq!(read_back.name, "after");
     cluster.stop().await;
@@ -90,14 +90,14 @@ async fn a_lagging_coordinator_receives_a_snapshot() {
     let node = FakeNode::join(&cluster.servers[leader], "node a").await;
     let material: Material = created_on(&node, &cluster.servers[leader], "slide", "k").await;
     rename(&cluster, &material, 400).await;
-    cluster.servers[away].start_again().await.unwrap();
-    cluster.level(400).await;
+    cluster.servers[away].restart().await.unwrap();
+    cluster.wait_in_sync(400).await;
     let snapshots = cluster.servers[away].config.data_dir.join("snapshots");
     assert!(std::fs::read_dir(snapshots).unwrap().count() > 0);
     // The snapshot is complete: this coordinator serves the cluster together with one restarted from its own disk.
     cluster.stop().await;
-    cluster.servers[away].start_again().await.unwrap();
-    cluster.servers[leader].start_again().await.unwrap();
+    cluster.servers[away].restart().await.unwrap();
+    cluster.servers[leader].restart().await.unwrap();
     cluster.servers[away].ready().await;
     let read_back: Material = cluster.servers[away].get(&format!("/v1/materials/{}", material.id)).await;
     assert_eq!(read_back.name, "name 399");
@@ -109,15 +109,15 @@ async fn rename(cluster: &Cluster, material: &Material, times: usize) {
     let mut leader = cluster.leader().await;
     for n in 0..times {
         let patch = json!({ "name": format!("name {n}") });
-        let answer = loop {
+        let response = loop {
             let url = format!("{}/v1/materials/{}", cluster.servers[leader].url, material.id);
-            let answer = http().patch(url).json(&patch).send().await.unwrap();
-            if !matches!(answer.status(), StatusCode::SERVICE_UNAVAILABLE | StatusCode::TEMPORARY_REDIRECT) {
-                break answer;
+            let response = http().patch(url).json(&patch).send().await.unwrap();
+            if !matches!(response.status(), StatusCode::SERVICE_UNAVAILABLE | StatusCode::TEMPORARY_REDIRECT) {
+                break response;
             }
             leader = cluster.leader().await;
         };
-        let changed: Material = read(answer, StatusCode::OK).await;
+        let changed: Material = read(response, StatusCode::OK).await;
         assert_eq!(changed.name, format!("name {n}"));
     }
 }
@@ -132,18 +132,18 @@ async fn every_coordinator_redirects_upload_data() {
     for server in &cluster.servers {
         let (address, path) = (server.url.strip_prefix("http://").unwrap(), format!("/v1/uploads/{}", material.id));
         let head = format!("PATCH {path} HTTP/1.1\r\nHost: {address}\r\nContent-Length: 3000000\r\n\r\n");
-        let answer = eventually("an answer", || async {
+        let response = eventually("an answer", || async {
             let mut stream = TcpStream::connect(address).await.unwrap();
             stream.write_all(head.as_bytes()).await.unwrap();
             // The response arrives before any of the body is sent.
-            let mut answer = vec![0; 4096];
-            let len = stream.read(&mut answer).await.unwrap();
-            let answer = String::from_utf8_lossy(&answer[..len]).into_owned();
-            (!answer.starts_with("HTTP/1.1 503 ")).then_some(answer)
+            let mut response = vec![0; 4096];
+            let len = stream.read(&mut response).await.unwrap();
+            let response = String::from_utf8_lossy(&response[..len]).into_owned();
+            (!response.starts_with("HTTP/1.1 503 ")).then_some(response)
         })
         .await;
-        assert!(answer.starts_with("HTTP/1.1 307 "), "{answer}");
-        assert!(answer.contains(&format!("{}{path}", node.url)), "{answer}");
+        assert!(response.starts_with("HTTP/1.1 307 "), "{response}");
+        assert!(response.contains(&format!("{}{path}", node.url)), "{response}");
     }
     cluster.stop().await;
 }
@@ -153,13 +153,13 @@ async fn a_minority_reports_that_it_is_unavailable() {
     let root = tempfile::tempdir().unwrap();
     let config = configs(root.path(), 3, |_| ()).remove(0);
     let mut server = Server::start(config, Tuning::default()).await.unwrap();
-    let answer = http().get(format!("{}/readyz", server.url)).send().await.unwrap();
-    assert_eq!(answer.status(), StatusCode::SERVICE_UNAVAILABLE);
-    assert_eq!(code(answer).await, "not_ready");
-    let answer = http().get(format!("{}/v1/materials", server.url)).send().await.unwrap();
-    assert_eq!(code(answer).await, "no_leader");
-    let answer = http().get(format!("{}/healthz", server.url)).send().await.unwrap();
-    assert_eq!(answer.status(), StatusCode::OK);
+    let response = http().get(format!("{}/readyz", server.url)).send().await.unwrap();
+    assert_eq!(response.status(), StatusCode::SERVICE_UNAVAILABLE);
+    assert_eq!(code(response).await, "not_ready");
+    let response = http().get(format!("{}/v1/materials", server.url)).send().await.unwrap();
+    assert_eq!(code(response).await, "no_leader");
+    let response = http().get(format!("{}/healthz", server.url)).send().await.unwrap();
+    assert_eq!(response.status(), StatusCode::OK);
     server.stop().await;
 }
 
@@ -173,7 +173,7 @@ async fn a_coordinator_that_lost_its_folder_cannot_rejoin() {
     let wiped = (cluster.leader().await + 1) % 3;
     cluster.servers[wiped].stop().await;
     std::fs::remove_dir_all(&cluster.servers[wiped].config.data_dir).unwrap();
-    cluster.servers[wiped].start_again().await.unwrap();
+    cluster.servers[wiped].restart().await.unwrap();
     assert!(matches!(cluster.servers[wiped].ended().await, CoordinatorError::LostFolder(_)));
     let page: Page<Node> = cluster.servers[cluster.leader().await].get("/v1/nodes").await;
     assert!(page.items.is_empty());
@@ -187,21 +187,21 @@ async fn a_stuck_learner_can_be_removed() {
     let mut cluster = Cluster::start(1, Tuning::default(), |_| ()).await;
     let server = &cluster.servers[0];
     // This server reports its status but accepts no entries.
-    let standing = json!({ "id": 4, "is_member": false, "has_history": false, "leads": false, "knows_asker": false,
+    let status = json!({ "id": 4, "is_member": false, "has_history": false, "leads": false, "knows_asker": false,
                            "protocol": PROTOCOL });
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
-    let router = Router::new().route("/internal/v1/raft/standing", get(async move || axum::Json(standing)));
-    let dumb = tokio::spawn(async move { axum::serve(listener, router).await.unwrap() });
+    let router = Router::new().route("/internal/v1/raft/standing", get(async move || axum::Json(status)));
+    let stuck = tokio::spawn(async move { axum::serve(listener, router).await.unwrap() });
     let add = json!({ "id": 4, "url": url });
-    let asked = http().post(format!("{}/v1/coordinators", server.url)).json(&add).timeout(Duration::from_secs(1));
+    let request = http().post(format!("{}/v1/coordinators", server.url)).json(&add).timeout(Duration::from_secs(1));
     let ids = || async {
         let info: Info = server.get("/v1/cluster").await;
         info.coordinators.iter().map(|one| one.id).collect::<Vec<_>>()
     };
-    asked.send().await.unwrap_err();
+    request.send().await.unwrap_err();
     eventually("it learns", || async { (ids().await == [1, 4]).then_some(()) }).await;
-    dumb.abort();
+    stuck.abort();
     for _ in 0..2 {
         let left = send(http().delete(format!("{}/v1/coordinators/4", server.url))).await;
         let left: Vec<Coordinator> = read(left, StatusCode::OK).await;
@@ -233,8 +233,8 @@ async fn coordinators_are_added_and_removed_online() {
     let mut fourth = Server::start(config, small()).await.unwrap();
     assert_eq!(code(add(5, "").await.unwrap()).await, "conflict", "it has another number");
     assert_eq!(code(add(0, "").await.unwrap()).await, "bad_request");
-    let foreseen: Vec<Coordinator> = read(add(4, "?dry_run=true").await.unwrap(), StatusCode::OK).await;
-    assert_eq!(foreseen.len(), 3);
+    let preview: Vec<Coordinator> = read(add(4, "?dry_run=true").await.unwrap(), StatusCode::OK).await;
+    assert_eq!(preview.len(), 3);
     for _ in 0..2 {
         let all: Vec<Coordinator> = read(add(4, "").await.unwrap(), StatusCode::OK).await;
         assert_eq!(all.iter().map(|one| one.id).collect::<Vec<_>>(), [1, 2, 3, 4]);
@@ -244,29 +244,38 @@ async fn coordinators_are_added_and_removed_online() {
     assert_eq!(read_back.name, "before");
 
     // The leader transfers leadership first, and a retry reaches its successor.
-    let led = cluster.leader().await;
+    let old_leader = cluster.leader().await;
     let left: Vec<Coordinator> = eventually("the leader is removed", || async {
-        let answer = http().delete(format!("{}/v1/coordinators/{}", fourth.url, led + 1)).send().await.unwrap();
-        if answer.status() == StatusCode::SERVICE_UNAVAILABLE { None } else { Some(read(answer, StatusCode::OK).await) }
+        let response =
+            http().delete(format!("{}/v1/coordinators/{}", fourth.url, old_leader + 1)).send().await.unwrap();
+        if response.status() == StatusCode::SERVICE_UNAVAILABLE {
+            None
+        } else {
+            Some(read(response, StatusCode::OK).await)
+        }
     })
     .await;
-    assert!(left.len() == 3 && left.iter().all(|one| one.id != led as u64 + 1), "{left:?}");
-    cluster.servers[led].stop().await;
+    assert!(left.len() == 3 && left.iter().all(|one| one.id != old_leader as u64 + 1), "{left:?}");
+    cluster.servers[old_leader].stop().await;
     // Two of the three that are left are a majority.
-    let away = (led + 1) % 3;
+    let away = (old_leader + 1) % 3;
     cluster.servers[away].stop().await;
     let after: Material = eventually("a write", || async {
         let patch =
             http().patch(format!("{}/v1/materials/{}", fourth.url, before.id)).json(&json!({ "name": "after" }));
-        let answer = patch.send().await.unwrap();
-        if answer.status() == StatusCode::SERVICE_UNAVAILABLE { None } else { Some(read(answer, StatusCode::OK).await) }
+        let response = patch.send().await.unwrap();
+        if response.status() == StatusCode::SERVICE_UNAVAILABLE {
+            None
+        } else {
+            Some(read(response, StatusCode::OK).await)
+        }
     })
     .await;
     assert_eq!(after.name, "after");
     // A removal that would lose the quorum is rejected.
-    let last = (led + 2) % 3;
-    let refused = http().delete(format!("{}/v1/coordinators/{}", fourth.url, last + 1)).send().await.unwrap();
-    assert_eq!(code(refused).await, "conflict");
+    let last = (old_leader + 2) % 3;
+    let rejected = http().delete(format!("{}/v1/coordinators/{}", fourth.url, last + 1)).send().await.unwrap();
+    assert_eq!(code(rejected).await, "conflict");
     fourth.stop().await;
     cluster.stop().await;
 }

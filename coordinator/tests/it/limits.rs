@@ -58,8 +58,8 @@ async fn values_at_the_limit_are_accepted_and_beyond_it_rejected() {
         (labelled(LABELS_MAX), labelled(LABELS_MAX + 1)),
     ];
     for ((path, fits), (_, beyond)) in &pairs {
-        let taken = post(path, fits).await;
-        assert!(taken.status().is_success(), "{fits}: {}", taken.text().await.unwrap());
+        let accepted = post(path, fits).await;
+        assert!(accepted.status().is_success(), "{fits}: {}", accepted.text().await.unwrap());
         assert_eq!(code(post(path, beyond).await).await, "bad_request", "{beyond}");
     }
     let keyed = |len: usize| {

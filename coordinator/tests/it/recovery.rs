@@ -1,11 +1,11 @@
 //! Recovery of replicas that are missing from the cluster state.
 
-use crate::common::{Books, FakeNode, Server, code, eventually, http, report, send, tell};
+use crate::common::{FakeNode, SeedState, Server, code, eventually, http, post_as_server, report, send};
 use microtome_proto::{
     Generation, MaterialId, Timestamp,
     cluster::Cluster as Info,
-    internal::{Heartbeat, HeartbeatAnswer, Held, Register, Registered},
-    material::Terms,
+    internal::{Heartbeat, HeartbeatResponse, InventoryEntry, Register, Registered},
+    material::StorageOptions,
     protocol::PROTOCOL,
     recovery::{MaterialDescription, Recover, RecoveryPage, UnknownCopy},
 };
@@ -22,12 +22,17 @@ fn unknown(nth: usize) -> UnknownCopy {
         created_at: Timestamp::from_millis(1_700_000_000_000),
         population: 1,
         owner: None,
-        terms: Terms::default(),
+        terms: StorageOptions::default(),
         origin: None,
         package_of: None,
     };
-    let held =
-        Held { material: id(nth), generation: Generation(0), size: 5, blake3: "ab".repeat(32), description: None };
+    let held = InventoryEntry {
+        material: id(nth),
+        generation: Generation(0),
+        size: 5,
+        blake3: "ab".repeat(32),
+        description: None,
+    };
     UnknownCopy { held, description, is_part: false }
 }
 
@@ -52,12 +57,12 @@ async fn recovery_requests_an_inventory_from_every_affected_node() {
     for node in [&few, &many] {
         assert!(!node.beat(&server).await.inventory_wanted);
     }
-    let (mut wanted, mut recovered) = (Recover::default(), 0);
+    let (mut params, mut recovered) = (Recover::default(), 0);
     loop {
-        let page: RecoveryPage = tell(&server, "/v1/recovery", &wanted).await;
+        let page: RecoveryPage = post_as_server(&server, "/v1/recovery", &params).await;
         recovered += page.items.iter().filter(|item| item.recoverable).count();
-        wanted.after = page.next;
-        if wanted.after.is_none() {
+        params.after = page.next;
+        if params.after.is_none() {
             break;
         }
         assert!(!few.beat(&server).await.inventory_wanted, "not before the end");
@@ -76,28 +81,28 @@ async fn unknown_files_are_deleted_in_a_single_pass() {
     let node = FakeNode::join(&server, "a node").await;
     *node.unknown.lock().unwrap() = (0..700).map(unknown).collect();
     let missing = Recover { after: None, delete: vec![id(100), id(800)] };
-    let refused = send(http().post(format!("{}/v1/recovery", server.url)).json(&missing)).await;
-    assert_eq!(code(refused).await, "not_found");
-    let asked = node.pages_asked.swap(0, Ordering::Relaxed);
-    assert_eq!(asked, 3);
-    let wanted = Recover { after: None, delete: vec![id(600), id(100), id(300)] };
-    let page: RecoveryPage = tell(&server, "/v1/recovery", &wanted).await;
+    let rejected = send(http().post(format!("{}/v1/recovery", server.url)).json(&missing)).await;
+    assert_eq!(code(rejected).await, "not_found");
+    let pages = node.page_requests.swap(0, Ordering::Relaxed);
+    assert_eq!(pages, 3);
+    let params = Recover { after: None, delete: vec![id(600), id(100), id(300)] };
+    let page: RecoveryPage = post_as_server(&server, "/v1/recovery", &params).await;
     let deleted: Vec<_> = page.items.into_iter().map(|item| item.material).collect();
     assert_eq!(deleted, [id(100), id(300), id(600)]);
-    assert_eq!(node.pages_asked.load(Ordering::Relaxed), 3, "one for each page");
+    assert_eq!(node.page_requests.load(Ordering::Relaxed), 3, "one for each page");
     server.stop().await;
 }
 
 /// Two nodes share a name. The first is up, and the second has an unmounted disk.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_node_is_warned_of_an_unreachable_node_with_its_name() {
-    let mut books = Books::new(Timestamp::now());
+    let mut state = SeedState::new(Timestamp::now());
     let instances = ["0", "1", "2"].map(|digit| digit.repeat(32));
-    let (up, ..) = books.write_upload(&instances[0]);
-    let (silent, ..) = books.write_upload(&instances[1]);
-    let mut server = books.serve().await;
+    let (up, ..) = state.write_upload(&instances[0]);
+    let (silent, ..) = state.write_upload(&instances[1]);
+    let mut server = state.serve().await;
     let beat = Heartbeat { instance: instances[0].clone(), report: report(), ..Heartbeat::default() };
-    let _: HeartbeatAnswer = tell(&server, &format!("/internal/v1/nodes/{up}/heartbeat"), &beat).await;
+    let _: HeartbeatResponse = post_as_server(&server, &format!("/internal/v1/nodes/{up}/heartbeat"), &beat).await;
     let register = Register {
         instance: instances[2].clone(),
         cluster: None,
@@ -110,7 +115,7 @@ async fn a_new_node_is_warned_of_an_unreachable_node_with_its_name() {
         start: None,
         report: report(),
     };
-    let registered: Registered = tell(&server, "/internal/v1/nodes", &register).await;
+    let registered: Registered = post_as_server(&server, "/internal/v1/nodes", &register).await;
     let warning = registered.warning.unwrap();
     assert!(warning.contains(&format!("the node {silent} ")), "{warning}");
     server.stop().await;

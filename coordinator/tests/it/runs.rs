@@ -1,7 +1,7 @@
 //! Submitting, assigning, reporting and cancelling runs over HTTP.
 
-use crate::common::{Books, FakeNode, Server, code, eventually, http, read, ready, send};
-use microtome_coordinator::core::{command::Command, tables::Manner};
+use crate::common::{FakeNode, SeedState, Server, code, eventually, http, read, ready, send};
+use microtome_coordinator::core::{command::Command, tables::RunOptions};
 use microtome_proto::{
     RunId, Timestamp,
     internal::{Order, RunBeat},
@@ -15,9 +15,9 @@ use serde_json::json;
 
 async fn report(server: &Server, node: &FakeNode, run: &RunId, report: serde_json::Value) {
     let url = format!("{}/internal/v1/nodes/{}/runs/{run}", server.url, node.id);
-    let answer = http().post(url).json(&report).send().await.unwrap();
-    let status = answer.status();
-    assert_eq!(status, StatusCode::NO_CONTENT, "{}", answer.text().await.unwrap());
+    let response = http().post(url).json(&report).send().await.unwrap();
+    let status = response.status();
+    assert_eq!(status, StatusCode::NO_CONTENT, "{}", response.text().await.unwrap());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -43,13 +43,13 @@ async fn a_run_is_assigned_started_and_finished() {
     let progress = Progress { value: 0.5, label: "half".to_owned() };
     let beat = RunBeat { run: run.id.clone(), attempt, progress, bytes_moved: 0, held: false };
     node.beat_with(&server, vec![], vec![beat]).await;
-    let shown: Run = server.get(&format!("/v1/runs/{}", run.id)).await;
-    assert_eq!((shown.state, shown.progress.value), (RunState::Running, 0.5));
+    let fetched: Run = server.get(&format!("/v1/runs/{}", run.id)).await;
+    assert_eq!((fetched.state, fetched.progress.value), (RunState::Running, 0.5));
     let done =
         json!({ "report": "done", "attempt": attempt, "outputs": [], "result": { "fraction": 0.3 }, "bytes_moved": 0 });
     report(&server, &node, &run.id, done).await;
-    let shown: Run = server.get(&format!("/v1/runs/{}", run.id)).await;
-    assert_eq!((shown.state, shown.result), (RunState::Done, Some(json!({ "fraction": 0.3 }))));
+    let fetched: Run = server.get(&format!("/v1/runs/{}", run.id)).await;
+    assert_eq!((fetched.state, fetched.result), (RunState::Done, Some(json!({ "fraction": 0.3 }))));
     let outputs: Page<serde_json::Value> = server.get(&format!("/v1/runs/{}/outputs", run.id)).await;
     assert!(outputs.items.is_empty());
     let cancel = |id: &RunId| http().post(format!("{}/v1/runs/{id}/cancel", server.url)).send();
@@ -62,8 +62,8 @@ async fn a_run_is_assigned_started_and_finished() {
     for (pipeline, inputs) in
         [("other", vec![&material.id]), ("tissue", vec![]), ("tissue", vec![&material.id, &other.id])]
     {
-        let refused = submit(json!({ "pipeline": pipeline, "inputs": inputs })).await.unwrap();
-        assert_eq!(code(refused).await, "bad_run", "{pipeline} {inputs:?}");
+        let rejected = submit(json!({ "pipeline": pipeline, "inputs": inputs })).await.unwrap();
+        assert_eq!(code(rejected).await, "bad_run", "{pipeline} {inputs:?}");
     }
     server.stop().await;
 }
@@ -71,27 +71,27 @@ async fn a_run_is_assigned_started_and_finished() {
 /// Regression test: a script could queue unlimited runs, and every planning round scanned all of them.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_run_queue_is_limited() {
-    let mut books = Books::new(Timestamp::now());
-    let (_, material, _) = books.write_upload(&"0".repeat(32));
+    let mut state = SeedState::new(Timestamp::now());
+    let (_, material, _) = state.write_upload(&"0".repeat(32));
     for nth in 0..RUNS_WAITING_MAX {
-        books.write(Command::CreateRun {
+        state.write(Command::CreateRun {
             request: Some(format!("key-{nth}")),
             pipeline: "tissue".to_owned(),
             name: "tissue".to_owned(),
             inputs: vec![material.clone()],
             parameters: json!({}),
             owner: None,
-            manner: Manner::default(),
+            options: RunOptions::default(),
         });
     }
-    let mut server = books.serve().await;
+    let mut server = state.serve().await;
     let submit = |key: &str| {
         let run = json!({ "pipeline": "tissue", "inputs": [material], "parameters": {} });
         send(http().post(format!("{}/v1/runs", server.url)).header("idempotency-key", key).json(&run))
     };
-    let refused = submit("one-more").await;
-    assert_eq!(refused.status(), StatusCode::TOO_MANY_REQUESTS);
-    assert_eq!(code(refused).await, "too_many_requests");
+    let rejected = submit("one-more").await;
+    assert_eq!(rejected.status(), StatusCode::TOO_MANY_REQUESTS);
+    assert_eq!(code(rejected).await, "too_many_requests");
     let known: Run = read(submit("key-7").await, StatusCode::CREATED).await;
     assert_eq!(send(http().post(format!("{}/v1/runs/{}/cancel", server.url, known.id))).await.status(), StatusCode::OK);
     assert_eq!(submit("one-more").await.status(), StatusCode::CREATED);

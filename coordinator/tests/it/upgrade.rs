@@ -1,19 +1,21 @@
 //! Rolling upgrades of coordinators.
 
-use crate::common::{Cluster, FakeNode, alone, code, created_on, eventually, free_port, http, report, send, tell};
+use crate::common::{
+    Cluster, FakeNode, alone, code, created_on, eventually, free_port, http, post_as_server, report, send,
+};
 use microtome_coordinator::{CoordinatorError, Tuning};
 use microtome_proto::{
     MaterialId,
     cluster::Cluster as Info,
-    internal::Settled,
+    internal::InventoryResponse,
     material::Material,
-    protocol::{NEIGHBOURS, PIPELINES, PROTOCOL, RECOVERY},
+    protocol::{CLUSTERED_IDS, PIPELINES, PROTOCOL, RECOVERY},
 };
 use reqwest::StatusCode;
 use serde_json::{Value, json};
 
 /// Simulates a version with this protocol.
-fn speaking(protocol: u32) -> Tuning {
+fn with_protocol(protocol: u32) -> Tuning {
     Tuning { protocol, ..Tuning::default() }
 }
 
@@ -21,7 +23,7 @@ fn speaking(protocol: u32) -> Tuning {
 async fn new_features_wait_until_all_coordinators_are_upgraded() {
     // Schedules were introduced with `PIPELINES`.
     const BEFORE: u32 = PIPELINES - 1;
-    let mut cluster = Cluster::start(3, speaking(BEFORE), |_| ()).await;
+    let mut cluster = Cluster::start(3, with_protocol(BEFORE), |_| ()).await;
     let node = FakeNode::join(&cluster.servers[0], "node a").await;
     let nightly = json!({
         "name": "nightly", "cron": "30 2 * * *", "batch": { "pipeline": "tissue", "space": "public" },
@@ -29,23 +31,23 @@ async fn new_features_wait_until_all_coordinators_are_upgraded() {
     let schedule = http().post(format!("{}/v1/schedules", cluster.servers[0].url)).json(&nightly);
     // Upgrade one at a time while the cluster keeps serving.
     for upgraded in 0..3 {
-        let refused = eventually("a refusal", || async {
+        let rejected = eventually("a refusal", || async {
             node.beat(&cluster.servers[0]).await;
-            let answer = schedule.try_clone().unwrap().send().await.unwrap();
-            assert!(!answer.status().is_success());
-            let problem: Value = answer.json().await.unwrap();
+            let response = schedule.try_clone().unwrap().send().await.unwrap();
+            assert!(!response.status().is_success());
+            let problem: Value = response.json().await.unwrap();
             (problem["code"] == "upgrading").then_some(problem)
         })
         .await;
-        assert_eq!(refused["status"], 503, "{refused}");
+        assert_eq!(rejected["status"], 503, "{rejected}");
         cluster.servers[upgraded].stop().await;
-        cluster.servers[upgraded].tuning = speaking(PIPELINES);
-        cluster.servers[upgraded].start_again().await.unwrap();
+        cluster.servers[upgraded].tuning = with_protocol(PIPELINES);
+        cluster.servers[upgraded].restart().await.unwrap();
         cluster.servers[upgraded].ready().await;
-        let made: Material =
+        let material: Material =
             created_on(&node, &cluster.servers[upgraded], &format!("slide {upgraded}"), &format!("key-{upgraded}"))
                 .await;
-        assert_eq!(made.name, format!("slide {upgraded}"));
+        assert_eq!(material.name, format!("slide {upgraded}"));
     }
     eventually("all use the new protocol", || async {
         let info: Info = cluster.servers[1].get("/v1/cluster").await;
@@ -56,23 +58,23 @@ async fn new_features_wait_until_all_coordinators_are_upgraded() {
     assert_eq!(send(schedule).await.status(), StatusCode::CREATED);
     // Downgrading is not possible.
     cluster.servers[2].stop().await;
-    cluster.servers[2].tuning = speaking(BEFORE);
+    cluster.servers[2].tuning = with_protocol(BEFORE);
     // It fails at startup or after replaying its log.
-    let refused = match cluster.servers[2].start_again().await {
-        Err(refused) => refused,
+    let rejected = match cluster.servers[2].restart().await {
+        Err(rejected) => rejected,
         Ok(()) => cluster.servers[2].ended().await,
     };
-    assert!(matches!(refused, CoordinatorError::TooOld { cluster: PIPELINES, own: BEFORE }), "{refused}");
+    assert!(matches!(rejected, CoordinatorError::TooOld { cluster: PIPELINES, own: BEFORE }), "{rejected}");
     cluster.stop().await;
 }
 
 /// Older coordinators ignore unknown replicas, so nodes have to report them again.
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_report_once_more_when_all_coordinators_are_upgraded() {
-    let mut cluster = Cluster::start(1, speaking(NEIGHBOURS), |_| ()).await;
+    let mut cluster = Cluster::start(1, with_protocol(CLUSTERED_IDS), |_| ()).await;
     eventually("the protocol of the version before", || async {
         let info: Info = cluster.servers[0].get("/v1/cluster").await;
-        (info.protocol == NEIGHBOURS).then_some(())
+        (info.protocol == CLUSTERED_IDS).then_some(())
     })
     .await;
     let node = FakeNode::join(&cluster.servers[0], "node a").await;
@@ -80,17 +82,17 @@ async fn nodes_report_once_more_when_all_coordinators_are_upgraded() {
     let held = json!([{ "material": "m-newer", "generation": 99, "size": 5, "blake3": "ab".repeat(32) }]);
     let page = json!({ "held": held, "last": true, "incoming": [] });
     let inventory = format!("/internal/v1/nodes/{}/inventory", node.id);
-    let settled: Settled = tell(&cluster.servers[0], &inventory, &page).await;
-    assert_eq!(settled, Settled::default());
+    let settled: InventoryResponse = post_as_server(&cluster.servers[0], &inventory, &page).await;
+    assert_eq!(settled, InventoryResponse::default());
     assert!(!node.beat(&cluster.servers[0]).await.inventory_wanted);
     cluster.servers[0].stop().await;
-    cluster.servers[0].tuning = speaking(RECOVERY);
-    cluster.servers[0].start_again().await.unwrap();
+    cluster.servers[0].tuning = with_protocol(RECOVERY);
+    cluster.servers[0].restart().await.unwrap();
     let unknown = eventually("an inventory request after the upgrade", || async {
         if !node.beat(&cluster.servers[0]).await.inventory_wanted {
             return None;
         }
-        let settled: Settled = tell(&cluster.servers[0], &inventory, &page).await;
+        let settled: InventoryResponse = post_as_server(&cluster.servers[0], &inventory, &page).await;
         settled.unknown.into_iter().next()
     })
     .await;
@@ -129,7 +131,7 @@ async fn incompatible_protocol_versions_are_rejected() {
     let mut old = alone(root.path().to_owned());
     (old.id, old.listen) = (2, url.trim_start_matches("http://").to_owned());
     old.coordinators = [(1, server.url.clone()), (2, url.clone())].into();
-    let mut old = crate::common::Server::start(old, speaking(PROTOCOL - 1)).await.unwrap();
+    let mut old = crate::common::Server::start(old, with_protocol(PROTOCOL - 1)).await.unwrap();
     let join = http().post(format!("{}/v1/coordinators", server.url)).json(&json!({ "id": 2, "url": url }));
     assert_eq!(code(send(join).await).await, "version_gap");
     old.stop().await;

@@ -4,13 +4,13 @@
 use microtome_proto::Timestamp;
 
 /// Slower responses are too imprecise to correct the clock.
-const ANSWERED_WITHIN_MS: u64 = 2_000;
+const ROUND_TRIP_MAX_MS: u64 = 2_000;
 
 /// Corrects the process clock from a heartbeat response. `sent_at` is the uncorrected time of the request.
-pub(super) fn follow(asked: Timestamp, told: Option<Timestamp>) {
-    let took_ms = Timestamp::of_machine().millis_since(asked);
-    let Some(told) = told.filter(|_| took_ms <= ANSWERED_WITHIN_MS) else { return };
-    match Timestamp::follow_clock(told.offset_from(asked.plus_millis(took_ms / 2))) {
+pub(super) fn synchronise(sent_at: Timestamp, coordinator_time: Option<Timestamp>) {
+    let took_ms = Timestamp::of_machine().millis_since(sent_at);
+    let Some(coordinator_time) = coordinator_time.filter(|_| took_ms <= ROUND_TRIP_MAX_MS) else { return };
+    match Timestamp::follow_clock(coordinator_time.offset_from(sent_at.plus_millis(took_ms / 2))) {
         None => {}
         Some(0) => tracing::info!("this machine's clock is correct again"),
         Some(added_ms) => {

@@ -15,12 +15,12 @@ use crate::{Node, NodeError, recovery::Recovery, tasks::blocking};
 use microtome_client::ClientError;
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId, Problem, Timestamp,
-    internal::{Heartbeat, HeartbeatAnswer, Held, Inventory, Register, Registered},
+    internal::{Heartbeat, HeartbeatResponse, Inventory, InventoryEntry, Register, Registered},
     limits::{DAMAGED_MAX, INVENTORY_PAGE_SENT},
     protocol::{self, PROTOCOL},
 };
-use orders::{DropScope, Orders};
-use report::Reporter;
+use orders::{DeleteScope, OrderDispatcher};
+use report::StatsReporter;
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
     sync::{Arc, atomic::Ordering},
@@ -29,18 +29,18 @@ use std::{
 use tokio::time::{Instant, MissedTickBehavior};
 
 /// Deadline of one call. Failed calls are retried indefinitely.
-const CALL_WITHIN: Duration = Duration::from_secs(5);
+const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Initial delay after a failed registration.
-const PAUSE_FIRST: Duration = Duration::from_millis(500);
+const RETRY_DELAY_MIN: Duration = Duration::from_millis(500);
 /// Must be short: coordinators that lost their state create a new cluster unless a node of the old one contacts them
 /// within two heartbeats.
-const PAUSE_LONGEST: Duration = Duration::from_secs(1);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(1);
 /// Limits on the heartbeat interval that a coordinator may set. The minimum also applies when new orders trigger a
 /// heartbeat.
 const HEARTBEAT_RANGE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(60));
 
 /// Configuration needed for registration.
-pub(crate) struct Introduction {
+pub(crate) struct RegistrationInfo {
     pub(crate) name: String,
     pub(crate) zone: Option<String>,
     pub(crate) labels: BTreeMap<String, String>,
@@ -51,39 +51,39 @@ pub(crate) struct Introduction {
 /// The connection to the coordinators.
 pub(crate) struct Agent {
     node: Arc<Node>,
-    introduction: Introduction,
-    reporter: Reporter,
-    orders: Orders,
+    info: RegistrationInfo,
+    reporter: StatsReporter,
+    orders: OrderDispatcher,
     reached: Option<bool>,
     /// Error code of the last call, if a coordinator rejected it.
-    refused: Option<Code>,
+    last_rejection: Option<Code>,
     /// Whether this process was registered before.
     was_registered: bool,
     /// Whether storing the coordinator list failed last time.
-    forgets: bool,
+    store_failed: bool,
     /// Whether the inventory must be reported.
     inventory_due: bool,
     /// Protocol version of the coordinator that the node registered with.
-    spoken: u32,
+    coordinator_protocol: u32,
     /// The leader's applied log index at the last heartbeat.
     applied: u64,
 }
 
 impl Agent {
-    pub(crate) fn new(node: Arc<Node>, introduction: Introduction) -> Self {
-        let reporter = Reporter::new(Arc::clone(&node));
-        let orders = Orders::new(Arc::clone(&node));
+    pub(crate) fn new(node: Arc<Node>, info: RegistrationInfo) -> Self {
+        let reporter = StatsReporter::new(Arc::clone(&node));
+        let orders = OrderDispatcher::new(Arc::clone(&node));
         Self {
             node,
-            introduction,
+            info,
             reporter,
             orders,
             reached: None,
-            refused: None,
+            last_rejection: None,
             was_registered: false,
-            forgets: false,
+            store_failed: false,
             inventory_due: true,
-            spoken: PROTOCOL,
+            coordinator_protocol: PROTOCOL,
             applied: 0,
         }
     }
@@ -98,54 +98,56 @@ impl Agent {
         let stop = self.node.stop.clone();
         tokio::select! {
             () = stop.cancelled() => Ok(()),
-            failed = self.go_on() => failed,
+            failed = self.run_loop() => failed,
         }
     }
 
-    async fn go_on(&mut self) -> Result<(), NodeError> {
+    async fn run_loop(&mut self) -> Result<(), NodeError> {
         loop {
             let registered = self.register().await?;
             self.inventory_due = true;
-            self.beat(&registered).await?;
-            tokio::time::sleep(PAUSE_FIRST).await;
+            self.heartbeat_loop(&registered).await?;
+            tokio::time::sleep(RETRY_DELAY_MIN).await;
         }
     }
 
     async fn register(&mut self) -> Result<Registered, NodeError> {
-        let mut pause = PAUSE_FIRST;
+        let mut delay = RETRY_DELAY_MIN;
         loop {
             let registration = Register {
                 instance: self.node.identity.instance(),
                 cluster: self.node.identity.cluster(),
-                name: self.introduction.name.clone(),
+                name: self.info.name.clone(),
                 url: self.node.url.clone(),
-                zone: self.introduction.zone.clone(),
-                labels: self.introduction.labels.clone(),
+                zone: self.info.zone.clone(),
+                labels: self.info.labels.clone(),
                 version: env!("CARGO_PKG_VERSION").to_owned(),
                 protocol: PROTOCOL,
-                start: Some(self.node.identity.start().to_owned()),
+                start: Some(self.node.identity.process_id().to_owned()),
                 report: self.reporter.report().await,
             };
-            match self.node.cluster.with_deadline(CALL_WITHIN).register(&registration).await {
+            match self.node.client.with_deadline(CALL_TIMEOUT).register(&registration).await {
                 Ok(registered) if !protocol::work_together(registered.protocol, PROTOCOL) => {
-                    let detail =
-                        format!("the coordinator uses protocol {}, but this node uses protocol {PROTOCOL}", registered.protocol);
-                    self.failed(&ClientError::Problem(Problem::new(Code::VersionGap, detail)));
+                    let detail = format!(
+                        "the coordinator uses protocol {}, but this node uses protocol {PROTOCOL}",
+                        registered.protocol
+                    );
+                    self.log_failure(&ClientError::Problem(Problem::new(Code::VersionGap, detail)));
                 }
                 Ok(registered) => {
-                    let (node, answer) = (Arc::clone(&self.node), registered.clone());
-                    blocking(move || node.identity.registered(&answer))
+                    let (node, response) = (Arc::clone(&self.node), registered.clone());
+                    blocking(move || node.identity.store_registration(&response))
                         .await
                         .map_err(|cause| NodeError::Folder { folder: self.node.layout.root().to_owned(), cause })?;
-                    self.follow(&registered.coordinators).await;
+                    self.update_coordinators(&registered.coordinators).await;
                     tracing::info!(node = %registered.node, cluster = %registered.cluster, "registered");
                     if let Some(warning) = &registered.warning {
                         tracing::warn!("{warning}");
                     }
                     self.reached = Some(true);
                     self.was_registered = true;
-                    self.spoken = registered.protocol;
-                    self.node.spoken.store(registered.protocol, Ordering::Relaxed);
+                    self.coordinator_protocol = registered.protocol;
+                    self.node.coordinator_protocol.store(registered.protocol, Ordering::Relaxed);
                     return Ok(registered);
                 }
                 Err(ClientError::Problem(problem)) if problem.code == Code::WrongCluster => {
@@ -156,28 +158,28 @@ impl Agent {
                     // A duplicate that starts second exits. An original that was unreachable when the duplicate
                     // registered keeps retrying, and takes over again once the duplicate stops.
                     if !self.was_registered {
-                        return Err(NodeError::Refused(problem));
+                        return Err(NodeError::Rejected(problem));
                     }
-                    self.failed(&ClientError::Problem(problem));
+                    self.log_failure(&ClientError::Problem(problem));
                 }
-                Err(error) if error.code() == Some(Code::Gone) => return Err(self.removed().await),
-                Err(error) => self.failed(&error),
+                Err(error) if error.code() == Some(Code::Gone) => return Err(self.handle_removal().await),
+                Err(error) => self.log_failure(&error),
             }
-            tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(PAUSE_LONGEST);
+            tokio::time::sleep(delay).await;
+            delay = (delay * 2).min(RETRY_DELAY_MAX);
         }
     }
 
     /// Reports the inventory page by page.
-    async fn tell_inventory(&mut self, id: &NodeId) -> Result<(), ClientError> {
-        let coordinators = self.node.cluster.with_deadline(CALL_WITHIN);
-        let count = match self.spoken {
+    async fn report_inventory(&mut self, id: &NodeId) -> Result<(), ClientError> {
+        let coordinators = self.node.client.with_deadline(CALL_TIMEOUT);
+        let count = match self.coordinator_protocol {
             protocol::FIRST => None,
             _ => Some(coordinators.begin_inventory(id).await?.count),
         };
         // List transfers first, so that an upload that completes in between is reported twice instead of never.
         let mut incoming = self.incoming();
-        let held = self.held();
+        let held = self.inventory();
         let mut pages = held.chunks(INVENTORY_PAGE_SENT).peekable();
         let mut after = None;
         let mut unknown = BTreeSet::new();
@@ -187,27 +189,27 @@ impl Agent {
             if last {
                 incoming.extend(self.incoming());
             }
-            let told = if last { incoming.clone().into_iter().collect() } else { Vec::new() };
-            let inventory = Inventory { after: after.take(), held: page.to_vec(), last, incoming: told, count };
+            let reported = if last { incoming.clone().into_iter().collect() } else { Vec::new() };
+            let inventory = Inventory { after: after.take(), held: page.to_vec(), last, incoming: reported, count };
             after = page.last().map(|held| held.material.clone());
-            let settled = coordinators.inventory(id, &inventory).await?;
-            let told: HashMap<_, _> = page.iter().map(|held| (&held.material, held)).collect();
-            for material in settled.drop {
-                let (generation, what) = match (told.get(&material), incoming.get(&material)) {
-                    (Some(held), _) => (held.generation, DropScope::All { blake3: Some(held.blake3.clone()) }),
-                    (None, Some(&generation)) => (generation, DropScope::Half { keeps_upload: false }),
+            let reconciled = coordinators.inventory(id, &inventory).await?;
+            let reported: HashMap<_, _> = page.iter().map(|held| (&held.material, held)).collect();
+            for material in reconciled.drop {
+                let (generation, scope) = match (reported.get(&material), incoming.get(&material)) {
+                    (Some(held), _) => (held.generation, DeleteScope::All { blake3: Some(held.blake3.clone()) }),
+                    (None, Some(&generation)) => (generation, DeleteScope::Incomplete { keeps_upload: false }),
                     (None, None) => continue,
                 };
                 tracing::info!(%material, "deleting replica: it is surplus or its material was deleted");
-                self.orders.free(material, generation, what);
+                self.orders.delete(material, generation, scope);
             }
-            for material in settled.misnamed {
-                if let Some(held) = told.get(&material) {
-                    self.keep_misnamed(material, held.blake3.clone()).await;
+            for material in reconciled.misnamed {
+                if let Some(held) = reported.get(&material) {
+                    self.rename_misnamed(material, held.blake3.clone()).await;
                 }
             }
-            unknown.extend(settled.unknown);
-            self.node.recovery.add_outdated_descriptions(settled.outdated_descriptions);
+            unknown.extend(reconciled.unknown);
+            self.node.recovery.add_outdated_descriptions(reconciled.outdated_descriptions);
             if last {
                 self.node.recovery.set_unknown(unknown);
                 self.inventory_due = false;
@@ -217,21 +219,23 @@ impl Agent {
     }
 
     /// Moves a replica whose id belongs to another material to a new id, and schedules another inventory.
-    async fn keep_misnamed(&self, material: MaterialId, blake3: String) {
+    async fn rename_misnamed(&self, material: MaterialId, blake3: String) {
         let (node, id) = (Arc::clone(&self.node), material.clone());
         match blocking(move || node.blobs.rename_misnamed(&id, &blake3)).await {
-            Ok(_) => self.node.differs.store(true, Ordering::Relaxed),
-            Err(error) => tracing::warn!(%material, %error, "cannot rename replica whose id belongs to another material"),
+            Ok(_) => self.node.inventory_outdated.store(true, Ordering::Relaxed),
+            Err(error) => {
+                tracing::warn!(%material, %error, "cannot rename replica whose id belongs to another material")
+            }
         }
     }
 
     /// Lists complete replicas, except those being deleted. The deletions are read first: none can start in between,
     /// and one that finishes in between has already removed its replica.
-    fn held(&self) -> Vec<Held> {
-        let freeing = self.orders.freeing();
-        let mut held = self.node.blobs.held();
-        held.retain(|held| !freeing.contains(&held.material));
-        held
+    fn inventory(&self) -> Vec<InventoryEntry> {
+        let deleting = self.orders.deleting();
+        let mut inventory = self.node.blobs.inventory();
+        inventory.retain(|inventory| !deleting.contains(&inventory.material));
+        inventory
     }
 
     fn incoming(&self) -> BTreeMap<MaterialId, Generation> {
@@ -250,10 +254,10 @@ impl Agent {
     }
 
     /// Sends heartbeats until the node has to register again.
-    async fn beat(&mut self, registered: &Registered) -> Result<(), NodeError> {
+    async fn heartbeat_loop(&mut self, registered: &Registered) -> Result<(), NodeError> {
         let (shortest, longest) = HEARTBEAT_RANGE;
-        let every = Duration::from_millis(registered.heartbeat_ms).clamp(shortest, longest);
-        let mut ticks = tokio::time::interval(every);
+        let interval = Duration::from_millis(registered.heartbeat_ms).clamp(shortest, longest);
+        let mut ticks = tokio::time::interval(interval);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut last = Instant::now();
         loop {
@@ -266,33 +270,33 @@ impl Agent {
                 }
             }
             last = Instant::now();
-            match self.tell(&registered.node).await {
+            match self.tick(&registered.node).await {
                 Err(error) if error.code() == Some(Code::NotFound) => {
                     tracing::warn!(%error, "the coordinator does not know this node; registering again");
                     return Ok(());
                 }
                 // Another process has registered as this node. Registering again decides which one stays.
                 Err(error) if error.code() == Some(Code::WrongCluster) => return Ok(()),
-                Err(error) if error.code() == Some(Code::Gone) => return Err(self.removed().await),
-                Err(error) => self.failed(&error),
+                Err(error) if error.code() == Some(Code::Gone) => return Err(self.handle_removal().await),
+                Err(error) => self.log_failure(&error),
                 Ok(()) => {}
             }
         }
     }
 
-    async fn tell(&mut self, id: &NodeId) -> Result<(), ClientError> {
-        self.inventory_due |= self.node.differs.swap(false, Ordering::Relaxed);
-        let mut told = Ok(());
+    async fn tick(&mut self, id: &NodeId) -> Result<(), ClientError> {
+        self.inventory_due |= self.node.inventory_outdated.swap(false, Ordering::Relaxed);
+        let mut inventory_result = Ok(());
         if self.inventory_due {
             let node = Arc::clone(&self.node);
             // Blocks the admission of uploads during the inventory.
-            let mut has_told = node.has_told.write().await;
-            told = self.tell_inventory(id).await;
-            *has_told = told.is_ok();
+            let mut inventory_reported = node.inventory_reported.write().await;
+            inventory_result = self.report_inventory(id).await;
+            *inventory_reported = inventory_result.is_ok();
         }
         // Send the heartbeat even if the inventory failed, so that the node is not marked as down.
-        self.beat_once(id).await?;
-        match told {
+        self.send_heartbeat(id).await?;
+        match inventory_result {
             Ok(()) => {}
             // A replica was added or removed during the inventory. Retry with the next heartbeat.
             Err(error) if error.code() == Some(Code::Conflict) => tracing::debug!(%error, "restarting the inventory"),
@@ -301,85 +305,89 @@ impl Agent {
         Ok(())
     }
 
-    async fn beat_once(&mut self, id: &NodeId) -> Result<(), ClientError> {
-        let beat = Heartbeat {
+    async fn send_heartbeat(&mut self, id: &NodeId) -> Result<(), ClientError> {
+        let heartbeat = Heartbeat {
             instance: self.node.identity.instance(),
-            start: Some(self.node.identity.start().to_owned()),
+            start: Some(self.node.identity.process_id().to_owned()),
             report: self.reporter.report().await,
             incoming: self.node.uploads.progress().into_iter().chain(self.node.clones.progress()).collect(),
             damaged: self.damaged(),
-            runs: self.node.runs.beats(),
-            uses: self.node.readers.lock().tell(self.node.blobs.reads()),
+            runs: self.node.runs.statuses(),
+            uses: self.node.read_activity.lock().report(self.node.blobs.reads()),
             revoked_version: self.node.auth.revoked_version(),
             applied: self.applied,
         };
-        let asked = Timestamp::of_machine();
-        let answer = self.node.cluster.with_deadline(CALL_WITHIN).heartbeat(id, &beat).await?;
-        clock::follow(asked, answer.at);
-        self.node.readers.lock().heard(&beat.uses, &answer.reads_due);
-        self.take(answer).await;
+        let sent_at = Timestamp::of_machine();
+        let response = self.node.client.with_deadline(CALL_TIMEOUT).heartbeat(id, &heartbeat).await?;
+        clock::synchronise(sent_at, response.at);
+        self.node.read_activity.lock().acknowledge(&heartbeat.uses, &response.reads_due);
+        self.handle_response(response).await;
         Ok(())
     }
 
-    async fn take(&mut self, answer: HeartbeatAnswer) {
+    async fn handle_response(&mut self, response: HeartbeatResponse) {
         if self.reached != Some(true) {
             tracing::info!("a coordinator is reachable again");
             self.reached = Some(true);
         }
-        self.node.locator.keep_public(&answer.coordinators, &answer.public);
-        self.follow(&answer.coordinators).await;
-        self.inventory_due |= answer.inventory_wanted;
+        self.node.locator.update_public_urls(&response.coordinators, &response.public);
+        self.update_coordinators(&response.coordinators).await;
+        self.inventory_due |= response.inventory_wanted;
         // Coordinators of the previous version send 0.
-        if (1..self.applied).contains(&answer.applied) {
+        if (1..self.applied).contains(&response.applied) {
             tracing::warn!("the cluster state was restored to an earlier point; reporting the inventory again");
             self.inventory_due = true;
         }
-        self.applied = answer.applied;
-        if let Some(revoked) = answer.revoked {
-            tracing::info!(version = revoked.version, tokens = revoked.tokens.len(), "updated the list of revoked tokens");
+        self.applied = response.applied;
+        if let Some(revoked) = response.revoked {
+            tracing::info!(
+                version = revoked.version,
+                tokens = revoked.tokens.len(),
+                "updated the list of revoked tokens"
+            );
             self.node.auth.revoke(revoked.version, revoked.tokens);
         }
-        self.node.recovery.add_outdated_descriptions(answer.outdated_descriptions);
-        Recovery::describe_copies(&self.node);
-        for order in answer.orders {
-            self.orders.carry_out(order);
+        self.node.recovery.add_outdated_descriptions(response.outdated_descriptions);
+        Recovery::refresh_descriptions(&self.node);
+        for order in response.orders {
+            self.orders.dispatch(order);
         }
     }
 
     /// Updates the coordinator list, leader first. Configured addresses stay, because the advertised ones may not be
     /// reachable from this node. Storing the list is best effort, so that a node with a full disk keeps working.
-    async fn follow(&mut self, coordinators: &[String]) {
-        let own = &self.introduction.coordinators;
-        let all = coordinators.iter().chain(own.iter().filter(|url| !coordinators.contains(url)));
-        self.node.cluster.set_servers(all.cloned());
-        if !self.node.identity.has_others_than(coordinators) {
+    async fn update_coordinators(&mut self, coordinators: &[String]) {
+        let configured = &self.info.coordinators;
+        let all = coordinators.iter().chain(configured.iter().filter(|url| !coordinators.contains(url)));
+        self.node.client.set_servers(all.cloned());
+        if !self.node.identity.coordinators_differ(coordinators) {
             return;
         }
-        let (node, told) = (Arc::clone(&self.node), coordinators.to_vec());
-        let remembered = blocking(move || node.identity.remember(&told)).await;
-        if let (Err(error), false) = (&remembered, self.forgets) {
+        let (node, urls) = (Arc::clone(&self.node), coordinators.to_vec());
+        let stored = blocking(move || node.identity.store_coordinators(&urls)).await;
+        if let (Err(error), false) = (&stored, self.store_failed) {
             tracing::warn!(%error, "cannot store the coordinator list; will retry with each heartbeat");
         }
-        self.forgets = remembered.is_err();
+        self.store_failed = stored.is_err();
     }
 
-    async fn removed(&self) -> NodeError {
+    async fn handle_removal(&self) -> NodeError {
         let node = Arc::clone(&self.node);
-        if let Err(error) = blocking(move || node.identity.admit_renewal()).await {
+        if let Err(error) = blocking(move || node.identity.allow_renewal()).await {
             tracing::warn!(%error, "cannot write node.json");
         }
         NodeError::Removed(self.node.layout.root().to_owned())
     }
 
     /// Logs a warning when the kind of failure changes, not on every attempt.
-    fn failed(&mut self, error: &ClientError) {
-        if self.reached == Some(false) && self.refused == error.code() {
+    fn log_failure(&mut self, error: &ClientError) {
+        if self.reached == Some(false) && self.last_rejection == error.code() {
             tracing::debug!(%error, "still no coordinator");
             return;
         }
         self.reached = Some(false);
-        self.refused = error.code();
-        let servers = self.node.cluster.servers().join(", ");
+        self.last_rejection = error.code();
+        let servers = self.node.client.servers().join(", ");
         match error {
             ClientError::Problem(problem) => {
                 let way_out = &problem.way_out;
@@ -423,26 +431,26 @@ mod tests {
         };
         let url = "http://127.0.0.1:2".to_owned();
         let (node, _, _lock) = start::open(&config, url, Default::default(), CancellationToken::new()).unwrap();
-        let copies = [1, 2].map(|number| publish(&node.blobs, number).held());
-        let introduction = Introduction {
+        let replicas = [1, 2].map(|number| publish(&node.blobs, number).inventory_entry());
+        let info = RegistrationInfo {
             name: "test".to_owned(),
             zone: None,
             labels: BTreeMap::new(),
             coordinators: config.coordinators.clone(),
         };
-        let agent = Agent::new(Arc::clone(&node), introduction);
-        assert_eq!(agent.held(), copies);
+        let agent = Agent::new(Arc::clone(&node), info);
+        assert_eq!(agent.inventory(), replicas);
 
         // Stall the deletion halfway.
-        let still = node.clones.still().await;
-        agent.orders.free(copies[0].material.clone(), copies[0].generation, DropScope::All { blake3: None });
-        assert_eq!(node.blobs.held(), copies, "the replica is still on disk");
-        assert_eq!(agent.held(), copies[1..]);
-        drop(still);
+        let guard = node.clones.lock_changes().await;
+        agent.orders.delete(replicas[0].material.clone(), replicas[0].generation, DeleteScope::All { blake3: None });
+        assert_eq!(node.blobs.inventory(), replicas, "the replica is still on disk");
+        assert_eq!(agent.inventory(), replicas[1..]);
+        drop(guard);
         node.tasks.close();
         node.tasks.wait().await;
-        assert_eq!(node.blobs.held(), copies[1..]);
-        assert!(agent.orders.freeing().is_empty());
-        assert_eq!(agent.held(), copies[1..]);
+        assert_eq!(node.blobs.inventory(), replicas[1..]);
+        assert!(agent.orders.deleting().is_empty());
+        assert_eq!(agent.inventory(), replicas[1..]);
     }
 }

@@ -6,22 +6,22 @@
 use crate::{
     Node,
     clone::Clones,
-    free::{free, free_half},
-    incoming::Expected,
-    runs::{Job, Runs},
+    delete::{delete_incomplete, delete_replica},
+    incoming::TransferSpec,
+    runs::{RunExecutor, RunJob},
     upload::Uploads,
 };
 use microtome_proto::{
     Generation, MaterialId,
-    internal::{Belonging, Order, ReplicaReport, Reserve},
+    internal::{Order, ReplicaReport, Reserve, UploadContext},
 };
 use parking_lot::Mutex;
 use std::{collections::HashSet, sync::Arc};
 
 /// Which local data of a material to delete.
-pub(super) enum DropScope {
+pub(super) enum DeleteScope {
     /// Only an incomplete replica.
-    Half {
+    Incomplete {
         /// Delete only a clone and let an upload continue.
         keeps_upload: bool,
     },
@@ -32,18 +32,18 @@ pub(super) enum DropScope {
     },
 }
 
-pub(super) struct Orders {
+pub(super) struct OrderDispatcher {
     node: Arc<Node>,
-    freeing: Arc<Mutex<HashSet<MaterialId>>>,
+    deleting: Arc<Mutex<HashSet<MaterialId>>>,
 }
 
-impl Orders {
+impl OrderDispatcher {
     pub(super) fn new(node: Arc<Node>) -> Self {
-        Self { node, freeing: Arc::default() }
+        Self { node, deleting: Arc::default() }
     }
 
     /// Starts executing an order.
-    pub(super) fn carry_out(&self, order: Order) {
+    pub(super) fn dispatch(&self, order: Order) {
         match order {
             Order::Copy {
                 material,
@@ -67,55 +67,60 @@ impl Orders {
                     concat,
                     owner,
                     metadata: None,
-                    belonging: Belonging::default(),
+                    belonging: UploadContext::default(),
                     gives_back: false,
                     description,
                 };
                 let node = Arc::clone(&self.node);
-                let copying = async move { Clones::copy(&node, Expected::clone_of(wanted), &sources).await };
-                self.node.tasks.spawn(Box::pin(copying));
+                let cloning = async move { Clones::execute(&node, TransferSpec::clone_of(wanted), &sources).await };
+                self.node.tasks.spawn(Box::pin(cloning));
             }
             Order::Join { wanted, parts } => {
                 let node = Arc::clone(&self.node);
-                self.node.tasks.spawn(Box::pin(async move { Uploads::join(&node, wanted, parts).await }));
+                self.node.tasks.spawn(Box::pin(async move { Uploads::concatenate(&node, wanted, parts).await }));
             }
             Order::Drop { material, generation, half: true, keeps_upload, .. } => {
-                self.free(material, generation, DropScope::Half { keeps_upload });
+                self.delete(material, generation, DeleteScope::Incomplete { keeps_upload });
             }
             Order::Drop { material, generation, half: false, blake3, .. } => {
-                self.free(material, generation, DropScope::All { blake3 });
+                self.delete(material, generation, DeleteScope::All { blake3 });
             }
             Order::Run { run, attempt, pipeline, inputs, parameters, particulars } => {
-                Runs::start(&self.node, Job { run, attempt, pipeline, inputs, parameters, particulars });
+                RunExecutor::start(
+                    &self.node,
+                    RunJob { run, attempt, pipeline, inputs, parameters, details: particulars },
+                );
             }
-            Order::Hold { run, attempt, hold } => self.node.runs.hold(&run, attempt, hold),
+            Order::Hold { run, attempt, hold } => self.node.runs.pause(&run, attempt, hold),
             Order::Stop { run, attempt } => self.node.runs.stop(&run, attempt),
         }
     }
 
     /// Materials that are being deleted. The inventory must omit them.
-    pub(super) fn freeing(&self) -> HashSet<MaterialId> {
-        self.freeing.lock().clone()
+    pub(super) fn deleting(&self) -> HashSet<MaterialId> {
+        self.deleting.lock().clone()
     }
 
     /// Starts deleting the local data of a material if its generation is at most `generation`.
-    pub(super) fn free(&self, material: MaterialId, generation: Generation, scope: DropScope) {
-        if !self.freeing.lock().insert(material.clone()) {
+    pub(super) fn delete(&self, material: MaterialId, generation: Generation, scope: DeleteScope) {
+        if !self.deleting.lock().insert(material.clone()) {
             return;
         }
-        let (node, freeing) = (Arc::clone(&self.node), Arc::clone(&self.freeing));
+        let (node, deleting) = (Arc::clone(&self.node), Arc::clone(&self.deleting));
         self.node.tasks.spawn(async move {
-            let freed = match &scope {
-                DropScope::Half { keeps_upload } => free_half(&node, &material, generation, *keeps_upload).await,
-                DropScope::All { blake3 } => free(&node, &material, generation, blake3.as_deref()).await,
+            let deleted = match &scope {
+                DeleteScope::Incomplete { keeps_upload } => {
+                    delete_incomplete(&node, &material, generation, *keeps_upload).await
+                }
+                DeleteScope::All { blake3 } => delete_replica(&node, &material, generation, blake3.as_deref()).await,
             };
-            match freed {
-                Ok(()) if matches!(scope, DropScope::Half { .. }) => {}
+            match deleted {
+                Ok(()) if matches!(scope, DeleteScope::Incomplete { .. }) => {}
                 Ok(()) => drop(node.report(material.clone(), ReplicaReport::Dropped { generation })),
                 // The coordinator repeats the order.
                 Err(error) => tracing::warn!(%material, %error, "cannot delete replica"),
             }
-            freeing.lock().remove(&material);
+            deleting.lock().remove(&material);
         });
     }
 }

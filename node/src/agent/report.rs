@@ -9,22 +9,22 @@ use std::sync::{Arc, atomic::Ordering};
 use sysinfo::System;
 
 /// Samples system statistics. CPU usage is averaged since the previous sample.
-pub(super) struct Reporter {
+pub(super) struct StatsReporter {
     node: Arc<Node>,
     system: Arc<Mutex<System>>,
-    gauges: Gauges,
+    gauges: AlertGauges,
 }
 
 /// Values of the report that are exported as metrics for alerting.
 #[derive(Clone, Default)]
-struct Gauges {
+struct AlertGauges {
     disk_full: Gauge,
     damaged: Gauge,
     scrub_left: Gauge,
 }
 
-impl Gauges {
-    fn show_in(&self, metrics: &Metrics) {
+impl AlertGauges {
+    fn register(&self, metrics: &Metrics) {
         metrics.register(|registry| {
             let Self { disk_full, damaged, scrub_left } = self.clone();
             registry.register(
@@ -44,27 +44,27 @@ impl Gauges {
     }
 }
 
-impl Reporter {
+impl StatsReporter {
     pub(super) fn new(node: Arc<Node>) -> Self {
-        let gauges = Gauges::default();
-        gauges.show_in(&node.metrics);
+        let gauges = AlertGauges::default();
+        gauges.register(&node.metrics);
         Self { node, system: Arc::new(Mutex::new(System::new())), gauges }
     }
 
     /// Returns the current report. Unavailable values are zero.
     pub(super) async fn report(&self) -> NodeReport {
         let (node, system) = (Arc::clone(&self.node), Arc::clone(&self.system));
-        let looked = tokio::task::spawn_blocking(move || look(&node, &mut system.lock()));
-        let report = looked.await.unwrap_or_default();
+        let sampling = tokio::task::spawn_blocking(move || sample(&node, &mut system.lock()));
+        let report = sampling.await.unwrap_or_default();
         self.gauges.set(&report);
         report
     }
 }
 
-fn look(node: &Node, system: &mut System) -> NodeReport {
+fn sample(node: &Node, system: &mut System) -> NodeReport {
     system.refresh_cpu_usage();
     system.refresh_memory();
-    let usage = node.space.look();
+    let usage = node.space.refresh();
     if let Err(error) = &usage {
         tracing::warn!(%error, "cannot determine the free space of the data folder");
     }
@@ -73,13 +73,13 @@ fn look(node: &Node, system: &mut System) -> NodeReport {
         disk_total: usage.as_ref().map_or(0, |usage| usage.total),
         disk_free: usage.as_ref().map_or(0, |usage| usage.free),
         disk_reserve: node.space.reserve(),
-        disk_promised: node.space.promised(),
+        disk_promised: node.space.reserved_for_transfers(),
         disk_full: node.space.is_full(),
         stored,
         materials,
         damaged: node.blobs.damaged().len() as u64,
         unknown_copies: node.recovery.unknown_count(),
-        mended: node.blobs.damage().mended().get(),
+        mended: node.blobs.repair_context().repaired_groups().get(),
         scrub: node.scrub.report(stored),
         cpu: f64::from(system.global_cpu_usage() / 100.0).clamp(0.0, 1.0),
         memory_total: system.total_memory(),
@@ -87,7 +87,7 @@ fn look(node: &Node, system: &mut System) -> NodeReport {
         load: System::load_average().one,
         requests_active: node.requests_active.load(Ordering::Relaxed),
         protocol: PROTOCOL,
-        runs_max: u32::try_from(node.runs.most()).ok(),
+        runs_max: u32::try_from(node.runs.limit()).ok(),
         tiles_served: node.tiles_served.load(Ordering::Relaxed),
         uptime_s: node.started.elapsed().as_secs(),
     }

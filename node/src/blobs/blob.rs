@@ -1,12 +1,12 @@
 //! Verified reads from one replica.
 
 use super::{
-    Arrived, Damage, Manifest,
-    described::Described,
-    mend::Noted,
-    open_files::{OpenFiles, Opened, Slot},
-    pages::PAGE_LEN,
+    Manifest, ReceivedRanges, RepairContext,
+    description::CachedDescription,
+    lookup_cache::PAGE_LEN,
+    open_files::{OpenFileSlot, OpenFiles, OpenReplica},
     proof::{damaged, is_damage},
+    repair::DamageList,
     tree::{self, GROUP_LEN, Leaf},
 };
 use microtome_proto::MaterialId;
@@ -32,17 +32,17 @@ const LOOK_UP_LEN_MAX: usize = 8;
 pub(crate) struct Blob {
     /// Excludes the description, which can change.
     pub(super) manifest: Manifest,
-    pub(super) described: RwLock<Option<Described>>,
+    pub(super) described: RwLock<Option<CachedDescription>>,
     pub(super) root: Leaf,
     pub(super) folder: PathBuf,
-    slot: Arc<Slot>,
+    slot: Arc<OpenFileSlot>,
     open_files: Arc<OpenFiles>,
-    pub(super) damage: Damage,
-    pub(super) noted: Noted,
+    pub(super) repair_context: RepairContext,
+    pub(super) damage_list: DamageList,
     /// See [`ReadTracker`](super::ReadTracker).
-    read_in: AtomicU32,
+    last_read_period: AtomicU32,
     /// `None` if the replica is complete.
-    arrived: Option<Arc<Arrived>>,
+    arrived: Option<Arc<ReceivedRanges>>,
 }
 
 impl Blob {
@@ -51,17 +51,28 @@ impl Blob {
         mut manifest: Manifest,
         folder: PathBuf,
         open_files: Arc<OpenFiles>,
-        damage: Damage,
+        repair_context: RepairContext,
     ) -> Option<Self> {
         let root = manifest.root()?;
-        let described = RwLock::new(manifest.description.take().map(Described::from));
-        let noted = Noted::read(&folder);
-        let (slot, read_in) = (Arc::default(), AtomicU32::default());
-        Some(Self { manifest, described, root, folder, slot, open_files, damage, noted, read_in, arrived: None })
+        let described = RwLock::new(manifest.description.take().map(CachedDescription::from));
+        let damage_list = DamageList::read(&folder);
+        let (slot, last_read_period) = (Arc::default(), AtomicU32::default());
+        Some(Self {
+            manifest,
+            described,
+            root,
+            folder,
+            slot,
+            open_files,
+            repair_context,
+            damage_list,
+            last_read_period,
+            arrived: None,
+        })
     }
 
     /// Restricts reads to the ranges in `arrived`.
-    pub(super) fn arriving(self, arrived: Arc<Arrived>) -> Self {
+    pub(super) fn arriving(self, arrived: Arc<ReceivedRanges>) -> Self {
         Self { arrived: Some(arrived), ..self }
     }
 
@@ -101,61 +112,62 @@ impl Blob {
     /// - `InvalidData` if the data is damaged and cannot be repaired.
     /// - `NotFound` if the data has not been received yet or the replica was deleted.
     pub(crate) fn read_exact_at(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
-        let read = self.read_as_it_is(buf, offset);
+        let read = self.read_verified(buf, offset);
         if !read.as_ref().is_err_and(is_damage) {
             return read;
         }
-        self.mend_to_read(self.groups(buf.len(), offset)?).map_err(|error| match error.kind() {
+        self.repair_for_read(self.groups(buf.len(), offset)?).map_err(|error| match error.kind() {
             io::ErrorKind::NotFound => damaged("the file is missing"),
             _ => error,
         })?;
-        self.read_as_it_is(buf, offset)
+        self.read_verified(buf, offset)
     }
 
     /// Like [`Self::read_exact_at`], but only records damage for a later repair. Used for requests from other nodes, so
     /// that nodes repairing from each other cannot deadlock.
-    pub(crate) fn read_for_others(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
-        let read = self.read_as_it_is(buf, offset);
+    pub(crate) fn read_without_repair(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
+        let read = self.read_verified(buf, offset);
         if read.as_ref().is_err_and(is_damage) {
-            self.note_damage(self.groups(buf.len(), offset)?);
+            self.record_damage(self.groups(buf.len(), offset)?);
         }
         read
     }
 
-    fn read_as_it_is(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
+    fn read_verified(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
         let groups = self.groups(buf.len(), offset)?;
         let read = self.opened().and_then(|opened| match opened.read_cached(buf, offset) {
             true => Ok(()),
-            false => self.read_checking(&opened, groups, buf, offset),
+            false => self.read_and_verify_groups(&opened, groups, buf, offset),
         });
-        read.map_err(as_damage).inspect_err(|error| self.tell(error))
+        read.map_err(as_damage).inspect_err(|error| self.log_damage(error))
     }
 
     /// Records a read for idle expiry.
-    pub(crate) fn note_read(&self) {
-        self.open_files.reads.note(&self.read_in, &self.manifest.material);
+    pub(crate) fn record_read(&self) {
+        self.open_files.reads.record(&self.last_read_period, &self.manifest.material);
     }
 
     /// Marks the replica as being read until the guard is dropped.
-    pub(crate) fn reading(&self) -> Reading {
-        let reading = Reading { open_files: Arc::clone(&self.open_files), material: self.manifest.material.clone() };
-        reading.open_files.reads.begin(&reading.material);
-        reading
+    pub(crate) fn read_guard(&self) -> ReadGuard {
+        let read_guard =
+            ReadGuard { open_files: Arc::clone(&self.open_files), material: self.manifest.material.clone() };
+        read_guard.open_files.reads.start(&read_guard.material);
+        read_guard
     }
 
     /// Returns a non-blocking reader, or `None` if the files are not open. Counts as a read for idle expiry.
-    pub(crate) fn at_hand(&self) -> Option<AtHand<'_>> {
-        self.note_read();
-        Some(AtHand { blob: self, opened: self.open_files.get(&self.slot)? })
+    pub(crate) fn non_blocking(&self) -> Option<NonBlockingReader<'_>> {
+        self.record_read();
+        Some(NonBlockingReader { blob: self, opened: self.open_files.get(&self.slot)? })
     }
 
     /// Verifies and returns the serialised leaves of `groups`. Records damage for a later repair. Blocks.
     pub(crate) fn leaves(&self, groups: Range<u64>) -> io::Result<Vec<u8>> {
-        let leaves = self.opened().and_then(|opened| opened.proof.leaves_anew(groups.clone()));
+        let leaves = self.opened().and_then(|opened| opened.proof.reverified_leaves(groups.clone()));
         leaves.map(|leaves| tree::to_bytes(&leaves)).map_err(as_damage).inspect_err(|error| {
-            self.tell(error);
+            self.log_damage(error);
             if is_damage(error) {
-                self.note_damage(groups.start..groups.start + 1);
+                self.record_damage(groups.start..groups.start + 1);
             }
         })
     }
@@ -165,7 +177,7 @@ impl Blob {
         self.open_files.close(&self.slot);
     }
 
-    pub(super) fn opened(&self) -> io::Result<Arc<Opened>> {
+    pub(super) fn opened(&self) -> io::Result<Arc<OpenReplica>> {
         self.open_files.get_or_open(&self.slot, &self.folder, self.len(), &self.root)
     }
 
@@ -183,7 +195,13 @@ impl Blob {
 
     /// Groups that fit entirely in `buf` are read and verified in place. Partly requested groups go through a scratch
     /// buffer.
-    fn read_checking(&self, opened: &Opened, groups: Range<u64>, buf: &mut [u8], offset: u64) -> io::Result<()> {
+    fn read_and_verify_groups(
+        &self,
+        opened: &OpenReplica,
+        groups: Range<u64>,
+        buf: &mut [u8],
+        offset: u64,
+    ) -> io::Result<()> {
         let leaves = opened.proof.leaves(groups.clone())?;
         let end = offset + buf.len() as u64;
         let mut whole = groups.clone().filter(|&index| {
@@ -194,38 +212,38 @@ impl Blob {
         if let (Some(first), Some(last)) = (first, last) {
             let start = tree::group_range(self.len(), first).start - offset;
             let stop = tree::group_range(self.len(), last).end - offset;
-            opened.file.read_exact_at(part(buf, start..stop)?, offset + start)?;
+            opened.file.read_exact_at(slice_mut(buf, start..stop)?, offset + start)?;
         }
-        let mut beside = Vec::new();
+        let mut scratch = Vec::new();
         for (index, leaf) in groups.zip(leaves) {
             let group = tree::group_range(self.len(), index);
             if group.start >= offset && group.end <= end {
-                let bytes = part(buf, group.start - offset..group.end - offset)?;
-                self.check(opened, index, bytes, &leaf)?;
+                let bytes = slice_mut(buf, group.start - offset..group.end - offset)?;
+                self.verify_group(opened, index, bytes, &leaf)?;
                 continue;
             }
-            beside.resize((group.end - group.start) as usize, 0);
-            opened.file.read_exact_at(&mut beside, group.start)?;
-            self.check(opened, index, &beside, &leaf)?;
+            scratch.resize((group.end - group.start) as usize, 0);
+            opened.file.read_exact_at(&mut scratch, group.start)?;
+            self.verify_group(opened, index, &scratch, &leaf)?;
             let common = group.start.max(offset)..group.end.min(end);
-            let from = part(&mut beside, common.start - group.start..common.end - group.start)?;
-            part(buf, common.start - offset..common.end - offset)?.copy_from_slice(from);
+            let from = slice_mut(&mut scratch, common.start - group.start..common.end - group.start)?;
+            slice_mut(buf, common.start - offset..common.end - offset)?.copy_from_slice(from);
         }
         Ok(())
     }
 
-    fn check(&self, opened: &Opened, index: u64, bytes: &[u8], leaf: &Leaf) -> io::Result<()> {
+    fn verify_group(&self, opened: &OpenReplica, index: u64, bytes: &[u8], leaf: &Leaf) -> io::Result<()> {
         if tree::leaf(self.len(), index, bytes) != *leaf {
             let group = tree::group_range(self.len(), index);
             return Err(damaged(format!("bytes {} to {} are damaged", group.start, group.end)));
         }
-        opened.checked.found_right(index * GROUP_LEN, bytes);
+        opened.checksums.insert(index * GROUP_LEN, bytes);
         Ok(())
     }
 
-    fn tell(&self, error: &io::Error) {
+    fn log_damage(&self, error: &io::Error) {
         if is_damage(error) {
-            self.damage.reads().inc();
+            self.repair_context.damaged_reads().inc();
             tracing::error!(material = %self.manifest.material, %error, "replica is damaged on this node's disk");
         }
     }
@@ -233,24 +251,24 @@ impl Blob {
 
 /// Marks a replica as being read until dropped.
 #[derive(Debug)]
-pub(crate) struct Reading {
+pub(crate) struct ReadGuard {
     open_files: Arc<OpenFiles>,
     material: MaterialId,
 }
 
-impl Drop for Reading {
+impl Drop for ReadGuard {
     fn drop(&mut self) {
         self.open_files.reads.end(&self.material);
     }
 }
 
 /// Reads an open replica without blocking. Only verified pages in the page cache are readable.
-pub(crate) struct AtHand<'a> {
+pub(crate) struct NonBlockingReader<'a> {
     blob: &'a Blob,
-    opened: Arc<Opened>,
+    opened: Arc<OpenReplica>,
 }
 
-impl AtHand<'_> {
+impl NonBlockingReader<'_> {
     /// Size of the replica in bytes.
     pub(crate) fn len(&self) -> u64 {
         self.blob.len()
@@ -280,8 +298,8 @@ impl AtHand<'_> {
         self.read(&mut page[..len], start)?;
         pages.put(self.opened.number, number, &page);
         match page[..len].get(at..at + buf.len()) {
-            Some(wanted) => {
-                buf.copy_from_slice(wanted);
+            Some(bytes) => {
+                buf.copy_from_slice(bytes);
                 Ok(())
             }
             // The range crosses a page boundary.
@@ -300,8 +318,8 @@ impl AtHand<'_> {
 
 /// The error for a range that a clone has not received yet.
 pub(crate) fn not_arrived(range: &Range<u64>) -> io::Error {
-    let what = format!("bytes {} to {} have not arrived on this node yet", range.start, range.end);
-    io::Error::new(io::ErrorKind::NotFound, what)
+    let message = format!("bytes {} to {} have not arrived on this node yet", range.start, range.end);
+    io::Error::new(io::ErrorKind::NotFound, message)
 }
 
 /// Classifies truncation and `EIO` as damage. The requested range has already been checked against the manifest.
@@ -313,7 +331,7 @@ fn as_damage(error: io::Error) -> io::Error {
     }
 }
 
-fn part(buf: &mut [u8], range: Range<u64>) -> io::Result<&mut [u8]> {
+fn slice_mut(buf: &mut [u8], range: Range<u64>) -> io::Result<&mut [u8]> {
     let len = buf.len();
     buf.get_mut(range.start as usize..range.end as usize)
         .ok_or_else(|| io::Error::other(format!("{range:?} is outside a buffer of {len} bytes")))

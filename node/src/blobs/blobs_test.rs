@@ -1,5 +1,5 @@
 use super::*;
-use crate::disk::{direct, memory::Memory};
+use crate::disk::{aligned_buffer::AlignedBuffer, direct};
 use microtome_proto::Timestamp;
 use rustix::{
     fs::{Advice, fadvise},
@@ -62,7 +62,7 @@ pub(crate) fn incoming(blobs: &Blobs, number: u8, data: &[u8]) -> (PathBuf, Mani
 }
 
 pub(crate) fn blobs(folder: &Path, open_max: usize) -> Blobs {
-    Blobs::open(Layout::create(folder).unwrap(), open_max, Damage::default()).unwrap()
+    Blobs::open(DataLayout::create(folder).unwrap(), open_max, RepairContext::default()).unwrap()
 }
 
 pub(super) fn flip(blob: &Blob, offset: u64) {
@@ -99,9 +99,9 @@ fn any_range_is_read_correctly_on_first_and_later_reads() {
 }
 
 /// Reads without blocking. May return `None` if `RWF_NOWAIT` is unsupported or a page was evicted.
-fn at_hand<const LEN: usize>(blob: &Blob, offset: u64) -> Option<[u8; LEN]> {
+fn try_read<const LEN: usize>(blob: &Blob, offset: u64) -> Option<[u8; LEN]> {
     let mut buf = [0; LEN];
-    match blob.at_hand()?.read_exact_at(&mut buf, offset) {
+    match blob.non_blocking()?.read_exact_at(&mut buf, offset) {
         Ok(()) => Some(buf),
         Err(error) => {
             assert_eq!(error.kind(), io::ErrorKind::WouldBlock);
@@ -115,14 +115,14 @@ fn a_non_blocking_read_returns_only_verified_data() {
     let dir = tempfile::tempdir().unwrap();
     let blobs = blobs(dir.path(), 8);
     let blob = publish(&blobs, 1);
-    assert_eq!(at_hand::<100>(&blob, 20_000), None, "its files are not open");
+    assert_eq!(try_read::<100>(&blob, 20_000), None, "its files are not open");
     blob.read_exact_at(&mut [0; 100], 20_000).unwrap();
-    if let Some(read) = at_hand::<100>(&blob, 20_050) {
+    if let Some(read) = try_read::<100>(&blob, 20_050) {
         assert_eq!(read, data(1)[20_050..20_150]);
     }
-    assert_eq!(at_hand::<100>(&blob, 40_000), None, "another group");
-    assert_eq!(at_hand::<8>(&blob, 40_000), None, "another group");
-    let beyond = blob.at_hand().unwrap().read_exact_at(&mut [0; 8], LEN as u64 - 7).unwrap_err();
+    assert_eq!(try_read::<100>(&blob, 40_000), None, "another group");
+    assert_eq!(try_read::<8>(&blob, 40_000), None, "another group");
+    let beyond = blob.non_blocking().unwrap().read_exact_at(&mut [0; 8], LEN as u64 - 7).unwrap_err();
     assert_eq!(beyond.kind(), io::ErrorKind::UnexpectedEof);
 }
 
@@ -135,7 +135,7 @@ fn lookups_return_the_right_bytes_at_any_offset() {
     // Includes page boundaries and the end of the file.
     for offset in (4085..4100).chain(16_370..16_390).chain(LEN - 12..LEN - 7) {
         for _ in 0..2 {
-            if let Some(read) = at_hand::<8>(&blob, offset as u64) {
+            if let Some(read) = try_read::<8>(&blob, offset as u64) {
                 assert_eq!(read, data[offset..offset + 8], "{offset}");
             }
         }
@@ -149,12 +149,12 @@ fn lookups_in_a_reopened_replica_require_verification() {
     let blobs = blobs(dir.path(), 1);
     let (first, second) = (publish(&blobs, 1), publish(&blobs, 2));
     first.read_exact_at(&mut [0; 10], 0).unwrap();
-    at_hand::<8>(&first, 0);
+    try_read::<8>(&first, 0);
     second.read_exact_at(&mut [0; 10], 20_000).unwrap();
-    assert_eq!(at_hand::<8>(&first, 0), None, "it was closed for the other one");
-    assert_eq!(at_hand::<8>(&second, 0), None, "its first group is not checked");
+    assert_eq!(try_read::<8>(&first, 0), None, "it was closed for the other one");
+    assert_eq!(try_read::<8>(&second, 0), None, "its first group is not checked");
     first.read_exact_at(&mut [0; 10], 20_000).unwrap();
-    assert_eq!(at_hand::<8>(&first, 0), None, "its first group was checked only before");
+    assert_eq!(try_read::<8>(&first, 0), None, "its first group was checked only before");
 }
 
 #[test]
@@ -167,7 +167,7 @@ fn a_reopened_replica_is_verified_again() {
     flip(&first, 5);
     second.read_exact_at(&mut buf, 0).unwrap();
     assert_eq!(first.read_exact_at(&mut buf, 0).unwrap_err().kind(), io::ErrorKind::InvalidData);
-    assert_eq!(blobs.damage.reads().get(), 1);
+    assert_eq!(blobs.repair_context.damaged_reads().get(), 1);
 }
 
 #[test]
@@ -175,9 +175,9 @@ fn reads_through_an_old_handle_fail_after_deletion() {
     let dir = tempfile::tempdir().unwrap();
     let blobs = blobs(dir.path(), 8);
     let blob = publish(&blobs, 1);
-    assert_eq!(blobs.remove(&id(1), Generation(2), None).unwrap(), Removed::Newer);
-    assert_eq!(blobs.remove(&id(1), Generation(3), None).unwrap(), Removed::Gone);
-    assert_eq!(blobs.remove(&id(1), Generation(3), None).unwrap(), Removed::Absent);
+    assert_eq!(blobs.remove(&id(1), Generation(2), None).unwrap(), RemoveOutcome::Newer);
+    assert_eq!(blobs.remove(&id(1), Generation(3), None).unwrap(), RemoveOutcome::Deleted);
+    assert_eq!(blobs.remove(&id(1), Generation(3), None).unwrap(), RemoveOutcome::Absent);
     assert_eq!(blob.read_exact_at(&mut [0; 1], 0).unwrap_err().kind(), io::ErrorKind::NotFound);
     assert_eq!(blobs.totals(), (0, 0));
     disk::empty_trash(&blobs.layout);
@@ -194,25 +194,25 @@ fn a_replica_with_another_materials_id_moves_to_a_fallback_id() {
     // Another file arrives under the same id.
     let (folder, manifest) = incoming(&blobs, 1, &data(2));
     blobs.publish(&folder, &manifest).unwrap();
-    let own = blobs.held().into_iter().find(|held| held.material != id(1)).unwrap();
-    assert_eq!((blobs.totals().0, &own.blake3, own.material.is_random()), (2, &blake3, true));
+    let fallback = blobs.inventory().into_iter().find(|held| held.material != id(1)).unwrap();
+    assert_eq!((blobs.totals().0, &fallback.blake3, fallback.material.is_random()), (2, &blake3, true));
     drop(blobs);
 
     // A restart finds both, even after a crash between the rename and the manifest update.
-    let layout = Layout::create(dir.path()).unwrap();
+    let layout = DataLayout::create(dir.path()).unwrap();
     let manifest = Manifest { material: id(1), ..first.manifest().clone() };
-    write_manifest(&layout.material(&own.material), &manifest).unwrap();
+    write_manifest(&layout.material(&fallback.material), &manifest).unwrap();
     let blobs = tests::blobs(dir.path(), 8);
     assert_eq!(blobs.totals().0, 2);
     let mut read = vec![0; LEN];
-    blobs.get(&own.material).unwrap().read_exact_at(&mut read, 0).unwrap();
+    blobs.get(&fallback.material).unwrap().read_exact_at(&mut read, 0).unwrap();
     assert!(read == data(1));
 
     // The coordinators' response refers to the previous replica.
     assert_eq!(blobs.rename_misnamed(&id(1), &blake3).unwrap(), None);
     assert_eq!(blobs.rename_misnamed(&id(7), &blake3).unwrap(), None);
     assert!(blobs.get(&id(1)).is_some());
-    assert_eq!(blobs.remove(&id(1), Generation(9), Some("other")).unwrap(), Removed::Other);
+    assert_eq!(blobs.remove(&id(1), Generation(9), Some("other")).unwrap(), RemoveOutcome::HashMismatch);
     assert!(blobs.get(&id(1)).is_none() && blobs.totals().0 == 2);
 }
 
@@ -222,10 +222,10 @@ fn an_interrupted_move_to_the_fallback_id_can_be_retried() {
     let dir = tempfile::tempdir().unwrap();
     let blobs = blobs(dir.path(), 8);
     let blob = publish(&blobs, 1);
-    let own = blob.manifest().own_id();
-    fs::rename(blob.folder(), blobs.layout.material(&own)).unwrap();
-    assert_eq!(blobs.rename_misnamed(&id(1), &blob.manifest().blake3).unwrap(), Some(own.clone()));
-    assert_eq!(blobs.ids(), [own]);
+    let fallback = blob.manifest().fallback_id();
+    fs::rename(blob.folder(), blobs.layout.material(&fallback)).unwrap();
+    assert_eq!(blobs.rename_misnamed(&id(1), &blob.manifest().blake3).unwrap(), Some(fallback.clone()));
+    assert_eq!(blobs.ids(), [fallback]);
 }
 
 #[test]
@@ -233,19 +233,19 @@ fn a_damaged_duplicate_is_replaced_and_an_intact_one_is_kept() {
     let dir = tempfile::tempdir().unwrap();
     let blobs = blobs(dir.path(), 8);
     let blake3 = publish(&blobs, 1).manifest().blake3.clone();
-    let own = blobs.rename_misnamed(&id(1), &blake3).unwrap().unwrap();
-    let damaged = blobs.get(&own).unwrap();
+    let fallback = blobs.rename_misnamed(&id(1), &blake3).unwrap().unwrap();
+    let damaged = blobs.get(&fallback).unwrap();
     flip(&damaged, 5);
-    damaged.note_damage(0..1);
+    damaged.record_damage(0..1);
     for _ in 0..2 {
         publish(&blobs, 1);
-        assert_eq!(blobs.rename_misnamed(&id(1), &blake3).unwrap().as_ref(), Some(&own));
-        let kept = blobs.get(&own).unwrap();
+        assert_eq!(blobs.rename_misnamed(&id(1), &blake3).unwrap().as_ref(), Some(&fallback));
+        let kept = blobs.get(&fallback).unwrap();
         let mut read = vec![0; LEN];
         kept.read_exact_at(&mut read, 0).unwrap();
-        assert!(read == data(1) && !kept.is_damaged() && blobs.ids() == [own.clone()]);
+        assert!(read == data(1) && !kept.is_damaged() && blobs.ids() == [fallback.clone()]);
     }
-    assert_eq!(fs::read_dir(blobs.layout.set_aside()).unwrap().count(), 1);
+    assert_eq!(fs::read_dir(blobs.layout.quarantine()).unwrap().count(), 1);
 }
 
 #[test]
@@ -253,17 +253,18 @@ fn a_description_update_persists_and_does_not_disturb_reads() {
     let dir = tempfile::tempdir().unwrap();
     let blobs = blobs(dir.path(), 8);
     let blob = publish(&blobs, 1);
-    assert_eq!(blob.held().description, None);
+    assert_eq!(blob.inventory_entry().description, None);
     blob.read_exact_at(&mut [0; 10], 0).unwrap();
-    let description = MaterialDescription { name: "new".to_owned(), population: 3, ..blob.unknown_copy().description };
-    blobs.describe(&id(1), description.clone()).unwrap();
-    blobs.describe(&id(2), description.clone()).unwrap();
-    assert!(blobs.holds(&blob) && blob.at_hand().is_some(), "open slides and the scrub are not interrupted");
+    let description =
+        MaterialDescription { name: "new".to_owned(), population: 3, ..blob.recovery_entry().description };
+    blobs.set_description(&id(1), description.clone()).unwrap();
+    blobs.set_description(&id(2), description.clone()).unwrap();
+    assert!(blobs.holds(&blob) && blob.non_blocking().is_some(), "open slides and the scrub are not interrupted");
     let adopted = blobs.adopt(&id(1), Generation(9)).unwrap();
     let again = tests::blobs(dir.path(), 8);
     for blob in [blob, adopted, again.get(&id(1)).unwrap()] {
-        assert_eq!(blob.held().description, Some(description.fingerprint()));
-        assert_eq!((blob.name().as_str(), blob.unknown_copy().description), ("new", description.clone()));
+        assert_eq!(blob.inventory_entry().description, Some(description.fingerprint()));
+        assert_eq!((blob.name().as_str(), blob.recovery_entry().description), ("new", description.clone()));
     }
 }
 
@@ -274,7 +275,7 @@ fn a_partly_failed_deletion_can_be_retried() {
     let blobs = blobs(dir.path(), 8);
     let blob = publish(&blobs, 1);
     fs::rename(blob.folder(), blobs.layout.trash().join("moved")).unwrap();
-    assert_eq!(blobs.remove(&id(1), Generation(3), None).unwrap(), Removed::Gone);
+    assert_eq!(blobs.remove(&id(1), Generation(3), None).unwrap(), RemoveOutcome::Deleted);
     assert_eq!(blobs.totals(), (0, 0));
 }
 
@@ -284,10 +285,10 @@ fn replicas_are_loaded_after_a_restart() {
     let first = blobs(dir.path(), 8);
     publish(&first, 2);
     publish(&first, 1);
-    let held = first.held();
+    let held = first.inventory();
     drop(first);
     let again = blobs(dir.path(), 8);
-    assert_eq!(again.held(), held);
+    assert_eq!(again.inventory(), held);
     assert_eq!(again.totals(), (2, 2 * LEN as u64));
     let mut buf = vec![0; LEN];
     again.get(&id(2)).unwrap().read_exact_at(&mut buf, 0).unwrap();
@@ -308,8 +309,8 @@ fn uncached_reads_do_not_fill_the_page_cache() {
     for advice in [Advice::DontNeed, Advice::Random] {
         fadvise(&file, 0, None, advice).unwrap();
     }
-    let mut memory = Memory::default();
-    Passing::open(blob).read(&mut memory, LEN, 0).unwrap();
+    let mut memory = AlignedBuffer::default();
+    UncachedReader::open(blob).read(&mut memory, LEN, 0).unwrap();
     assert!(memory.filled(LEN) == data(1));
     // Probing a page starts reading it. A fast disk may deliver some pages in time, but not all.
     let is_cached = |page: usize| {
@@ -332,11 +333,11 @@ fn concurrent_readers_never_see_corrupted_data() {
     let is_over = || Instant::now() > until;
     std::thread::scope(|scope| {
         scope.spawn(|| {
-            let mut memory = Memory::default();
+            let mut memory = AlignedBuffer::default();
             for round in 0_usize.. {
                 let start = round * 7 % (LEN / 4096) * 4096;
                 for damage in [1, 0] {
-                    let page = memory.first(4096);
+                    let page = memory.prefix_mut(4096);
                     page.copy_from_slice(&data[start..start + 4096]);
                     page[round % 4096] ^= damage;
                     disk.write_all_at(page, start as u64).unwrap();
@@ -347,9 +348,9 @@ fn concurrent_readers_never_see_corrupted_data() {
             }
         });
         for reader in 0..4_usize {
-            let (blob, data, passing) = (&blob, &data, Passing::open(Arc::clone(&blob)));
+            let (blob, data, uncached) = (&blob, &data, UncachedReader::open(Arc::clone(&blob)));
             scope.spawn(move || {
-                let mut seen = 0;
+                let mut successes = 0;
                 for round in 0_usize.. {
                     let start = (round * 7919 + reader * 104_729) % LEN;
                     // Every fourth one reads whole groups.
@@ -357,26 +358,26 @@ fn concurrent_readers_never_see_corrupted_data() {
                     let len = [10, 3000, 40_000, 2 * GROUP][round % 4].min(LEN - start);
                     let mut buf = vec![0; len];
                     let read = match (round + reader) % 3 {
-                        0 => blob.read_for_others(&mut buf, start as u64),
+                        0 => blob.read_without_repair(&mut buf, start as u64),
                         1 => {
-                            let mut memory = Memory::default();
-                            let read = passing.read(&mut memory, len, start as u64);
+                            let mut memory = AlignedBuffer::default();
+                            let read = uncached.read(&mut memory, len, start as u64);
                             buf.copy_from_slice(memory.filled(len));
                             read
                         }
-                        _ => blob.at_hand().map_or(Err(io::ErrorKind::WouldBlock.into()), |it| {
+                        _ => blob.non_blocking().map_or(Err(io::ErrorKind::WouldBlock.into()), |it| {
                             it.read_exact_at(&mut buf, start as u64)
                         }),
                     };
                     if read.is_ok() {
                         assert!(buf == data[start..start + len], "{start} and {len} bytes");
-                        seen += 1;
+                        successes += 1;
                     }
                     if is_over() {
                         break;
                     }
                 }
-                assert!(seen > 0);
+                assert!(successes > 0);
             });
         }
     });

@@ -9,7 +9,7 @@ use std::{io, sync::Arc};
 
 impl Manifest {
     /// The id to use if the replica's id belongs to another material.
-    pub(super) fn own_id(&self) -> MaterialId {
+    pub(super) fn fallback_id(&self) -> MaterialId {
         let hash = blake3::hash(format!("{} {}", self.material, self.blake3).as_bytes());
         let bits = hash.as_bytes().iter().take(10).fold(0, |bits: u128, byte| bits << 8 | u128::from(*byte));
         MaterialId::from_random(Timestamp::from_millis(0), bits)
@@ -21,40 +21,40 @@ impl Blobs {
     /// Returns the new id, or `None` if there is no such replica. Blocks.
     pub(crate) fn rename_misnamed(&self, id: &MaterialId, blake3: &str) -> io::Result<Option<MaterialId>> {
         let _moving = self.moving.lock();
-        let judged = self.get(id).filter(|blob| blob.manifest().blake3 == blake3);
-        judged.map(|blob| self.move_misnamed(&blob)).transpose()
+        let matching = self.get(id).filter(|blob| blob.manifest().blake3 == blake3);
+        matching.map(|blob| self.move_misnamed(&blob)).transpose()
     }
 
     /// Moves a replica to its fallback id. The caller must hold `moving`.
     pub(super) fn move_misnamed(&self, blob: &Arc<Blob>) -> io::Result<MaterialId> {
-        let own = blob.manifest().own_id();
-        let to = self.layout.material(&own);
+        let new_id = blob.manifest().fallback_id();
+        let to = self.layout.material(&new_id);
         // An earlier attempt may have failed after the move.
-        let is_here = blob.folder().try_exists()?;
-        let same = self.get(&own);
-        if same.as_ref().is_some_and(|same| !same.is_damaged()) {
-            if is_here {
+        let exists = blob.folder().try_exists()?;
+        let duplicate = self.get(&new_id);
+        if duplicate.as_ref().is_some_and(|duplicate| !duplicate.is_damaged()) {
+            if exists {
                 disk::to_trash(&self.layout, blob.folder())?;
             }
         } else {
-            if is_here {
+            if exists {
                 if to.try_exists()? {
-                    disk::set_aside(&self.layout, &to, "replaced by another replica of the same file")?;
+                    disk::quarantine(&self.layout, &to, "replaced by another replica of the same file")?;
                 }
-                blob.note_again();
+                blob.flush_damage_list();
                 // `scan` handles a crash between the rename and the manifest update.
                 disk::rename(blob.folder(), &to)?;
             }
-            let manifest = Manifest { material: own.clone(), ..blob.whole_manifest() };
+            let manifest = Manifest { material: new_id.clone(), ..blob.full_manifest() };
             write_manifest(&to, &manifest)?;
             self.insert(manifest, &to)?;
-            if let Some(damaged) = same {
+            if let Some(damaged) = duplicate {
                 damaged.close();
             }
         }
-        self.held.write().remove(&blob.manifest().material);
+        self.replicas.write().remove(&blob.manifest().material);
         blob.close();
-        tracing::warn!(material = %blob.manifest().material, kept_as = %own, "renamed replica whose id belongs to another material");
-        Ok(own)
+        tracing::warn!(material = %blob.manifest().material, kept_as = %new_id, "renamed replica whose id belongs to another material");
+        Ok(new_id)
     }
 }

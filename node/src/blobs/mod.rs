@@ -9,37 +9,37 @@
 //! - `manifest.json`: hash, generation and material description.
 //! - `damaged.json`: present while groups await repair.
 
-mod arrived;
-mod bits;
+mod bit_set;
 mod blob;
-mod checked;
-mod described;
+mod description;
+mod disk_verifier;
 mod imported;
+mod lookup_cache;
 mod manifest;
-mod mend;
 mod misnamed;
 mod open_files;
-mod pages;
-mod passing;
+mod page_checksums;
 mod proof;
 mod reads;
+mod received_ranges;
+mod repair;
 mod scan;
 pub(crate) mod tree;
-mod walk;
+mod uncached_reader;
 
-pub(crate) use arrived::Arrived;
-pub(crate) use blob::{AtHand, Blob, Reading, not_arrived};
+pub(crate) use blob::{Blob, NonBlockingReader, ReadGuard, not_arrived};
+pub(crate) use disk_verifier::DiskVerifier;
 pub(crate) use imported::mark_imported;
 pub(crate) use manifest::{MANIFEST_VERSION, Manifest};
 pub(crate) use manifest::{format_hash, parse_hash};
-pub(crate) use mend::{Damage, Piece, Supply};
-pub(crate) use passing::Passing;
 pub(crate) use proof::{LEAVES, Proof, SPINE};
-pub(crate) use reads::Reads;
-pub(crate) use walk::Walk;
+pub(crate) use reads::ReadTracker;
+pub(crate) use received_ranges::ReceivedRanges;
+pub(crate) use repair::{RepairContext, RepairPiece, RepairSource};
+pub(crate) use uncached_reader::UncachedReader;
 
-use crate::disk::{self, Layout};
-use microtome_proto::{Generation, MaterialId, internal::Held, recovery::MaterialDescription};
+use crate::disk::{self, DataLayout};
+use microtome_proto::{Generation, MaterialId, internal::InventoryEntry, recovery::MaterialDescription};
 use open_files::OpenFiles;
 use parking_lot::{Mutex, RwLock};
 use std::{collections::HashMap, io, path::Path, sync::Arc, time::Duration};
@@ -51,26 +51,26 @@ pub(crate) const MANIFEST: &str = "manifest.json";
 
 /// Result of [`Blobs::remove`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Removed {
+pub(crate) enum RemoveOutcome {
     /// The replica was deleted.
-    Gone,
+    Deleted,
     /// There is no replica.
     Absent,
     /// The replica has a newer generation and was kept.
     Newer,
     /// The replica has a different hash, so it belongs to another material. It was kept under a new id.
-    Other,
+    HashMismatch,
 }
 
 /// All complete replicas on this node.
 #[derive(Debug)]
 pub(crate) struct Blobs {
-    layout: Layout,
-    held: RwLock<HashMap<MaterialId, Arc<Blob>>>,
+    layout: DataLayout,
+    replicas: RwLock<HashMap<MaterialId, Arc<Blob>>>,
     /// Serialises changes to replica folders.
     moving: Mutex<()>,
     open_files: Arc<OpenFiles>,
-    damage: Damage,
+    repair_context: RepairContext,
 }
 
 impl Blobs {
@@ -79,43 +79,43 @@ impl Blobs {
     ///
     /// # Errors
     /// Fails if the folder cannot be read or modified.
-    pub(crate) fn open(layout: Layout, open_max: usize, damage: Damage) -> io::Result<Self> {
+    pub(crate) fn open(layout: DataLayout, open_max: usize, repair_context: RepairContext) -> io::Result<Self> {
         let blobs = Self {
             layout,
-            held: RwLock::default(),
+            replicas: RwLock::default(),
             moving: Mutex::default(),
             open_files: Arc::new(OpenFiles::new(open_max)),
-            damage,
+            repair_context,
         };
         // The previous process may have crashed between a rename and its fsync. Everything in the inventory must be
         // durable.
         disk::sync_folder(&blobs.layout.materials())?;
         for (id, folder) in disk::entries(&blobs.layout, &blobs.layout.materials())? {
-            let copy = scan::copy(&id, &folder)?;
-            match copy.and_then(|(manifest, len)| Ok((blobs.blob(manifest, &folder)?, len))) {
+            let scanned = scan::inspect_replica(&id, &folder)?;
+            match scanned.and_then(|(manifest, len)| Ok((blobs.blob(manifest, &folder)?, len))) {
                 Ok((blob, len)) => {
-                    blob.note_missing(len);
-                    blobs.held.write().insert(id, Arc::new(blob));
+                    blob.record_truncation(len);
+                    blobs.replicas.write().insert(id, Arc::new(blob));
                 }
-                Err(reason) => disk::set_aside(&blobs.layout, &folder, &reason)?,
+                Err(reason) => disk::quarantine(&blobs.layout, &folder, &reason)?,
             }
         }
         Ok(blobs)
     }
 
     pub(crate) fn get(&self, id: &MaterialId) -> Option<Arc<Blob>> {
-        self.held.read().get(id).cloned()
+        self.replicas.read().get(id).cloned()
     }
 
     /// Returns the number of replicas and their total size in bytes.
     pub(crate) fn totals(&self) -> (u64, u64) {
-        let held = self.held.read();
-        (held.len() as u64, held.values().map(|blob| blob.len()).sum())
+        let replicas = self.replicas.read();
+        (replicas.len() as u64, replicas.values().map(|blob| blob.len()).sum())
     }
 
     /// Lists all replicas, sorted by material id.
-    pub(crate) fn held(&self) -> Vec<Held> {
-        let mut all: Vec<_> = self.held.read().values().map(|blob| blob.held()).collect();
+    pub(crate) fn inventory(&self) -> Vec<InventoryEntry> {
+        let mut all: Vec<_> = self.replicas.read().values().map(|blob| blob.inventory_entry()).collect();
         all.sort_unstable_by(|a, b| a.material.cmp(&b.material));
         all
     }
@@ -142,7 +142,12 @@ impl Blobs {
     }
 
     /// Returns a readable view of the incomplete replica in `folder`, limited to the ranges in `arrived`.
-    pub(crate) fn arriving(&self, manifest: Manifest, folder: &Path, arrived: Arc<Arrived>) -> Option<Arc<Blob>> {
+    pub(crate) fn arriving(
+        &self,
+        manifest: Manifest,
+        folder: &Path,
+        arrived: Arc<ReceivedRanges>,
+    ) -> Option<Arc<Blob>> {
         Some(Arc::new(self.blob(manifest, folder).ok()?.arriving(arrived)))
     }
 
@@ -153,82 +158,87 @@ impl Blobs {
         if blob.manifest().generation >= generation {
             return Ok(blob);
         }
-        let manifest = Manifest { generation, ..blob.whole_manifest() };
+        let manifest = Manifest { generation, ..blob.full_manifest() };
         write_manifest(blob.folder(), &manifest)?;
         // The new `Blob` loads the damage list from disk.
-        blob.note_again();
+        blob.flush_damage_list();
         blob.close();
         self.insert(manifest, blob.folder())
     }
 
     /// Updates the stored material description if the replica exists. Blocks.
-    pub(crate) fn describe(&self, id: &MaterialId, description: MaterialDescription) -> io::Result<()> {
+    pub(crate) fn set_description(&self, id: &MaterialId, description: MaterialDescription) -> io::Result<()> {
         let _moving = self.moving.lock();
         let Some(blob) = self.get(id) else { return Ok(()) };
-        let manifest = blob.whole_manifest();
+        let manifest = blob.full_manifest();
         if manifest.description.as_ref() != Some(&description) {
             let described = Manifest { description: Some(description.clone()), ..manifest };
             write_manifest(blob.folder(), &described)?;
-            blob.describe(description);
+            blob.set_description(description);
         }
         Ok(())
     }
 
     /// Lists replicas with known damage.
     pub(crate) fn damaged(&self) -> Vec<Arc<Blob>> {
-        self.held.read().values().filter(|blob| blob.is_damaged()).cloned().collect()
+        self.replicas.read().values().filter(|blob| blob.is_damaged()).cloned().collect()
     }
 
     /// Lists upload parts.
     pub(crate) fn parts(&self) -> Vec<Arc<Blob>> {
-        self.held.read().values().filter(|blob| blob.manifest().is_partial()).cloned().collect()
+        self.replicas.read().values().filter(|blob| blob.manifest().is_partial()).cloned().collect()
     }
 
     /// Moves a replica to the trash if its generation is at most `generation`. If `blake3` is given and differs, moves
     /// it to a new id instead. Blocks.
-    pub(crate) fn remove(&self, id: &MaterialId, generation: Generation, blake3: Option<&str>) -> io::Result<Removed> {
+    pub(crate) fn remove(
+        &self,
+        id: &MaterialId,
+        generation: Generation,
+        blake3: Option<&str>,
+    ) -> io::Result<RemoveOutcome> {
         let _moving = self.moving.lock();
-        let Some(blob) = self.get(id) else { return Ok(Removed::Absent) };
+        let Some(blob) = self.get(id) else { return Ok(RemoveOutcome::Absent) };
         if blob.manifest().generation > generation {
-            return Ok(Removed::Newer);
+            return Ok(RemoveOutcome::Newer);
         }
         if blake3.is_some_and(|blake3| *blake3 != blob.manifest().blake3) {
             self.move_misnamed(&blob)?;
-            return Ok(Removed::Other);
+            return Ok(RemoveOutcome::HashMismatch);
         }
         match disk::to_trash(&self.layout, blob.folder()) {
             // An earlier attempt moved it, but the fsync failed.
             Err(error) if error.kind() == io::ErrorKind::NotFound => disk::sync_folder(&self.layout.materials())?,
             moved => moved?,
         }
-        self.held.write().remove(id);
+        self.replicas.write().remove(id);
         blob.close();
-        Ok(Removed::Gone)
+        Ok(RemoveOutcome::Deleted)
     }
 
     /// Whether `blob` is still the current replica of its material.
     pub(crate) fn holds(&self, blob: &Arc<Blob>) -> bool {
-        self.get(&blob.manifest().material).is_some_and(|held| Arc::ptr_eq(&held, blob))
+        self.get(&blob.manifest().material).is_some_and(|current| Arc::ptr_eq(&current, blob))
     }
 
     /// Quarantines an unrepairable replica. Returns `false` if it is no longer current. Blocks.
-    pub(crate) fn give_up(&self, blob: &Arc<Blob>, reason: &str) -> io::Result<bool> {
+    pub(crate) fn quarantine(&self, blob: &Arc<Blob>, reason: &str) -> io::Result<bool> {
         let _moving = self.moving.lock();
         if !self.holds(blob) {
             return Ok(false);
         }
-        match disk::set_aside(&self.layout, blob.folder(), reason) {
+        match disk::quarantine(&self.layout, blob.folder(), reason) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             _ => {}
         }
-        self.held.write().remove(&blob.manifest().material);
+        self.replicas.write().remove(&blob.manifest().material);
         blob.close();
         Ok(true)
     }
 
     /// Returns the sorted material ids of all replicas.
     pub(crate) fn ids(&self) -> Vec<MaterialId> {
-        let mut ids: Vec<_> = self.held.read().keys().cloned().collect();
+        let mut ids: Vec<_> = self.replicas.read().keys().cloned().collect();
         ids.sort_unstable();
         ids
     }
@@ -238,27 +248,27 @@ impl Blobs {
         self.open_files.close_opened_before(age);
     }
 
-    pub(crate) fn reads(&self) -> &Reads {
+    pub(crate) fn reads(&self) -> &ReadTracker {
         &self.open_files.reads
     }
 
-    pub(crate) fn damage(&self) -> &Damage {
-        &self.damage
+    pub(crate) fn repair_context(&self) -> &RepairContext {
+        &self.repair_context
     }
 
     fn insert(&self, manifest: Manifest, folder: &Path) -> io::Result<Arc<Blob>> {
         let id = manifest.material.clone();
         let blob = Arc::new(self.blob(manifest, folder).map_err(io::Error::other)?);
-        self.held.write().insert(id, Arc::clone(&blob));
+        self.replicas.write().insert(id, Arc::clone(&blob));
         if blob.is_damaged() {
             // A read found damage while the clone was in progress.
-            self.damage.notice();
+            self.repair_context.notify_damage();
         }
         Ok(blob)
     }
 
     fn blob(&self, manifest: Manifest, folder: &Path) -> Result<Blob, String> {
-        Blob::new(manifest, folder.to_owned(), Arc::clone(&self.open_files), self.damage.clone())
+        Blob::new(manifest, folder.to_owned(), Arc::clone(&self.open_files), self.repair_context.clone())
             .ok_or_else(|| "the manifest has no valid BLAKE3 hash".to_owned())
     }
 }
@@ -273,5 +283,5 @@ fn write_manifest(folder: &Path, manifest: &Manifest) -> io::Result<()> {
 pub(crate) mod tests;
 
 #[cfg(test)]
-#[path = "mend_test.rs"]
-mod mend_tests;
+#[path = "repair_test.rs"]
+mod repair_tests;

@@ -2,10 +2,10 @@
 
 use super::{
     FILE, MANIFEST,
-    checked::{Checked, PAGE_LEN},
-    pages::Pages,
+    lookup_cache::LookupCache,
+    page_checksums::{PAGE_LEN, PageChecksums},
     proof::{Proof, damaged},
-    reads::Reads,
+    reads::ReadTracker,
     tree,
 };
 use parking_lot::{Mutex, RwLock};
@@ -32,29 +32,29 @@ thread_local! {
 
 /// A replica's open files, and the checksums of the pages verified since opening.
 #[derive(Debug)]
-pub(super) struct Opened {
+pub(super) struct OpenReplica {
     /// Unique id, used as the key in the lookup cache.
     pub(super) number: u64,
     pub(super) file: File,
     pub(super) proof: Proof,
-    pub(super) checked: Checked,
+    pub(super) checksums: PageChecksums,
     size: u64,
-    since: Instant,
+    opened_at: Instant,
 }
 
-impl Opened {
+impl OpenReplica {
     /// Fills `buf` from `offset` if the pages are in the page cache and match their checksums.
     pub(super) fn read_cached(&self, buf: &mut [u8], offset: u64) -> bool {
         let end = offset + buf.len() as u64;
         let (first, last) = (offset / PAGE_LEN * PAGE_LEN, end.next_multiple_of(PAGE_LEN).min(self.size));
-        if buf.is_empty() || !self.checked.knows(&(first..last)) {
+        if buf.is_empty() || !self.checksums.covers(&(first..last)) {
             return buf.is_empty();
         }
-        EDGES.with_borrow_mut(|[before, behind]| {
-            let (before, behind) = (&mut before[..(offset - first) as usize], &mut behind[..(last - end) as usize]);
-            let parts = &mut [IoSliceMut::new(before), IoSliceMut::new(buf), IoSliceMut::new(behind)];
+        EDGES.with_borrow_mut(|[before, after]| {
+            let (before, after) = (&mut before[..(offset - first) as usize], &mut after[..(last - end) as usize]);
+            let parts = &mut [IoSliceMut::new(before), IoSliceMut::new(buf), IoSliceMut::new(after)];
             let read = preadv2(&self.file, parts, first, ReadWriteFlags::NOWAIT);
-            read.is_ok_and(|read| read as u64 == last - first) && self.checked.are_right(first, [before, buf, behind])
+            read.is_ok_and(|read| read as u64 == last - first) && self.checksums.matches(first, [before, buf, after])
         })
     }
 
@@ -66,15 +66,15 @@ impl Opened {
         })?;
         // Tile reads are scattered, so readahead rarely helps.
         let _ = fadvise(&file, 0, None, Advice::Random);
-        let checked = Checked::new(size);
-        Ok(Self { number, file, proof: Proof::open(folder, size, root)?, checked, size, since: Instant::now() })
+        let checksums = PageChecksums::new(size);
+        Ok(Self { number, file, proof: Proof::open(folder, size, root)?, checksums, size, opened_at: Instant::now() })
     }
 }
 
 /// A replica's entry in the cache.
 #[derive(Debug, Default)]
-pub(super) struct Slot {
-    opened: RwLock<Option<Arc<Opened>>>,
+pub(super) struct OpenFileSlot {
+    opened: RwLock<Option<Arc<OpenReplica>>>,
     used: AtomicU64,
 }
 
@@ -84,9 +84,9 @@ pub(super) struct Slot {
 pub(super) struct OpenFiles {
     max: usize,
     clock: AtomicU64,
-    open: Mutex<Vec<Arc<Slot>>>,
-    pub(super) pages: Pages,
-    pub(super) reads: Reads,
+    open: Mutex<Vec<Arc<OpenFileSlot>>>,
+    pub(super) pages: LookupCache,
+    pub(super) reads: ReadTracker,
 }
 
 impl OpenFiles {
@@ -95,13 +95,13 @@ impl OpenFiles {
             max: max.max(1),
             clock: AtomicU64::new(1),
             open: Mutex::default(),
-            pages: Pages::default(),
-            reads: Reads::default(),
+            pages: LookupCache::default(),
+            reads: ReadTracker::default(),
         }
     }
 
     /// Returns the slot's files if they are open. Never blocks.
-    pub(super) fn get(&self, slot: &Slot) -> Option<Arc<Opened>> {
+    pub(super) fn get(&self, slot: &OpenFileSlot) -> Option<Arc<OpenReplica>> {
         let opened = slot.opened.try_read()?.clone()?;
         // Store only on change, to avoid cache line contention between connection threads.
         let now = self.clock.load(Ordering::Relaxed);
@@ -113,29 +113,29 @@ impl OpenFiles {
 
     pub(super) fn get_or_open(
         &self,
-        slot: &Arc<Slot>,
+        slot: &Arc<OpenFileSlot>,
         folder: &Path,
         size: u64,
         root: &tree::Leaf,
-    ) -> io::Result<Arc<Opened>> {
+    ) -> io::Result<Arc<OpenReplica>> {
         if let Some(opened) = self.get(slot) {
             return Ok(opened);
         }
-        let mut place = slot.opened.write();
-        if let Some(opened) = place.as_ref() {
+        let mut guard = slot.opened.write();
+        if let Some(opened) = guard.as_ref() {
             return Ok(Arc::clone(opened));
         }
         let now = self.clock.fetch_add(1, Ordering::Relaxed) + 1;
-        let opened = Arc::new(Opened::open(now, folder, size, root)?);
-        *place = Some(Arc::clone(&opened));
-        drop(place);
+        let opened = Arc::new(OpenReplica::open(now, folder, size, root)?);
+        *guard = Some(Arc::clone(&opened));
+        drop(guard);
         slot.used.store(now, Ordering::Relaxed);
         self.admit(Arc::clone(slot));
         Ok(opened)
     }
 
     /// Closes the slot's files once the last read has finished.
-    pub(super) fn close(&self, slot: &Arc<Slot>) {
+    pub(super) fn close(&self, slot: &Arc<OpenFileSlot>) {
         slot.opened.write().take();
         self.open.lock().retain(|other| !Arc::ptr_eq(other, slot));
     }
@@ -144,14 +144,14 @@ impl OpenFiles {
     pub(super) fn close_opened_before(&self, age: Duration) {
         self.open.lock().retain(|slot| {
             let mut opened = slot.opened.write();
-            if opened.as_ref().is_some_and(|opened| opened.since.elapsed() > age) {
+            if opened.as_ref().is_some_and(|opened| opened.opened_at.elapsed() > age) {
                 *opened = None;
             }
             opened.is_some()
         });
     }
 
-    fn admit(&self, slot: Arc<Slot>) {
+    fn admit(&self, slot: Arc<OpenFileSlot>) {
         let mut open = self.open.lock();
         if open.len() >= self.max {
             open.sort_by_key(|slot| std::cmp::Reverse(slot.used.load(Ordering::Relaxed)));

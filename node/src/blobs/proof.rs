@@ -6,7 +6,7 @@
 
 use super::{
     FILE,
-    bits::Bits,
+    bit_set::AtomicBitSet,
     tree::{self, BLOCK_GROUPS, LEAF_LEN, Leaf},
 };
 use crate::disk;
@@ -23,16 +23,16 @@ pub(crate) struct Proof {
     size: u64,
     leaves: File,
     spine: Vec<Leaf>,
-    proven: Bits,
+    verified_blocks: AtomicBitSet,
 }
 
 /// The data on disk differs from the data that was written.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub(crate) struct Damaged(pub(crate) String);
+pub(crate) struct DamageError(pub(crate) String);
 
-pub(crate) fn damaged(what: impl Into<String>) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, Damaged(what.into()))
+pub(crate) fn damaged(message: impl Into<String>) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, DamageError(message.into()))
 }
 
 /// Whether the error indicates damaged data.
@@ -54,9 +54,9 @@ impl Proof {
         }
         let spine = match stored_spine(folder, size, root)? {
             Some(spine) => spine,
-            None => spine_again(folder, &leaves, size, root)?,
+            None => rebuild_spine(folder, &leaves, size, root)?,
         };
-        Ok(Self { size, leaves, spine, proven: Bits::new(tree::block_count(size)) })
+        Ok(Self { size, leaves, spine, verified_blocks: AtomicBitSet::new(tree::block_count(size)) })
     }
 
     /// The verified spine.
@@ -71,29 +71,29 @@ impl Proof {
     }
 
     /// Returns the leaves of `groups`, always verifying their blocks.
-    pub(crate) fn leaves_anew(&self, groups: Range<u64>) -> io::Result<Vec<Leaf>> {
+    pub(crate) fn reverified_leaves(&self, groups: Range<u64>) -> io::Result<Vec<Leaf>> {
         self.read(groups, false)
     }
 
-    fn read(&self, groups: Range<u64>, trusts: bool) -> io::Result<Vec<Leaf>> {
-        let mut wanted = Vec::new();
+    fn read(&self, groups: Range<u64>, skip_verified: bool) -> io::Result<Vec<Leaf>> {
+        let mut result = Vec::new();
         for index in groups.start / BLOCK_GROUPS..groups.end.div_ceil(BLOCK_GROUPS) {
             let block = tree::block_range(self.size, index);
             let part = groups.start.max(block.start)..groups.end.min(block.end);
-            if trusts && self.proven.get(index) {
-                wanted.extend(read_leaves(&self.leaves, part)?);
+            if skip_verified && self.verified_blocks.get(index) {
+                result.extend(read_leaves(&self.leaves, part)?);
                 continue;
             }
             let all = read_leaves(&self.leaves, block.clone())?;
-            let place = usize::try_from(index).unwrap_or(usize::MAX);
-            if self.spine.get(place) != Some(&tree::block(self.size, &all)) {
+            let position = usize::try_from(index).unwrap_or(usize::MAX);
+            if self.spine.get(position) != Some(&tree::block(self.size, &all)) {
                 return Err(damaged(format!("block {index} of the hash tree is damaged")));
             }
-            self.proven.set(index);
+            self.verified_blocks.set(index);
             let part = (part.start - block.start) as usize..(part.end - block.start) as usize;
-            wanted.extend_from_slice(all.get(part).unwrap_or_default());
+            result.extend_from_slice(all.get(part).unwrap_or_default());
         }
-        Ok(wanted)
+        Ok(result)
     }
 }
 
@@ -115,13 +115,13 @@ fn stored_spine(folder: &Path, size: u64, root: &Leaf) -> io::Result<Option<Vec<
         Err(error) => return Err(error),
     };
     let spine = tree::from_bytes(&bytes);
-    let whole = bytes.len() as u64 == tree::block_count(size) * LEAF_LEN;
-    Ok((whole && tree::root(&spine) == *root).then_some(spine))
+    let is_complete = bytes.len() as u64 == tree::block_count(size) * LEAF_LEN;
+    Ok((is_complete && tree::root(&spine) == *root).then_some(spine))
 }
 
 /// Rebuilds a missing or damaged spine from the leaves.
-fn spine_again(folder: &Path, leaves: &File, size: u64, root: &Leaf) -> io::Result<Vec<Leaf>> {
-    let spine = spine_of(leaves, size)?;
+fn rebuild_spine(folder: &Path, leaves: &File, size: u64, root: &Leaf) -> io::Result<Vec<Leaf>> {
+    let spine = compute_spine(leaves, size)?;
     if tree::root(&spine) != *root {
         return Err(damaged("the hash tree is damaged"));
     }
@@ -131,7 +131,7 @@ fn spine_again(folder: &Path, leaves: &File, size: u64, root: &Leaf) -> io::Resu
 }
 
 /// Computes the spine from all leaves.
-fn spine_of(leaves: &File, size: u64) -> io::Result<Vec<Leaf>> {
+fn compute_spine(leaves: &File, size: u64) -> io::Result<Vec<Leaf>> {
     let mut spine = Vec::new();
     for index in 0..tree::block_count(size) {
         spine.push(tree::block(size, &read_leaves(leaves, tree::block_range(size, index))?));

@@ -10,7 +10,7 @@ use std::{
 
 /// Materials read since the last [`take`](Self::take), and reads in progress.
 #[derive(Debug)]
-pub(crate) struct Reads {
+pub(crate) struct ReadTracker {
     /// Incremented by each `take`. Only a replica's first read in a period takes the lock. Later reads just compare two
     /// numbers.
     period: AtomicU32,
@@ -19,15 +19,15 @@ pub(crate) struct Reads {
     open: Mutex<BTreeMap<MaterialId, usize>>,
 }
 
-impl Default for Reads {
+impl Default for ReadTracker {
     fn default() -> Self {
         Self { period: AtomicU32::new(1), fresh: Mutex::default(), open: Mutex::default() }
     }
 }
 
-impl Reads {
+impl ReadTracker {
     /// Records a read. `last` is the period of the replica's previous read.
-    pub(super) fn note(&self, last: &AtomicU32, material: &MaterialId) {
+    pub(super) fn record(&self, last: &AtomicU32, material: &MaterialId) {
         let period = self.period.load(Ordering::Relaxed);
         if last.load(Ordering::Relaxed) != period {
             last.store(period, Ordering::Relaxed);
@@ -35,7 +35,7 @@ impl Reads {
         }
     }
 
-    pub(super) fn begin(&self, material: &MaterialId) {
+    pub(super) fn start(&self, material: &MaterialId) {
         *self.open.lock().entry(material.clone()).or_default() += 1;
     }
 
@@ -74,8 +74,8 @@ mod tests {
 
     #[test]
     fn a_read_is_reported_once_per_period() {
-        let (reads, copies) = (Reads::default(), [AtomicU32::default(), AtomicU32::default()]);
-        let read = |nth: usize| reads.note(&copies[nth], &format!("m-{nth}").parse().unwrap());
+        let (reads, replicas) = (ReadTracker::default(), [AtomicU32::default(), AtomicU32::default()]);
+        let read = |nth: usize| reads.record(&replicas[nth], &format!("m-{nth}").parse().unwrap());
         assert_eq!(reads.take(), ids(&[]));
         read(1);
         read(1);
@@ -88,9 +88,9 @@ mod tests {
 
     #[test]
     fn a_material_is_in_use_until_its_last_read_ends() {
-        let (reads, material) = (Reads::default(), "m-1".parse().unwrap());
-        reads.begin(&material);
-        reads.begin(&material);
+        let (reads, material) = (ReadTracker::default(), "m-1".parse().unwrap());
+        reads.start(&material);
+        reads.start(&material);
         reads.end(&material);
         assert_eq!(reads.open(), ids(&[1]));
         reads.take();

@@ -142,13 +142,13 @@ pub(crate) struct LeafHasher {
     size: u64,
     offset: u64,
     /// State of the incomplete group. Boxed because a hasher takes 2 KB.
-    begun: Option<Box<Hasher>>,
+    partial_group: Option<Box<Hasher>>,
 }
 
 impl LeafHasher {
     /// Starts at group `index` of a file of `size` bytes.
     pub(crate) fn new(size: u64, index: u64) -> Self {
-        Self { size, offset: group_range(size, index).start, begun: None }
+        Self { size, offset: group_range(size, index).start, partial_group: None }
     }
 
     /// File offset of the next byte.
@@ -161,13 +161,13 @@ impl LeafHasher {
         while !bytes.is_empty() && self.offset < self.size {
             let index = self.offset / GROUP_LEN;
             let group = group_range(self.size, index);
-            let wanted = usize::try_from(group.end - self.offset).unwrap_or(usize::MAX);
-            let (piece, rest) = bytes.split_at(wanted.min(bytes.len()));
-            let completes = piece.len() == wanted;
+            let remaining = usize::try_from(group.end - self.offset).unwrap_or(usize::MAX);
+            let (piece, rest) = bytes.split_at(remaining.min(bytes.len()));
+            let completes = piece.len() == remaining;
             if completes && self.offset == group.start {
                 done(leaf(self.size, index, piece));
             } else {
-                let hasher = self.begun.get_or_insert_with(|| {
+                let hasher = self.partial_group.get_or_insert_with(|| {
                     let mut hasher = Box::new(Hasher::new());
                     hasher.set_input_offset(group.start);
                     hasher
@@ -175,7 +175,7 @@ impl LeafHasher {
                 hasher.update(piece);
                 if completes {
                     done(finished(self.size, hasher));
-                    self.begun = None;
+                    self.partial_group = None;
                 }
             }
             self.offset += piece.len() as u64;
@@ -184,8 +184,8 @@ impl LeafHasher {
     }
 
     /// Returns the provisional leaf and the length of the incomplete group.
-    pub(crate) fn begun(&self) -> Option<(Leaf, u64)> {
-        self.begun.as_ref().map(|hasher| (finished(self.size, hasher), hasher.count()))
+    pub(crate) fn partial_group(&self) -> Option<(Leaf, u64)> {
+        self.partial_group.as_ref().map(|hasher| (finished(self.size, hasher), hasher.count()))
     }
 }
 
@@ -268,7 +268,7 @@ mod tests {
             let data = bytes(40_000_usize.min(size as usize));
             let mut hasher = LeafHasher::new(size, 0);
             hasher.update(&data[..39_000_usize.min(data.len() - 1)], |_| ());
-            let (found, len) = hasher.begun().unwrap();
+            let (found, len) = hasher.partial_group().unwrap();
             let index = hasher.offset() / GROUP_LEN;
             let start = (index * GROUP_LEN) as usize;
             assert_eq!(found, leaf(size, index, &data[start..start + len as usize]));

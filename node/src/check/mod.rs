@@ -5,10 +5,10 @@
 //! file, rejects it, or is unavailable, which counts as neither. A check must never modify the file.
 
 mod program;
-mod refused;
+mod rejections;
 mod service;
 
-pub(crate) use refused::{Refused, problem};
+pub(crate) use rejections::{RecentRejections, problem};
 
 use http::Uri;
 use microtome_proto::{MaterialId, limits::CHECK_REASON_LEN_MAX, material::CheckResult};
@@ -34,9 +34,9 @@ pub struct CheckConfig {
     /// URL of a check service, which receives a POST request.
     pub url: Option<String>,
     /// Timeout, applied separately to the program and the service.
-    pub within: Duration,
+    pub timeout: Duration,
     /// Maximum number of concurrent checks.
-    pub at_once: usize,
+    pub concurrency: usize,
 }
 
 impl CheckConfig {
@@ -45,13 +45,13 @@ impl CheckConfig {
     /// # Errors
     /// Returns a message if the URL is unusable.
     pub fn check_url(url: &str) -> Result<(), String> {
-        microtome_server::outside::address(url).map(drop)
+        microtome_server::outbound::parse_url(url).map(drop)
     }
 }
 
 /// The upload to check.
 #[derive(Debug, Clone, Serialize)]
-pub(crate) struct Subject {
+pub(crate) struct CheckSubject {
     pub(crate) id: MaterialId,
     pub(crate) name: String,
     pub(crate) size: u64,
@@ -68,77 +68,77 @@ pub(crate) struct Subject {
 
 /// Result of a check.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum CheckVerdict {
     /// The file may be published.
     Accepted,
     /// The file may be published, but the program skipped it for the given reason.
     NotScanned(String),
     /// The file is rejected for the given reason.
-    Refused(String),
+    Rejected(String),
 }
 
 /// The check reached no verdict, for the given reason.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Untold(pub(crate) String);
+pub(crate) struct CheckUnavailable(pub(crate) String);
 
 /// Runs the configured checks.
-pub(crate) struct Checks {
+pub(crate) struct UploadChecker {
     config: CheckConfig,
-    turns: Semaphore,
-    refused: Refused,
+    permits: Semaphore,
+    rejections: RecentRejections,
 }
 
-impl Checks {
+impl UploadChecker {
     pub(crate) fn new(config: CheckConfig) -> Self {
-        let turns = Semaphore::new(config.at_once.max(1));
-        Self { config, turns, refused: Refused::default() }
+        let permits = Semaphore::new(config.concurrency.max(1));
+        Self { config, permits, rejections: RecentRejections::default() }
     }
 
     /// Maximum duration of a check, excluding time in the queue.
-    pub(crate) fn within(&self) -> Duration {
-        self.config.within * 2
+    pub(crate) fn total_timeout(&self) -> Duration {
+        self.config.timeout * 2
     }
 
-    pub(crate) fn refused(&self) -> &Refused {
-        &self.refused
+    pub(crate) fn rejections(&self) -> &RecentRejections {
+        &self.rejections
     }
 
     /// Waits for a permit and checks the file. Dropping the future cancels the check.
-    pub(crate) async fn judge(&self, subject: &Subject) -> Result<Verdict, Untold> {
-        let _turn = self.turns.acquire().await.map_err(|error| Untold(error.to_string()))?;
+    pub(crate) async fn check(&self, subject: &CheckSubject) -> Result<CheckVerdict, CheckUnavailable> {
+        let _permit = self.permits.acquire().await.map_err(|error| CheckUnavailable(error.to_string()))?;
         let by_program = match self.config.program.is_empty() {
-            true => Verdict::Accepted,
+            true => CheckVerdict::Accepted,
             false => program::run(&self.config, subject).await?,
         };
         match &self.config.url {
-            Some(url) if !matches!(by_program, Verdict::Refused(_)) => {
-                let by_service = service::ask(url, subject, self.config.within).await?;
-                Ok(if by_service == Verdict::Accepted { by_program } else { by_service })
+            Some(url) if !matches!(by_program, CheckVerdict::Rejected(_)) => {
+                let by_service = service::call(url, subject, self.config.timeout).await?;
+                Ok(if by_service == CheckVerdict::Accepted { by_program } else { by_service })
             }
             _ => Ok(by_program),
         }
     }
 
     /// Returns the check result that the API shows for an accepted file.
-    pub(crate) fn result(&self, verdict: &Verdict) -> CheckResult {
+    pub(crate) fn result(&self, verdict: &CheckVerdict) -> CheckResult {
         let program = self.config.program.first().and_then(|program| Path::new(program).file_name());
         let program = program.map(|name| name.to_string_lossy().into_owned());
         let service = self.config.url.as_ref().and_then(|url| url.parse::<Uri>().ok()?.host().map(str::to_owned));
         let not_scanned = match verdict {
-            Verdict::NotScanned(reason) => Some(reason.clone()),
-            Verdict::Accepted | Verdict::Refused(_) => None,
+            CheckVerdict::NotScanned(reason) => Some(reason.clone()),
+            CheckVerdict::Accepted | CheckVerdict::Rejected(_) => None,
         };
         CheckResult { by: program.into_iter().chain(service).collect(), not_scanned }
     }
 }
 
 /// Returns the end of a check's output as one line of limited length without control characters.
-fn reason(said: &str) -> String {
-    let plain = said.chars().map(|c| if c.is_control() { ' ' } else { c });
+fn reason(output: &str) -> String {
+    let plain = output.chars().map(|c| if c.is_control() { ' ' } else { c });
     let words = plain.collect::<String>().split_whitespace().collect::<Vec<_>>().join(" ");
-    let begin = words.len().saturating_sub(CHECK_REASON_LEN_MAX);
-    let begin = (begin..=words.len()).find(|at| words.is_char_boundary(*at)).unwrap_or(words.len());
-    words.get(begin..).unwrap_or_default().to_owned()
+    let start = words.len().saturating_sub(CHECK_REASON_LEN_MAX);
+    let start = (start..=words.len()).find(|at| words.is_char_boundary(*at)).unwrap_or(words.len());
+    words.get(start..).unwrap_or_default().to_owned()
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@
 //! other status is inconclusive. By default 1 to 125 reject, because shells use higher values for missing or killed
 //! programs. For ClamAV only 1 rejects, because 2 means an error.
 
-use super::{CheckConfig, Subject, Untold, Verdict, reason};
+use super::{CheckConfig, CheckSubject, CheckUnavailable, CheckVerdict, reason};
 use microtome_proto::limits::CHECK_REASON_LEN_MAX;
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::{collections::VecDeque, env, path::Path, process::Stdio, time::Duration};
@@ -14,22 +14,22 @@ use tokio::{
 };
 
 /// How long to wait for output from child processes that outlive the program.
-const OUTPUT_WITHIN: Duration = Duration::from_secs(1);
+const OUTPUT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// ClamAV's scanners.
 const CLAMAV: [&str; 2] = ["clamdscan", "clamscan"];
 
 /// The end of a program's output.
-struct Output {
+struct OutputTail {
     text: String,
     /// False if earlier output was discarded.
-    is_whole: bool,
+    is_complete: bool,
 }
 
 /// Kills the program's process group when dropped.
-struct Group(Option<Pid>);
+struct ProcessGroupGuard(Option<Pid>);
 
-impl Drop for Group {
+impl Drop for ProcessGroupGuard {
     fn drop(&mut self) {
         if let Some(group) = self.0 {
             // Fails harmlessly if all processes have exited.
@@ -43,9 +43,10 @@ impl Drop for Group {
 ///
 /// # Errors
 /// Fails if the program cannot start, is killed, times out or exits with an inconclusive status.
-pub(super) async fn run(config: &CheckConfig, subject: &Subject) -> Result<Verdict, Untold> {
-    let (program, arguments) = config.program.split_first().ok_or_else(|| Untold("no check program is configured".to_owned()))?;
-    let within = config.within;
+pub(super) async fn run(config: &CheckConfig, subject: &CheckSubject) -> Result<CheckVerdict, CheckUnavailable> {
+    let (program, arguments) =
+        config.program.split_first().ok_or_else(|| CheckUnavailable("no check program is configured".to_owned()))?;
+    let timeout = config.timeout;
     let path = subject.path.to_string_lossy();
     let filled =
         arguments.iter().map(|argument| argument.replace("{file}", &path).replace("{id}", subject.id.as_str()));
@@ -69,85 +70,89 @@ pub(super) async fn run(config: &CheckConfig, subject: &Subject) -> Result<Verdi
     ] {
         command.env(name, value.replace('\0', " "));
     }
-    let mut child = command.spawn().map_err(|error| Untold(format!("{program} cannot be started: {error}")))?;
-    let group = Group(child.id().and_then(|id| Pid::from_raw(id.cast_signed())));
-    let ended = tokio::time::timeout(within, watch(&mut child, group)).await;
-    let (code, said) = match ended {
-        Ok(ended) => ended.map_err(|error| Untold(format!("{program}: {error}")))?,
+    let mut child =
+        command.spawn().map_err(|error| CheckUnavailable(format!("{program} cannot be started: {error}")))?;
+    let group = ProcessGroupGuard(child.id().and_then(|id| Pid::from_raw(id.cast_signed())));
+    let ended = tokio::time::timeout(timeout, wait_with_output(&mut child, group)).await;
+    let (code, output) = match ended {
+        Ok(ended) => ended.map_err(|error| CheckUnavailable(format!("{program}: {error}")))?,
         Err(_) => {
-            return Err(Untold(format!("{program} did not finish within {} s and was killed", within.as_secs_f32())));
+            return Err(CheckUnavailable(format!(
+                "{program} did not finish within {} s and was killed",
+                timeout.as_secs_f32()
+            )));
         }
     };
     match code {
-        Some(code) => decide(config, code, &said).ok_or_else(|| format!("{program} exited with status {code}")),
+        Some(code) => decide(config, code, &output).ok_or_else(|| format!("{program} exited with status {code}")),
         None => Err(format!("{program} was killed")),
     }
-    .map_err(|end| Untold(format!("{end}: {}", reason(&said.text))))
+    .map_err(|end| CheckUnavailable(format!("{end}: {}", reason(&output.text))))
 }
 
 /// The verdict from an exit status and the output; `None` if the check failed to decide.
-fn decide(config: &CheckConfig, status: i32, said: &Output) -> Option<Verdict> {
-    if status != 0 && !refuses(config, status) {
+fn decide(config: &CheckConfig, status: i32, output: &OutputTail) -> Option<CheckVerdict> {
+    if status != 0 && !rejects(config, status) {
         return None;
     }
-    let why = reason(&said.text);
+    let reason = reason(&output.text);
     Some(match status {
-        _ if is_not_scanned(config, status, said) => Verdict::NotScanned(why),
-        0 => Verdict::Accepted,
-        _ if why.is_empty() => Verdict::Refused(format!("the check exited with status {status}")),
-        _ => Verdict::Refused(why),
+        _ if is_not_scanned(config, status, output) => CheckVerdict::NotScanned(reason),
+        0 => CheckVerdict::Accepted,
+        _ if reason.is_empty() => CheckVerdict::Rejected(format!("the check exited with status {status}")),
+        _ => CheckVerdict::Rejected(reason),
     })
 }
 
-fn refuses(config: &CheckConfig, status: i32) -> bool {
+fn rejects(config: &CheckConfig, status: i32) -> bool {
     let name = config.program.first().and_then(|program| Path::new(program).file_name()?.to_str());
     match config.refuse_on.as_slice() {
         [] if name.is_some_and(|name| CLAMAV.contains(&name)) => status == 1,
         [] => (1..=125).contains(&status),
-        named => named.iter().any(|named| i32::from(*named) == status),
+        statuses => statuses.iter().any(|statuses| i32::from(*statuses) == status),
     }
 }
 
 /// Whether the program skipped the file. If the exit status rejects the file, every line must say so, because another
 /// line may report a virus in the part that was scanned.
-fn is_not_scanned(config: &CheckConfig, status: i32, said: &Output) -> bool {
+fn is_not_scanned(config: &CheckConfig, status: i32, output: &OutputTail) -> bool {
     let Some(text) = &config.not_scanned else { return false };
-    let mut lines = said.text.split(['\n', '\r']).filter(|line| !line.trim().is_empty());
-    let says_so = |line: &str| line.contains(text.as_str());
+    let mut lines = output.text.split(['\n', '\r']).filter(|line| !line.trim().is_empty());
+    let has_marker = |line: &str| line.contains(text.as_str());
     match status {
-        0 => lines.any(says_so),
-        _ => said.is_whole && lines.next().is_some_and(says_so) && lines.all(says_so),
+        0 => lines.any(has_marker),
+        _ => output.is_complete && lines.next().is_some_and(has_marker) && lines.all(has_marker),
     }
 }
 
 /// Waits for the program and returns its exit status and output.
-async fn watch(child: &mut Child, group: Group) -> std::io::Result<(Option<i32>, Output)> {
+async fn wait_with_output(child: &mut Child, group: ProcessGroupGuard) -> std::io::Result<(Option<i32>, OutputTail)> {
     let (out, err) = (child.stdout.take(), child.stderr.take());
-    let listening = tokio::spawn(async move {
-        let (out, err) = tokio::join!(last_of(out), last_of(err));
-        Output { text: format!("{}\n{}", out.text, err.text), is_whole: out.is_whole && err.is_whole }
+    let reading = tokio::spawn(async move {
+        let (out, err) = tokio::join!(read_tail(out), read_tail(err));
+        OutputTail { text: format!("{}\n{}", out.text, err.text), is_complete: out.is_complete && err.is_complete }
     });
     let status = child.wait().await?;
     // Leftover child processes may keep the pipes open.
-    let said = tokio::time::timeout(OUTPUT_WITHIN, listening).await.ok().and_then(Result::ok);
-    let said = said.unwrap_or(Output { text: String::new(), is_whole: false });
+    let output = tokio::time::timeout(OUTPUT_TIMEOUT, reading).await.ok().and_then(Result::ok);
+    let output = output.unwrap_or(OutputTail { text: String::new(), is_complete: false });
     drop(group);
-    Ok((status.code(), said))
+    Ok((status.code(), output))
 }
 
 /// Returns the last bytes of a stream. Reads all of it, so that the writer never blocks.
-async fn last_of(output: Option<impl AsyncRead + Unpin>) -> Output {
-    let (mut last, mut is_whole) = (VecDeque::new(), true);
+async fn read_tail(output: Option<impl AsyncRead + Unpin>) -> OutputTail {
+    let (mut last, mut is_complete) = (VecDeque::new(), true);
     if let Some(mut output) = output {
         let mut piece = [0; 4096];
         while let Ok(len @ 1..) = output.read(&mut piece).await {
             last.extend(piece.iter().take(len));
             let surplus = last.len().saturating_sub(CHECK_REASON_LEN_MAX);
             last.drain(..surplus);
-            is_whole &= surplus == 0;
+            is_complete &= surplus == 0;
         }
     }
-    Output { text: String::from_utf8_lossy(&Vec::from(last)).into_owned(), is_whole }
+    OutputTail { text: String::from_utf8_lossy(&Vec::from(last)).into_owned(), is_complete }
 }
 
 #[cfg(test)]
@@ -155,8 +160,8 @@ mod tests {
     use super::*;
     use std::time::Instant;
 
-    fn subject() -> Subject {
-        Subject {
+    fn subject() -> CheckSubject {
+        CheckSubject {
             id: "m-0123456789".parse().unwrap(),
             name: "; touch \"$(pwd)\"".to_owned(),
             size: 7,
@@ -169,23 +174,26 @@ mod tests {
         }
     }
 
-    async fn shell(script: &str, within: Duration) -> Result<Verdict, Untold> {
-        run(&sh(script, within), &subject()).await
+    async fn shell(script: &str, timeout: Duration) -> Result<CheckVerdict, CheckUnavailable> {
+        run(&sh(script, timeout), &subject()).await
     }
 
-    fn sh(script: &str, within: Duration) -> CheckConfig {
+    fn sh(script: &str, timeout: Duration) -> CheckConfig {
         let program = ["/bin/sh", "-c", script, "check", "{file}", "{id}"].map(str::to_owned).to_vec();
-        CheckConfig { program, within, ..CheckConfig::default() }
+        CheckConfig { program, timeout, ..CheckConfig::default() }
     }
 
     const LONG: Duration = Duration::from_secs(60);
 
     #[tokio::test]
     async fn exit_statuses_accept_reject_or_are_inconclusive() {
-        assert_eq!(shell("exit 0", LONG).await, Ok(Verdict::Accepted));
-        let refused = shell("echo Eicar; echo FOUND >&2; exit 1", LONG).await;
-        assert_eq!(refused, Ok(Verdict::Refused("Eicar FOUND".to_owned())));
-        assert_eq!(shell("exit 125", LONG).await, Ok(Verdict::Refused("the check exited with status 125".to_owned())));
+        assert_eq!(shell("exit 0", LONG).await, Ok(CheckVerdict::Accepted));
+        let rejected = shell("echo Eicar; echo FOUND >&2; exit 1", LONG).await;
+        assert_eq!(rejected, Ok(CheckVerdict::Rejected("Eicar FOUND".to_owned())));
+        assert_eq!(
+            shell("exit 125", LONG).await,
+            Ok(CheckVerdict::Rejected("the check exited with status 125".to_owned()))
+        );
         for script in ["exit 126", "exit 127", "exit 130", "kill -9 $$"] {
             assert!(shell(script, LONG).await.is_err(), "{script}");
         }
@@ -201,14 +209,14 @@ mod tests {
             let not_scanned = Some("Heuristics.Limits.Exceeded".to_owned());
             run(&CheckConfig { refuse_on: vec![1], not_scanned, ..sh(script, LONG) }, &subject()).await
         };
-        assert_eq!(scan("exit 0").await, Ok(Verdict::Accepted));
+        assert_eq!(scan("exit 0").await, Ok(CheckVerdict::Accepted));
         let found = "file: Eicar-Signature FOUND";
-        assert_eq!(scan(&format!("echo {found}; exit 1")).await, Ok(Verdict::Refused(found.to_owned())));
+        assert_eq!(scan(&format!("echo {found}; exit 1")).await, Ok(CheckVerdict::Rejected(found.to_owned())));
         let failed = scan("echo ERROR: Could not connect to clamd; exit 2").await;
         assert!(failed.unwrap_err().0.contains("Could not connect"));
         let large = "file: Heuristics.Limits.Exceeded.MaxFileSize FOUND";
-        assert_eq!(scan(&format!("echo {large}; exit 1")).await, Ok(Verdict::NotScanned(large.to_owned())));
-        assert_eq!(scan(&format!("echo {large}; exit 0")).await, Ok(Verdict::NotScanned(large.to_owned())));
+        assert_eq!(scan(&format!("echo {large}; exit 1")).await, Ok(CheckVerdict::NotScanned(large.to_owned())));
+        assert_eq!(scan(&format!("echo {large}; exit 0")).await, Ok(CheckVerdict::NotScanned(large.to_owned())));
     }
 
     #[tokio::test]
@@ -223,18 +231,18 @@ mod tests {
             "exit 1".to_owned(),
         ] {
             let not_scanned = Some("Heuristics.Limits.Exceeded".to_owned());
-            let told = run(&CheckConfig { not_scanned, ..sh(&script, LONG) }, &subject()).await;
-            assert!(matches!(told, Ok(Verdict::Refused(_))), "{script}: {told:?}");
+            let result = run(&CheckConfig { not_scanned, ..sh(&script, LONG) }, &subject()).await;
+            assert!(matches!(result, Ok(CheckVerdict::Rejected(_))), "{script}: {result:?}");
         }
     }
 
     /// Regression test: uploads were deleted while `clamd` was not running.
     #[test]
     fn clamav_errors_do_not_reject_by_default() {
-        for (program, refused) in [("/usr/bin/clamdscan", 1..=1), ("clamscan", 1..=1), ("/opt/scan", 1..=125)] {
+        for (program, rejected) in [("/usr/bin/clamdscan", 1..=1), ("clamscan", 1..=1), ("/opt/scan", 1..=125)] {
             let config = CheckConfig { program: vec![program.to_owned()], ..CheckConfig::default() };
             for status in 1..256 {
-                assert_eq!(refuses(&config, status), refused.contains(&status), "{program} {status}");
+                assert_eq!(rejects(&config, status), rejected.contains(&status), "{program} {status}");
             }
         }
     }
@@ -246,18 +254,18 @@ mod tests {
             [ "$MICROTOME_SIZE|$MICROTOME_MEDIA_TYPE|$MICROTOME_SPACE|$MICROTOME_CASE" = "7|image/tiff|lab|" ] || exit 5
             read line && exit 6
             exit 0"#;
-        assert_eq!(shell(script, LONG).await, Ok(Verdict::Accepted));
+        assert_eq!(shell(script, LONG).await, Ok(CheckVerdict::Accepted));
     }
 
     #[tokio::test]
     async fn a_hanging_program_is_killed_with_its_children() {
         let dir = tempfile::tempdir().unwrap();
-        let begun = dir.path().join("begun");
-        let script = format!("sleep 1000 & echo $! > {}; wait", begun.display());
+        let pid_file = dir.path().join("begun");
+        let script = format!("sleep 1000 & echo $! > {}; wait", pid_file.display());
         let start = Instant::now();
-        let told = shell(&script, Duration::from_secs(2)).await;
-        assert!(told.unwrap_err().0.contains("within 2 s") && start.elapsed() < LONG);
-        let child = std::fs::read_to_string(&begun).unwrap();
+        let result = shell(&script, Duration::from_secs(2)).await;
+        assert!(result.unwrap_err().0.contains("within 2 s") && start.elapsed() < LONG);
+        let child = std::fs::read_to_string(&pid_file).unwrap();
         let is_gone = || {
             let status = std::fs::read_to_string(format!("/proc/{}/stat", child.trim())).unwrap_or_default();
             status.is_empty() || status.contains(") Z ")
@@ -270,8 +278,8 @@ mod tests {
 
     #[tokio::test]
     async fn long_output_is_read_to_the_end() {
-        let told = shell("yes no | head -c 9999999; echo last; exit 1", LONG).await;
-        let Ok(Verdict::Refused(reason)) = told else { panic!("{told:?}") };
+        let result = shell("yes no | head -c 9999999; echo last; exit 1", LONG).await;
+        let Ok(CheckVerdict::Rejected(reason)) = result else { panic!("{result:?}") };
         assert!(reason.len() <= CHECK_REASON_LEN_MAX && reason.ends_with("no last"), "{}", reason.len());
     }
 }

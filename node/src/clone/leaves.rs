@@ -1,6 +1,6 @@
 //! First step of a clone: fetches and verifies the leaves of the hash tree.
 
-use super::{CloneError, Cloning};
+use super::{CloneError, CloneTask};
 use crate::{
     Node,
     blobs::{
@@ -8,7 +8,7 @@ use crate::{
         tree::{self, LEAF_LEN, Leaf, SpineBuilder},
     },
     disk,
-    incoming::GATHERED,
+    incoming::UNVERIFIED_LEAVES,
     tasks::blocking,
 };
 use std::{io, os::unix::fs::FileExt as _, sync::Arc, time::Duration};
@@ -16,47 +16,49 @@ use std::{io, os::unix::fs::FileExt as _, sync::Arc, time::Duration};
 /// Size of the write buffer.
 const BUFFER_BYTES: usize = 1 << 20;
 /// Timeout for the start of a source's response.
-const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
-enum Failure {
+enum FetchLeavesError {
     Network(String),
-    Lied,
+    InvalidData,
     Disk(io::Error),
 }
 
 /// Returns the verified leaves from disk, or from the first source that sends valid ones.
-pub(super) async fn proof(node: &Arc<Node>, cloning: &Arc<Cloning>, root: Leaf) -> Result<Proof, CloneError> {
+pub(super) async fn proof(node: &Arc<Node>, cloning: &Arc<CloneTask>, root: Leaf) -> Result<Proof, CloneError> {
     if let Some(proof) = stored(cloning, root).await? {
         return Ok(proof);
     }
-    let mut last = "no source is known".to_owned();
+    let mut last_error = "no source is known".to_owned();
     while let Some(source) = cloning.sources.take() {
         match fetch(node, cloning, &source, root).await {
             Ok(()) => {
-                cloning.sources.served(&source);
-                return stored(cloning, root).await?.ok_or_else(|| io::Error::other("the leaves file is missing").into());
+                cloning.sources.succeeded(&source);
+                return stored(cloning, root)
+                    .await?
+                    .ok_or_else(|| io::Error::other("the leaves file is missing").into());
             }
-            Err(Failure::Network(error)) => {
+            Err(FetchLeavesError::Network(error)) => {
                 cloning.sources.failed(&source);
-                last = format!("{source}: {error}");
+                last_error = format!("{source}: {error}");
             }
-            Err(Failure::Lied) => {
-                cloning.sources.lied(&source);
-                last = format!("{source}: the hash tree does not match the material's hash");
-                tracing::warn!(material = %cloning.expected().material, %source, "a source sent a wrong hash tree");
+            Err(FetchLeavesError::InvalidData) => {
+                cloning.sources.sent_invalid_data(&source);
+                last_error = format!("{source}: the hash tree does not match the material's hash");
+                tracing::warn!(material = %cloning.spec().material, %source, "a source sent a wrong hash tree");
             }
-            Err(Failure::Disk(error)) => return Err(error.into()),
+            Err(FetchLeavesError::Disk(error)) => return Err(error.into()),
         }
     }
-    Err(CloneError::Sources(last))
+    Err(CloneError::Sources(last_error))
 }
 
 /// Opens the stored leaves. The file gets its final name only after verification. Returns `None` if it is missing or
 /// has been damaged since.
-async fn stored(cloning: &Arc<Cloning>, root: Leaf) -> io::Result<Option<Proof>> {
+async fn stored(cloning: &Arc<CloneTask>, root: Leaf) -> io::Result<Option<Proof>> {
     let cloning = Arc::clone(cloning);
-    blocking(move || match Proof::open(cloning.incoming.folder(), cloning.expected().size, &root) {
+    blocking(move || match Proof::open(cloning.incoming.folder(), cloning.spec().size, &root) {
         Ok(proof) => Ok(Some(proof)),
         Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::InvalidData) => Ok(None),
         Err(error) => Err(error),
@@ -64,12 +66,12 @@ async fn stored(cloning: &Arc<Cloning>, root: Leaf) -> io::Result<Option<Proof>>
     .await
 }
 
-async fn fetch(node: &Node, cloning: &Arc<Cloning>, source: &str, root: Leaf) -> Result<(), Failure> {
-    let (id, size) = (&cloning.expected().material, cloning.expected().size);
+async fn fetch(node: &Node, cloning: &Arc<CloneTask>, source: &str, root: Leaf) -> Result<(), FetchLeavesError> {
+    let (id, size) = (&cloning.spec().material, cloning.spec().size);
     let expected = tree::group_count(size) * LEAF_LEN;
-    let network = |error: microtome_client::ClientError| Failure::Network(error.to_string());
-    let mut stream = node.cluster.with_deadline(ANSWER_WITHIN).leaves(source, id).await.map_err(network)?;
-    let file = Arc::new(cloning.incoming.open_file(GATHERED).map_err(Failure::Disk)?);
+    let network = |error: microtome_client::ClientError| FetchLeavesError::Network(error.to_string());
+    let mut stream = node.client.with_deadline(RESPONSE_TIMEOUT).leaves(source, id).await.map_err(network)?;
+    let file = Arc::new(cloning.incoming.open_file(UNVERIFIED_LEAVES).map_err(FetchLeavesError::Disk)?);
     let mut spine = SpineBuilder::new(size);
     let mut buffer: Vec<u8> = Vec::new();
     let mut written = 0;
@@ -77,7 +79,7 @@ async fn fetch(node: &Node, cloning: &Arc<Cloning>, source: &str, root: Leaf) ->
         let piece = stream.chunk().await.map_err(network)?;
         buffer.extend_from_slice(piece.as_deref().unwrap_or_default());
         if written + buffer.len() as u64 > expected {
-            return Err(Failure::Lied);
+            return Err(FetchLeavesError::InvalidData);
         }
         if piece.is_some() && buffer.len() < BUFFER_BYTES {
             continue;
@@ -93,15 +95,15 @@ async fn fetch(node: &Node, cloning: &Arc<Cloning>, source: &str, root: Leaf) ->
             Ok(spine)
         })
         .await
-        .map_err(Failure::Disk)?;
+        .map_err(FetchLeavesError::Disk)?;
         if piece.is_none() {
             break;
         }
     }
     if written != expected {
-        return Err(Failure::Network(format!("received {written} bytes of leaves instead of {expected}")));
+        return Err(FetchLeavesError::Network(format!("received {written} bytes of leaves instead of {expected}")));
     }
-    let spine = spine.finish().filter(|spine| tree::root(spine) == root).ok_or(Failure::Lied)?;
+    let spine = spine.finish().filter(|spine| tree::root(spine) == root).ok_or(FetchLeavesError::InvalidData)?;
     let cloning = Arc::clone(cloning);
     blocking(move || {
         let folder = cloning.incoming.folder();
@@ -110,8 +112,8 @@ async fn fetch(node: &Node, cloning: &Arc<Cloning>, source: &str, root: Leaf) ->
         if spine.len() > 1 {
             disk::write(&folder.join(SPINE), &tree::to_bytes(&spine))?;
         }
-        disk::rename(&folder.join(GATHERED), &folder.join(LEAVES))
+        disk::rename(&folder.join(UNVERIFIED_LEAVES), &folder.join(LEAVES))
     })
     .await
-    .map_err(Failure::Disk)
+    .map_err(FetchLeavesError::Disk)
 }

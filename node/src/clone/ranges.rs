@@ -1,6 +1,6 @@
 //! Records a clone's durable ranges in `ranges.json`, which is written after their data is synced.
 
-use crate::{blobs::Arrived, disk, incoming::RANGES};
+use crate::{blobs::ReceivedRanges, disk, incoming::RANGES};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, io, ops::Range, path::Path, sync::Arc};
 
@@ -9,7 +9,7 @@ pub(super) const RANGE_LEN: u64 = 8 << 20;
 const VERSION: u32 = 1;
 
 #[derive(Debug, Serialize, Deserialize)]
-struct Stored {
+struct RangesFile {
     version: u32,
     range_len: u64,
     /// Half-open intervals of durable range indexes.
@@ -18,21 +18,21 @@ struct Stored {
 
 /// The durable ranges of one clone.
 #[derive(Debug, Clone)]
-pub(super) struct Ranges {
+pub(super) struct DurableRanges {
     size: u64,
     durable: BTreeSet<u64>,
 }
 
-impl Ranges {
+impl DurableRanges {
     /// An empty set for a file of `size` bytes.
-    pub(super) fn none(size: u64) -> Self {
+    pub(super) fn empty(size: u64) -> Self {
         Self { size, durable: BTreeSet::new() }
     }
 
     /// Loads the ranges from `folder`. A missing or invalid file only causes ranges to be fetched again.
     pub(super) fn read(folder: &Path, size: u64) -> Self {
         let stored = std::fs::read(folder.join(RANGES)).ok();
-        let stored = stored.and_then(|bytes| serde_json::from_slice::<Stored>(&bytes).ok());
+        let stored = stored.and_then(|bytes| serde_json::from_slice::<RangesFile>(&bytes).ok());
         let stored = stored.filter(|stored| stored.version == VERSION && stored.range_len == RANGE_LEN);
         let runs = stored.map(|stored| stored.durable).unwrap_or_default();
         let count = range_count(size);
@@ -49,7 +49,7 @@ impl Ranges {
                 _ => durable.push((index, index + 1)),
             }
         }
-        let stored = Stored { version: VERSION, range_len: RANGE_LEN, durable };
+        let stored = RangesFile { version: VERSION, range_len: RANGE_LEN, durable };
         disk::write(&folder.join(RANGES), &serde_json::to_vec(&stored).map_err(io::Error::other)?)
     }
 
@@ -58,8 +58,8 @@ impl Ranges {
     }
 
     /// Returns the initial set of readable ranges.
-    pub(super) fn arrived(&self) -> Arc<Arrived> {
-        let arrived = Arrived::new(self.size, RANGE_LEN);
+    pub(super) fn arrived(&self) -> Arc<ReceivedRanges> {
+        let arrived = ReceivedRanges::new(self.size, RANGE_LEN);
         self.durable.iter().for_each(|&index| arrived.insert(index));
         Arc::new(arrived)
     }
@@ -92,11 +92,11 @@ mod tests {
     fn durable_ranges_are_read_again() {
         let dir = tempfile::tempdir().unwrap();
         let size = 5 * RANGE_LEN + 7;
-        let mut ranges = Ranges::read(dir.path(), size);
+        let mut ranges = DurableRanges::read(dir.path(), size);
         assert_eq!(ranges.missing(), [0, 1, 2, 3, 4, 5]);
         ranges.insert([0, 1, 5, 3]);
         ranges.write(dir.path()).unwrap();
-        let again = Ranges::read(dir.path(), size);
+        let again = DurableRanges::read(dir.path(), size);
         assert_eq!(again.missing(), [2, 4]);
         assert_eq!(again.bytes(), 3 * RANGE_LEN + 7);
     }
@@ -106,15 +106,15 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         for text in ["", "[]", r#"{"version":1,"range_len":5,"durable":[[0,9]]}"#] {
             std::fs::write(dir.path().join(RANGES), text).unwrap();
-            assert_eq!(Ranges::read(dir.path(), 100).missing(), [0]);
+            assert_eq!(DurableRanges::read(dir.path(), 100).missing(), [0]);
         }
         let absurd = r#"{"version":1,"range_len":8388608,"durable":[[0,18446744073709551615],[9,3]]}"#;
         std::fs::write(dir.path().join(RANGES), absurd).unwrap();
-        assert_eq!(Ranges::read(dir.path(), 100).bytes(), 100);
+        assert_eq!(DurableRanges::read(dir.path(), 100).bytes(), 100);
     }
 
     #[test]
     fn an_empty_file_has_no_range() {
-        assert!(Ranges::read(Path::new("/nowhere"), 0).missing().is_empty());
+        assert!(DurableRanges::read(Path::new("/nowhere"), 0).missing().is_empty());
     }
 }

@@ -8,17 +8,17 @@ const FAILURES_MAX: u32 = 3;
 
 /// State of a clone's sources, by URL.
 #[derive(Debug, Default)]
-pub(super) struct Sources(Mutex<HashMap<String, Source>>);
+pub(super) struct CloneSources(Mutex<HashMap<String, CloneSource>>);
 
 #[derive(Debug, Default)]
-struct Source {
+struct CloneSource {
     offered: bool,
     active: u32,
     failures: u32,
-    lied: bool,
+    sent_invalid_data: bool,
 }
 
-impl Sources {
+impl CloneSources {
     /// Replaces the set of sources that may be used.
     pub(super) fn offer<'a>(&self, urls: impl IntoIterator<Item = &'a String>) {
         let mut sources = self.0.lock();
@@ -26,30 +26,30 @@ impl Sources {
         for url in urls {
             sources.entry(url.clone()).or_default().offered = true;
         }
-        sources.retain(|_, source| source.offered || source.active > 0 || source.lied);
+        sources.retain(|_, source| source.offered || source.active > 0 || source.sent_invalid_data);
     }
 
     /// Starts a new attempt and resets the failure counts. Sources that sent invalid data are retried only if no other
     /// is left, because they may have repaired their replica since.
-    pub(super) fn begin(&self) {
+    pub(super) fn start_attempt(&self) {
         let mut sources = self.0.lock();
         sources.values_mut().for_each(|source| (source.active, source.failures) = (0, 0));
-        if !sources.values().any(Source::is_able) {
-            sources.values_mut().for_each(|source| source.lied = false);
+        if !sources.values().any(CloneSource::is_usable) {
+            sources.values_mut().for_each(|source| source.sent_invalid_data = false);
         }
     }
 
     /// Returns the least loaded usable source and counts a request against it.
     pub(super) fn take(&self) -> Option<String> {
         let mut sources = self.0.lock();
-        let able = sources.iter_mut().filter(|(_, source)| source.is_able());
-        let (url, source) = able.min_by_key(|(url, source)| (source.active, source.failures, (*url).clone()))?;
+        let usable = sources.iter_mut().filter(|(_, source)| source.is_usable());
+        let (url, source) = usable.min_by_key(|(url, source)| (source.active, source.failures, (*url).clone()))?;
         source.active += 1;
         Some(url.clone())
     }
 
     /// Records a successful request.
-    pub(super) fn served(&self, url: &str) {
+    pub(super) fn succeeded(&self, url: &str) {
         self.change(url, |source| source.failures = 0);
     }
 
@@ -59,15 +59,15 @@ impl Sources {
     }
 
     /// Records a response that failed verification.
-    pub(super) fn lied(&self, url: &str) {
-        self.change(url, |source| source.lied = true);
+    pub(super) fn sent_invalid_data(&self, url: &str) {
+        self.change(url, |source| source.sent_invalid_data = true);
     }
 
-    pub(super) fn able(&self) -> usize {
-        self.0.lock().values().filter(|source| source.is_able()).count()
+    pub(super) fn usable_count(&self) -> usize {
+        self.0.lock().values().filter(|source| source.is_usable()).count()
     }
 
-    fn change(&self, url: &str, change: impl FnOnce(&mut Source)) {
+    fn change(&self, url: &str, change: impl FnOnce(&mut CloneSource)) {
         if let Some(source) = self.0.lock().get_mut(url) {
             source.active = source.active.saturating_sub(1);
             change(source);
@@ -75,9 +75,9 @@ impl Sources {
     }
 }
 
-impl Source {
-    fn is_able(&self) -> bool {
-        self.offered && !self.lied && self.failures < FAILURES_MAX
+impl CloneSource {
+    fn is_usable(&self) -> bool {
+        self.offered && !self.sent_invalid_data && self.failures < FAILURES_MAX
     }
 }
 
@@ -88,22 +88,22 @@ mod tests {
     #[test]
     fn load_is_spread_and_invalid_sources_are_a_last_resort() {
         let (a, b) = ("http://a".to_owned(), "http://b".to_owned());
-        let sources = Sources::default();
+        let sources = CloneSources::default();
         assert_eq!(sources.take(), None);
         sources.offer([&a, &b]);
         let (first, second) = (sources.take().unwrap(), sources.take().unwrap());
         assert_ne!(first, second);
-        sources.lied(&a);
+        sources.sent_invalid_data(&a);
         for _ in 0..FAILURES_MAX {
             sources.failed(&b);
         }
-        assert_eq!((sources.take(), sources.able()), (None, 0));
+        assert_eq!((sources.take(), sources.usable_count()), (None, 0));
         sources.offer([&a, &b]);
-        sources.begin();
+        sources.start_attempt();
         assert_eq!(sources.take(), Some(b));
-        assert_eq!(sources.able(), 1);
+        assert_eq!(sources.usable_count(), 1);
         sources.offer([&a]);
-        sources.begin();
+        sources.start_attempt();
         assert_eq!(sources.take(), Some(a), "it is the only source");
     }
 }

@@ -1,7 +1,7 @@
 //! Direct I/O, where the file system supports it. A 25 GB file that is read or written once would otherwise evict
 //! frequently read tiles from the page cache. It also saves a copy.
 
-use super::memory::PIECE_BYTES;
+use super::aligned_buffer::PIECE_BYTES;
 use rustix::fs::{OFlags, major, minor};
 use std::{
     fs::{File, OpenOptions},
@@ -20,18 +20,18 @@ pub(crate) fn open(options: &OpenOptions, path: &Path) -> Option<File> {
 /// Whether direct writes of one buffer are efficient on the file's disk. A device that prefers larger writes, such as a
 /// parity RAID, would need a read-modify-write per stripe, so the page cache should merge them. Returns `false` for
 /// multi-device and network file systems, whose preference is unknown.
-pub(crate) fn takes_pieces(file: &File) -> bool {
+pub(crate) fn suits_direct_writes(file: &File) -> bool {
     let Ok(device) = file.metadata().map(|meta| meta.dev()) else { return false };
     let folder = format!("/sys/dev/block/{}:{}", major(device), minor(device));
     // A partition uses its disk's queue settings (Documentation/ABI/stable/sysfs-block).
-    let told = ["queue", "../queue"]
+    let optimal_size = ["queue", "../queue"]
         .iter()
         .find_map(|queue| std::fs::read_to_string(format!("{folder}/{queue}/optimal_io_size")).ok());
-    told.and_then(|bytes| bytes.trim().parse().ok()).is_some_and(is_whole_writes)
+    optimal_size.and_then(|bytes| bytes.trim().parse().ok()).is_some_and(divides_buffer_size)
 }
 
 /// Whether the buffer size is a multiple of the disk's optimal I/O size. 0 means no preference.
-fn is_whole_writes(optimal: u64) -> bool {
+fn divides_buffer_size(optimal: u64) -> bool {
     optimal == 0 || PIECE_BYTES.is_multiple_of(optimal)
 }
 
@@ -42,7 +42,7 @@ mod tests {
     #[test]
     fn a_raid_with_wide_stripes_gets_no_direct_writes() {
         // No preference, an SSD, and RAIDs with two and six data disks and 512 KiB chunks.
-        let found = [0, 4096, 1 << 20, 3 << 20].map(is_whole_writes);
+        let found = [0, 4096, 1 << 20, 3 << 20].map(divides_buffer_size);
         assert_eq!(found, [true, true, true, false]);
     }
 }

@@ -1,6 +1,6 @@
 //! Lists, quarantines and deletes material folders.
 
-use super::{Layout, rename};
+use super::{DataLayout, rename};
 use microtome_proto::{MaterialId, Timestamp};
 use std::{
     fs, io,
@@ -9,33 +9,33 @@ use std::{
 };
 
 /// Lists the folders in `parent` whose name is a material id. Quarantines all other entries.
-pub(crate) fn entries(layout: &Layout, parent: &Path) -> io::Result<Vec<(MaterialId, PathBuf)>> {
+pub(crate) fn entries(layout: &DataLayout, parent: &Path) -> io::Result<Vec<(MaterialId, PathBuf)>> {
     let mut found = Vec::new();
     for entry in fs::read_dir(parent)? {
         let entry = entry?;
         let id = entry.file_name().to_str().and_then(|name| name.parse::<MaterialId>().ok());
         match id {
             Some(id) if entry.file_type()?.is_dir() => found.push((id, entry.path())),
-            _ => set_aside(layout, &entry.path(), "it is not a material folder")?,
+            _ => quarantine(layout, &entry.path(), "it is not a material folder")?,
         }
     }
     Ok(found)
 }
 
 /// Moves an entry to `set-aside/` for an operator to inspect. The cluster creates a new replica meanwhile.
-pub(crate) fn set_aside(layout: &Layout, path: &Path, reason: &str) -> io::Result<()> {
-    let to = layout.set_aside().join(unique_name(path));
+pub(crate) fn quarantine(layout: &DataLayout, path: &Path, reason: &str) -> io::Result<()> {
+    let to = layout.quarantine().join(unique_name(path));
     tracing::warn!(path = %path.display(), to = %to.display(), reason, "moved to quarantine; inspect it, then delete it");
     rename(path, &to)
 }
 
 /// Durably moves a folder to the trash.
-pub(crate) fn to_trash(layout: &Layout, path: &Path) -> io::Result<()> {
+pub(crate) fn to_trash(layout: &DataLayout, path: &Path) -> io::Result<()> {
     rename(path, &layout.trash().join(unique_name(path)))
 }
 
 /// Empties the trash. Blocks, for a long time if the files are large.
-pub(crate) fn empty_trash(layout: &Layout) {
+pub(crate) fn empty_trash(layout: &DataLayout) {
     let emptied = fs::read_dir(layout.trash()).and_then(|entries| {
         for entry in entries {
             let entry = entry?;

@@ -27,14 +27,14 @@ use std::{
 /// | `readers.json` | read activity; exists only while the node is stopped |
 /// | `set-aside/` | quarantine for invalid or unrepairable data; the node never deletes it |
 #[derive(Debug, Clone)]
-pub(crate) struct Layout {
+pub(crate) struct DataLayout {
     root: PathBuf,
 }
 
 /// The file with the node's identity.
 const IDENTITY: &str = "node.json";
 
-impl Layout {
+impl DataLayout {
     /// Whether a node has run on this data folder.
     pub(crate) fn has_identity(root: &Path) -> bool {
         root.join(IDENTITY).exists()
@@ -51,7 +51,7 @@ impl Layout {
                 break;
             }
         }
-        for folder in [layout.materials(), layout.incoming(), layout.trash(), layout.set_aside()] {
+        for folder in [layout.materials(), layout.incoming(), layout.trash(), layout.quarantine()] {
             create_folder(&folder)?;
         }
         Ok(layout)
@@ -122,12 +122,12 @@ impl Layout {
     }
 
     /// Read activity saved at shutdown.
-    pub(crate) fn readers(&self) -> PathBuf {
+    pub(crate) fn read_activity(&self) -> PathBuf {
         self.root.join("readers.json")
     }
 
     /// Folder for invalid or unrepairable data.
-    pub(crate) fn set_aside(&self) -> PathBuf {
+    pub(crate) fn quarantine(&self) -> PathBuf {
         self.root.join("set-aside")
     }
 }

@@ -24,20 +24,20 @@ use std::{
 };
 
 /// The default reserve is the file system's size divided by this, clamped to the limits below.
-const RESERVE_PART: u64 = 50;
+const RESERVE_DIVISOR: u64 = 50;
 const RESERVE_MIN: u64 = 64 << 20;
 const RESERVE_MAX: u64 = 10 << 30;
 /// Minimum free space for leaving the full state, even with a smaller reserve.
-const ROOM_AGAIN: u64 = 1 << 20;
+const RECOVERY_FREE_MIN: u64 = 1 << 20;
 
 /// How long the disk counts as full after a failed write, regardless of the reported free space.
-const MET_FULL_FOR: Duration = Duration::from_secs(10);
+const FULL_COOLDOWN: Duration = Duration::from_secs(10);
 
 /// `statfs` types of the file systems whose `fallocate` does not guarantee space: btrfs, ZFS, bcachefs.
 const COPY_ON_WRITE: [u64; 3] = [0x9123_683e, 0x2fc1_2fc1, 0xca45_1a4e];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Usage {
+pub(crate) struct DiskUsage {
     /// Size of the file system in bytes.
     pub(crate) total: u64,
     /// Bytes available to unprivileged users.
@@ -49,14 +49,14 @@ pub(crate) struct Usage {
 pub(crate) enum NoSpace {
     /// Not enough free space.
     #[error(
-        "{wanted} bytes are needed, but only {room} are available on this node ({free} free, {promised} reserved for \
+        "{requested} bytes are needed, but only {available} are available on this node ({free} free, {promised} reserved for \
          transfers, {reserve} kept free)"
     )]
     Full {
         /// Bytes requested.
-        wanted: u64,
+        requested: u64,
         /// Bytes available for new reservations.
-        room: u64,
+        available: u64,
         /// Bytes free.
         free: u64,
         /// Bytes in other reservations.
@@ -71,49 +71,50 @@ pub(crate) enum NoSpace {
 
 /// Free space and reservations of one data folder.
 #[derive(Debug)]
-pub(crate) struct Space {
+pub(crate) struct DiskSpace {
     folder: PathBuf,
     reserve: u64,
     /// Whether `fallocate` guarantees the space.
-    is_room_kept: bool,
-    promised: Mutex<u64>,
+    can_preallocate: bool,
+    reserved: Mutex<u64>,
     full: AtomicBool,
     /// When a write last failed for lack of space.
-    met: Mutex<Option<Instant>>,
+    write_failed_at: Mutex<Option<Instant>>,
 }
 
-impl Space {
+impl DiskSpace {
     /// Tracks the space at `folder` and keeps `reserve` bytes free, by default 2% of the file system.
     pub(crate) fn new(folder: PathBuf, reserve: Option<u64>) -> io::Result<Arc<Self>> {
-        let is_room_kept = keeps_room(statfs(&folder)?.f_type as u64);
+        let can_preallocate = supports_preallocation(statfs(&folder)?.f_type as u64);
         let mut space = Self {
             folder,
             reserve: 0,
-            is_room_kept,
-            promised: Mutex::new(0),
+            can_preallocate,
+            reserved: Mutex::new(0),
             full: AtomicBool::new(false),
-            met: Mutex::default(),
+            write_failed_at: Mutex::default(),
         };
         let total = space.usage()?.total;
-        space.reserve = reserve.unwrap_or_else(|| (total / RESERVE_PART).clamp(RESERVE_MIN, RESERVE_MAX));
+        space.reserve = reserve.unwrap_or_else(|| (total / RESERVE_DIVISOR).clamp(RESERVE_MIN, RESERVE_MAX));
         Ok(Arc::new(space))
     }
 
     /// Reads the disk usage and updates the full state.
-    pub(crate) fn look(&self) -> io::Result<Usage> {
+    pub(crate) fn refresh(&self) -> io::Result<DiskUsage> {
         let usage = self.usage()?;
-        let was_met = || self.met.lock().is_some_and(|met| met.elapsed() < MET_FULL_FOR);
+        let failed_recently =
+            || self.write_failed_at.lock().is_some_and(|write_failed_at| write_failed_at.elapsed() < FULL_COOLDOWN);
         if usage.free < self.reserve / 2 {
             self.set_full(true, usage.free);
-        } else if usage.free >= self.reserve.max(ROOM_AGAIN) && !was_met() {
+        } else if usage.free >= self.reserve.max(RECOVERY_FREE_MIN) && !failed_recently() {
             self.set_full(false, usage.free);
         }
         Ok(usage)
     }
 
     /// Marks the disk as full after a failed write. It may still report free space if inodes or a quota are exhausted.
-    pub(crate) fn met_full(&self) {
-        *self.met.lock() = Some(Instant::now());
+    pub(crate) fn mark_full(&self) {
+        *self.write_failed_at.lock() = Some(Instant::now());
         self.set_full(true, self.usage().map_or(0, |usage| usage.free));
     }
 
@@ -137,9 +138,9 @@ impl Space {
         }
     }
 
-    pub(crate) fn usage(&self) -> io::Result<Usage> {
+    pub(crate) fn usage(&self) -> io::Result<DiskUsage> {
         let stat = statvfs(&self.folder)?;
-        Ok(Usage {
+        Ok(DiskUsage {
             total: stat.f_blocks.saturating_mul(stat.f_frsize),
             free: stat.f_bavail.saturating_mul(stat.f_frsize),
         })
@@ -151,77 +152,77 @@ impl Space {
     }
 
     /// Bytes reserved for transfers and not yet written.
-    pub(crate) fn promised(&self) -> u64 {
-        *self.promised.lock()
+    pub(crate) fn reserved_for_transfers(&self) -> u64 {
+        *self.reserved.lock()
     }
 
     /// Reserves `bytes` if they are available.
-    pub(crate) fn promise(self: &Arc<Self>, bytes: u64) -> Result<Promise, NoSpace> {
+    pub(crate) fn try_reserve(self: &Arc<Self>, bytes: u64) -> Result<SpaceReservation, NoSpace> {
         self.take(bytes)?;
-        Ok(Promise::new(self, bytes))
+        Ok(SpaceReservation::new(self, bytes))
     }
 
     /// Adds `bytes` to the reserved total if they are available.
     fn take(&self, bytes: u64) -> Result<(), NoSpace> {
-        let mut promised = self.promised.lock();
-        let free = self.look().map_err(|error| NoSpace::Unknown(self.folder.clone(), error))?.free;
-        let room = if self.is_full() { 0 } else { free.saturating_sub(self.reserve).saturating_sub(*promised) };
-        if bytes > room {
+        let mut promised = self.reserved.lock();
+        let free = self.refresh().map_err(|error| NoSpace::Unknown(self.folder.clone(), error))?.free;
+        let available = if self.is_full() { 0 } else { free.saturating_sub(self.reserve).saturating_sub(*promised) };
+        if bytes > available {
             let (promised, reserve) = (*promised, self.reserve);
-            return Err(NoSpace::Full { wanted: bytes, room, free, promised, reserve });
+            return Err(NoSpace::Full { requested: bytes, available, free, promised, reserve });
         }
         *promised = promised.saturating_add(bytes);
         Ok(())
     }
 
     /// Restores a reservation from before a restart, without checking the free space.
-    pub(crate) fn promise_again(self: &Arc<Self>, bytes: u64) -> Promise {
-        let mut promised = self.promised.lock();
-        *promised = promised.saturating_add(bytes);
-        Promise::new(self, bytes)
+    pub(crate) fn restore_reservation(self: &Arc<Self>, bytes: u64) -> SpaceReservation {
+        let mut reserved = self.reserved.lock();
+        *reserved = reserved.saturating_add(bytes);
+        SpaceReservation::new(self, bytes)
     }
 }
 
 /// Whether `fallocate` guarantees space on this file system type.
-fn keeps_room(kind: u64) -> bool {
+fn supports_preallocation(kind: u64) -> bool {
     // Some systems sign-extend the 32-bit value.
     !COPY_ON_WRITE.contains(&(kind & 0xffff_ffff))
 }
 
 /// Disk space reserved for a transfer. Dropping it releases the unwritten rest.
 #[derive(Debug)]
-pub(crate) struct Promise {
-    space: Arc<Space>,
+pub(crate) struct SpaceReservation {
+    space: Arc<DiskSpace>,
     left: Mutex<u64>,
     /// The file is preallocated and needs no reservation.
-    kept: AtomicBool,
+    is_preallocated: AtomicBool,
 }
 
-impl Promise {
+impl SpaceReservation {
     /// `bytes` must already be included in the reserved total.
-    fn new(space: &Arc<Space>, bytes: u64) -> Self {
-        Self { space: Arc::clone(space), left: Mutex::new(bytes), kept: AtomicBool::new(false) }
+    fn new(space: &Arc<DiskSpace>, bytes: u64) -> Self {
+        Self { space: Arc::clone(space), left: Mutex::new(bytes), is_preallocated: AtomicBool::new(false) }
     }
 
     /// Preallocates `size` bytes for `file`. Other processes then cannot take the space, the file is contiguous, and
     /// writes are cheaper. If that is not possible, the reservation stays in effect. Blocks.
-    pub(crate) fn keep(&self, file: &File, size: u64) {
-        if self.space.is_room_kept && fallocate(file, FallocateFlags::empty(), 0, size).is_ok() {
-            self.kept.store(true, Ordering::Relaxed);
+    pub(crate) fn preallocate(&self, file: &File, size: u64) {
+        if self.space.can_preallocate && fallocate(file, FallocateFlags::empty(), 0, size).is_ok() {
+            self.is_preallocated.store(true, Ordering::Relaxed);
             self.set_left(0);
         }
     }
 
-    pub(crate) fn space(&self) -> &Space {
+    pub(crate) fn space(&self) -> &DiskSpace {
         &self.space
     }
 
     /// Grows the reservation to `left` unwritten bytes. Leaves it unchanged on failure.
     pub(crate) fn raise_to(&self, left: u64) -> Result<(), NoSpace> {
-        let mut own = self.left.lock();
-        if left > *own {
-            self.space.take(left - *own)?;
-            *own = left;
+        let mut current = self.left.lock();
+        if left > *current {
+            self.space.take(left - *current)?;
+            *current = left;
         }
         Ok(())
     }
@@ -232,22 +233,22 @@ impl Promise {
     }
 
     /// Shrinks the reservation after `bytes` were written.
-    pub(crate) fn spend(&self, bytes: u64) {
+    pub(crate) fn consume(&self, bytes: u64) {
         let left = self.left().saturating_sub(bytes);
         self.set_left(left);
     }
 
     /// Sets the number of unwritten bytes. It is always 0 after [`preallocate`](Self::preallocate).
     pub(crate) fn set_left(&self, left: u64) {
-        let left = if self.kept.load(Ordering::Relaxed) { 0 } else { left };
-        let mut own = self.left.lock();
-        let mut all = self.space.promised.lock();
-        *all = all.saturating_sub(*own).saturating_add(left);
-        *own = left;
+        let left = if self.is_preallocated.load(Ordering::Relaxed) { 0 } else { left };
+        let mut current = self.left.lock();
+        let mut all = self.space.reserved.lock();
+        *all = all.saturating_sub(*current).saturating_add(left);
+        *current = left;
     }
 }
 
-impl Drop for Promise {
+impl Drop for SpaceReservation {
     fn drop(&mut self) {
         self.set_left(0);
     }
@@ -261,37 +262,37 @@ mod tests {
     #[test]
     fn reservations_add_up_and_are_released() {
         let dir = tempfile::tempdir().unwrap();
-        let space = Space::new(dir.path().to_owned(), Some(0)).unwrap();
+        let space = DiskSpace::new(dir.path().to_owned(), Some(0)).unwrap();
         let free = space.usage().unwrap().free;
-        let first = space.promise(free / 2).unwrap();
-        assert!(matches!(space.promise(free / 4 * 3), Err(NoSpace::Full { .. })));
+        let first = space.try_reserve(free / 2).unwrap();
+        assert!(matches!(space.try_reserve(free / 4 * 3), Err(NoSpace::Full { .. })));
         first.set_left(100);
-        assert_eq!(space.promised(), 100);
+        assert_eq!(space.reserved_for_transfers(), 100);
         first.raise_to(50).unwrap();
-        assert_eq!(space.promised(), 100);
+        assert_eq!(space.reserved_for_transfers(), 100);
         first.raise_to(130).unwrap();
         assert!(first.raise_to(u64::MAX).is_err());
-        assert_eq!(space.promised(), 130);
-        first.spend(30);
-        assert_eq!(space.promised(), 100);
+        assert_eq!(space.reserved_for_transfers(), 130);
+        first.consume(30);
+        assert_eq!(space.reserved_for_transfers(), 100);
         drop(first);
-        assert_eq!(space.promised(), 0);
+        assert_eq!(space.reserved_for_transfers(), 0);
     }
 
     /// Preallocated space is no longer free, so a reservation would count it twice.
     #[test]
     fn a_preallocated_file_needs_no_reservation() {
         let dir = tempfile::tempdir().unwrap();
-        let space = Space::new(dir.path().to_owned(), Some(0)).unwrap();
+        let space = DiskSpace::new(dir.path().to_owned(), Some(0)).unwrap();
         let (path, size) = (dir.path().join("file"), 1 << 20);
-        let promise = space.promise(size).unwrap();
-        promise.keep(&File::create(&path).unwrap(), size);
-        promise.set_left(size / 2);
+        let reservation = space.try_reserve(size).unwrap();
+        reservation.preallocate(&File::create(&path).unwrap(), size);
+        reservation.set_left(size / 2);
         let meta = path.metadata().unwrap();
         match meta.blocks() * 512 {
             // This file system does not preallocate.
-            0 => assert_eq!(space.promised(), size / 2),
-            taken => assert_eq!((taken >= size, meta.len(), space.promised()), (true, size, 0)),
+            0 => assert_eq!(space.reserved_for_transfers(), size / 2),
+            taken => assert_eq!((taken >= size, meta.len(), space.reserved_for_transfers()), (true, size, 0)),
         }
     }
 
@@ -304,7 +305,7 @@ mod tests {
             ("btrfs with its sign extended", 0xffff_ffff_9123_683e, false),
             ("zfs", 0x2fc1_2fc1, false),
         ] {
-            assert_eq!(keeps_room(kind), expected, "{name}");
+            assert_eq!(supports_preallocation(kind), expected, "{name}");
         }
     }
 
@@ -321,24 +322,24 @@ mod tests {
         {
             return;
         }
-        let space = Space::new(folder.clone(), Some(0)).unwrap();
+        let space = DiskSpace::new(folder.clone(), Some(0)).unwrap();
         let (size, file) = (1 << 20, File::create(folder.join("file")).unwrap());
-        let promise = space.promise(size).unwrap();
-        promise.keep(&file, size);
-        let promised = space.promised();
-        drop((promise, file));
+        let reservation = space.try_reserve(size).unwrap();
+        reservation.preallocate(&file, size);
+        let reserved = space.reserved_for_transfers();
+        drop((reservation, file));
         assert!(succeeds(Command::new("umount").arg(&folder)));
-        assert_eq!(promised, size);
+        assert_eq!(reserved, size);
     }
 
     #[test]
     fn a_disk_is_full_from_half_the_reserve_until_all_of_it_is_free_again() {
         let dir = tempfile::tempdir().unwrap();
-        let mut space = Space::new(dir.path().to_owned(), Some(0)).unwrap();
+        let mut space = DiskSpace::new(dir.path().to_owned(), Some(0)).unwrap();
         let free = space.usage().unwrap().free;
-        let full_with = |space: &mut Arc<Space>, reserve: u64| {
+        let full_with = |space: &mut Arc<DiskSpace>, reserve: u64| {
             Arc::get_mut(space).unwrap().reserve = reserve;
-            space.look().unwrap();
+            space.refresh().unwrap();
             space.is_full()
         };
         // The margins allow for concurrent writes by other processes.
@@ -347,8 +348,8 @@ mod tests {
         assert!(full_with(&mut space, free * 3), "more than half the reserve is used");
         assert!(full_with(&mut space, free / 2 * 3), "the reserve is not entirely free yet");
         assert!(!full_with(&mut space, free / 2));
-        space.met_full();
-        space.look().unwrap();
+        space.mark_full();
+        space.refresh().unwrap();
         assert!(space.is_full(), "a failed write overrides the reported free space");
     }
 
@@ -356,31 +357,31 @@ mod tests {
     #[test]
     fn a_failed_write_blocks_new_reservations_for_a_while() {
         let dir = tempfile::tempdir().unwrap();
-        let space = Space::new(dir.path().to_owned(), Some(0)).unwrap();
-        let before = space.promise(100).unwrap();
-        space.met_full();
-        let met = space.met.lock().unwrap();
+        let space = DiskSpace::new(dir.path().to_owned(), Some(0)).unwrap();
+        let before = space.try_reserve(100).unwrap();
+        space.mark_full();
+        let write_failed_at = space.write_failed_at.lock().unwrap();
         // Every heartbeat and every reservation does this.
-        space.look().unwrap();
+        space.refresh().unwrap();
         assert!(space.is_full());
-        assert!(matches!(space.promise(1), Err(NoSpace::Full { wanted: 1, room: 0, .. })));
+        assert!(matches!(space.try_reserve(1), Err(NoSpace::Full { requested: 1, available: 0, .. })));
         assert!(before.raise_to(101).is_err());
-        assert_eq!(space.promised(), 100, "existing reservations are kept");
+        assert_eq!(space.reserved_for_transfers(), 100, "existing reservations are kept");
 
-        *space.met.lock() = met.checked_sub(MET_FULL_FOR);
+        *space.write_failed_at.lock() = write_failed_at.checked_sub(FULL_COOLDOWN);
         assert!(space.is_full(), "the state only changes on a refresh");
-        drop(space.promise(1).unwrap());
+        drop(space.try_reserve(1).unwrap());
         assert!(!space.is_full());
-        space.met_full();
-        space.look().unwrap();
+        space.mark_full();
+        space.refresh().unwrap();
         assert!(space.is_full(), "another failure restarts the period");
     }
 
     #[test]
     fn transfers_cannot_use_the_reserve() {
         let dir = tempfile::tempdir().unwrap();
-        let space = Space::new(dir.path().to_owned(), Some(u64::MAX)).unwrap();
-        assert!(space.promise(1).is_err());
-        assert!(space.promise(0).is_ok(), "an empty file always fits");
+        let space = DiskSpace::new(dir.path().to_owned(), Some(u64::MAX)).unwrap();
+        assert!(space.try_reserve(1).is_err());
+        assert!(space.try_reserve(0).is_ok(), "an empty file always fits");
     }
 }

@@ -1,6 +1,6 @@
 //! Internal routes for reserving uploads and reading replicas.
 
-use super::{file, stream::Reader, uploads::expires};
+use super::{file, stream::ReaderKind, uploads::set_expires};
 use crate::{
     Node,
     blobs::{Blob, tree},
@@ -20,7 +20,7 @@ use microtome_server::extract::{Json, Path};
 use std::sync::Arc;
 
 /// Leaves per body chunk (1 MiB).
-const LEAVES_AT_ONCE: u64 = (1 << 20) / tree::LEAF_LEN;
+const LEAVES_PER_CHUNK: u64 = (1 << 20) / tree::LEAF_LEN;
 
 /// Reserves disk space for an upload.
 pub(super) async fn reserve(State(node): State<Arc<Node>>, Json(reserve): Json<Reserve>) -> Result<Response, Problem> {
@@ -34,18 +34,18 @@ pub(super) async fn reserve(State(node): State<Arc<Node>>, Json(reserve): Json<R
     let (owner, id) = (Arc::clone(&node), reserve.material.clone());
     in_task(&node.tasks, async move { Uploads::reserve(&owner, reserve).await }).await?;
     let mut response = StatusCode::NO_CONTENT.into_response();
-    expires(&mut response, node.uploads.get(&id).and_then(|upload| upload.expires_at(&node)));
+    set_expires(&mut response, node.uploads.get(&id).and_then(|upload| upload.expires_at(&node)));
     Ok(response)
 }
 
 /// All leaves of the hash tree.
 pub(super) async fn leaves(State(node): State<Arc<Node>>, Path(id): Path<MaterialId>) -> Result<Response, Problem> {
-    let blob = held(&node, &id)?;
+    let blob = require_replica(&node, &id)?;
     let count = tree::group_count(blob.len());
-    let starts = (0..count).step_by(LEAVES_AT_ONCE as usize);
+    let starts = (0..count).step_by(LEAVES_PER_CHUNK as usize);
     let parts = stream::iter(starts).then(move |start| {
         let blob = Arc::clone(&blob);
-        blocking(move || blob.leaves(start..(start + LEAVES_AT_ONCE).min(count)))
+        blocking(move || blob.leaves(start..(start + LEAVES_PER_CHUNK).min(count)))
     });
     let mut response = Response::new(Body::from_stream(parts));
     let headers = response.headers_mut();
@@ -61,10 +61,10 @@ pub(super) async fn data(
     method: Method,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let blob = held(&node, &id)?;
-    file::part(&blob, &method, &headers, Reader::Node).await.map_err(|error| disk::problem(&error))
+    let blob = require_replica(&node, &id)?;
+    file::range_response(&blob, &method, &headers, ReaderKind::Node).await.map_err(|error| disk::problem(&error))
 }
 
-fn held(node: &Node, id: &MaterialId) -> Result<Arc<Blob>, Problem> {
+fn require_replica(node: &Node, id: &MaterialId) -> Result<Arc<Blob>, Problem> {
     node.blobs.get(id).ok_or_else(|| Problem::new(Code::NotFound, format!("this node has no replica of {id}")))
 }

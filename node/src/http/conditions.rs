@@ -12,7 +12,7 @@ use bytes::Bytes;
 use microtome_proto::{Code, Problem};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Outcome {
+pub(super) enum PreconditionOutcome {
     /// Respond normally.
     Proceed,
     /// Respond with 304.
@@ -22,21 +22,21 @@ pub(super) enum Outcome {
 }
 
 /// Evaluates the preconditions for an existing resource with this entity tag.
-pub(super) fn evaluate(headers: &HeaderMap, etag: &[u8]) -> Outcome {
+pub(super) fn evaluate(headers: &HeaderMap, etag: &[u8]) -> PreconditionOutcome {
     if headers.contains_key(header::IF_MATCH) && !any(headers, header::IF_MATCH, |tag| tag == b"*" || tag == etag) {
-        return Outcome::Failed;
+        return PreconditionOutcome::Failed;
     }
-    match any(headers, header::IF_NONE_MATCH, |tag| tag == b"*" || without_weakness(tag) == etag) {
-        true => Outcome::NotModified,
-        false => Outcome::Proceed,
+    match any(headers, header::IF_NONE_MATCH, |tag| tag == b"*" || strip_weak_prefix(tag) == etag) {
+        true => PreconditionOutcome::NotModified,
+        false => PreconditionOutcome::Proceed,
     }
 }
 
 /// Whether the response is 304 because the caller sent this exact tag. Can be used before checking that the resource
 /// exists.
-pub(super) fn is_known(headers: &HeaderMap, etag: &[u8]) -> bool {
-    evaluate(headers, etag) == Outcome::NotModified
-        && any(headers, header::IF_NONE_MATCH, |tag| without_weakness(tag) == etag)
+pub(super) fn is_cached(headers: &HeaderMap, etag: &[u8]) -> bool {
+    evaluate(headers, etag) == PreconditionOutcome::NotModified
+        && any(headers, header::IF_NONE_MATCH, |tag| strip_weak_prefix(tag) == etag)
 }
 
 /// Builds the 412 response.
@@ -53,20 +53,20 @@ pub(super) fn failed<B: From<Bytes>>(etag: &HeaderValue) -> Response<B> {
 }
 
 /// `If-None-Match` compares weakly, `If-Match` strongly.
-fn without_weakness(tag: &[u8]) -> &[u8] {
+fn strip_weak_prefix(tag: &[u8]) -> &[u8] {
     tag.strip_prefix(b"W/").unwrap_or(tag)
 }
 
-fn any(headers: &HeaderMap, name: HeaderName, holds: impl Fn(&[u8]) -> bool) -> bool {
+fn any(headers: &HeaderMap, name: HeaderName, matches: impl Fn(&[u8]) -> bool) -> bool {
     let values = headers.get_all(name).into_iter();
-    values.flat_map(|value| value.as_bytes().split(|&byte| byte == b',')).any(|tag| holds(tag.trim_ascii()))
+    values.flat_map(|value| value.as_bytes().split(|&byte| byte == b',')).any(|tag| matches(tag.trim_ascii()))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn outcome(pairs: &[(HeaderName, &str)]) -> Outcome {
+    fn outcome(pairs: &[(HeaderName, &str)]) -> PreconditionOutcome {
         let mut headers = HeaderMap::new();
         for (name, text) in pairs {
             headers.append(name.clone(), text.parse().unwrap());
@@ -76,7 +76,7 @@ mod tests {
 
     #[test]
     fn if_none_match_compares_weakly_and_accepts_a_list() {
-        for (text, is_known) in [
+        for (text, is_cached) in [
             ("\"a\"", true),
             ("W/\"a\"", true),
             ("\"b\" ,W/\"a\"", true),
@@ -86,31 +86,31 @@ mod tests {
             ("\"A\"", false),
             ("", false),
         ] {
-            let expected = if is_known { Outcome::NotModified } else { Outcome::Proceed };
+            let expected = if is_cached { PreconditionOutcome::NotModified } else { PreconditionOutcome::Proceed };
             assert_eq!(outcome(&[(header::IF_NONE_MATCH, text)]), expected, "{text}");
         }
         let twice = [(header::IF_NONE_MATCH, "\"b\""), (header::IF_NONE_MATCH, "\"a\"")];
-        assert_eq!(outcome(&twice), Outcome::NotModified, "the header may come more than once");
-        assert_eq!(outcome(&[]), Outcome::Proceed);
+        assert_eq!(outcome(&twice), PreconditionOutcome::NotModified, "the header may come more than once");
+        assert_eq!(outcome(&[]), PreconditionOutcome::Proceed);
         let any = HeaderMap::from_iter([(header::IF_NONE_MATCH, HeaderValue::from_static("*"))]);
-        assert!(!is_known(&any, b"\"a\""), "'*' only matches a resource that is known to exist");
+        assert!(!is_cached(&any, b"\"a\""), "'*' only matches a resource that is known to exist");
     }
 
     #[test]
     fn if_match_compares_strongly_and_takes_precedence() {
         for (text, expected) in [
-            ("\"a\"", Outcome::Proceed),
-            ("\"b\", \"a\"", Outcome::Proceed),
-            ("*", Outcome::Proceed),
-            ("W/\"a\"", Outcome::Failed),
-            ("\"b\"", Outcome::Failed),
-            ("", Outcome::Failed),
+            ("\"a\"", PreconditionOutcome::Proceed),
+            ("\"b\", \"a\"", PreconditionOutcome::Proceed),
+            ("*", PreconditionOutcome::Proceed),
+            ("W/\"a\"", PreconditionOutcome::Failed),
+            ("\"b\"", PreconditionOutcome::Failed),
+            ("", PreconditionOutcome::Failed),
         ] {
             assert_eq!(outcome(&[(header::IF_MATCH, text)]), expected, "{text}");
         }
         let both = |expects| outcome(&[(header::IF_MATCH, expects), (header::IF_NONE_MATCH, "\"a\"")]);
-        assert_eq!((both("\"b\""), both("\"a\"")), (Outcome::Failed, Outcome::NotModified));
+        assert_eq!((both("\"b\""), both("\"a\"")), (PreconditionOutcome::Failed, PreconditionOutcome::NotModified));
         let dates = [header::IF_UNMODIFIED_SINCE, header::IF_MODIFIED_SINCE];
-        assert_eq!(outcome(&dates.map(|name| (name, "Thu, 01 Jan 1970 00:00:00 GMT"))), Outcome::Proceed);
+        assert_eq!(outcome(&dates.map(|name| (name, "Thu, 01 Jan 1970 00:00:00 GMT"))), PreconditionOutcome::Proceed);
     }
 }

@@ -1,10 +1,11 @@
 //! `/v1/materials/{id}/file`: downloads the original file or a range of it.
 
 use super::{
-    conditions::{self, Outcome},
-    elsewhere, range,
-    range::Wanted,
-    stream::{self, Reader},
+    conditions::{self, PreconditionOutcome},
+    range,
+    range::RangeRequest,
+    redirect_to_replica,
+    stream::{self, ReaderKind},
 };
 use crate::{
     Node,
@@ -28,27 +29,27 @@ const CHECK_PIECE_LEN: usize = 256 << 10;
 
 const NOSNIFF: (HeaderName, HeaderValue) = (header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
 
-pub(super) async fn answer(
+pub(super) async fn download(
     State(node): State<Arc<Node>>,
     Path(id): Path<MaterialId>,
     method: Method,
     uri: Uri,
     headers: HeaderMap,
 ) -> Response {
-    if let Some(secret) = check_in(uri.query()) {
-        return to_check(&node, &id, secret).await;
+    if let Some(secret) = check_secret(uri.query()) {
+        return serve_to_check(&node, &id, secret).await;
     }
-    let Some(blob) = node.readable(&id) else { return elsewhere(&node, &id, &uri).await };
-    give(&node, &id, &blob, &method, &uri, &headers).await
+    let Some(blob) = node.readable(&id) else { return redirect_to_replica(&node, &id, &uri).await };
+    serve(&node, &id, &blob, &method, &uri, &headers).await
 }
 
 /// Extracts the secret from a check service's download URL.
-fn check_in(query: Option<&str>) -> Option<&str> {
+fn check_secret(query: Option<&str>) -> Option<&str> {
     query?.split('&').find_map(|pair| pair.strip_prefix("check="))
 }
 
 /// Serves an upload that has not been accepted yet to its check service.
-async fn to_check(node: &Node, id: &MaterialId, secret: &str) -> Response {
+async fn serve_to_check(node: &Node, id: &MaterialId, secret: &str) -> Response {
     let gone = || Problem::new(Code::NotFound, format!("{id} is not being checked")).into_response();
     let Some(upload) = node.uploads.get(id).filter(|upload| upload.is_checked_by(secret)) else { return gone() };
     let file = match tokio::fs::File::open(upload.path()).await {
@@ -66,7 +67,7 @@ async fn to_check(node: &Node, id: &MaterialId, secret: &str) -> Response {
 }
 
 /// Serves the local replica to a user.
-pub(super) async fn give(
+pub(super) async fn serve(
     node: &Node,
     id: &MaterialId,
     blob: &Arc<Blob>,
@@ -74,16 +75,16 @@ pub(super) async fn give(
     uri: &Uri,
     headers: &HeaderMap,
 ) -> Response {
-    match part(blob, method, headers, Reader::User).await {
+    match range_response(blob, method, headers, ReaderKind::User).await {
         Ok(mut response) => {
             if response.status().is_success() {
-                describe(&mut response, blob, uri.query().unwrap_or_default());
+                add_file_headers(&mut response, blob, uri.query().unwrap_or_default());
             }
             response
         }
         // The local data is incomplete, damaged or was just deleted. Try another node.
         Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::InvalidData) => {
-            let response = elsewhere(node, id, uri).await;
+            let response = redirect_to_replica(node, id, uri).await;
             if response.status().is_redirection() { response } else { disk::problem(&error).into_response() }
         }
         Err(error) => disk::problem(&error).into_response(),
@@ -91,25 +92,29 @@ pub(super) async fn give(
 }
 
 /// Builds the response for the request's preconditions and range.
-pub(super) async fn part(
+pub(super) async fn range_response(
     blob: &Arc<Blob>,
     method: &Method,
     headers: &HeaderMap,
-    reader: Reader,
+    reader: ReaderKind,
 ) -> io::Result<Response> {
     let len = blob.len();
     let etag = format!("\"{}\"", blob.manifest().blake3);
     match conditions::evaluate(headers, etag.as_bytes()) {
-        Outcome::Proceed => {}
-        Outcome::NotModified => return Ok((StatusCode::NOT_MODIFIED, [(header::ETAG, etag)]).into_response()),
-        Outcome::Failed => return Ok(conditions::failed(&HeaderValue::try_from(etag).map_err(io::Error::other)?)),
+        PreconditionOutcome::Proceed => {}
+        PreconditionOutcome::NotModified => {
+            return Ok((StatusCode::NOT_MODIFIED, [(header::ETAG, etag)]).into_response());
+        }
+        PreconditionOutcome::Failed => {
+            return Ok(conditions::failed(&HeaderValue::try_from(etag).map_err(io::Error::other)?));
+        }
     }
     // A range is defined for GET only.
-    let wanted = if method == Method::GET { range::wanted(headers, len, &etag) } else { Wanted::Whole };
-    let (status, range) = match wanted {
-        Wanted::Whole => (StatusCode::OK, 0..len),
-        Wanted::Part(range) => (StatusCode::PARTIAL_CONTENT, range),
-        Wanted::Outside => {
+    let requested = if method == Method::GET { range::from_headers(headers, len, &etag) } else { RangeRequest::Whole };
+    let (status, range) = match requested {
+        RangeRequest::Whole => (StatusCode::OK, 0..len),
+        RangeRequest::Part(range) => (StatusCode::PARTIAL_CONTENT, range),
+        RangeRequest::Unsatisfiable => {
             let problem = Problem::new(Code::RangeNotSatisfiable, format!("the file has {len} bytes"));
             return Ok(([(header::CONTENT_RANGE, format!("bytes */{len}"))], problem).into_response());
         }
@@ -119,13 +124,13 @@ pub(super) async fn part(
     }
     let mut response = Response::new(Body::empty());
     *response.status_mut() = status;
-    let own = response.headers_mut();
-    own.insert(header::CONTENT_LENGTH, HeaderValue::from(range.end - range.start));
-    own.insert(header::ACCEPT_RANGES, HeaderValue::from_static("bytes"));
-    own.insert(header::ETAG, HeaderValue::try_from(etag).map_err(io::Error::other)?);
+    let response_headers = response.headers_mut();
+    response_headers.insert(header::CONTENT_LENGTH, HeaderValue::from(range.end - range.start));
+    response_headers.insert(header::ACCEPT_RANGES, HeaderValue::from_static("bytes"));
+    response_headers.insert(header::ETAG, HeaderValue::try_from(etag).map_err(io::Error::other)?);
     if status == StatusCode::PARTIAL_CONTENT {
         let text = format!("bytes {}-{}/{len}", range.start, range.end - 1);
-        own.insert(header::CONTENT_RANGE, HeaderValue::try_from(text).map_err(io::Error::other)?);
+        response_headers.insert(header::CONTENT_RANGE, HeaderValue::try_from(text).map_err(io::Error::other)?);
     }
     if method == Method::GET {
         *response.body_mut() = stream::body(Arc::clone(blob), range, reader).await?;
@@ -135,7 +140,7 @@ pub(super) async fn part(
 
 /// Returns the Content-Security-Policy for media types that browsers may show inline. Files are untrusted and must not
 /// run with the privileges of this origin. Safari's PDF viewer needs `allow-scripts`.
-fn policy_of(media_type: &str) -> Option<&'static str> {
+fn inline_policy(media_type: &str) -> Option<&'static str> {
     // Browsers take the last one of several types.
     if media_type.contains(',') {
         return None;
@@ -151,11 +156,11 @@ fn policy_of(media_type: &str) -> Option<&'static str> {
 }
 
 /// Adds the headers that a browser needs to save or display the file.
-fn describe(response: &mut Response, blob: &Blob, query: &str) {
+fn add_file_headers(response: &mut Response, blob: &Blob, query: &str) {
     let manifest = blob.manifest();
     let headers = response.headers_mut();
-    let is_saved = query.split('&').any(|pair| matches!(pair, "download" | "download=true" | "download=1"));
-    let policy = policy_of(&manifest.media_type).filter(|_| !is_saved);
+    let is_download = query.split('&').any(|pair| matches!(pair, "download" | "download=true" | "download=1"));
+    let policy = inline_policy(&manifest.media_type).filter(|_| !is_download);
     if let Some(policy) = policy {
         headers.insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(policy));
     }
@@ -199,10 +204,10 @@ mod tests {
     #[test]
     fn only_safe_media_types_are_shown_inline() {
         for media_type in ["application/pdf", "Image/PNG", "text/plain; charset=utf-8"] {
-            assert!(policy_of(media_type).unwrap().starts_with("sandbox"), "{media_type}");
+            assert!(inline_policy(media_type).unwrap().starts_with("sandbox"), "{media_type}");
         }
         for media_type in ["text/html", "application/pdf;,text/html", "image/tiff", "application/xhtml+xml", ""] {
-            assert_eq!(policy_of(media_type), None, "{media_type}");
+            assert_eq!(inline_policy(media_type), None, "{media_type}");
         }
     }
 

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use std::sync::Arc;
 
 #[derive(Debug, Deserialize)]
-pub(super) struct Wanted {
+pub(super) struct ReadLogParams {
     #[serde(default)]
     offset: u64,
     #[serde(default)]
@@ -18,9 +18,10 @@ pub(super) struct Wanted {
 pub(super) async fn read(
     State(node): State<Arc<Node>>,
     Path((run, attempt, which)): Path<(RunId, Generation, LogStream)>,
-    Query(Wanted { offset, follow }): Query<Wanted>,
+    Query(ReadLogParams { offset, follow }): Query<ReadLogParams>,
 ) -> Result<Body, Problem> {
     let log = node.runs.log(&run, attempt, which, offset, follow).await;
-    let log = log.ok_or_else(|| Problem::new(Code::NotFound, format!("this node has no log for attempt {attempt} of {run}")))?;
+    let log = log
+        .ok_or_else(|| Problem::new(Code::NotFound, format!("this node has no log for attempt {attempt} of {run}")))?;
     Ok(Body::from_stream(log))
 }

@@ -2,17 +2,17 @@
 
 mod blobs;
 mod conditions;
-mod elsewhere;
 mod file;
 mod logs;
 mod pixels;
 mod range;
 mod recovery;
+mod redirect;
 mod stream;
 mod uploads;
 
-pub(crate) use elsewhere::{Locator, elsewhere};
-pub(crate) use pixels::{Cut, at_hand, describe};
+pub(crate) use pixels::{RegionParams, describe, fast_path};
+pub(crate) use redirect::{Locator, redirect_to_replica};
 
 use crate::{Node, runs::documents};
 use axum::{
@@ -29,7 +29,7 @@ use hyper::body::{Frame, SizeHint};
 use microtome_proto::{internal::NodeIdentity, proxy};
 use microtome_server::{
     ClientAddresses, Scheme,
-    routes::{Ready, assemble, nothing_here},
+    routes::{Ready, assemble, not_found},
 };
 use std::{
     pin::Pin,
@@ -40,13 +40,13 @@ use std::{
 /// Builds the router with all routes of the node.
 pub(crate) fn router(node: &Arc<Node>) -> Router {
     let users = Router::new()
-        .route("/v1/uploads/{id}", any(uploads::answer))
-        .route("/v1/materials/{id}/file", get(file::answer))
-        .route("/v1/{*rest}", any(elsewhere::to_coordinator))
+        .route("/v1/uploads/{id}", any(uploads::serve))
+        .route("/v1/materials/{id}/file", get(file::download))
+        .route("/v1/{*rest}", any(redirect::to_coordinator))
         .merge(pixels::routes())
-        .layer(middleware::from_fn_with_state(Arc::clone(node), elsewhere::ask_the_books))
+        .layer(middleware::from_fn_with_state(Arc::clone(node), redirect::authorise_with_coordinator))
         .layer(middleware::from_fn_with_state(Arc::clone(node), count_active))
-        .layer(middleware::from_fn_with_state(Arc::clone(node), lead_on))
+        .layer(middleware::from_fn_with_state(Arc::clone(node), rewrite_redirects))
         .with_state(Arc::clone(node));
     let servers = Router::new()
         .route("/internal/v1/uploads", post(blobs::reserve))
@@ -59,14 +59,14 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
         .layer(middleware::from_fn_with_state(Arc::clone(node), count_active))
         .with_state(Arc::clone(node));
     let open = Router::new()
-        .route("/", get(elsewhere::to_coordinator))
-        .route("/view/{id}", get(elsewhere::to_coordinator))
-        .route("/v1/login", post(elsewhere::to_coordinator))
-        .route("/v1/login/refresh", post(elsewhere::to_coordinator))
-        .route("/openapi.json", get(elsewhere::to_coordinator))
-        .route("/docs", get(elsewhere::to_coordinator))
-        .route("/docs/problems", get(elsewhere::to_coordinator))
-        .layer(middleware::from_fn_with_state(Arc::clone(node), lead_on))
+        .route("/", get(redirect::to_coordinator))
+        .route("/view/{id}", get(redirect::to_coordinator))
+        .route("/v1/login", post(redirect::to_coordinator))
+        .route("/v1/login/refresh", post(redirect::to_coordinator))
+        .route("/openapi.json", get(redirect::to_coordinator))
+        .route("/docs", get(redirect::to_coordinator))
+        .route("/docs/problems", get(redirect::to_coordinator))
+        .layer(middleware::from_fn_with_state(Arc::clone(node), rewrite_redirects))
         .route("/internal/v1/identity", get(identity))
         .with_state(Arc::clone(node));
     let owner = Arc::clone(node);
@@ -75,12 +75,12 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
         None => Err("the node has not reached a coordinator yet".to_owned()),
         Some(_) => Ok(()),
     });
-    assemble((&node.auth, &node.tls), &node.metrics, ready, users, servers, open, nothing_here)
+    assemble((&node.auth, &node.tls), &node.metrics, ready, users, servers, open, not_found)
 }
 
 /// Lets a coordinator verify that the registered address reaches this process.
 async fn identity(State(node): State<Arc<Node>>) -> axum::Json<NodeIdentity> {
-    axum::Json(node.identity.answer())
+    axum::Json(node.identity.to_response())
 }
 
 /// Triggers an immediate heartbeat to fetch new orders.
@@ -90,45 +90,45 @@ async fn orders_due(State(node): State<Arc<Node>>) -> StatusCode {
 }
 
 /// Rewrites redirects to addresses that the client can reach. Requests from servers keep the internal addresses.
-async fn lead_on(State(node): State<Arc<Node>>, scheme: Scheme, request: Request, next: Next) -> Response {
-    if request.headers().get(proxy::ADDRESSES).is_some_and(|wanted| wanted == proxy::INTERNAL) {
+async fn rewrite_redirects(State(node): State<Arc<Node>>, scheme: Scheme, request: Request, next: Next) -> Response {
+    if request.headers().get(proxy::ADDRESSES).is_some_and(|value| value == proxy::INTERNAL) {
         return next.run(request).await;
     }
     let response = next.run(request).await;
     if !response.headers().contains_key(header::LOCATION) {
         return response;
     }
-    ClientAddresses { scheme, public: node.locator.public_urls(), asked: None }.lead_on(response)
+    ClientAddresses { scheme, public: node.locator.public_urls(), contacted: None }.rewrite_location(response)
 }
 
 /// Counts requests in progress. The coordinators send readers to less busy nodes.
 async fn count_active(State(node): State<Arc<Node>>, request: Request, next: Next) -> Response {
-    let active = Active::new(node);
-    next.run(request).await.map(|body| Body::new(Counted { body, _active: active }))
+    let active = ActiveRequest::new(node);
+    next.run(request).await.map(|body| Body::new(CountedBody { body, _active: active }))
 }
 
-struct Active(Arc<Node>);
+struct ActiveRequest(Arc<Node>);
 
-impl Active {
+impl ActiveRequest {
     fn new(node: Arc<Node>) -> Self {
         node.requests_active.fetch_add(1, Ordering::Relaxed);
         Self(node)
     }
 }
 
-impl Drop for Active {
+impl Drop for ActiveRequest {
     fn drop(&mut self) {
         self.0.requests_active.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
 /// A body that keeps its request counted until it has been sent.
-struct Counted {
+struct CountedBody {
     body: Body,
-    _active: Active,
+    _active: ActiveRequest,
 }
 
-impl HttpBody for Counted {
+impl HttpBody for CountedBody {
     type Data = Bytes;
     type Error = axum::Error;
 

@@ -1,19 +1,19 @@
 //! Viewer routes: tiles, Deep Zoom, IIIF, regions, associated images and slide metadata.
 
 mod address;
-mod at_hand;
 mod deep_zoom;
+mod fast_path;
 mod iiif;
 mod info;
 mod regions;
-mod tagged;
+mod response;
 mod tiles;
 
-pub(crate) use at_hand::at_hand;
+pub(crate) use fast_path::fast_path;
 pub(crate) use info::info as describe;
-pub(crate) use regions::Cut;
+pub(crate) use regions::RegionParams;
 
-use crate::{Node, blobs::Blob, pixels::Opened};
+use crate::{Node, blobs::Blob, pixels::OpenedSlide};
 use axum::{
     Router,
     http::Uri,
@@ -33,7 +33,7 @@ pub(crate) fn routes() -> Router<Arc<Node>> {
         .route(deep_zoom::ROUTE, get(deep_zoom::tile))
         .route("/iiif/{version}/{id}", get(iiif::base))
         .route("/iiif/{version}/{id}/info.json", get(iiif::info))
-        .route("/iiif/{version}/{id}/{region}/{size}/{rotation}/{picture}", get(iiif::picture))
+        .route("/iiif/{version}/{id}/{region}/{size}/{rotation}/{picture}", get(iiif::image))
         .route("/regions/{id}", get(regions::region))
         .route("/v1/materials/{id}/slide", get(info::slide))
         .route("/v1/materials/{id}/icc", get(info::icc_profile))
@@ -49,14 +49,14 @@ enum Icc {
 
 /// Query parameters of an image request.
 #[derive(Debug, Clone, Copy, Deserialize)]
-struct Colours {
+struct ColourParams {
     icc: Option<Icc>,
 }
 
 impl Icc {
     /// ETag suffix for the colour conversion.
-    const fn tag(wanted: Option<Self>) -> &'static str {
-        match wanted {
+    const fn tag(icc: Option<Self>) -> &'static str {
+        match icc {
             Some(Self::Srgb) => "-srgb",
             None => "",
         }
@@ -64,15 +64,20 @@ impl Icc {
 }
 
 /// Returns the requested colour transform, or `None` if none was requested or the slide has no profile.
-async fn srgb(node: &Node, blob: &Blob, opened: &Arc<Opened>, wanted: Option<Icc>) -> Result<Option<ToSrgb>, Refusal> {
-    match wanted {
-        Some(Icc::Srgb) => read(blob, node.pixels.to_srgb(opened).await),
+async fn srgb_transform(
+    node: &Node,
+    blob: &Blob,
+    opened: &Arc<OpenedSlide>,
+    icc: Option<Icc>,
+) -> Result<Option<ToSrgb>, ImageRequestError> {
+    match icc {
+        Some(Icc::Srgb) => check_read(blob, node.pixels.to_srgb(opened).await),
         None => Ok(None),
     }
 }
 
 /// The reason why an image cannot be served.
-enum Refusal {
+enum ImageRequestError {
     /// The request or the slide is invalid.
     Problem(Problem),
     /// This node has no replica.
@@ -81,40 +86,40 @@ enum Refusal {
     Damaged(MaterialId, Box<Problem>),
 }
 
-impl From<Problem> for Refusal {
+impl From<Problem> for ImageRequestError {
     fn from(problem: Problem) -> Self {
         Self::Problem(problem)
     }
 }
 
 /// Converts a handler's result to a response, redirecting to another replica where that can help.
-async fn reply(node: &Node, uri: &Uri, answer: Result<Response, Refusal>) -> Response {
-    match answer {
+async fn reply(node: &Node, uri: &Uri, result: Result<Response, ImageRequestError>) -> Response {
+    match result {
         Ok(response) => response,
-        Err(Refusal::Problem(problem)) => problem.into_response(),
-        Err(Refusal::Absent(id)) => super::elsewhere(node, &id, uri).await,
-        Err(Refusal::Damaged(id, problem)) => {
-            let elsewhere = super::elsewhere(node, &id, uri).await;
-            if elsewhere.status().is_redirection() { elsewhere } else { (*problem).into_response() }
+        Err(ImageRequestError::Problem(problem)) => problem.into_response(),
+        Err(ImageRequestError::Absent(id)) => super::redirect_to_replica(node, &id, uri).await,
+        Err(ImageRequestError::Damaged(id, problem)) => {
+            let redirect = super::redirect_to_replica(node, &id, uri).await;
+            if redirect.status().is_redirection() { redirect } else { (*problem).into_response() }
         }
     }
 }
 
-fn held(node: &Node, id: &str) -> Result<Arc<Blob>, Refusal> {
+fn require_replica(node: &Node, id: &str) -> Result<Arc<Blob>, ImageRequestError> {
     let id: MaterialId = id.parse().map_err(|_| bad_request(format!("'{id}' is not a valid material id")))?;
-    node.readable(&id).ok_or(Refusal::Absent(id))
+    node.readable(&id).ok_or(ImageRequestError::Absent(id))
 }
 
 /// Classifies the error of a replica read.
-fn read<T>(blob: &Blob, result: Result<T, Problem>) -> Result<T, Refusal> {
+fn check_read<T>(blob: &Blob, result: Result<T, Problem>) -> Result<T, ImageRequestError> {
     result.map_err(|problem| match problem.code {
-        Code::Unavailable => Refusal::Damaged(blob.manifest().material.clone(), Box::new(problem)),
-        _ => Refusal::Problem(problem),
+        Code::Unavailable => ImageRequestError::Damaged(blob.manifest().material.clone(), Box::new(problem)),
+        _ => ImageRequestError::Problem(problem),
     })
 }
 
-async fn opened(node: &Node, blob: &Arc<Blob>) -> Result<Arc<Opened>, Refusal> {
-    read(blob, node.pixels.slide(blob).await)
+async fn open_slide(node: &Node, blob: &Arc<Blob>) -> Result<Arc<OpenedSlide>, ImageRequestError> {
+    check_read(blob, node.pixels.slide(blob).await)
 }
 
 fn bad_request(detail: impl Into<String>) -> Problem {
@@ -129,8 +134,8 @@ fn number(text: &str) -> Option<u32> {
 
 /// `{column}_{row}.{suffix}`.
 fn tile_name(text: &str) -> Option<(u32, u32, &str)> {
-    let (place, suffix) = text.rsplit_once('.')?;
-    let (column, row) = place.split_once('_')?;
+    let (position, suffix) = text.rsplit_once('.')?;
+    let (column, row) = position.split_once('_')?;
     Some((number(column)?, number(row)?, suffix))
 }
 

@@ -1,8 +1,8 @@
 //! Streams a replica as a response body. Pieces are read on the blocking pool, two ahead of the network.
 
 use crate::{
-    blobs::{Blob, Passing, Reading},
-    disk::memory::{Memory, PIECE_BYTES},
+    blobs::{Blob, ReadGuard, UncachedReader},
+    disk::aligned_buffer::{AlignedBuffer, PIECE_BYTES},
     tasks::blocking,
 };
 use axum::body::Body;
@@ -17,47 +17,47 @@ use std::{
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// Pieces read ahead.
-const AHEAD: usize = 2;
+const READAHEAD: usize = 2;
 
 /// Bytes per permit of the memory budget. Each body holds permits for its readahead.
-const ROOM_UNIT: u64 = 64 << 10;
+const BYTES_PER_PERMIT: u64 = 64 << 10;
 /// Permits per budget (512 MiB). Users and other nodes have separate budgets.
-const ROOM: usize = (512 << 20) / ROOM_UNIT as usize;
+const BUDGET_PERMITS: usize = (512 << 20) / BYTES_PER_PERMIT as usize;
 /// How long a body may wait for permits.
-const ROOM_WITHIN: Duration = Duration::from_secs(20);
+const BUDGET_TIMEOUT: Duration = Duration::from_secs(20);
 
-static ROOM_FOR_USERS: LazyLock<Arc<Semaphore>> = LazyLock::new(|| Arc::new(Semaphore::new(ROOM)));
-static ROOM_FOR_NODES: LazyLock<Arc<Semaphore>> = LazyLock::new(|| Arc::new(Semaphore::new(ROOM)));
+static USER_BUDGET: LazyLock<Arc<Semaphore>> = LazyLock::new(|| Arc::new(Semaphore::new(BUDGET_PERMITS)));
+static NODE_BUDGET: LazyLock<Arc<Semaphore>> = LazyLock::new(|| Arc::new(Semaphore::new(BUDGET_PERMITS)));
 
 /// The kind of client that reads a replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Reader {
+pub(super) enum ReaderKind {
     /// A user. Reads use the page cache, since the data is likely to be read again, and repair damage first.
     User,
     /// Another node that clones or repairs. Never waits for a repair, which could in turn be waiting for that node.
     Node,
 }
 
-struct Source {
-    by: By,
+struct BodySource {
+    method: ReadMethod,
     /// Prevents the material from expiring during a user's download.
-    _reading: Option<Reading>,
-    _room: OwnedSemaphorePermit,
+    _reading: Option<ReadGuard>,
+    _budget: OwnedSemaphorePermit,
 }
 
-enum By {
+enum ReadMethod {
     Blob(Arc<Blob>),
-    Passing(Passing),
+    Uncached(UncachedReader),
 }
 
 /// Streams `range`. The first piece is read before returning, so that an early failure can still become an error or a
 /// redirect. A later failure aborts the connection, so that the client notices the truncation.
-pub(super) async fn body(blob: Arc<Blob>, range: Range<u64>, reader: Reader) -> io::Result<Body> {
-    let room = reader.room(range.end - range.start).await?;
+pub(super) async fn body(blob: Arc<Blob>, range: Range<u64>, reader: ReaderKind) -> io::Result<Body> {
+    let budget = reader.budget(range.end - range.start).await?;
     let mut pieces = pieces(range);
     let Some(first) = pieces.next() else { return Ok(Body::empty()) };
     let (source, first) = blocking(move || {
-        let source = Arc::new(Source::open(blob, reader, room));
+        let source = Arc::new(BodySource::open(blob, reader, budget));
         let first = source.read(&first)?;
         Ok((source, first))
     })
@@ -67,57 +67,59 @@ pub(super) async fn body(blob: Arc<Blob>, range: Range<u64>, reader: Reader) -> 
         let source = Arc::clone(&source);
         blocking(move || source.read(&piece))
     });
-    Ok(Body::from_stream(stream::iter([Ok(first)]).chain(stream::iter(rest).buffered(AHEAD))))
+    Ok(Body::from_stream(stream::iter([Ok(first)]).chain(stream::iter(rest).buffered(READAHEAD))))
 }
 
-impl Reader {
+impl ReaderKind {
     /// Acquires the memory budget for streaming `len` bytes.
-    async fn room(self, len: u64) -> io::Result<OwnedSemaphorePermit> {
-        let room = match self {
-            Self::User => &*ROOM_FOR_USERS,
-            Self::Node => &*ROOM_FOR_NODES,
+    async fn budget(self, len: u64) -> io::Result<OwnedSemaphorePermit> {
+        let budget = match self {
+            Self::User => &*USER_BUDGET,
+            Self::Node => &*NODE_BUDGET,
         };
-        let units = len.min((AHEAD as u64 + 1) * PIECE_BYTES).div_ceil(ROOM_UNIT) as u32;
-        let wait = tokio::time::timeout(ROOM_WITHIN, Arc::clone(room).acquire_many_owned(units));
+        let units = len.min((READAHEAD as u64 + 1) * PIECE_BYTES).div_ceil(BYTES_PER_PERMIT) as u32;
+        let wait = tokio::time::timeout(BUDGET_TIMEOUT, Arc::clone(budget).acquire_many_owned(units));
         match wait.await {
-            Ok(room) => room.map_err(io::Error::other),
-            Err(_) => Err(io::Error::new(io::ErrorKind::ResourceBusy, "too many downloads are in progress on this node")),
+            Ok(budget) => budget.map_err(io::Error::other),
+            Err(_) => {
+                Err(io::Error::new(io::ErrorKind::ResourceBusy, "too many downloads are in progress on this node"))
+            }
         }
     }
 }
 
-impl Source {
-    fn open(blob: Arc<Blob>, reader: Reader, room: OwnedSemaphorePermit) -> Self {
-        let (by, reading) = match reader {
-            Reader::User => {
-                let reading = blob.reading();
-                (By::Blob(blob), Some(reading))
+impl BodySource {
+    fn open(blob: Arc<Blob>, reader: ReaderKind, budget: OwnedSemaphorePermit) -> Self {
+        let (method, reading) = match reader {
+            ReaderKind::User => {
+                let reading = blob.read_guard();
+                (ReadMethod::Blob(blob), Some(reading))
             }
-            Reader::Node => (By::Passing(Passing::open(blob)), None),
+            ReaderKind::Node => (ReadMethod::Uncached(UncachedReader::open(blob)), None),
         };
-        Self { by, _reading: reading, _room: room }
+        Self { method, _reading: reading, _budget: budget }
     }
 
     fn read(self: &Arc<Self>, piece: &Range<u64>) -> io::Result<Bytes> {
-        let mut memory = Memory::default();
+        let mut memory = AlignedBuffer::default();
         let len = (piece.end - piece.start) as usize;
-        match &self.by {
-            By::Blob(blob) => blob.read_exact_at(memory.first(len), piece.start),
-            By::Passing(passing) => passing.read(&mut memory, len, piece.start),
+        match &self.method {
+            ReadMethod::Blob(blob) => blob.read_exact_at(memory.prefix_mut(len), piece.start),
+            ReadMethod::Uncached(uncached) => uncached.read(&mut memory, len, piece.start),
         }?;
-        Ok(Bytes::from_owner(Read { memory, len, _source: Arc::clone(self) }))
+        Ok(Bytes::from_owner(BodyPiece { memory, len, _source: Arc::clone(self) }))
     }
 }
 
 /// A buffer that returns to the pool after it has been sent.
-struct Read {
-    memory: Memory,
+struct BodyPiece {
+    memory: AlignedBuffer,
     len: usize,
     /// Holds the memory budget until the bytes are sent.
-    _source: Arc<Source>,
+    _source: Arc<BodySource>,
 }
 
-impl AsRef<[u8]> for Read {
+impl AsRef<[u8]> for BodyPiece {
     fn as_ref(&self) -> &[u8] {
         self.memory.filled(self.len)
     }
@@ -149,7 +151,7 @@ mod tests {
     }
 
     const LEN: usize = 4 * PIECE_BYTES as usize + 5;
-    const UNITS: usize = (AHEAD + 1) * (PIECE_BYTES / ROOM_UNIT) as usize;
+    const UNITS: usize = (READAHEAD + 1) * (PIECE_BYTES / BYTES_PER_PERMIT) as usize;
 
     /// Twelve readers compete for a budget of three. Each keeps its permits until its last byte is sent.
     #[tokio::test]
@@ -159,21 +161,21 @@ mod tests {
         let blobs = blobs(dir.path(), 8);
         let (folder, manifest) = incoming(&blobs, 1, &data);
         let blob = blobs.publish(&folder, &manifest).unwrap();
-        let room = &*ROOM_FOR_USERS;
-        let _others = room.acquire_many((ROOM - 3 * UNITS) as u32).await.unwrap();
+        let budget = &*USER_BUDGET;
+        let _others = budget.acquire_many((BUDGET_PERMITS - 3 * UNITS) as u32).await.unwrap();
 
-        let (begun, mut bodies) = tokio::sync::mpsc::unbounded_channel();
+        let (started, mut bodies) = tokio::sync::mpsc::unbounded_channel();
         for _ in 0..12 {
-            let (blob, begun) = (Arc::clone(&blob), begun.clone());
+            let (blob, started) = (Arc::clone(&blob), started.clone());
             tokio::spawn(async move {
-                let _ = begun.send(body(blob, 0..LEN as u64, Reader::User).await.unwrap());
+                let _ = started.send(body(blob, 0..LEN as u64, ReaderKind::User).await.unwrap());
             });
         }
         let mut slow = Vec::new();
         for _ in 0..3 {
             slow.push(bodies.recv().await.unwrap());
         }
-        assert!(room.available_permits() < UNITS, "no other body has started");
+        assert!(budget.available_permits() < UNITS, "no other body has started");
         for left in (0..12).rev() {
             let mut body = slow.remove(0);
             let (mut all, mut last) = (Vec::new(), Bytes::new());
@@ -186,12 +188,12 @@ mod tests {
             tokio::task::yield_now().await;
             let free = 2_usize.saturating_sub(left) * UNITS;
             assert!(bodies.try_recv().is_err(), "its last bytes are not sent yet");
-            assert_eq!(room.available_permits(), free, "its last bytes are not sent yet");
+            assert_eq!(budget.available_permits(), free, "its last bytes are not sent yet");
             drop(last);
             if left >= 3 {
                 slow.push(bodies.recv().await.unwrap());
             }
         }
-        assert_eq!(room.available_permits(), 3 * UNITS, "all permits are released");
+        assert_eq!(budget.available_permits(), 3 * UNITS, "all permits are released");
     }
 }

@@ -4,12 +4,13 @@
 //! HEAD on a completed upload returns the full length as long as the replica exists, so that a client that lost the
 //! last response learns that it is done.
 
-use super::{elsewhere::upload_elsewhere, file};
+use super::{file, redirect::redirect_upload};
 use crate::{
-    Node, disk,
-    free::{free, free_half},
+    Node,
+    delete::{delete_incomplete, delete_replica},
+    disk,
     tasks::in_task,
-    upload::{self, Announced, Said},
+    upload::{self, AppendParams, DeclaredChecksum},
 };
 use axum::{
     extract::{Request, State},
@@ -20,16 +21,16 @@ use microtome_proto::{
     Code, Generation, MaterialId, Problem, Timestamp,
     tus::{self, InvalidChecksum},
 };
-use microtome_server::{auth::Asker, extract::Path};
+use microtome_server::{auth::Caller, extract::Path};
 use std::sync::Arc;
 
 const ALLOWED: HeaderValue = HeaderValue::from_static("HEAD, GET, PATCH, DELETE, OPTIONS");
 
 /// Handles all methods, because `X-HTTP-Method-Override` lets clients tunnel them through POST.
-pub(super) async fn answer(State(node): State<Arc<Node>>, Path(id): Path<MaterialId>, request: Request) -> Response {
+pub(super) async fn serve(State(node): State<Arc<Node>>, Path(id): Path<MaterialId>, request: Request) -> Response {
     let method = method(&request);
     let is_head = method == Method::HEAD;
-    let answered = match method {
+    let result = match method {
         method if method == Method::OPTIONS => Ok(options()),
         method => {
             match check_version(&method, request.headers()).and_then(|()| check_owner(&node, &id, &method, &request)) {
@@ -38,7 +39,7 @@ pub(super) async fn answer(State(node): State<Arc<Node>>, Path(id): Path<Materia
             }
         }
     };
-    let mut response = answered.unwrap_or_else(|problem| {
+    let mut response = result.unwrap_or_else(|problem| {
         let code = problem.code;
         let mut response = problem.into_response();
         if code == Code::TusVersion {
@@ -49,7 +50,7 @@ pub(super) async fn answer(State(node): State<Arc<Node>>, Path(id): Path<Materia
         }
         response
     });
-    if is_head && may_pass(response.status()) {
+    if is_head && is_transient(response.status()) {
         *response.status_mut() = StatusCode::LOCKED;
     }
     set(&mut response, tus::RESUMABLE, HeaderValue::from_static(tus::VERSION));
@@ -58,33 +59,33 @@ pub(super) async fn answer(State(node): State<Arc<Node>>, Path(id): Path<Materia
 
 /// Whether a failure may be transient. HEAD reports these as 423, the only status that tus-js-client and Uppy retry.
 /// After any other error they upload the whole file again.
-fn may_pass(status: StatusCode) -> bool {
+fn is_transient(status: StatusCode) -> bool {
     status.is_server_error() || matches!(status, StatusCode::REQUEST_TIMEOUT | StatusCode::TOO_MANY_REQUESTS)
 }
 
 async fn handle(node: &Arc<Node>, id: &MaterialId, method: &Method, request: Request) -> Result<Response, Problem> {
-    let refused = || Some(node.checks.as_ref()?.refused().get(id)?.1);
-    if let Some(problem) = refused().filter(|_| *method != Method::DELETE) {
+    let rejection = || Some(node.checks.as_ref()?.rejections().get(id)?.1);
+    if let Some(problem) = rejection().filter(|_| *method != Method::DELETE) {
         return Err(problem);
     }
-    match answer_as(node, id, method, request).await {
+    match dispatch(node, id, method, request).await {
         // A check may have rejected the upload while this request was waiting.
-        Err(problem) if problem.code == Code::Gone => Err(refused().unwrap_or(problem)),
-        answered => answered,
+        Err(problem) if problem.code == Code::Gone => Err(rejection().unwrap_or(problem)),
+        result => result,
     }
 }
 
-async fn answer_as(node: &Arc<Node>, id: &MaterialId, method: &Method, request: Request) -> Result<Response, Problem> {
+async fn dispatch(node: &Arc<Node>, id: &MaterialId, method: &Method, request: Request) -> Result<Response, Problem> {
     match *method {
         Method::HEAD => head(node, id, request.uri()).await,
         Method::GET => {
-            let asker = Asker::of(request.extensions())?;
-            get(node, id, asker, request.uri(), request.headers()).await
+            let caller = Caller::of(request.extensions())?;
+            get(node, id, caller, request.uri(), request.headers()).await
         }
         Method::PATCH => patch(node, id, request).await,
         Method::DELETE => {
-            let asker = Asker::of(request.extensions())?;
-            delete(node, id, asker, request.uri()).await
+            let caller = Caller::of(request.extensions())?;
+            delete(node, id, caller, request.uri()).await
         }
         _ => Err(Problem::new(Code::MethodNotAllowed, format!("uploads do not support the method {method}"))),
     }
@@ -98,20 +99,23 @@ fn method(request: &Request) -> Method {
 
 /// Hides other users' uploads. The uploader may query a completed upload but not terminate it.
 fn check_owner(node: &Node, id: &MaterialId, method: &Method, request: &Request) -> Result<(), Problem> {
-    let asker = Asker::of(request.extensions())?;
-    let (owner, arrived) = match (node.uploads.get(id), node.blobs.get(id)) {
-        (Some(upload), _) => (upload.expected().owner.clone(), false),
+    let caller = Caller::of(request.extensions())?;
+    let (owner, is_complete) = match (node.uploads.get(id), node.blobs.get(id)) {
+        (Some(upload), _) => (upload.spec().owner.clone(), false),
         (None, Some(blob)) => (blob.manifest().owner.clone(), true),
-        (None, None) => match node.checks.as_ref().and_then(|checks| checks.refused().get(id)) {
+        (None, None) => match node.checks.as_ref().and_then(|checks| checks.rejections().get(id)) {
             Some((owner, _)) => (owner, false),
             None => return Ok(()),
         },
     };
-    if !asker.owns(owner.as_ref()) {
+    if !caller.owns(owner.as_ref()) {
         return Err(Problem::new(Code::NotFound, format!("there is no upload of {id}")));
     }
-    if arrived && *method == Method::DELETE && asker.owner().is_some() {
-        return Err(Problem::new(Code::Forbidden, format!("the upload of {id} is complete: only an administrator can delete it now")));
+    if is_complete && *method == Method::DELETE && caller.owner().is_some() {
+        return Err(Problem::new(
+            Code::Forbidden,
+            format!("the upload of {id} is complete: only an administrator can delete it now"),
+        ));
     }
     Ok(())
 }
@@ -136,30 +140,36 @@ fn options() -> Response {
 }
 
 async fn head(node: &Arc<Node>, id: &MaterialId, uri: &Uri) -> Result<Response, Problem> {
-    let under_way = match node.uploads.get(id) {
+    let in_progress = match node.uploads.get(id) {
         Some(upload) => {
-            let expected = upload.expected();
+            let expected = upload.spec();
             let metadata = metadata(expected.metadata.as_deref(), &expected.name, &expected.media_type);
-            let size = (!upload.lacks_size()).then(|| upload.size());
+            let size = (!upload.is_size_deferred()).then(|| upload.size());
             let owner = Arc::clone(node);
             let expires_at = upload.expires_at(node);
             if upload.is_final() {
                 // A concatenation has no offset until its replica exists.
-                return Ok(told(Told { offset: None, size, metadata, concat: expected.concat.clone(), expires_at }));
+                return Ok(head_response(UploadHead {
+                    offset: None,
+                    size,
+                    metadata,
+                    concat: expected.concat.clone(),
+                    expires_at,
+                }));
             }
             let concat = expected.concat.clone();
             match in_task(&node.tasks, async move { upload.offset(&owner).await }).await {
                 // The upload has just completed.
                 Err(problem) if problem.code == Code::Gone => None,
-                offset => Some(Told { offset: Some(offset?), size, metadata, concat, expires_at }),
+                offset => Some(UploadHead { offset: Some(offset?), size, metadata, concat, expires_at }),
             }
         }
         None => None,
     };
-    let whole = || {
+    let completed = || {
         let blob = node.blobs.get(id)?;
         let manifest = blob.manifest();
-        Some(Told {
+        Some(UploadHead {
             offset: Some(manifest.size),
             size: Some(manifest.size),
             metadata: metadata(manifest.metadata.as_deref(), &manifest.name, &manifest.media_type),
@@ -167,14 +177,14 @@ async fn head(node: &Arc<Node>, id: &MaterialId, uri: &Uri) -> Result<Response, 
             expires_at: None,
         })
     };
-    match under_way.or_else(whole) {
-        Some(upload) => Ok(told(upload)),
-        None => Ok(upload_elsewhere(node, id, uri).await),
+    match in_progress.or_else(completed) {
+        Some(upload) => Ok(head_response(upload)),
+        None => Ok(redirect_upload(node, id, uri).await),
     }
 }
 
 /// The values returned by HEAD.
-struct Told {
+struct UploadHead {
     /// Number of durable bytes. `None` for an unfinished concatenation.
     offset: Option<u64>,
     size: Option<u64>,
@@ -184,12 +194,12 @@ struct Told {
 }
 
 /// Returns the original `Upload-Metadata`, or rebuilds it from the name and media type.
-fn metadata(given: Option<&str>, name: &str, media_type: &str) -> String {
-    given.map_or_else(|| tus::format_metadata([("filename", name), ("filetype", media_type)]), str::to_owned)
+fn metadata(original: Option<&str>, name: &str, media_type: &str) -> String {
+    original.map_or_else(|| tus::format_metadata([("filename", name), ("filetype", media_type)]), str::to_owned)
 }
 
-fn told(upload: Told) -> Response {
-    let Told { offset, size, metadata, concat, expires_at } = upload;
+fn head_response(upload: UploadHead) -> Response {
+    let UploadHead { offset, size, metadata, concat, expires_at } = upload;
     let mut response = StatusCode::OK.into_response();
     if let Some(offset) = offset {
         set(&mut response, tus::OFFSET, HeaderValue::from(offset));
@@ -201,7 +211,7 @@ fn told(upload: Told) -> Response {
         Some(size) => set(&mut response, tus::LENGTH, HeaderValue::from(size)),
         None => set(&mut response, tus::DEFER_LENGTH, HeaderValue::from(1)),
     }
-    expires(&mut response, expires_at.filter(|_| size != offset));
+    set_expires(&mut response, expires_at.filter(|_| size != offset));
     if let Ok(metadata) = HeaderValue::try_from(metadata) {
         set(&mut response, tus::METADATA, metadata);
     }
@@ -214,28 +224,28 @@ fn told(upload: Told) -> Response {
 async fn get(
     node: &Arc<Node>,
     id: &MaterialId,
-    asker: &Asker,
+    caller: &Caller,
     uri: &Uri,
     headers: &HeaderMap,
 ) -> Result<Response, Problem> {
     match node.blobs.get(id).filter(|blob| !blob.manifest().is_partial()) {
         Some(blob) => {
-            if let Some(bearer) = asker.bearer().filter(|_| asker.owner().is_some()) {
-                node.locator.admit(id, bearer).await?;
+            if let Some(bearer) = caller.bearer().filter(|_| caller.owner().is_some()) {
+                node.locator.authorise_read(id, bearer).await?;
             }
-            blob.note_read();
-            Ok(file::give(node, id, &blob, &Method::GET, uri, headers).await)
+            blob.record_read();
+            Ok(file::serve(node, id, &blob, &Method::GET, uri, headers).await)
         }
         None if node.uploads.get(id).is_some() => {
             Err(Problem::new(Code::Unavailable, format!("the bytes of {id} are still arriving")))
         }
-        None => Ok(upload_elsewhere(node, id, uri).await),
+        None => Ok(redirect_upload(node, id, uri).await),
     }
 }
 
 async fn patch(node: &Arc<Node>, id: &MaterialId, request: Request) -> Result<Response, Problem> {
-    let is_joined = || node.blobs.get(id).is_some_and(|blob| blob.manifest().is_final());
-    if node.uploads.get(id).map_or_else(is_joined, |upload| upload.is_final()) {
+    let is_concatenated = || node.blobs.get(id).is_some_and(|blob| blob.manifest().is_final());
+    if node.uploads.get(id).map_or_else(is_concatenated, |upload| upload.is_final()) {
         return Err(Problem::new(Code::FinalUpload, format!("{id} is concatenated from parts and cannot be patched")));
     }
     let headers = request.headers();
@@ -246,35 +256,35 @@ async fn patch(node: &Arc<Node>, id: &MaterialId, request: Request) -> Result<Re
     let offset = number(headers, tus::OFFSET)?
         .ok_or_else(|| Problem::new(Code::BadRequest, "the header 'Upload-Offset' is missing"))?;
     let length = number(headers, header::CONTENT_LENGTH.as_str())?;
-    let announced = announced(headers)?;
+    let declared_checksum = declared_checksum(headers)?;
     let Some(upload) = node.uploads.get(id) else {
         return match node.blobs.get(id) {
             Some(blob) if offset == blob.len() && length.unwrap_or(0) == 0 => {
-                Ok(tagged(node, id, appended(offset, None)))
+                Ok(with_etag(node, id, appended(offset, None)))
             }
             Some(blob) => {
-                let stands = format!("the upload of {id} is already complete at offset {}", blob.len());
-                Err(Problem::new(Code::OffsetMismatch, stands))
+                let detail = format!("the upload of {id} is already complete at offset {}", blob.len());
+                Err(Problem::new(Code::OffsetMismatch, detail))
             }
-            None => Ok(upload_elsewhere(node, id, request.uri()).await),
+            None => Ok(redirect_upload(node, id, request.uri()).await),
         };
     };
-    let told = number(headers, tus::LENGTH)?;
-    let size = told.unwrap_or_else(|| upload.size());
+    let declared_size = number(headers, tus::LENGTH)?;
+    let size = declared_size.unwrap_or_else(|| upload.size());
     if length.is_some_and(|length| offset.saturating_add(length) > size) {
         return Err(upload::too_long(size));
     }
     let (filling, buffers) = upload::buffers(request.into_body(), offset, size);
-    let said = Said { offset, size: told, announced };
+    let params = AppendParams { offset, size: declared_size, checksum: declared_checksum };
     let (owner, appended_to) = (Arc::clone(node), Arc::clone(&upload));
-    let appending = in_task(&node.tasks, async move { upload.append(&owner, said, buffers).await });
+    let appending = in_task(&node.tasks, async move { upload.append(&owner, params, buffers).await });
     let ((), offset) = tokio::join!(filling.run(), appending);
     let offset = offset?;
-    Ok(tagged(node, id, appended(offset, appended_to.expires_at(node).filter(|_| offset < appended_to.size()))))
+    Ok(with_etag(node, id, appended(offset, appended_to.expires_at(node).filter(|_| offset < appended_to.size()))))
 }
 
 /// Adds the ETag if the upload is complete.
-fn tagged(node: &Node, id: &MaterialId, mut response: Response) -> Response {
+fn with_etag(node: &Node, id: &MaterialId, mut response: Response) -> Response {
     let tag = node.blobs.get(id).map(|blob| HeaderValue::try_from(format!("\"{}\"", blob.manifest().blake3)));
     if let Some(Ok(tag)) = tag {
         response.headers_mut().insert(header::ETAG, tag);
@@ -283,23 +293,23 @@ fn tagged(node: &Node, id: &MaterialId, mut response: Response) -> Response {
 }
 
 /// Parses the checksum that the request declares.
-fn announced(headers: &HeaderMap) -> Result<Announced, Problem> {
+fn declared_checksum(headers: &HeaderMap) -> Result<DeclaredChecksum, Problem> {
     let bad = |error: InvalidChecksum| Problem::new(Code::BadRequest, error.to_string());
     if let Some(checksum) = headers.get(tus::CHECKSUM) {
-        return checksum.to_str().unwrap_or_default().parse().map(Announced::Sum).map_err(bad);
+        return checksum.to_str().unwrap_or_default().parse().map(DeclaredChecksum::InHeader).map_err(bad);
     }
-    Ok(if tus::has_checksum_trailer(headers) { Announced::InTrailer } else { Announced::Nothing })
+    Ok(if tus::has_checksum_trailer(headers) { DeclaredChecksum::InTrailer } else { DeclaredChecksum::Absent })
 }
 
 fn appended(offset: u64, expires_at: Option<Timestamp>) -> Response {
     let mut response = StatusCode::NO_CONTENT.into_response();
     set(&mut response, tus::OFFSET, HeaderValue::from(offset));
-    expires(&mut response, expires_at);
+    set_expires(&mut response, expires_at);
     response
 }
 
 /// Sets the `Upload-Expires` header.
-pub(super) fn expires(response: &mut Response, at: Option<Timestamp>) {
+pub(super) fn set_expires(response: &mut Response, at: Option<Timestamp>) {
     if let Some(date) = at.and_then(|at| HeaderValue::try_from(at.to_http_date()).ok()) {
         set(response, tus::EXPIRES, date);
     }
@@ -310,25 +320,25 @@ pub(super) fn expires(response: &mut Response, at: Option<Timestamp>) {
 /// The deletion is committed first, because that alone guarantees that the data is eventually removed. Local data is
 /// then deleted immediately, so that later requests fail. A complete replica is kept if the coordinators do not know
 /// the material, because their state may have been restored from an older backup.
-async fn delete(node: &Arc<Node>, id: &MaterialId, asker: &Asker, uri: &Uri) -> Result<Response, Problem> {
-    let is_here = node.uploads.get(id).is_some() || node.blobs.get(id).is_some();
+async fn delete(node: &Arc<Node>, id: &MaterialId, caller: &Caller, uri: &Uri) -> Result<Response, Problem> {
+    let is_local = node.uploads.get(id).is_some() || node.blobs.get(id).is_some();
     // A concatenation that has not started on any node can be terminated here too, unless the caller's ownership would
     // have to be checked against the cluster state.
-    if !is_here && (asker.owner().is_some() || !is_joining_nowhere(node, id).await) {
-        return Ok(upload_elsewhere(node, id, uri).await);
+    if !is_local && (caller.owner().is_some() || !is_pending_concatenation(node, id).await) {
+        return Ok(redirect_upload(node, id, uri).await);
     }
-    let unknown = match node.cluster.delete_material_for(id, asker.name()).await.map_err(Problem::from) {
+    let unknown = match node.client.delete_material_for(id, caller.name()).await.map_err(Problem::from) {
         Ok(()) => None,
         Err(problem) if matches!(problem.code, Code::NotFound | Code::Gone) => Some(problem),
         Err(problem) => return Err(problem),
     };
     let (owner, id) = (Arc::clone(node), id.clone());
     in_task(&node.tasks, async move {
-        let freed = match &unknown {
-            None => free(&owner, &id, Generation(u64::MAX), None).await,
-            Some(_) => free_half(&owner, &id, Generation(u64::MAX), false).await,
+        let deleted = match &unknown {
+            None => delete_replica(&owner, &id, Generation(u64::MAX), None).await,
+            Some(_) => delete_incomplete(&owner, &id, Generation(u64::MAX), false).await,
         };
-        freed.map_err(|error| disk::problem(&error))?;
+        deleted.map_err(|error| disk::problem(&error))?;
         match unknown.filter(|_| owner.blobs.get(&id).is_some()) {
             Some(problem) => Err(problem),
             None => Ok(StatusCode::NO_CONTENT.into_response()),
@@ -337,7 +347,7 @@ async fn delete(node: &Arc<Node>, id: &MaterialId, asker: &Asker, uri: &Uri) -> 
     .await
 }
 
-async fn is_joining_nowhere(node: &Node, id: &MaterialId) -> bool {
+async fn is_pending_concatenation(node: &Node, id: &MaterialId) -> bool {
     match &*node.locator.locate(id).await {
         Ok(located) => located.joining && located.receiving.as_ref().is_none_or(|url| *url == node.url),
         Err(_) => false,

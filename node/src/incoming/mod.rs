@@ -3,15 +3,15 @@
 //! This module defines the file names, stores the transfer's specification and publishes the finished folder as a
 //! replica. The `upload` and `clone` modules transfer the data and record their progress.
 
-mod expected;
+mod spec;
 
-use expected::Way;
+use spec::TransferKind;
 
-pub(crate) use expected::Expected;
+pub(crate) use spec::TransferSpec;
 
 use crate::{
     blobs::{self, Blob, Blobs, FILE, LEAVES, MANIFEST_VERSION, Manifest, SPINE, tree},
-    disk::{self, Layout, PASSING_FROM, Writing},
+    disk::{self, BulkWriter, DataLayout, LARGE_FILE_MIN},
 };
 use microtome_proto::{MaterialId, Timestamp};
 use std::{
@@ -27,92 +27,92 @@ use std::{
 const BLOCK_BYTES: u64 = 512;
 
 /// File that stores the [`TransferSpec`].
-const NOTE: &str = "incoming.json";
+const SPEC: &str = "incoming.json";
 /// File that describes an upload's last, incomplete group.
 pub(crate) const TAIL: &str = "tail.json";
 /// Hard link to an imported file. It must not be modified.
 pub(crate) const LINKED: &str = "linked";
 /// Name of the link while the file is being hashed.
-pub(crate) const LINK_BEGUN: &str = "linked.new";
+pub(crate) const LINK_PENDING: &str = "linked.new";
 /// File that lists a clone's durable ranges.
 pub(crate) const RANGES: &str = "ranges.json";
 /// Temporary file for a clone's leaves until they are verified.
-pub(crate) const GATHERED: &str = "leaves.gathered";
+pub(crate) const UNVERIFIED_LEAVES: &str = "leaves.gathered";
 
 /// One folder in `incoming/`.
 #[derive(Debug)]
-pub(crate) struct Incoming {
-    layout: Layout,
+pub(crate) struct IncomingReplica {
+    layout: DataLayout,
     folder: PathBuf,
-    expected: Expected,
+    spec: TransferSpec,
     /// The size of a deferred-length upload, once the client has declared it.
-    told: OnceLock<u64>,
+    declared_size: OnceLock<u64>,
 }
 
-impl Incoming {
+impl IncomingReplica {
     /// Creates the folder durably. Blocks.
-    pub(crate) fn create(layout: &Layout, expected: Expected) -> io::Result<Self> {
-        let folder = layout.incoming_of(&expected.material);
+    pub(crate) fn create(layout: &DataLayout, spec: TransferSpec) -> io::Result<Self> {
+        let folder = layout.incoming_of(&spec.material);
         disk::create_folder(&folder)?;
-        let incoming = Self { layout: layout.clone(), folder, expected, told: OnceLock::new() };
-        incoming.write_note(&incoming.expected)?;
+        let incoming = Self { layout: layout.clone(), folder, spec, declared_size: OnceLock::new() };
+        incoming.write_spec(&incoming.spec)?;
         Ok(incoming)
     }
 
     /// Loads a folder from before a restart.
-    fn load(layout: &Layout, id: &MaterialId, folder: PathBuf, note: &[u8]) -> Result<Self, String> {
-        let expected = Expected::read(note).map_err(|reason| format!("cannot read incoming.json: {reason}"))?;
-        if expected.material != *id {
-            return Err(format!("incoming.json belongs to {}", expected.material));
+    fn load(layout: &DataLayout, id: &MaterialId, folder: PathBuf, json: &[u8]) -> Result<Self, String> {
+        let spec = TransferSpec::read(json).map_err(|reason| format!("cannot read incoming.json: {reason}"))?;
+        if spec.material != *id {
+            return Err(format!("incoming.json belongs to {}", spec.material));
         }
-        Ok(Self { layout: layout.clone(), folder, expected, told: OnceLock::new() })
+        Ok(Self { layout: layout.clone(), folder, spec, declared_size: OnceLock::new() })
     }
 
     /// Returns the resumable transfers from before a restart. Moves partly created folders and those of complete
     /// replicas to the trash, and quarantines invalid ones. Blocks.
-    pub(crate) fn left_behind(layout: &Layout, blobs: &Blobs) -> io::Result<Vec<Self>> {
+    pub(crate) fn load_interrupted(layout: &DataLayout, blobs: &Blobs) -> io::Result<Vec<Self>> {
         let mut found = Vec::new();
         for (id, folder) in disk::entries(layout, &layout.incoming())? {
-            let whole = blobs.get(&id).is_some();
-            if whole || !folder.join(NOTE).try_exists()? {
+            let is_complete = blobs.get(&id).is_some();
+            if is_complete || !folder.join(SPEC).try_exists()? {
                 disk::to_trash(layout, &folder)?;
                 continue;
             }
-            let loaded = match std::fs::read(folder.join(NOTE)) {
-                Ok(note) => Self::load(layout, &id, folder.clone(), &note),
+            let loaded = match std::fs::read(folder.join(SPEC)) {
+                Ok(json) => Self::load(layout, &id, folder.clone(), &json),
                 Err(error) if disk::is_lost(&error) => Err(format!("cannot read incoming.json: {error}")),
                 Err(error) => return Err(error),
             };
             match loaded {
                 Ok(incoming) => found.push(incoming),
-                Err(reason) => disk::set_aside(layout, &folder, &reason)?,
+                Err(reason) => disk::quarantine(layout, &folder, &reason)?,
             }
         }
         Ok(found)
     }
 
     pub(crate) fn is_clone(&self) -> bool {
-        self.expected.way == Way::Clone
+        self.spec.kind == TransferKind::Clone
     }
 
-    pub(crate) fn expected(&self) -> &Expected {
-        &self.expected
+    pub(crate) fn spec(&self) -> &TransferSpec {
+        &self.spec
     }
 
     /// The final size, or the maximum size while it is [deferred](Self::is_size_deferred).
     pub(crate) fn size(&self) -> u64 {
-        self.told.get().copied().unwrap_or(self.expected.size)
+        self.declared_size.get().copied().unwrap_or(self.spec.size)
     }
 
     /// Whether the client has yet to declare the size.
-    pub(crate) fn lacks_size(&self) -> bool {
-        self.expected.size_deferred && self.told.get().is_none()
+    pub(crate) fn is_size_deferred(&self) -> bool {
+        self.spec.size_deferred && self.declared_size.get().is_none()
     }
 
     /// Durably sets the size of a deferred-length upload. Blocks.
-    pub(crate) fn tell_size(&self, size: u64) -> io::Result<()> {
-        self.write_note(&self.expected.of_size(size))?;
-        let _ = self.told.set(size);
+    pub(crate) fn set_size(&self, size: u64) -> io::Result<()> {
+        self.write_spec(&self.spec.with_size(size))?;
+        let _ = self.declared_size.set(size);
         Ok(())
     }
 
@@ -121,10 +121,10 @@ impl Incoming {
     }
 
     /// Durably moves the transfer to a new assignment. Blocks.
-    pub(crate) fn reassigned(&self, expected: Expected) -> io::Result<Self> {
+    pub(crate) fn reassigned(&self, spec: TransferSpec) -> io::Result<Self> {
         let (layout, folder) = (self.layout.clone(), self.folder.clone());
-        let incoming = Self { layout, folder, expected, told: OnceLock::new() };
-        incoming.write_note(&incoming.expected)?;
+        let incoming = Self { layout, folder, spec, declared_size: OnceLock::new() };
+        incoming.write_spec(&incoming.spec)?;
         Ok(incoming)
     }
 
@@ -134,29 +134,29 @@ impl Incoming {
             disk::write(&self.folder.join(SPINE), &tree::to_bytes(spine))?;
         }
         let blob = blobs.publish(&self.folder, &self.manifest(blobs::format_hash(&tree::root(spine))))?;
-        for name in [NOTE, TAIL, RANGES, LINKED, LINK_BEGUN] {
+        for name in [SPEC, TAIL, RANGES, LINKED, LINK_PENDING] {
             // Best effort: leftovers are harmless.
-            let _ = std::fs::remove_file(self.layout.material(&self.expected.material).join(name));
+            let _ = std::fs::remove_file(self.layout.material(&self.spec.material).join(name));
         }
         Ok(blob)
     }
 
     /// Builds the manifest of the finished replica.
     pub(crate) fn manifest(&self, blake3: String) -> Manifest {
-        let expected = &self.expected;
+        let spec = &self.spec;
         Manifest {
             version: MANIFEST_VERSION,
-            material: expected.material.clone(),
-            generation: expected.generation,
+            material: spec.material.clone(),
+            generation: spec.generation,
             size: self.size(),
             blake3,
-            name: expected.name.clone(),
-            media_type: expected.media_type.clone(),
-            concat: expected.concat.clone(),
-            owner: expected.owner.clone(),
-            metadata: expected.metadata.clone(),
+            name: spec.name.clone(),
+            media_type: spec.media_type.clone(),
+            concat: spec.concat.clone(),
+            owner: spec.owner.clone(),
+            metadata: spec.metadata.clone(),
             created_at: Timestamp::now(),
-            description: expected.description.clone(),
+            description: spec.description.clone(),
         }
     }
 
@@ -174,33 +174,33 @@ impl Incoming {
     }
 
     /// Opens the data file for writing. Blocks.
-    pub(crate) fn open_writing(&self) -> io::Result<Writing> {
-        let len = if self.lacks_size() { 0 } else { self.size() };
-        Ok(Writing::new(self.open_file(FILE)?, &self.folder.join(FILE), len))
+    pub(crate) fn open_writer(&self) -> io::Result<BulkWriter> {
+        let len = if self.is_size_deferred() { 0 } else { self.size() };
+        Ok(BulkWriter::new(self.open_file(FILE)?, &self.folder.join(FILE), len))
     }
 
     /// Whether the file is preallocated. Small files grow as they are written.
-    pub(crate) fn has_room_first(&self) -> bool {
-        !self.lacks_size() && self.size() >= PASSING_FROM
+    pub(crate) fn should_preallocate(&self) -> bool {
+        !self.is_size_deferred() && self.size() >= LARGE_FILE_MIN
     }
 
     /// Disk space that the file still needs. Allocated blocks count as used even if they are unwritten.
-    pub(crate) fn room_wanted(&self) -> u64 {
-        let taken = std::fs::metadata(self.folder.join(FILE)).map_or(0, |meta| meta.blocks() * BLOCK_BYTES);
-        if self.lacks_size() { 0 } else { self.size().saturating_sub(taken) }
+    pub(crate) fn space_needed(&self) -> u64 {
+        let allocated = std::fs::metadata(self.folder.join(FILE)).map_or(0, |meta| meta.blocks() * BLOCK_BYTES);
+        if self.is_size_deferred() { 0 } else { self.size().saturating_sub(allocated) }
     }
 
     /// Time since the last write, according to the files' modification times.
-    pub(crate) fn untouched_for(&self) -> Duration {
-        let written = [NOTE, LEAVES, TAIL].iter().filter_map(|name| {
+    pub(crate) fn idle_time(&self) -> Duration {
+        let written = [SPEC, LEAVES, TAIL].iter().filter_map(|name| {
             let meta = std::fs::metadata(self.folder.join(name)).ok()?;
             meta.modified().ok()?.elapsed().ok()
         });
         written.min().unwrap_or_default()
     }
 
-    fn write_note(&self, expected: &Expected) -> io::Result<()> {
-        let json = serde_json::to_vec_pretty(expected).map_err(io::Error::other)?;
-        disk::write(&self.folder.join(NOTE), &json)
+    fn write_spec(&self, spec: &TransferSpec) -> io::Result<()> {
+        let json = serde_json::to_vec_pretty(spec).map_err(io::Error::other)?;
+        disk::write(&self.folder.join(SPEC), &json)
     }
 }

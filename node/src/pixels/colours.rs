@@ -1,42 +1,42 @@
 //! Cache of the slides' colour transforms to sRGB.
 
-use super::{Opened, pool::Pool};
+use super::{OpenedSlide, pool::BlockingPool};
 use microtome_proto::Problem;
 use microtome_slide::icc::ToSrgb;
 use moka::future::Cache;
 use std::sync::Arc;
 
 /// Number of cached transforms. Each takes up to a few megabytes.
-const WAYS_MAX: u64 = 64;
+const TRANSFORMS_MAX: u64 = 64;
 
 /// Transforms by file hash.
-pub(crate) struct Colours(Cache<Arc<str>, Option<ToSrgb>>);
+pub(crate) struct TransformCache(Cache<Arc<str>, Option<ToSrgb>>);
 
-impl Default for Colours {
+impl Default for TransformCache {
     fn default() -> Self {
-        Self(Cache::new(WAYS_MAX))
+        Self(Cache::new(TRANSFORMS_MAX))
     }
 }
 
-impl Colours {
+impl TransformCache {
     /// Returns the slide's transform, or `None` if it has no profile. Concurrent requests are coalesced.
-    pub(crate) async fn get(&self, opened: &Arc<Opened>, disk: &Pool) -> Result<Option<ToSrgb>, Problem> {
-        let make = async {
+    pub(crate) async fn get(&self, opened: &Arc<OpenedSlide>, disk: &BlockingPool) -> Result<Option<ToSrgb>, Problem> {
+        let create = async {
             let opened = Arc::clone(opened);
-            let make = move || {
+            let create = move || {
                 let profile = opened.slide.icc_profile();
-                let way = profile.and_then(|profile| profile.map(|profile| ToSrgb::new(&profile)).transpose());
-                way.map_err(|error| opened.problem(&error))
+                let transform = profile.and_then(|profile| profile.map(|profile| ToSrgb::new(&profile)).transpose());
+                transform.map_err(|error| opened.problem(&error))
             };
-            disk.run(make).await?
+            disk.run(create).await?
         };
-        let way = self.0.try_get_with_by_ref(&opened.content(), make).await;
-        way.map_err(|problem| Problem::clone(&problem))
+        let transform = self.0.try_get_with_by_ref(&opened.content_hash(), create).await;
+        transform.map_err(|problem| Problem::clone(&problem))
     }
 }
 
 /// Returns the slide's embedded ICC profile.
-pub(crate) async fn profile(opened: &Arc<Opened>, disk: &Pool) -> Result<Option<Vec<u8>>, Problem> {
+pub(crate) async fn profile(opened: &Arc<OpenedSlide>, disk: &BlockingPool) -> Result<Option<Vec<u8>>, Problem> {
     let opened = Arc::clone(opened);
     disk.run(move || opened.slide.icc_profile().map_err(|error| opened.problem(&error))).await?
 }

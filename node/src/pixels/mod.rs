@@ -10,33 +10,33 @@
 //!
 //! This module owns the slide cache and these limits. It must not depend on HTTP or on how replicas are transferred.
 
+mod buffer_pool;
 mod colours;
-mod failure;
-mod hot;
+mod error;
+mod image_cache;
 mod pool;
-mod ready;
-mod recent;
+mod recent_slides;
 mod region;
-mod slides;
+mod slide_cache;
 mod source;
-mod spare;
+mod tile_cache;
 
-pub(crate) use failure::problem;
-pub(crate) use ready::{Format, Picture};
-pub(crate) use region::Region;
-pub(crate) use slides::Opened;
-pub(crate) use source::Waiting;
+pub(crate) use error::problem;
+pub(crate) use image_cache::{ImageEncoding, ImageSpec};
+pub(crate) use region::RegionSpec;
+pub(crate) use slide_cache::OpenedSlide;
+pub(crate) use source::BlockingReader;
 
 use crate::blobs::Blob;
 use bytes::Bytes;
-use colours::Colours;
+use colours::TransformCache;
+use image_cache::ImageCache;
 use microtome_proto::Problem;
 use microtome_server::Metrics;
 use microtome_slide::{SlideError, icc::ToSrgb};
-use pool::Pool;
+use pool::BlockingPool;
 use prometheus_client::metrics::counter::Counter;
-use ready::ReadyCache;
-use slides::Slides;
+use slide_cache::SlideCache;
 use std::{
     io,
     num::NonZero,
@@ -56,7 +56,7 @@ const DISK_READS_MAX: usize = 64;
 /// Queue length for disk reads.
 const DISK_READS_WAITING_MAX: usize = 4096;
 
-static NUMBERS: AtomicU64 = AtomicU64::new(0);
+static NEXT_NUMBER: AtomicU64 = AtomicU64::new(0);
 
 /// Resource limits of the pixel engine.
 #[derive(Debug, Clone, Copy)]
@@ -66,7 +66,7 @@ pub(crate) struct PixelLimits {
     /// Capacity of the slide cache.
     pub(crate) slides_max: u64,
     /// Capacity of the image cache.
-    pub(crate) ready_bytes_max: u64,
+    pub(crate) image_cache_bytes_max: u64,
     /// Memory budget for uncached images that are being rendered or sent.
     pub(crate) region_bytes_max: u64,
 }
@@ -76,60 +76,60 @@ impl Default for PixelLimits {
         Self {
             workers: std::thread::available_parallelism().map_or(2, NonZero::get),
             slides_max: 10_000,
-            ready_bytes_max: 256 << 20,
+            image_cache_bytes_max: 256 << 20,
             region_bytes_max: 1 << 30,
         }
     }
 }
 
 /// The pixel engine.
-pub(crate) struct Pixels {
+pub(crate) struct PixelEngine {
     /// Unique within the process.
     number: u64,
-    slides: Slides,
-    ready: ReadyCache,
-    colours: Colours,
-    processors: Pool,
-    disk: Pool,
-    region_room: Arc<Semaphore>,
-    counts: Counts,
+    slides: SlideCache,
+    image_cache: ImageCache,
+    colours: TransformCache,
+    processors: BlockingPool,
+    disk: BlockingPool,
+    region_budget: Arc<Semaphore>,
+    counts: PixelCounters,
 }
 
 /// Counters since startup.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Counts {
+pub(crate) struct PixelCounters {
     /// Native tiles served.
     native: Counter,
     /// Native tiles served by the fast path.
-    at_hand: Counter,
+    fast_path: Counter,
     /// Images rendered for the cache. Excludes cache hits.
-    drawn: Counter,
+    rendered: Counter,
     /// Uncached images rendered.
     regions: Counter,
 }
 
-impl Pixels {
+impl PixelEngine {
     pub(crate) fn new(limits: &PixelLimits) -> Self {
         let workers = limits.workers.max(1);
-        let counts = Counts::default();
+        let counts = PixelCounters::default();
         Self {
-            number: NUMBERS.fetch_add(1, Ordering::Relaxed),
-            slides: Slides::new(limits.slides_max),
-            ready: ReadyCache::new(limits.ready_bytes_max, counts.drawn.clone()),
-            colours: Colours::default(),
-            processors: Pool::new("a processor", workers, workers * WAITING_PER_PROCESSOR_MAX),
-            disk: Pool::new("the disk", DISK_READS_MAX, DISK_READS_WAITING_MAX),
-            region_room: region::room(limits.region_bytes_max),
+            number: NEXT_NUMBER.fetch_add(1, Ordering::Relaxed),
+            slides: SlideCache::new(limits.slides_max),
+            image_cache: ImageCache::new(limits.image_cache_bytes_max, counts.rendered.clone()),
+            colours: TransformCache::default(),
+            processors: BlockingPool::new("a processor", workers, workers * WAITING_PER_PROCESSOR_MAX),
+            disk: BlockingPool::new("the disk", DISK_READS_MAX, DISK_READS_WAITING_MAX),
+            region_budget: region::budget(limits.region_bytes_max),
             counts,
         }
     }
 
-    pub(crate) fn show_in(&self, metrics: &Metrics) {
-        let Counts { native, at_hand, drawn, regions } = self.counts.clone();
+    pub(crate) fn register_metrics(&self, metrics: &Metrics) {
+        let PixelCounters { native, fast_path, rendered, regions } = self.counts.clone();
         metrics.register(|registry| {
             registry.register("tiles_native", "Tiles served from the file without re-encoding", native);
-            registry.register("tiles_at_hand", "Native tiles served by the fast path", at_hand);
-            registry.register("pictures_drawn", "Tiles and other small images decoded and encoded", drawn);
+            registry.register("tiles_at_hand", "Native tiles served by the fast path", fast_path);
+            registry.register("pictures_drawn", "Tiles and other small images decoded and encoded", rendered);
             registry.register("regions_cut", "Large or raw images rendered without caching", regions);
             registry.register_collector(Box::new(self.slides.count()));
         });
@@ -139,7 +139,7 @@ impl Pixels {
     ///
     /// # Errors
     /// `not_a_slide`, `unsupported_slide`, `damaged_slide`, `too_many_requests`.
-    pub(crate) async fn slide(&self, blob: &Arc<Blob>) -> Result<Arc<Opened>, Problem> {
+    pub(crate) async fn slide(&self, blob: &Arc<Blob>) -> Result<Arc<OpenedSlide>, Problem> {
         self.slides.get(blob, &self.disk).await
     }
 
@@ -149,25 +149,25 @@ impl Pixels {
     /// `outside_slide`, `damaged_slide`, `too_many_requests`.
     pub(crate) async fn native(
         &self,
-        opened: &Arc<Opened>,
+        opened: &Arc<OpenedSlide>,
         level: usize,
         column: u32,
         row: u32,
     ) -> Result<Option<Bytes>, Problem> {
         let mut tile = Vec::new();
-        let read = match opened.blob().at_hand() {
-            Some(at_hand) => opened.slide.native_tile(&at_hand, level, column, row, &mut tile),
+        let read = match opened.blob().non_blocking() {
+            Some(reader) => opened.slide.native_tile(&reader, level, column, row, &mut tile),
             None => Err(SlideError::Io(io::ErrorKind::WouldBlock.into())),
         };
         let read = match read {
             Err(SlideError::Io(error)) if error.kind() == io::ErrorKind::WouldBlock => {
                 let opened = Arc::clone(opened);
-                let again = move || {
+                let blocking_read = move || {
                     let mut tile = Vec::new();
                     let read = opened.slide.native_tile(opened.source(), level, column, row, &mut tile);
                     read.map(|native| native.then_some(tile))
                 };
-                self.disk.run(again).await?
+                self.disk.run(blocking_read).await?
             }
             read => read.map(|native| native.then_some(tile)),
         };
@@ -180,30 +180,30 @@ impl Pixels {
 
     /// Returns a native tile and the file's hash without blocking. `blob` looks up the replica of material `id`, and
     /// `position` selects the tile. Returns `None` if the slide is not open, the read would block or any error occurs.
-    pub(crate) fn native_at_hand(
+    pub(crate) fn try_native(
         &self,
         id: &str,
         blob: impl FnOnce() -> Option<Arc<Blob>>,
-        place: impl Fn(&Opened) -> Option<(usize, u32, u32)>,
+        position: impl Fn(&OpenedSlide) -> Option<(usize, u32, u32)>,
     ) -> Option<(Bytes, Arc<str>)> {
-        let read = |opened: &Opened| {
-            let (level, column, row) = place(opened)?;
-            let at_hand = opened.blob().at_hand()?;
-            let tile = hot::get(hot::Tile { slide: opened.number, level, column, row }, || {
-                let mut tile = spare::take();
-                let native = opened.slide.native_tile(&at_hand, level, column, row, &mut tile).ok()?;
-                native.then(|| spare::lend(tile))
+        let read = |opened: &OpenedSlide| {
+            let (level, column, row) = position(opened)?;
+            let reader = opened.blob().non_blocking()?;
+            let tile = tile_cache::get(tile_cache::TileCacheKey { slide: opened.number, level, column, row }, || {
+                let mut tile = buffer_pool::take();
+                let native = opened.slide.native_tile(&reader, level, column, row, &mut tile).ok()?;
+                native.then(|| buffer_pool::into_bytes(tile))
             })?;
-            Some((tile, opened.content()))
+            Some((tile, opened.content_hash()))
         };
-        let found = recent::with(self.number, id, read).or_else(|| {
-            let opened = self.slides.at_hand(&blob()?)?;
+        let found = recent_slides::with(self.number, id, read).or_else(|| {
+            let opened = self.slides.get_if_open(&blob()?)?;
             let found = read(&opened)?;
-            recent::remember(self.number, opened);
+            recent_slides::insert(self.number, opened);
             Some(found)
         })?;
         self.counts.native.inc();
-        self.counts.at_hand.inc();
+        self.counts.fast_path.inc();
         Some(found)
     }
 
@@ -212,25 +212,25 @@ impl Pixels {
     ///
     /// # Errors
     /// `outside_slide`, `damaged_slide`, `too_large`, `bad_icc_profile`, `too_many_requests`.
-    pub(crate) async fn picture(
+    pub(crate) async fn image(
         &self,
-        opened: &Arc<Opened>,
-        picture: Picture,
+        opened: &Arc<OpenedSlide>,
+        image: ImageSpec,
         to_srgb: Option<ToSrgb>,
     ) -> Result<Bytes, Problem> {
-        let Some(bytes) = region::alone(&picture) else {
-            return self.ready.get(opened, picture, to_srgb, &self.processors).await;
+        let Some(bytes) = region::uncached_memory(&image) else {
+            return self.image_cache.get(opened, image, to_srgb, &self.processors).await;
         };
-        let cut = region::cut(opened, picture, bytes, to_srgb, &self.region_room, &self.processors).await?;
+        let rendered = region::render(opened, image, bytes, to_srgb, &self.region_budget, &self.processors).await?;
         self.counts.regions.inc();
-        Ok(cut)
+        Ok(rendered)
     }
 
     /// Returns the slide's embedded ICC profile.
     ///
     /// # Errors
     /// `damaged_slide`, `too_many_requests`.
-    pub(crate) async fn icc_profile(&self, opened: &Arc<Opened>) -> Result<Option<Vec<u8>>, Problem> {
+    pub(crate) async fn icc_profile(&self, opened: &Arc<OpenedSlide>) -> Result<Option<Vec<u8>>, Problem> {
         colours::profile(opened, &self.disk).await
     }
 
@@ -238,7 +238,7 @@ impl Pixels {
     ///
     /// # Errors
     /// `bad_icc_profile`, `damaged_slide`, `too_many_requests`.
-    pub(crate) async fn to_srgb(&self, opened: &Arc<Opened>) -> Result<Option<ToSrgb>, Problem> {
+    pub(crate) async fn to_srgb(&self, opened: &Arc<OpenedSlide>) -> Result<Option<ToSrgb>, Problem> {
         self.colours.get(opened, &self.disk).await
     }
 }

@@ -17,16 +17,16 @@ use tokio::sync::Semaphore;
 const WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// Limits the use of tokio's blocking threads.
-pub(crate) struct Pool {
+pub(crate) struct BlockingPool {
     name: &'static str,
-    places: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
     waiting: AtomicUsize,
     waiting_max: usize,
 }
 
-impl Pool {
-    pub(crate) fn new(name: &'static str, places: usize, waiting_max: usize) -> Self {
-        Self { name, places: Arc::new(Semaphore::new(places)), waiting: AtomicUsize::new(0), waiting_max }
+impl BlockingPool {
+    pub(crate) fn new(name: &'static str, permits: usize, waiting_max: usize) -> Self {
+        Self { name, permits: Arc::new(Semaphore::new(permits)), waiting: AtomicUsize::new(0), waiting_max }
     }
 
     /// Runs `work` on a blocking thread once a permit is available.
@@ -34,13 +34,13 @@ impl Pool {
     /// # Errors
     /// `too_many_requests` if the queue is full or the wait times out, `internal` if `work` panics.
     pub(crate) async fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, Problem> {
-        let place = match Arc::clone(&self.places).try_acquire_owned() {
-            Ok(place) => place,
+        let permit = match Arc::clone(&self.permits).try_acquire_owned() {
+            Ok(permit) => permit,
             Err(_) => self.wait().await?,
         };
         let done = tokio::task::spawn_blocking(move || {
             let done = work();
-            drop(place);
+            drop(permit);
             done
         });
         done.await.map_err(|error| {
@@ -50,36 +50,39 @@ impl Pool {
     }
 
     async fn wait(&self) -> Result<tokio::sync::OwnedSemaphorePermit, Problem> {
-        let waiting = Waiting::enter(&self.waiting);
+        let waiting = QueueGuard::enter(&self.waiting);
         if waiting.before >= self.waiting_max {
             return Err(self.busy());
         }
-        match tokio::time::timeout(WAIT_MAX, Arc::clone(&self.places).acquire_owned()).await {
-            Ok(Ok(place)) => Ok(place),
+        match tokio::time::timeout(WAIT_MAX, Arc::clone(&self.permits).acquire_owned()).await {
+            Ok(Ok(permit)) => Ok(permit),
             Ok(Err(_)) => Err(Problem::new(Code::NotReady, "the node is stopping")),
             Err(_) => Err(self.busy()),
         }
     }
 
     fn busy(&self) -> Problem {
-        Problem::new(Code::TooManyRequests, format!("{} requests are already waiting for {}", self.waiting_max, self.name))
+        Problem::new(
+            Code::TooManyRequests,
+            format!("{} requests are already waiting for {}", self.waiting_max, self.name),
+        )
     }
 }
 
 /// Counts a queued request until dropped.
-struct Waiting<'a> {
+struct QueueGuard<'a> {
     counter: &'a AtomicUsize,
     before: usize,
 }
 
-impl<'a> Waiting<'a> {
+impl<'a> QueueGuard<'a> {
     fn enter(counter: &'a AtomicUsize) -> Self {
         let before = counter.fetch_add(1, Ordering::Relaxed);
         Self { counter, before }
     }
 }
 
-impl Drop for Waiting<'_> {
+impl Drop for QueueGuard<'_> {
     fn drop(&mut self) {
         self.counter.fetch_sub(1, Ordering::Relaxed);
     }
@@ -91,19 +94,19 @@ mod tests {
     use std::sync::{atomic::AtomicBool, mpsc};
 
     /// A running task that blocks until it is released.
-    struct Blocked {
+    struct BlockedTask {
         go: mpsc::Sender<()>,
         work: tokio::task::JoinHandle<Result<(), Problem>>,
     }
 
-    impl Blocked {
+    impl BlockedTask {
         async fn end(self) {
             self.go.send(()).unwrap();
             self.work.await.unwrap().unwrap();
         }
     }
 
-    async fn blocked(pool: &Arc<Pool>) -> Blocked {
+    async fn blocked(pool: &Arc<BlockingPool>) -> BlockedTask {
         let (go, gate) = mpsc::channel::<()>();
         let (started, has_started) = tokio::sync::oneshot::channel();
         let pool = Arc::clone(pool);
@@ -115,12 +118,12 @@ mod tests {
             .await
         });
         has_started.await.unwrap();
-        Blocked { go, work }
+        BlockedTask { go, work }
     }
 
     #[tokio::test]
     async fn rejects_work_when_the_queue_is_full() {
-        let pool = Arc::new(Pool::new("pixels", 1, 0));
+        let pool = Arc::new(BlockingPool::new("pixels", 1, 0));
         let blocked = blocked(&pool).await;
         let problem = pool.run(|| ()).await.unwrap_err();
         assert_eq!((problem.code, problem.retry_after_s), (Code::TooManyRequests, Some(1)));
@@ -130,7 +133,7 @@ mod tests {
 
     #[tokio::test]
     async fn cancelled_work_never_starts() {
-        let pool = Arc::new(Pool::new("pixels", 1, 1));
+        let pool = Arc::new(BlockingPool::new("pixels", 1, 1));
         let blocked = blocked(&pool).await;
         let ran = Arc::new(AtomicBool::new(false));
         let gone = {

@@ -1,13 +1,13 @@
 //! Adapts replicas to the slide reader's [`ReadAt`] trait.
 
-use crate::blobs::{AtHand, Blob};
+use crate::blobs::{Blob, NonBlockingReader};
 use microtome_slide::ReadAt;
 use std::{io, sync::Arc};
 
 /// A reader that may block on the disk.
-pub(crate) struct Waiting(pub(crate) Arc<Blob>);
+pub(crate) struct BlockingReader(pub(crate) Arc<Blob>);
 
-impl ReadAt for Waiting {
+impl ReadAt for BlockingReader {
     fn len(&self) -> u64 {
         self.0.len()
     }
@@ -18,7 +18,7 @@ impl ReadAt for Waiting {
 }
 
 /// Fails with `WouldBlock` instead of blocking.
-impl ReadAt for AtHand<'_> {
+impl ReadAt for NonBlockingReader<'_> {
     fn len(&self) -> u64 {
         self.len()
     }

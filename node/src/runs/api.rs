@@ -1,10 +1,10 @@
 //! The API that a package program uses to read pixels of its inputs and to report progress. Each attempt has its own
 //! Unix socket.
 
-use super::{attempt::COMPUTING_SHARE, input::Input, notice::Notice as Told, progress::Handle};
+use super::{attempt::COMPUTING_FRACTION, handle::AttemptHandle, input::LocalInput, progress_notice::ProgressNotice};
 use crate::{
-    http::{Cut, describe},
-    pixels::{Format, JPEG_QUALITY},
+    http::{RegionParams, describe},
+    pixels::{ImageEncoding, JPEG_QUALITY},
 };
 use axum::{
     Router,
@@ -16,7 +16,7 @@ use axum::{
     serve::Listener,
 };
 use bytes::Bytes;
-use microtome_pipeline::{Pixels, Refused, Region};
+use microtome_pipeline::{Pixels, PixelsError, Region};
 use microtome_proto::{Code, Problem, slide::SlideInfo};
 use microtome_server::extract::{Json, Path, Query};
 use microtome_slide::{Slide, SlideError, encode};
@@ -37,7 +37,7 @@ use tokio::{
 use tokio_util::io::InspectReader;
 
 /// Maximum number of images being rendered or sent per run. Kept low so that viewers take priority.
-const PICTURES_AT_ONCE: usize = 2;
+const CONCURRENT_IMAGES: usize = 2;
 /// Maximum number of concurrent connections per run.
 const CONNECTIONS_MAX: usize = 64;
 /// Maximum length of a progress label in bytes.
@@ -47,41 +47,41 @@ const LABEL_LEN_MAX: usize = 200;
 const API: &str = "api.sock";
 
 /// Serves the socket until dropped.
-pub(super) struct Api {
+pub(super) struct RunApi {
     socket: PathBuf,
-    shared: Arc<Shared>,
+    shared: Arc<RunApiState>,
     serving: JoinHandle<()>,
 }
 
-struct Shared {
+struct RunApiState {
     token: String,
-    inputs: Arc<Vec<Input>>,
+    inputs: Arc<Vec<LocalInput>>,
     slides: Mutex<HashMap<String, Arc<Slide>>>,
-    turns: Arc<Semaphore>,
-    handle: Handle,
+    permits: Arc<Semaphore>,
+    handle: AttemptHandle,
 }
 
-type Asked = State<Arc<Shared>>;
+type ApiState = State<Arc<RunApiState>>;
 
-impl Api {
+impl RunApi {
     /// Serves a socket in `folder`. The generated token is valid for this socket only.
-    pub(super) fn serve(inputs: Arc<Vec<Input>>, folder: &FsPath, handle: &Handle) -> io::Result<Self> {
+    pub(super) fn serve(inputs: Arc<Vec<LocalInput>>, folder: &FsPath, handle: &AttemptHandle) -> io::Result<Self> {
         let listener = bind(folder, API)?;
-        let listener = Bounded { listener, room: Arc::new(Semaphore::new(CONNECTIONS_MAX)) };
-        let shared = Arc::new(Shared {
+        let listener = LimitedListener { listener, permits: Arc::new(Semaphore::new(CONNECTIONS_MAX)) };
+        let shared = Arc::new(RunApiState {
             token: format!("{:032x}", rand::random::<u128>()),
             inputs,
             slides: Mutex::default(),
-            turns: Arc::new(Semaphore::new(PICTURES_AT_ONCE)),
+            permits: Arc::new(Semaphore::new(CONCURRENT_IMAGES)),
             handle: handle.clone(),
         });
         let router = Router::new()
             .route("/notify", post(notify))
             .route("/v1/materials/{id}/slide", get(slide))
             .route("/regions/{id}", get(region))
-            .route_layer(middleware::from_fn_with_state(Arc::clone(&shared), guard))
+            .route_layer(middleware::from_fn_with_state(Arc::clone(&shared), require_token))
             // This route has the token in its path.
-            .route("/notify/{token}", any(notify_by_address))
+            .route("/notify/{token}", any(notify_by_url))
             .with_state(Arc::clone(&shared));
         let serving = tokio::spawn(async move {
             if let Err(error) = axum::serve(listener, router).await {
@@ -111,24 +111,26 @@ pub(super) fn bind(folder: &FsPath, name: &str) -> io::Result<UnixListener> {
     UnixListener::bind(format!("/proc/self/fd/{}/{name}", opened.as_raw_fd()))
 }
 
-impl Drop for Api {
+impl Drop for RunApi {
     fn drop(&mut self) {
         self.serving.abort();
     }
 }
 
 /// Requires the run's token. Without file system isolation, other processes could reach the socket.
-async fn guard(State(shared): Asked, request: Request, next: Next) -> Response {
-    let given = request.headers().get(header::AUTHORIZATION).and_then(|given| given.to_str().ok());
-    match given.and_then(|given| given.strip_prefix("Bearer ")) {
+async fn require_token(State(shared): ApiState, request: Request, next: Next) -> Response {
+    let authorization =
+        request.headers().get(header::AUTHORIZATION).and_then(|authorization| authorization.to_str().ok());
+    match authorization.and_then(|authorization| authorization.strip_prefix("Bearer ")) {
         Some(token) if token == shared.token => next.run(request).await,
-        _ => Problem::new(Code::Unauthorized, "missing or wrong token: send the value of MICROTOME_TOKEN").into_response(),
+        _ => Problem::new(Code::Unauthorized, "missing or wrong token: send the value of MICROTOME_TOKEN")
+            .into_response(),
     }
 }
 
 /// Body of `POST /notify`.
 #[derive(Debug, Deserialize)]
-struct Notice {
+struct NotifyBody {
     #[serde(default)]
     status: Option<String>,
     #[serde(default)]
@@ -137,15 +139,15 @@ struct Notice {
     label: Option<String>,
 }
 
-async fn notify(State(shared): Asked, Json(notice): Json<Notice>) -> StatusCode {
-    let words: Vec<_> = [notice.status, notice.label].into_iter().flatten().filter(|text| !text.is_empty()).collect();
-    shared.told(notice.progress, &words.join(": "));
+async fn notify(State(shared): ApiState, Json(notice): Json<NotifyBody>) -> StatusCode {
+    let text: Vec<_> = [notice.status, notice.label].into_iter().flatten().filter(|text| !text.is_empty()).collect();
+    shared.report_progress(notice.progress, &text.join(": "));
     StatusCode::NO_CONTENT
 }
 
 /// Accepts progress with any method and body format, for programs that can only call a URL.
-async fn notify_by_address(
-    State(shared): Asked,
+async fn notify_by_url(
+    State(shared): ApiState,
     Path(token): Path<String>,
     RawQuery(query): RawQuery,
     body: Bytes,
@@ -153,38 +155,38 @@ async fn notify_by_address(
     if token != shared.token {
         return Err(Problem::new(Code::Unauthorized, "wrong notification URL: use the value of NOTIFY_URL"));
     }
-    let Told { progress, words } = Told::of(&query.unwrap_or_default(), &body);
-    shared.told(progress, &words);
+    let ProgressNotice { progress, label: text } = ProgressNotice::parse(&query.unwrap_or_default(), &body);
+    shared.report_progress(progress, &text);
     Ok(StatusCode::NO_CONTENT)
 }
 
 /// An image that holds its permit until it has been sent.
-struct Sent {
+struct ImageWithPermit {
     bytes: Vec<u8>,
-    _turn: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
-impl AsRef<[u8]> for Sent {
+impl AsRef<[u8]> for ImageWithPermit {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }
 }
 
 /// Limits the number of connections, because each uses one of the node's file descriptors.
-struct Bounded {
+struct LimitedListener {
     listener: UnixListener,
-    room: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
 }
 
-impl Listener for Bounded {
+impl Listener for LimitedListener {
     type Io = InspectReader<UnixStream, Box<dyn FnMut(&[u8]) + Send>>;
     type Addr = SocketAddr;
 
     async fn accept(&mut self) -> (Self::Io, Self::Addr) {
-        let place = Arc::clone(&self.room).acquire_owned().await;
+        let permit = Arc::clone(&self.permits).acquire_owned().await;
         let (stream, address) = Listener::accept(&mut self.listener).await;
         // The closure holds the permit until the connection is dropped.
-        (InspectReader::new(stream, Box::new(move |_| _ = &place)), address)
+        (InspectReader::new(stream, Box::new(move |_| _ = &permit)), address)
     }
 
     fn local_addr(&self) -> io::Result<Self::Addr> {
@@ -192,21 +194,21 @@ impl Listener for Bounded {
     }
 }
 
-impl Shared {
-    fn told(&self, progress: Option<f64>, words: &str) {
+impl RunApiState {
+    fn report_progress(&self, progress: Option<f64>, text: &str) {
         if let Some(value) = progress.filter(|value| value.is_finite()) {
-            self.handle.is_at(value.clamp(0.0, 1.0) * COMPUTING_SHARE);
+            self.handle.set_progress(value.clamp(0.0, 1.0) * COMPUTING_FRACTION);
         }
-        let mut words: String = words.chars().filter(|char| !char.is_control()).collect();
-        if !words.is_empty() {
-            words.truncate(words.floor_char_boundary(LABEL_LEN_MAX));
-            self.handle.begin(&words);
+        let mut text: String = text.chars().filter(|char| !char.is_control()).collect();
+        if !text.is_empty() {
+            text.truncate(text.floor_char_boundary(LABEL_LEN_MAX));
+            self.handle.set_label(&text);
         }
     }
 
-    async fn turn(&self) -> Result<OwnedSemaphorePermit, Problem> {
-        let turn = Arc::clone(&self.turns).acquire_owned().await;
-        turn.map_err(|_| Problem::new(Code::NotReady, "the run has ended"))
+    async fn permit(&self) -> Result<OwnedSemaphorePermit, Problem> {
+        let permit = Arc::clone(&self.permits).acquire_owned().await;
+        permit.map_err(|_| Problem::new(Code::NotReady, "the run has ended"))
     }
 
     fn input(&self, id: &str) -> Result<usize, Problem> {
@@ -215,9 +217,9 @@ impl Shared {
     }
 
     /// Returns the input's slide, opening it on first use. Blocks.
-    fn slide(&self, input: &Input) -> Result<Arc<Slide>, Problem> {
-        if let Some(known) = self.slides.lock().get(input.id.as_str()) {
-            return Ok(Arc::clone(known));
+    fn slide(&self, input: &LocalInput) -> Result<Arc<Slide>, Problem> {
+        if let Some(cached) = self.slides.lock().get(input.id.as_str()) {
+            return Ok(Arc::clone(cached));
         }
         let opened = Arc::new(input.slide().map_err(|error| input.problem(&error))?);
         self.slides.lock().insert(input.id.to_string(), Arc::clone(&opened));
@@ -226,47 +228,51 @@ impl Shared {
 }
 
 /// For WebAssembly modules, which have no sockets.
-impl Pixels for Shared {
-    fn slide(&self, input: usize) -> Result<Vec<u8>, Refused> {
-        let input = self.inputs.get(input).ok_or(Refused::NoInput)?;
-        let slide = self.slide(input).map_err(|_| Refused::NoSlide)?;
-        serde_json::to_vec(&describe(&slide, &input.id, &input.name)).map_err(|_| Refused::NoSlide)
+impl Pixels for RunApiState {
+    fn slide(&self, input: usize) -> Result<Vec<u8>, PixelsError> {
+        let input = self.inputs.get(input).ok_or(PixelsError::NoInput)?;
+        let slide = self.slide(input).map_err(|_| PixelsError::NoSlide)?;
+        serde_json::to_vec(&describe(&slide, &input.id, &input.name)).map_err(|_| PixelsError::NoSlide)
     }
 
-    fn region(&self, input: usize, region: Region) -> Result<Vec<u8>, Refused> {
-        let input = self.inputs.get(input).ok_or(Refused::NoInput)?;
-        let slide = self.slide(input).map_err(|_| Refused::NoSlide)?;
+    fn region(&self, input: usize, region: Region) -> Result<Vec<u8>, PixelsError> {
+        let input = self.inputs.get(input).ok_or(PixelsError::NoInput)?;
+        let slide = self.slide(input).map_err(|_| PixelsError::NoSlide)?;
         let Region { level, x, y, width, height } = region;
         match slide.region(x, y, level, width, height) {
             Ok(pixels) => Ok(pixels.data),
-            Err(SlideError::Outside(_) | SlideError::TooLarge(_)) => Err(Refused::NoRegion),
+            Err(SlideError::Outside(_) | SlideError::TooLarge(_)) => Err(PixelsError::NoRegion),
             Err(error) => {
                 // Called only to log errors caused by this node.
                 input.problem(&error);
-                Err(Refused::NoSlide)
+                Err(PixelsError::NoSlide)
             }
         }
     }
 
     fn progress(&self, fraction: f64, label: &str) {
-        self.told(Some(fraction), label);
+        self.report_progress(Some(fraction), label);
     }
 }
 
-async fn slide(State(shared): Asked, Path(id): Path<String>) -> Result<axum::Json<SlideInfo>, Problem> {
+async fn slide(State(shared): ApiState, Path(id): Path<String>) -> Result<axum::Json<SlideInfo>, Problem> {
     let index = shared.input(&id)?;
-    let _turn = shared.turn().await?;
-    on_a_thread(move || {
+    let _permit = shared.permit().await?;
+    run_blocking(move || {
         let input = &shared.inputs[index];
         Ok(axum::Json(describe(&*shared.slide(input)?, &input.id, &input.name)))
     })
     .await
 }
 
-async fn region(State(shared): Asked, Path(id): Path<String>, Query(cut): Query<Cut>) -> Result<Response, Problem> {
-    let (region, index) = (cut.checked()?, shared.input(&id)?);
-    let turn = shared.turn().await?;
-    let bytes = on_a_thread(move || {
+async fn region(
+    State(shared): ApiState,
+    Path(id): Path<String>,
+    Query(cut): Query<RegionParams>,
+) -> Result<Response, Problem> {
+    let (region, index) = (cut.validated()?, shared.input(&id)?);
+    let permit = shared.permit().await?;
+    let bytes = run_blocking(move || {
         let input = &shared.inputs[index];
         let slide = shared.slide(input)?;
         if region.level >= slide.levels().len() {
@@ -277,21 +283,21 @@ async fn region(State(shared): Asked, Path(id): Path<String>, Query(cut): Query<
             slide.region(region.x, region.y, region.level, region.width, region.height).and_then(|pixels| match region
                 .format
             {
-                Some(Format::Jpeg) => encode::jpeg(&pixels, JPEG_QUALITY),
-                Some(Format::Png) => encode::png(&pixels),
+                Some(ImageEncoding::Jpeg) => encode::jpeg(&pixels, JPEG_QUALITY),
+                Some(ImageEncoding::Png) => encode::png(&pixels),
                 None => Ok(pixels.data),
             });
         cut.map_err(|error| input.problem(&error))
     });
-    let media_type = region.format.map_or("application/octet-stream", Format::media_type);
+    let media_type = region.format.map_or("application/octet-stream", ImageEncoding::media_type);
     // Hold the permit until the image has been sent.
-    let sent = Sent { bytes: bytes.await?, _turn: turn };
+    let sent = ImageWithPermit { bytes: bytes.await?, _permit: permit };
     Ok(([(header::CONTENT_TYPE, media_type)], Bytes::from_owner(sent)).into_response())
 }
 
-async fn on_a_thread<T: Send + 'static>(
+async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Problem> + Send + 'static,
 ) -> Result<T, Problem> {
-    let worked = tokio::task::spawn_blocking(work).await;
-    worked.unwrap_or_else(|_| Err(Problem::new(Code::Internal, "cannot render the image")))
+    let result = tokio::task::spawn_blocking(work).await;
+    result.unwrap_or_else(|_| Err(Problem::new(Code::Internal, "cannot render the image")))
 }

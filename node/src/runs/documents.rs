@@ -1,9 +1,9 @@
 //! Serves the icons and documents of packages to coordinators.
 
-use super::{attempt::Broken, progress::Handle};
+use super::{attempt::AttemptError, handle::AttemptHandle};
 use crate::{Node, tasks::blocking};
 use axum::{body::Body, extract::State};
-use microtome_pipeline::clear;
+use microtome_pipeline::remove_tree;
 use microtome_proto::{Code, MaterialId, PipelineId, Problem, internal};
 use microtome_server::extract::{Path, Query};
 use serde::Deserialize;
@@ -11,7 +11,7 @@ use std::sync::Arc;
 use tokio_util::io::ReaderStream;
 
 #[derive(Debug, Deserialize)]
-pub(crate) struct Wanted {
+pub(crate) struct DocumentParams {
     path: String,
 }
 
@@ -20,28 +20,31 @@ pub(crate) struct Wanted {
 pub(crate) async fn read(
     State(node): State<Arc<Node>>,
     Path((pipeline, material)): Path<(PipelineId, MaterialId)>,
-    Query(Wanted { path }): Query<Wanted>,
+    Query(DocumentParams { path }): Query<DocumentParams>,
 ) -> Result<Body, Problem> {
     let work = node.runs.folder.join(format!("documents-{:032x}", rand::random::<u128>()));
-    let handle = Handle::new(&node.stop, &node.runs.slots, false);
+    let handle = AttemptHandle::new(&node.stop, &node.runs.slots, false);
     let package = internal::Package { pipeline, material };
     let package = Box::pin(node.runs.packages.get(&node, &package, &work, &handle)).await;
     // The archive may have been linked or downloaded into this folder.
-    if let Err(error) = blocking(move || clear(&work)).await {
+    if let Err(error) = blocking(move || remove_tree(&work)).await {
         tracing::warn!(%error, "cannot remove the temporary folder of a package");
     }
-    let package = package.map_err(|broken| {
-        let (code, why) = match broken {
-            Broken::Failed(why, _) => (Code::NotFound, why),
-            Broken::Refused(why) => (Code::Unavailable, why),
-            Broken::Stopped | Broken::Stale | Broken::Gone => (Code::Unavailable, "the node is stopping".to_owned()),
+    let package = package.map_err(|error| {
+        let (code, reason) = match error {
+            AttemptError::Failed(reason, _) => (Code::NotFound, reason),
+            AttemptError::Rejected(reason) => (Code::Unavailable, reason),
+            AttemptError::Stopped | AttemptError::Stale | AttemptError::OutputDeleted => {
+                (Code::Unavailable, "the node is stopping".to_owned())
+            }
         };
-        Problem::new(code, why)
+        Problem::new(code, reason)
     })?;
-    let none = || Problem::new(Code::NotFound, format!("the package has no icon or document '{}'", path.escape_debug()));
-    if !package.manifest.icon.iter().chain(&package.manifest.documents).any(|shown| *shown == path) {
-        return Err(none());
+    let not_found =
+        || Problem::new(Code::NotFound, format!("the package has no icon or document '{}'", path.escape_debug()));
+    if !package.manifest.icon.iter().chain(&package.manifest.documents).any(|listed| *listed == path) {
+        return Err(not_found());
     }
-    let file = tokio::fs::File::open(package.folder.join(&path)).await.map_err(|_| none())?;
+    let file = tokio::fs::File::open(package.folder.join(&path)).await.map_err(|_| not_found())?;
     Ok(Body::from_stream(ReaderStream::new(file)))
 }

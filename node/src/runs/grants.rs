@@ -3,7 +3,7 @@
 //! A package requests them in its manifest and gets only those that are both requested and granted. If a grant is
 //! missing, the run fails before it starts.
 
-use microtome_pipeline::Allowed;
+use microtome_pipeline::AllowedHosts;
 use microtome_proto::pipeline::{Endpoint, Manifest};
 use std::{
     collections::BTreeMap,
@@ -53,9 +53,9 @@ pub(super) fn check(manifest: &Manifest, grants: &BTreeMap<String, Grant>) -> Re
 }
 
 /// Returns the hosts that the pipeline's programs may connect to.
-pub(super) fn allowed(manifest: &Manifest, grants: &BTreeMap<String, Grant>) -> Allowed {
+pub(super) fn allowed(manifest: &Manifest, grants: &BTreeMap<String, Grant>) -> AllowedHosts {
     let named = grants.get(&manifest.name).map(|grant| grant.network.clone()).unwrap_or_default();
-    Allowed { hosts: manifest.network.iter().filter(|host| named.contains(host)).cloned().collect(), named }
+    AllowedHosts { hosts: manifest.network.iter().filter(|host| named.contains(host)).cloned().collect(), named }
 }
 
 /// Reads the pipeline's secrets as environment variables. Called for each run. Blocks.
@@ -66,9 +66,9 @@ pub(super) fn secrets(manifest: &Manifest, grants: &BTreeMap<String, Grant>) -> 
     let Some(grant) = grants.get(&manifest.name) else { return Ok(Vec::new()) };
     let granted = manifest.secrets.iter().filter_map(|name| Some((name, grant.secrets.get(name)?)));
     let read = granted.map(|(name, path)| {
-        let value = read(path).map_err(|why| {
-            tracing::warn!(secret = name, path = %path.display(), "cannot read a secret for a program: {why}");
-            format!("the secret {name} cannot be read on this node: {why}")
+        let value = read(path).map_err(|reason| {
+            tracing::warn!(secret = name, path = %path.display(), "cannot read a secret for a program: {reason}");
+            format!("the secret {name} cannot be read on this node: {reason}")
         })?;
         Ok((name.clone(), value))
     });
@@ -77,13 +77,13 @@ pub(super) fn secrets(manifest: &Manifest, grants: &BTreeMap<String, Grant>) -> 
 
 fn read(path: &Path) -> Result<String, String> {
     let file = File::open(path).map_err(|error| error.kind().to_string())?;
-    let about = file.metadata().map_err(|error| error.kind().to_string())?;
-    if about.permissions().mode() & 0o077 != 0 {
+    let metadata = file.metadata().map_err(|error| error.kind().to_string())?;
+    if metadata.permissions().mode() & 0o077 != 0 {
         return Err("its file is accessible to other users: run 'chmod 600' on it".to_owned());
     }
     let mut text = String::new();
-    let most = SECRET_LEN_MAX as u64 + 1;
-    file.take(most).read_to_string(&mut text).map_err(|error| error.kind().to_string())?;
+    let limit = SECRET_LEN_MAX as u64 + 1;
+    file.take(limit).read_to_string(&mut text).map_err(|error| error.kind().to_string())?;
     let value = text.trim_end_matches(['\n', '\r']);
     match value.len() {
         0 => Err("its file is empty".to_owned()),
@@ -105,17 +105,17 @@ mod tests {
             "network": ["api.example.org:443", "localhost:80"], "secrets": ["API_KEY"],
         }))
         .unwrap();
-        let refusal = check(&manifest, &BTreeMap::new()).unwrap_err();
+        let message = check(&manifest, &BTreeMap::new()).unwrap_err();
         for words in ["[programs.grants.fetch]", "\"api.example.org:443\", \"localhost:80\"", "API_KEY = "] {
-            assert!(refusal.contains(words), "{refusal}");
+            assert!(message.contains(words), "{message}");
         }
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("key");
         let network = ["api.example.org:443", "10.0.0.1:443"].map(|host| host.parse().unwrap()).to_vec();
         let secrets_at = BTreeMap::from([("API_KEY".to_owned(), path.clone()), ("OTHER".to_owned(), "/no".into())]);
         let grants = BTreeMap::from([("fetch".to_owned(), Grant { network, secrets: secrets_at })]);
-        let refusal = check(&manifest, &grants).unwrap_err();
-        assert!(refusal.contains("network = [\"localhost:80\"] under") && !refusal.contains("API_KEY"), "{refusal}");
+        let message = check(&manifest, &grants).unwrap_err();
+        assert!(message.contains("network = [\"localhost:80\"] under") && !message.contains("API_KEY"), "{message}");
         let allowed = allowed(&manifest, &grants);
         assert_eq!((allowed.hosts.len(), allowed.named.len()), (1, 2));
 

@@ -1,9 +1,9 @@
 //! Builds the input folder of a run: the files under a key prefix, as a tree of hard links.
 
-use super::{attempt::Broken, input::Input, progress::Handle};
+use super::{attempt::AttemptError, handle::AttemptHandle, input::LocalInput};
 use crate::{Node, tasks::blocking};
 use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
-use microtome_pipeline::{Mount, paths_inside};
+use microtome_pipeline::{Mount, mount_paths};
 use microtome_proto::{
     MaterialId,
     internal::InputFolder,
@@ -25,42 +25,43 @@ pub(super) async fn build(
     node: &Node,
     folder: &InputFolder,
     attempt_folder: &Path,
-    handle: &Handle,
-) -> Result<Mount, Broken> {
-    let files = handle.unless_stopped(list(node, folder).boxed()).await.ok_or(Broken::Stopped)??;
-    let paths = paths_inside(files.iter().map(|(key, _)| relative_key(key, &folder.prefix)));
+    handle: &AttemptHandle,
+) -> Result<Mount, AttemptError> {
+    let files = handle.unless_stopped(list(node, folder).boxed()).await.ok_or(AttemptError::Stopped)??;
+    let paths = mount_paths(files.iter().map(|(key, _)| relative_key(key, &folder.prefix)));
     let root = attempt_folder.join(FOLDER_NAME);
     let total = files.len();
     let numbered = stream::iter(files.into_iter().zip(paths).enumerate()).map(Ok);
     let linking = numbered.try_for_each_concurrent(CONCURRENT_FETCHES, |(index, ((key, id), path))| {
         let target = root.join(path);
         async move {
-            let input = Input::get(node, &id, attempt_folder, handle).await?;
-            handle.begin(&format!("preparing file {} of {total}", index + 1));
+            let input = LocalInput::get(node, &id, attempt_folder, handle).await?;
+            handle.set_label(&format!("preparing file {} of {total}", index + 1));
             blocking(move || link(input.path(), &target)).await.map_err(|error| match error.kind() {
-                ErrorKind::AlreadyExists | ErrorKind::NotADirectory => {
-                    Broken::failed(format!("a file and a folder have the same name in '{key}': delete one of them"))
-                }
-                _ => Broken::Refused(format!("cannot add '{key}' to the input folder: {error}")),
+                ErrorKind::AlreadyExists | ErrorKind::NotADirectory => AttemptError::failed(format!(
+                    "a file and a folder have the same name in '{key}': delete one of them"
+                )),
+                _ => AttemptError::Rejected(format!("cannot add '{key}' to the input folder: {error}")),
             })
         }
     });
-    handle.unless_stopped(linking.boxed()).await.ok_or(Broken::Stopped)??;
-    handle.begin("running");
+    handle.unless_stopped(linking.boxed()).await.ok_or(AttemptError::Stopped)??;
+    handle.set_label("running");
     Ok(Mount { from: root, name: FOLDER_NAME.to_owned() })
 }
 
 /// Returns the key and the material of every file that the folder has now.
-async fn list(node: &Node, folder: &InputFolder) -> Result<Vec<(String, MaterialId)>, Broken> {
+async fn list(node: &Node, folder: &InputFolder) -> Result<Vec<(String, MaterialId)>, AttemptError> {
     let InputFolder { space, prefix, files: submitted, .. } = folder;
     let mut query = FilesQuery { prefix: Some(prefix.clone()), limit: Some(PAGE_ITEMS_MAX), ..FilesQuery::default() };
     let mut files = Vec::new();
     loop {
-        let page = node.cluster.files(space, &query).await;
-        let page = page.map_err(|error| Broken::Refused(format!("cannot list '{prefix}' in '{space}': {error}")))?;
+        let page = node.client.files(space, &query).await;
+        let page =
+            page.map_err(|error| AttemptError::Rejected(format!("cannot list '{prefix}' in '{space}': {error}")))?;
         files.extend(page.items.into_iter().map(|file| (file.key, file.material)));
         if files.len() > INPUT_FOLDER_FILES_MAX {
-            return Err(Broken::failed(format!("'{prefix}' has grown to over {INPUT_FOLDER_FILES_MAX} files")));
+            return Err(AttemptError::failed(format!("'{prefix}' has grown to over {INPUT_FOLDER_FILES_MAX} files")));
         }
         query.cursor = page.next_cursor;
         if query.cursor.is_none() {
@@ -69,7 +70,7 @@ async fn list(node: &Node, folder: &InputFolder) -> Result<Vec<(String, Material
     }
     if files.len() < *submitted {
         let left = files.len();
-        return Err(Broken::failed(format!("only {left} of the {submitted} files in '{prefix}' are left")));
+        return Err(AttemptError::failed(format!("only {left} of the {submitted} files in '{prefix}' are left")));
     }
     Ok(files)
 }

@@ -16,19 +16,19 @@ use std::{
 };
 
 /// How long logs are kept after their runs have ended.
-const KEPT_FOR: Duration = Duration::from_secs(14 * 86_400);
+const RETENTION: Duration = Duration::from_secs(14 * 86_400);
 /// Maximum number of attempts with logs, which limits them to a few gigabytes.
-const KEPT_MAX: usize = 1_000;
+const ATTEMPTS_MAX: usize = 1_000;
 /// Read buffer size.
 const PIECE_LEN: usize = 64 << 10;
 
 /// The log folder, and the logs that are still being written.
-pub(super) struct Logs {
+pub(super) struct RunLogs {
     folder: PathBuf,
     growing: Mutex<HashMap<(RunId, Generation), (Log, Log)>>,
 }
 
-impl Logs {
+impl RunLogs {
     pub(super) fn new(folder: PathBuf) -> io::Result<Self> {
         fs::create_dir_all(&folder)?;
         Ok(Self { folder, growing: Mutex::default() })
@@ -39,7 +39,7 @@ impl Logs {
     }
 
     /// Registers the logs of a starting program.
-    pub(super) fn begin(&self, run: &RunId, attempt: Generation, logs: (Log, Log)) {
+    pub(super) fn start(&self, run: &RunId, attempt: Generation, logs: (Log, Log)) {
         self.growing.lock().insert((run.clone(), attempt), logs);
     }
 
@@ -63,7 +63,7 @@ impl Logs {
             LogStream::Stderr => stderr.clone(),
         });
         let source = match growing {
-            Some(log) => Source::Growing { log, follow },
+            Some(log) => LogSource::Growing { log, follow },
             None => {
                 let path = self.folder_of(run, attempt).join(which.to_string());
                 let open = move || {
@@ -71,24 +71,24 @@ impl Logs {
                     file.seek(SeekFrom::Start(offset))?;
                     Ok(file)
                 };
-                Source::Whole(blocking(open).await.ok()?)
+                LogSource::Finished(blocking(open).await.ok()?)
             }
         };
-        Some(stream::try_unfold((source, offset), |(source, place)| source.next(place)))
+        Some(stream::try_unfold((source, offset), |(source, position)| source.next(position)))
     }
 
     /// Removes logs that exceed the age or count limit. Blocks.
-    pub(super) fn tidy(&self) -> io::Result<()> {
+    pub(super) fn clean_up(&self) -> io::Result<()> {
         let mut all = Vec::new();
         for entry in fs::read_dir(&self.folder)? {
             let entry = entry?;
             all.push((entry.metadata()?.modified()?, entry.path()));
         }
         all.sort_unstable_by(|one, other| other.cmp(one));
-        let is_old = |at: &SystemTime| at.elapsed().is_ok_and(|age| age >= KEPT_FOR);
+        let is_old = |at: &SystemTime| at.elapsed().is_ok_and(|age| age >= RETENTION);
         let growing: Vec<_> = self.growing.lock().keys().map(|(run, attempt)| self.folder_of(run, *attempt)).collect();
         for (nth, (at, path)) in all.into_iter().enumerate() {
-            if (nth >= KEPT_MAX || is_old(&at)) && !growing.contains(&path) {
+            if (nth >= ATTEMPTS_MAX || is_old(&at)) && !growing.contains(&path) {
                 fs::remove_dir_all(Path::new(&path))?;
             }
         }
@@ -96,27 +96,27 @@ impl Logs {
     }
 }
 
-enum Source {
+enum LogSource {
     Growing { log: Log, follow: bool },
-    Whole(File),
+    Finished(File),
 }
 
-type Next = Option<(Bytes, (Source, u64))>;
+type NextChunk = Option<(Bytes, (LogSource, u64))>;
 
-impl Source {
-    async fn next(self, place: u64) -> io::Result<Next> {
+impl LogSource {
+    async fn next(self, position: u64) -> io::Result<NextChunk> {
         match self {
             Self::Growing { log, follow } => loop {
                 let reading = log.clone();
-                let piece = blocking(move || reading.read_from(place)).await?;
+                let piece = blocking(move || reading.read_from(position)).await?;
                 if !piece.bytes.is_empty() {
                     return Ok(Some((Bytes::from(piece.bytes), (Self::Growing { log, follow }, piece.next))));
                 }
-                if !follow || !log.more(place).await {
+                if !follow || !log.wait_for_more(position).await {
                     return Ok(None);
                 }
             },
-            Self::Whole(mut file) => {
+            Self::Finished(mut file) => {
                 let (piece, file) = blocking(move || {
                     let mut piece = vec![0; PIECE_LEN];
                     let len = file.read(&mut piece)?;
@@ -124,8 +124,8 @@ impl Source {
                     Ok((piece, file))
                 })
                 .await?;
-                let next = place + piece.len() as u64;
-                Ok((!piece.is_empty()).then(|| (Bytes::from(piece), (Self::Whole(file), next))))
+                let next = position + piece.len() as u64;
+                Ok((!piece.is_empty()).then(|| (Bytes::from(piece), (Self::Finished(file), next))))
             }
         }
     }

@@ -13,32 +13,32 @@ mod api;
 mod attempt;
 pub(crate) mod documents;
 mod grants;
+mod handle;
 mod input;
 mod input_folder;
 mod logs;
-mod made;
-mod notice;
+mod outputs;
 mod packages;
 mod program;
-mod progress;
+mod progress_notice;
 mod publish;
 mod sandboxed;
 
-use crate::{Node, disk::Layout, tasks::blocking};
+use crate::{Node, disk::DataLayout, tasks::blocking};
 use bytes::Bytes;
 use futures_util::Stream;
 pub use grants::Grant;
-use logs::Logs;
-use microtome_pipeline::{Sandbox, Settings, clear};
+use handle::AttemptHandle;
+use logs::RunLogs;
+use microtome_pipeline::{Sandbox, SandboxSettings, remove_tree};
 use microtome_proto::{
     Generation, MaterialId, RunId,
-    internal::{Particulars, RunBeat},
+    internal::{RunBeat, RunDetails},
     pipeline::Kind,
     run::LogStream,
 };
-use packages::Packages;
+use packages::PackageCache;
 use parking_lot::Mutex;
-use progress::Handle;
 use std::{
     collections::{BTreeMap, HashMap, VecDeque},
     fs, io,
@@ -55,24 +55,24 @@ const WAITING_MAX: usize = 256;
 const ENDED_MAX: usize = 1024;
 
 /// Interval between cleanups of unused packages and old logs.
-const TIDY_EVERY: Duration = Duration::from_secs(600);
+const CLEANUP_INTERVAL: Duration = Duration::from_secs(600);
 /// Time after which a missing sandbox feature is probed again.
-const EXAMINED_AGAIN_AFTER: Duration = Duration::from_secs(60);
+const SANDBOX_PROBE_INTERVAL: Duration = Duration::from_secs(60);
 
 /// An attempt to execute.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Job {
+pub(crate) struct RunJob {
     pub(crate) run: RunId,
     pub(crate) attempt: Generation,
     pub(crate) pipeline: String,
     pub(crate) inputs: Vec<MaterialId>,
     pub(crate) parameters: serde_json::Value,
-    pub(crate) particulars: Particulars,
+    pub(crate) details: RunDetails,
 }
 
 /// Settings for running package programs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Programs {
+pub struct ProgramSettings {
     /// The executable with the hidden `confine` command, normally the current one. Sandboxes require it.
     pub launcher: Option<PathBuf>,
     /// Host folders that programs may read in addition to `/usr`.
@@ -84,14 +84,14 @@ pub struct Programs {
 }
 
 /// The runs on this node.
-pub(crate) struct Runs {
+pub(crate) struct RunExecutor {
     folder: PathBuf,
-    most: usize,
+    limit: usize,
     slots: Arc<Semaphore>,
     attempts: Mutex<Attempts>,
-    packages: Packages,
-    logs: Logs,
-    settings: Settings,
+    packages: PackageCache,
+    logs: RunLogs,
+    settings: SandboxSettings,
     grants: BTreeMap<String, Grant>,
     /// The machine's sandbox features and the time when they were probed.
     sandbox: tokio::sync::Mutex<Option<(Instant, Arc<Sandbox>)>>,
@@ -99,35 +99,35 @@ pub(crate) struct Runs {
 
 #[derive(Default)]
 struct Attempts {
-    active: HashMap<RunId, (Generation, Handle)>,
+    active: HashMap<RunId, (Generation, AttemptHandle)>,
     ended: VecDeque<(RunId, Generation)>,
 }
 
-impl Runs {
+impl RunExecutor {
     /// Empties the working folder and allows `limit` concurrent runs. With 0 the node gets no new runs, but still
     /// executes, one at a time, those assigned earlier or by 0.1.0 coordinators. Blocks.
-    pub(crate) fn new(layout: &Layout, most: usize, programs: &Programs) -> io::Result<Self> {
+    pub(crate) fn new(layout: &DataLayout, limit: usize, programs: &ProgramSettings) -> io::Result<Self> {
         let folder = layout.runs();
         // A leftover process may prevent the removal. That must not keep the node from starting.
-        if let Err(error) = clear(&folder) {
+        if let Err(error) = remove_tree(&folder) {
             tracing::warn!(folder = %folder.display(), %error, "cannot remove the working folders of earlier runs");
         }
         fs::create_dir_all(&folder)?;
-        let most = most.min(WAITING_MAX);
+        let limit = limit.min(WAITING_MAX);
         let images = layout.packages().join("images");
         let launcher = programs.launcher.clone().unwrap_or_default();
-        let settings = Settings {
+        let settings = SandboxSettings {
             read: programs.read.clone(),
             unconfined: programs.unconfined,
-            ..Settings::new(launcher, images)
+            ..SandboxSettings::new(launcher, images)
         };
         Ok(Self {
             folder,
-            most,
-            slots: Arc::new(Semaphore::new(most.max(1))),
+            limit,
+            slots: Arc::new(Semaphore::new(limit.max(1))),
             attempts: Mutex::default(),
-            packages: Packages::new(layout.packages().join("unpacked"))?,
-            logs: Logs::new(layout.logs())?,
+            packages: PackageCache::new(layout.packages().join("unpacked"))?,
+            logs: RunLogs::new(layout.logs())?,
             settings,
             grants: programs.grants.clone(),
             sandbox: tokio::sync::Mutex::default(),
@@ -135,16 +135,16 @@ impl Runs {
     }
 
     /// Starts an attempt unless it is active or has finished. Stops any older attempt of the same run.
-    pub(crate) fn start(node: &Arc<Node>, job: Job) {
-        let handle = Handle::new(&node.stop, &node.runs.slots, job.particulars.held);
+    pub(crate) fn start(node: &Arc<Node>, job: RunJob) {
+        let handle = AttemptHandle::new(&node.stop, &node.runs.slots, job.details.held);
         if !node.runs.admit(&job, &handle) {
             return;
         }
         let node = Arc::clone(node);
         node.tasks.clone().spawn(async move {
-            let is_heard = Box::pin(attempt::carry_out(&node, &job, &handle)).await;
+            let is_reported = Box::pin(attempt::execute(&node, &job, &handle)).await;
             node.runs.logs.end(&job.run, job.attempt);
-            node.runs.end(&job, is_heard);
+            node.runs.end(&job, is_reported);
         });
     }
 
@@ -158,10 +158,10 @@ impl Runs {
     }
 
     /// Pauses or resumes an attempt.
-    pub(crate) fn hold(&self, run: &RunId, attempt: Generation, hold: bool) {
+    pub(crate) fn pause(&self, run: &RunId, attempt: Generation, pause: bool) {
         let handle = self.attempts.lock().active.get(run).filter(|(active, _)| *active == attempt).cloned();
         if let Some((_, handle)) = handle {
-            handle.hold(hold);
+            handle.pause(pause);
         }
     }
 
@@ -178,63 +178,63 @@ impl Runs {
     }
 
     /// Periodically removes unused packages and old logs.
-    pub(crate) async fn tidy(node: Arc<Node>) {
+    pub(crate) async fn clean_up(node: Arc<Node>) {
         loop {
-            let tidied = Arc::clone(&node);
-            if let Err(error) = blocking(move || tidied.runs.logs.tidy()).await {
+            let owner = Arc::clone(&node);
+            if let Err(error) = blocking(move || owner.runs.logs.clean_up()).await {
                 tracing::warn!(%error, "cannot remove old run logs");
             }
             tokio::select! {
                 () = node.stop.cancelled() => return,
-                () = tokio::time::sleep(TIDY_EVERY) => {}
+                () = tokio::time::sleep(CLEANUP_INTERVAL) => {}
             }
-            node.runs.packages.tidy(&node.cluster, &node.runs).await;
+            node.runs.packages.clean_up(&node.client, &node.runs).await;
         }
     }
 
-    fn packages(&self) -> &Packages {
+    fn packages(&self) -> &PackageCache {
         &self.packages
     }
 
-    fn logs(&self) -> &Logs {
+    fn logs(&self) -> &RunLogs {
         &self.logs
     }
 
     /// Returns the machine's sandbox, probing it on first use. If `kind` is unsupported, probes again after a while, in
     /// case the missing software has been installed.
     async fn sandbox(&self, kind: Kind) -> Arc<Sandbox> {
-        let mut known = self.sandbox.lock().await;
-        if let Some((at, sandbox)) = &*known
-            && (sandbox.offers(kind).is_ok() || at.elapsed() < EXAMINED_AGAIN_AFTER)
+        let mut cached = self.sandbox.lock().await;
+        if let Some((at, sandbox)) = &*cached
+            && (sandbox.check_support(kind).is_ok() || at.elapsed() < SANDBOX_PROBE_INTERVAL)
         {
             return Arc::clone(sandbox);
         }
-        let sandbox = Arc::new(Box::pin(Sandbox::examine(&self.settings)).await);
-        for note in sandbox.notes() {
+        let sandbox = Arc::new(Box::pin(Sandbox::probe(&self.settings)).await);
+        for note in sandbox.warnings() {
             tracing::warn!("sandbox for package programs: {note}");
         }
-        *known = Some((Instant::now(), Arc::clone(&sandbox)));
+        *cached = Some((Instant::now(), Arc::clone(&sandbox)));
         sandbox
     }
 
     /// Maximum number of concurrent runs that may be assigned to this node.
-    pub(crate) fn most(&self) -> usize {
-        self.most
+    pub(crate) fn limit(&self) -> usize {
+        self.limit
     }
 
     /// Progress of each attempt, for the heartbeat.
-    pub(crate) fn beats(&self) -> Vec<RunBeat> {
-        let beat = |(run, (attempt, handle)): (&RunId, &(Generation, Handle))| RunBeat {
+    pub(crate) fn statuses(&self) -> Vec<RunBeat> {
+        let status = |(run, (attempt, handle)): (&RunId, &(Generation, AttemptHandle))| RunBeat {
             run: run.clone(),
             attempt: *attempt,
             progress: handle.progress(),
             bytes_moved: handle.bytes_moved(),
-            held: handle.is_held(),
+            held: handle.is_paused(),
         };
-        self.attempts.lock().active.iter().map(beat).collect()
+        self.attempts.lock().active.iter().map(status).collect()
     }
 
-    fn admit(&self, job: &Job, handle: &Handle) -> bool {
+    fn admit(&self, job: &RunJob, handle: &AttemptHandle) -> bool {
         let mut attempts = self.attempts.lock();
         if attempts.ended.iter().any(|(run, attempt)| (run, attempt) == (&job.run, &job.attempt)) {
             return false;
@@ -249,12 +249,12 @@ impl Runs {
         true
     }
 
-    fn end(&self, job: &Job, is_heard: bool) {
+    fn end(&self, job: &RunJob, is_reported: bool) {
         let mut attempts = self.attempts.lock();
         if attempts.active.get(&job.run).is_some_and(|(active, _)| *active == job.attempt) {
             attempts.active.remove(&job.run);
         }
-        if is_heard {
+        if is_reported {
             attempts.ended.push_back((job.run.clone(), job.attempt));
         }
         if attempts.ended.len() > ENDED_MAX {
@@ -263,7 +263,7 @@ impl Runs {
     }
 
     /// The attempt's working folder.
-    fn folder_of(&self, job: &Job) -> PathBuf {
+    fn folder_of(&self, job: &RunJob) -> PathBuf {
         self.folder.join(format!("{}-{}", job.run, job.attempt))
     }
 }

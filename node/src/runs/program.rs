@@ -1,13 +1,16 @@
 //! The kinds of work a run can execute: a built-in analysis, a package program, or the inspection of a package.
 
-use super::{Job, analysis, attempt::Broken, grants, input::Input, made::Made, packages, progress::Handle, sandboxed};
+use super::{
+    RunJob, analysis, attempt::AttemptError, grants, handle::AttemptHandle, input::LocalInput, outputs::AttemptOutputs,
+    packages, sandboxed,
+};
 use crate::Node;
 use microtome_analysis::Analysis;
 use microtome_pipeline::Package;
 use microtome_proto::pipeline::INSTALL;
 use std::{path::Path, sync::Arc};
 
-pub(super) enum Program {
+pub(super) enum RunProgram {
     /// Built into the node.
     Analysis(Analysis),
     /// From a package.
@@ -16,23 +19,30 @@ pub(super) enum Program {
     Install,
 }
 
-impl Program {
+impl RunProgram {
     /// Resolves a job's program and validates its inputs and parameters. Fetches and unpacks the package if necessary.
-    pub(super) async fn of(node: &Node, job: &Job, folder: &Path, handle: &Handle) -> Result<Self, Broken> {
-        if let Some(package) = &job.particulars.package {
+    pub(super) async fn resolve(
+        node: &Node,
+        job: &RunJob,
+        folder: &Path,
+        handle: &AttemptHandle,
+    ) -> Result<Self, AttemptError> {
+        if let Some(package) = &job.details.package {
             let getting = Box::pin(node.runs.packages().get(node, package, folder, handle));
-            let package = handle.unless_stopped(getting).await.ok_or(Broken::Stopped)??;
-            grants::check(&package.manifest, &node.runs.grants).map_err(Broken::failed)?;
+            let package = handle.unless_stopped(getting).await.ok_or(AttemptError::Stopped)??;
+            grants::check(&package.manifest, &node.runs.grants).map_err(AttemptError::failed)?;
             // Check this before downloading gigabytes of inputs.
             let sandbox =
-                handle.unless_stopped(node.runs.sandbox(package.manifest.kind)).await.ok_or(Broken::Stopped)?;
-            sandbox.offers(package.manifest.kind).map_err(Broken::Refused)?;
+                handle.unless_stopped(node.runs.sandbox(package.manifest.kind)).await.ok_or(AttemptError::Stopped)?;
+            sandbox.check_support(package.manifest.kind).map_err(AttemptError::Rejected)?;
             return Ok(Self::Package(package));
         }
         if job.pipeline == INSTALL {
             return Ok(Self::Install);
         }
-        fitting(&job.pipeline, job.inputs.len(), &job.parameters).map(Self::Analysis).map_err(Broken::failed)
+        validate_analysis(&job.pipeline, job.inputs.len(), &job.parameters)
+            .map(Self::Analysis)
+            .map_err(AttemptError::failed)
     }
 
     /// The progress label.
@@ -44,25 +54,25 @@ impl Program {
         }
     }
 
-    pub(super) async fn carry_out(
+    pub(super) async fn execute(
         self,
         node: &Node,
-        job: &Job,
-        inputs: Vec<Input>,
+        job: &RunJob,
+        inputs: Vec<LocalInput>,
         folder: &Path,
-        handle: &Handle,
-    ) -> Result<Made, Broken> {
+        handle: &AttemptHandle,
+    ) -> Result<AttemptOutputs, AttemptError> {
         match self {
-            Self::Analysis(analysis) => analysis::carry_out(node, job, analysis, inputs, folder, handle).await,
-            Self::Package(package) => sandboxed::carry_out(node, job, &package, inputs, folder, handle).await,
-            Self::Install => packages::examine(inputs, folder).await,
+            Self::Analysis(analysis) => analysis::execute(node, job, analysis, inputs, folder, handle).await,
+            Self::Package(package) => sandboxed::execute(node, job, &package, inputs, folder, handle).await,
+            Self::Install => packages::inspect(inputs, folder).await,
         }
     }
 }
 
 /// Validates a built-in analysis again, because the coordinator may run a different version.
-fn fitting(name: &str, inputs: usize, parameters: &serde_json::Value) -> Result<Analysis, String> {
-    let analysis = Analysis::named(name).ok_or_else(|| format!("there is no built-in pipeline '{name}'"))?;
+fn validate_analysis(name: &str, inputs: usize, parameters: &serde_json::Value) -> Result<Analysis, String> {
+    let analysis = Analysis::from_name(name).ok_or_else(|| format!("there is no built-in pipeline '{name}'"))?;
     if inputs != 1 {
         return Err(format!("'{name}' takes one slide, not {inputs}"));
     }
@@ -84,18 +94,18 @@ mod tests {
 
     #[test]
     fn an_invalid_job_is_rejected_with_the_reason() {
-        assert_eq!(fitting("tissue", 1, &json!({})), Ok(Analysis::Tissue));
-        let refused = |name, inputs, parameters| fitting(name, inputs, &parameters).unwrap_err();
-        assert!(refused("other", 1, json!({})).contains("'other'"));
-        assert!(refused("tissue", 2, json!({})).contains("not 2"));
-        assert!(refused("tissue", 1, json!({"speed": 9})).contains("'speed'"));
-        assert!(refused("tissue", 1, json!([1])).contains("object"));
+        assert_eq!(validate_analysis("tissue", 1, &json!({})), Ok(Analysis::Tissue));
+        let rejection = |name, inputs, parameters| validate_analysis(name, inputs, &parameters).unwrap_err();
+        assert!(rejection("other", 1, json!({})).contains("'other'"));
+        assert!(rejection("tissue", 2, json!({})).contains("not 2"));
+        assert!(rejection("tissue", 1, json!({"speed": 9})).contains("'speed'"));
+        assert!(rejection("tissue", 1, json!([1])).contains("object"));
     }
 
     /// Coordinators list the built-in pipelines without depending on the analysis crate.
     #[test]
     fn the_advertised_pipelines_match_the_analyses() {
-        let told: Vec<_> = BUILT_IN.iter().map(|(name, _)| *name).collect();
-        assert_eq!(told, Analysis::ALL.iter().map(|analysis| analysis.name()).collect::<Vec<_>>());
+        let advertised: Vec<_> = BUILT_IN.iter().map(|(name, _)| *name).collect();
+        assert_eq!(advertised, Analysis::ALL.iter().map(|analysis| analysis.name()).collect::<Vec<_>>());
     }
 }

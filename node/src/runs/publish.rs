@@ -1,10 +1,10 @@
 //! Publishes a run's output as a material. Retries do not create duplicates.
 
 use super::{
-    Job,
-    attempt::{Broken, is_transient},
-    made::MadeFile,
-    progress::Handle,
+    RunJob,
+    attempt::{AttemptError, is_transient},
+    handle::AttemptHandle,
+    outputs::PendingOutput,
 };
 use crate::{Node, tasks::blocking};
 use microtome_client::{ClientError, FileSource};
@@ -14,52 +14,59 @@ use microtome_proto::{
 };
 use std::{io, sync::Arc, time::Duration};
 
-const PAUSE: Duration = Duration::from_secs(2);
+const RETRY_DELAY: Duration = Duration::from_secs(2);
 /// Number of lost or stalled uploads after which the run is left to another node. The upload's target may be
 /// permanently down.
 const LOST_MAX: u32 = 5;
 
 /// Creates the material and uploads the file. The idempotency key lets a retry find the same material, even after a
 /// restart of the node.
-pub(super) async fn publish(node: &Node, job: &Job, file: &MadeFile, handle: &Handle) -> Result<MaterialId, Broken> {
-    let (size, blake3) = measure(file).await.map_err(|error| match error.kind() {
-        io::ErrorKind::PermissionDenied => Broken::failed(format!("the output '{}' is not readable", file.output)),
-        _ => Broken::Refused(format!("{}: {error}", file.output)),
+pub(super) async fn publish(
+    node: &Node,
+    job: &RunJob,
+    file: &PendingOutput,
+    handle: &AttemptHandle,
+) -> Result<MaterialId, AttemptError> {
+    let (size, blake3) = size_and_hash(file).await.map_err(|error| match error.kind() {
+        io::ErrorKind::PermissionDenied => {
+            AttemptError::failed(format!("the output '{}' is not readable", file.output))
+        }
+        _ => AttemptError::Rejected(format!("{}: {error}", file.output)),
     })?;
     // Include the content hash, because a rerun may produce different bytes, such as an image with a timestamp.
     let what = blake3::hash(format!("{} {blake3}", file.output).as_bytes()).to_hex();
     let key = format!("{}-{}-{what}", job.run, job.attempt);
-    let wanted = CreateMaterial {
+    let request = CreateMaterial {
         name: file.name.clone(),
         size,
         media_type: Some(file.media_type.clone()),
-        key: Some(file.left_as.clone()),
+        key: Some(file.relative_path.clone()),
         blake3: Some(blake3),
         origin: Some(Origin { run: job.run.clone(), attempt: job.attempt }),
         ..CreateMaterial::default()
     };
-    let mut tries = Tries::default();
+    let mut retries = PublishRetries::default();
     loop {
-        let error = match send(node, &wanted, &key, file).await {
+        let error = match send(node, &request, &key, file).await {
             Ok(material) => return Ok(material),
             Err(error) => error,
         };
-        if !tries.go_on_after(&error) {
-            return Err(given_up(&error, &file.output));
+        if !retries.should_retry(&error) {
+            return Err(attempt_error(&error, &file.output));
         }
         tracing::debug!(run = %job.run, output = %file.output, %error, "cannot publish output; will retry");
-        handle.begin(&format!("publishing: {error}"));
-        tokio::time::sleep(PAUSE).await;
+        handle.set_label(&format!("publishing: {error}"));
+        tokio::time::sleep(RETRY_DELAY).await;
     }
 }
 
 #[derive(Default)]
-struct Tries {
+struct PublishRetries {
     lost: u32,
 }
 
-impl Tries {
-    fn go_on_after(&mut self, error: &ClientError) -> bool {
+impl PublishRetries {
+    fn should_retry(&mut self, error: &ClientError) -> bool {
         if matches!(error, ClientError::UploadGone { .. } | ClientError::UploadStopped { .. }) {
             self.lost += 1;
             return self.lost <= LOST_MAX;
@@ -68,22 +75,27 @@ impl Tries {
     }
 }
 
-async fn send(node: &Node, wanted: &CreateMaterial, key: &str, file: &MadeFile) -> Result<MaterialId, ClientError> {
-    let material = node.cluster.create_material_once(wanted, key).await?;
+async fn send(
+    node: &Node,
+    request: &CreateMaterial,
+    key: &str,
+    file: &PendingOutput,
+) -> Result<MaterialId, ClientError> {
+    let material = node.client.create_material_once(request, key).await?;
     let source = FileSource::open(&file.path)?;
-    node.cluster.upload(&material, Arc::new(source), &|_| {}).await?;
+    node.client.upload(&material, Arc::new(source), &|_| {}).await?;
     Ok(material.id)
 }
 
-fn given_up(error: &ClientError, output: &str) -> Broken {
+fn attempt_error(error: &ClientError, output: &str) -> AttemptError {
     match error.code() {
-        Some(Code::StaleGeneration | Code::Gone | Code::NotFound) => Broken::Gone,
-        Some(_) => Broken::failed(format!("the output '{output}' could not be stored: {error}")),
-        None => Broken::Refused(format!("the output '{output}' could not be stored: {error}")),
+        Some(Code::StaleGeneration | Code::Gone | Code::NotFound) => AttemptError::OutputDeleted,
+        Some(_) => AttemptError::failed(format!("the output '{output}' could not be stored: {error}")),
+        None => AttemptError::Rejected(format!("the output '{output}' could not be stored: {error}")),
     }
 }
 
-async fn measure(file: &MadeFile) -> io::Result<(u64, String)> {
+async fn size_and_hash(file: &PendingOutput) -> io::Result<(u64, String)> {
     let path = file.path.clone();
     blocking(move || {
         let mut hasher = blake3::Hasher::new();
@@ -106,20 +118,22 @@ mod tests {
         ClientError::UploadStopped { url: "http://node:7500".to_owned(), offset: 5, cause: "no answer".to_owned() }
     }
 
-    fn refused(code: Code) -> ClientError {
+    fn rejected(code: Code) -> ClientError {
         ClientError::Problem(Problem::new(code, "the test wants it"))
     }
 
     #[test]
     fn a_repeatedly_lost_upload_is_left_to_another_node() {
-        let mut tries = Tries::default();
+        let mut retries = PublishRetries::default();
         for number in 1..=LOST_MAX {
             let error = if number % 2 == 0 { stopped() } else { lost() };
-            assert!(tries.go_on_after(&error), "{number}");
-            assert!(tries.go_on_after(&refused(Code::NoLeader)), "transient errors do not count");
+            assert!(retries.should_retry(&error), "{number}");
+            assert!(retries.should_retry(&rejected(Code::NoLeader)), "transient errors do not count");
         }
-        assert!(!tries.go_on_after(&lost()));
-        let Broken::Refused(reason) = given_up(&lost(), "mask") else { panic!("expected a rejection, so that another node retries") };
+        assert!(!retries.should_retry(&lost()));
+        let AttemptError::Rejected(reason) = attempt_error(&lost(), "mask") else {
+            panic!("expected a rejection, so that another node retries")
+        };
         assert!(
             reason.starts_with("the output 'mask' could not be stored: the upload at http://node:7500"),
             "{reason}"
@@ -128,20 +142,25 @@ mod tests {
 
     #[test]
     fn transient_errors_are_retried_and_rejections_are_final() {
-        let mut tries = Tries::default();
+        let mut retries = PublishRetries::default();
         let unreachable = ClientError::Unreachable { servers: "a".to_owned(), cause: "b".to_owned() };
         for _ in 0..10 * LOST_MAX {
-            assert!(tries.go_on_after(&unreachable));
-            assert!(tries.go_on_after(&refused(Code::TooManyRequests)));
+            assert!(retries.should_retry(&unreachable));
+            assert!(retries.should_retry(&rejected(Code::TooManyRequests)));
         }
         for code in [Code::TooLarge, Code::BadRequest] {
-            assert!(!tries.go_on_after(&refused(code)));
-            let Broken::Failed(reason, _) = given_up(&refused(code), "mask") else { panic!("expected a permanent failure") };
+            assert!(!retries.should_retry(&rejected(code)));
+            let AttemptError::Failed(reason, _) = attempt_error(&rejected(code), "mask") else {
+                panic!("expected a permanent failure")
+            };
             assert!(reason.contains("'mask'") && reason.contains("the test wants it"), "{reason}");
         }
         for code in [Code::StaleGeneration, Code::Gone, Code::NotFound] {
-            assert!(!tries.go_on_after(&refused(code)));
-            assert!(matches!(given_up(&refused(code), "mask"), Broken::Gone), "the attempt is over");
+            assert!(!retries.should_retry(&rejected(code)));
+            assert!(
+                matches!(attempt_error(&rejected(code), "mask"), AttemptError::OutputDeleted),
+                "the attempt is over"
+            );
         }
     }
 }

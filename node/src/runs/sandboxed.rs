@@ -4,18 +4,19 @@
 //! hosts through an HTTP proxy.
 
 use super::{
-    Job,
-    api::{Api, bind},
-    attempt::{Broken, COMPUTING_SHARE},
+    RunJob,
+    api::{RunApi, bind},
+    attempt::{AttemptError, COMPUTING_FRACTION},
     grants,
-    input::Input,
+    handle::AttemptHandle,
+    input::LocalInput,
     input_folder::{self, FOLDER_NAME},
-    made::{Made, MadeFile, beside},
-    progress::Handle,
+    outputs::{AttemptOutputs, PendingOutput, output_name},
 };
 use crate::{Node, tasks::blocking};
 use microtome_pipeline::{
-    API_PORT, Ended, Left, Log, Mount, PROXY_PORT, Package, Proxy, SandboxError, Task, left_in, names_inside,
+    API_PORT, Log, Mount, PROXY_PORT, Package, ProgramExit, Proxy, SandboxError, SandboxTask, WrittenFile,
+    list_written_files, mount_names,
 };
 use microtome_proto::{
     limits::{NAME_LEN_MAX, RUN_OUTPUTS_MAX, RUN_PARAMETERS_LEN_MAX},
@@ -34,79 +35,79 @@ const PROXY: &str = "proxy.sock";
 const NO_NETWORK: &str = "this node cannot restrict a program's network to granted hosts: that needs bubblewrap and user namespaces for \
      programs, or podman for containers";
 /// How long to wait for a stopped program to exit.
-const STOPPED_WITHIN: Duration = Duration::from_secs(10);
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 /// Interval of the free space check, so that programs are stopped before uploads fail.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-pub(super) async fn carry_out(
+pub(super) async fn execute(
     node: &Node,
-    job: &Job,
+    job: &RunJob,
     package: &Arc<Package>,
-    inputs: Vec<Input>,
+    inputs: Vec<LocalInput>,
     folder: &Path,
-    handle: &Handle,
-) -> Result<Made, Broken> {
-    let machine = |error: io::Error| Broken::Refused(error.to_string());
+    handle: &AttemptHandle,
+) -> Result<AttemptOutputs, AttemptError> {
+    let node_error = |error: io::Error| AttemptError::Rejected(error.to_string());
     let work = folder.join("work");
-    let (made, logs) = (work.clone(), node.runs.logs().folder_of(&job.run, job.attempt));
+    let (created, logs) = (work.clone(), node.runs.logs().folder_of(&job.run, job.attempt));
     let manifest = &package.manifest;
     let sandbox = node.runs.sandbox(manifest.kind).await;
     let has_loopback = sandbox.has_loopback(manifest.kind);
     if !manifest.network.is_empty() && !has_loopback {
-        return Err(Broken::Refused(NO_NETWORK.to_owned()));
+        return Err(AttemptError::Rejected(NO_NETWORK.to_owned()));
     }
     let (of, grants) = (Arc::clone(package), node.runs.grants.clone());
-    let secrets = blocking(move || Ok(grants::secrets(&of.manifest, &grants))).await.map_err(machine)?;
-    let secrets = secrets.map_err(Broken::failed)?;
-    let hidden: Vec<_> = secrets.iter().map(|(_, value)| value.clone()).collect();
+    let secrets = blocking(move || Ok(grants::secrets(&of.manifest, &grants))).await.map_err(node_error)?;
+    let secrets = secrets.map_err(AttemptError::failed)?;
+    let redacted: Vec<_> = secrets.iter().map(|(_, value)| value.clone()).collect();
     let (stdout, stderr) = blocking(move || {
-        fs::create_dir_all(made)?;
+        fs::create_dir_all(created)?;
         fs::create_dir_all(&logs)?;
-        Ok((Log::without(&logs.join("stdout"), &hidden)?, Log::without(&logs.join("stderr"), &hidden)?))
+        Ok((Log::with_secrets(&logs.join("stdout"), &redacted)?, Log::with_secrets(&logs.join("stderr"), &redacted)?))
     })
     .await
-    .map_err(machine)?;
-    node.runs.logs().begin(&job.run, job.attempt, (stdout.clone(), stderr.clone()));
+    .map_err(node_error)?;
+    node.runs.logs().start(&job.run, job.attempt, (stdout.clone(), stderr.clone()));
     let tails = || Tails { stdout: stdout.last_lines(), stderr: stderr.last_lines() };
 
-    let mut parts = Vec::new();
-    for part in &job.particulars.parts {
-        let mut made = Vec::new();
-        for output in part {
-            made.push((output.name.clone(), Input::get(node, &output.material, folder, handle).await?));
+    let mut shards = Vec::new();
+    for shard in &job.details.parts {
+        let mut created = Vec::new();
+        for output in shard {
+            created.push((output.name.clone(), LocalInput::get(node, &output.material, folder, handle).await?));
         }
-        parts.push(made);
+        shards.push(created);
     }
     let mut databases = Vec::new();
-    for file in &job.particulars.databases {
-        databases.push((file.key.clone(), Input::get(node, &file.material, folder, handle).await?));
+    for file in &job.details.databases {
+        databases.push((file.key.clone(), LocalInput::get(node, &file.material, folder, handle).await?));
     }
 
-    let (inputs, tree) = match &job.particulars.input_folder {
+    let (inputs, tree) = match &job.details.input_folder {
         Some(source) => (Vec::new(), Some(input_folder::build(node, source, folder, handle).await?)),
         None => (inputs, None),
     };
     let inputs = Arc::new(inputs);
-    let api = Api::serve(Arc::clone(&inputs), folder, handle).map_err(machine)?;
+    let api = RunApi::serve(Arc::clone(&inputs), folder, handle).map_err(node_error)?;
     let proxy = match manifest.network.is_empty() {
         true => None,
         false => {
             let allowed = grants::allowed(manifest, &node.runs.grants);
-            let listener = bind(folder, PROXY).map_err(machine)?;
+            let listener = bind(folder, PROXY).map_err(node_error)?;
             Some(Proxy::serve(listener, allowed, Some(api.socket()), stderr.clone()))
         }
     };
     let notify_url = has_loopback.then(|| format!("http://127.0.0.1:{API_PORT}/notify/{}", api.token()));
     let parameters = with_defaults(&job.parameters, &package.form);
-    let merges = !parts.is_empty();
-    let task = Task {
+    let merges = !shards.is_empty();
+    let task = SandboxTask {
         package: package.as_ref(),
         command: if merges { &package.manifest.merge } else { &package.manifest.command },
-        inputs: mounts(&inputs, &parts).into_iter().chain(tree).collect(),
+        inputs: mounts(&inputs, &shards).into_iter().chain(tree).collect(),
         databases: databases.iter().map(|(key, file)| mount(key, file)).collect(),
         work: &work,
-        run_json: told(job, &parameters, &manifest.paths, &inputs, &parts),
-        config_json: manifest.api.is_some().then(|| config_of_pirus(job, &parameters, &inputs, notify_url.as_deref())),
+        run_json: run_json(job, &parameters, &manifest.paths, &inputs, &shards),
+        config_json: manifest.api.is_some().then(|| pirus_config(job, &parameters, &inputs, notify_url.as_deref())),
         environment: [environment(job, manifest, api.token(), notify_url.as_deref()), secrets].concat(),
         socket: Some(api.socket().to_owned()),
         proxy: proxy.is_some().then(|| folder.join(PROXY)),
@@ -115,66 +116,66 @@ pub(super) async fn carry_out(
         stdout: stdout.clone(),
         stderr: stderr.clone(),
     };
-    let mut carried_out = Box::pin(sandbox.carry_out(task, handle.program()));
-    let cut_short = tokio::select! {
-        ended = &mut carried_out => Ok(ended),
-        () = disk_fills(node) => Err(Broken::Refused("this node's disk is full".to_owned())),
-        () = handle.stopped() => Err(Broken::Stopped),
+    let mut execution = Box::pin(sandbox.execute(task, handle.program()));
+    let outcome = tokio::select! {
+        ended = &mut execution => Ok(ended),
+        () = wait_for_full_disk(node) => Err(AttemptError::Rejected("this node's disk is full".to_owned())),
+        () = handle.stopped() => Err(AttemptError::Stopped),
     };
-    let ended = match cut_short {
+    let ended = match outcome {
         Ok(ended) => ended,
-        Err(why) => {
+        Err(reason) => {
             // The folder can be removed only after all processes have exited.
             handle.program().stop();
-            let _ = tokio::time::timeout(STOPPED_WITHIN, carried_out).await;
-            return Err(why);
+            let _ = tokio::time::timeout(STOP_TIMEOUT, execution).await;
+            return Err(reason);
         }
     };
     drop((api, proxy));
     match ended {
-        Ok(Ended::Code(0)) => {}
-        Ok(Ended::Stopped) => return Err(Broken::Stopped),
-        Ok(ended) => return Err(Broken::Failed(ended.to_string(), tails())),
-        Err(SandboxError::Program(reason)) => return Err(Broken::Failed(reason, tails())),
-        Err(error @ (SandboxError::NotOffered(_) | SandboxError::Machine(_))) => {
-            return Err(Broken::Refused(error.to_string()));
+        Ok(ProgramExit::Code(0)) => {}
+        Ok(ProgramExit::Stopped) => return Err(AttemptError::Stopped),
+        Ok(ended) => return Err(AttemptError::Failed(ended.to_string(), tails())),
+        Err(SandboxError::Program(reason)) => return Err(AttemptError::Failed(reason, tails())),
+        Err(error @ (SandboxError::Unsupported(_) | SandboxError::Io(_))) => {
+            return Err(AttemptError::Rejected(error.to_string()));
         }
     }
-    handle.is_at(COMPUTING_SHARE);
+    handle.set_progress(COMPUTING_FRACTION);
     let (outputs, manifest) = (work.join("outputs"), package.manifest.clone());
     let of = inputs.first().map(|input| input.name.clone()).unwrap_or_default();
     let found = blocking(move || {
-        let left = left_in(&outputs)?;
-        Ok(result(&outputs, &left).and_then(|result| Ok((result, files(&outputs, &left, &manifest, &of)?))))
+        let written = list_written_files(&outputs)?;
+        Ok(result(&outputs, &written).and_then(|result| Ok((result, files(&outputs, &written, &manifest, &of)?))))
     });
-    match found.await.map_err(machine)? {
-        Ok((result, files)) => Ok(Made { result, files, logs: tails() }),
-        Err(reason) => Err(Broken::Failed(reason, tails())),
+    match found.await.map_err(node_error)? {
+        Ok((result, files)) => Ok(AttemptOutputs { result, files, logs: tails() }),
+        Err(reason) => Err(AttemptError::Failed(reason, tails())),
     }
 }
 
-async fn disk_fills(node: &Node) {
+async fn wait_for_full_disk(node: &Node) {
     while !node.space.is_full() {
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(DISK_CHECK_INTERVAL).await;
         let space = Arc::clone(&node.space);
-        let _ = blocking(move || space.look()).await;
+        let _ = blocking(move || space.refresh()).await;
     }
 }
 
-type Parts = Vec<Vec<(String, Input)>>;
+type ShardOutputs = Vec<Vec<(String, LocalInput)>>;
 
-fn mount(name: &str, file: &Input) -> Mount {
+fn mount(name: &str, file: &LocalInput) -> Mount {
     Mount { from: file.path().to_owned(), name: name.to_owned() }
 }
 
 /// The inputs, followed by the outputs of the shards.
-fn mounts(inputs: &[Input], parts: &Parts) -> Vec<Mount> {
-    let of_parts = parts.iter().flatten().map(|(name, made)| mount(name, made));
-    inputs.iter().map(|input| mount(&input.name, input)).chain(of_parts).collect()
+fn mounts(inputs: &[LocalInput], shards: &ShardOutputs) -> Vec<Mount> {
+    let shard_mounts = shards.iter().flatten().map(|(name, created)| mount(name, created));
+    inputs.iter().map(|input| mount(&input.name, input)).chain(shard_mounts).collect()
 }
 
 /// The program's environment, excluding the standard variables and secrets.
-fn environment(job: &Job, manifest: &Manifest, token: &str, notify_url: Option<&str>) -> Vec<(String, String)> {
+fn environment(job: &RunJob, manifest: &Manifest, token: &str, notify_url: Option<&str>) -> Vec<(String, String)> {
     let Paths { inputs, outputs, logs, databases } = &manifest.paths;
     let run = job.run.to_string();
     let mut all = vec![
@@ -202,8 +203,8 @@ fn environment(job: &Job, manifest: &Manifest, token: &str, notify_url: Option<&
 }
 
 /// Builds `config.json` for programs written for Pirus. Input ids in the parameters are replaced by file names.
-fn config_of_pirus(job: &Job, parameters: &Value, inputs: &[Input], notify_url: Option<&str>) -> Vec<u8> {
-    let names = names_inside(inputs.iter().map(|input| &*input.name));
+fn pirus_config(job: &RunJob, parameters: &Value, inputs: &[LocalInput], notify_url: Option<&str>) -> Vec<u8> {
+    let names = mount_names(inputs.iter().map(|input| &*input.name));
     let mut parameters = parameters.clone();
     for value in parameters.as_object_mut().into_iter().flat_map(|object| object.values_mut()) {
         let of_input = inputs.iter().zip(&names).find(|(input, _)| value.as_str() == Some(input.id.as_str()));
@@ -216,9 +217,9 @@ fn config_of_pirus(job: &Job, parameters: &Value, inputs: &[Input], notify_url: 
 }
 
 /// Fills in missing parameters with the defaults from the parameter schema.
-fn with_defaults(parameters: &Value, form: &Value) -> Value {
+fn with_defaults(parameters: &Value, schema: &Value) -> Value {
     let mut all = parameters.as_object().cloned().unwrap_or_default();
-    for (name, property) in form["properties"].as_object().into_iter().flatten() {
+    for (name, property) in schema["properties"].as_object().into_iter().flatten() {
         if let Some(default) = property.get("default").filter(|_| !all.contains_key(name)) {
             all.insert(name.clone(), default.clone());
         }
@@ -227,51 +228,51 @@ fn with_defaults(parameters: &Value, form: &Value) -> Value {
 }
 
 /// Builds `run.json`, which describes the run to the program.
-fn told(job: &Job, parameters: &Value, at: &Paths, inputs: &[Input], parts: &Parts) -> Vec<u8> {
-    let mounts = mounts(inputs, parts);
-    let names = names_inside(mounts.iter().map(|mount| mount.name.as_str()));
+fn run_json(job: &RunJob, parameters: &Value, at: &Paths, inputs: &[LocalInput], shards: &ShardOutputs) -> Vec<u8> {
+    let mounts = mounts(inputs, shards);
+    let names = mount_names(mounts.iter().map(|mount| mount.name.as_str()));
     let mut paths = names.into_iter().map(|name| format!("{}/{name}", at.inputs));
     let inputs: Vec<_> = inputs
         .iter()
         .zip(&mut paths)
         .map(|(input, path)| {
-            let Input { id, name, size, media_type, terms, .. } = input;
+            let LocalInput { id, name, size, media_type, storage_options: terms, .. } = input;
             let (key, metadata) = (&terms.key, &terms.metadata);
             json!({
                 "id": id, "name": name, "path": path, "size": size, "media_type": media_type, "key": key, "metadata": metadata
             })
         })
         .collect();
-    let parts: Vec<Vec<_>> = parts
+    let shards: Vec<Vec<_>> = shards
         .iter()
-        .map(|part| {
-            part.iter().zip(&mut paths).map(|((name, _), path)| json!({ "name": name, "path": path })).collect()
+        .map(|shard| {
+            shard.iter().zip(&mut paths).map(|((name, _), path)| json!({ "name": name, "path": path })).collect()
         })
         .collect();
-    let names = job.particulars.databases.iter().filter_map(|file| file.key.split('/').next());
+    let names = job.details.databases.iter().filter_map(|file| file.key.split('/').next());
     let mut databases: Vec<_> = names.collect();
     databases.dedup();
     let databases: Vec<_> =
         databases.into_iter().map(|name| json!({ "name": name, "path": format!("{}/{name}", at.databases) })).collect();
-    let folder = job.particulars.input_folder.as_ref().map(|folder| {
+    let folder = job.details.input_folder.as_ref().map(|folder| {
         json!({ "space": folder.space, "prefix": folder.prefix, "path": format!("{}/{FOLDER_NAME}", at.inputs) })
     });
-    let told = json!({
+    let run_json = json!({
         "run": job.run,
         "pipeline": job.pipeline,
         "parameters": parameters,
         "inputs": inputs,
         "folder": folder,
         "databases": databases,
-        "share": job.particulars.share,
-        "parts": parts,
+        "share": job.details.share,
+        "parts": shards,
     });
-    serde_json::to_vec_pretty(&told).unwrap_or_default()
+    serde_json::to_vec_pretty(&run_json).unwrap_or_default()
 }
 
 /// Reads the program's optional result, which must be a small JSON object.
-fn result(outputs: &Path, left: &[Left]) -> Result<Value, String> {
-    let Some(found) = left.iter().find(|file| file.path == Path::new(RESULT)) else { return Ok(json!({})) };
+fn result(outputs: &Path, written: &[WrittenFile]) -> Result<Value, String> {
+    let Some(found) = written.iter().find(|file| file.path == Path::new(RESULT)) else { return Ok(json!({})) };
     if found.size > RUN_PARAMETERS_LEN_MAX as u64 {
         return Err(format!("{RESULT} has {} bytes, but at most {RUN_PARAMETERS_LEN_MAX} are allowed", found.size));
     }
@@ -284,46 +285,58 @@ fn result(outputs: &Path, left: &[Left]) -> Result<Value, String> {
 }
 
 /// Returns the outputs declared in the manifest, or all files if it declares none.
-fn files(outputs: &Path, left: &[Left], manifest: &Manifest, of: &str) -> Result<Vec<MadeFile>, String> {
+fn files(
+    outputs: &Path,
+    written: &[WrittenFile],
+    manifest: &Manifest,
+    input_name: &str,
+) -> Result<Vec<PendingOutput>, String> {
     // Sparse files and hard links can make the total size exceed the disk usage.
-    let (bytes, most) = (left.iter().map(|file| file.size).sum::<u64>(), manifest.resources.disk_mb << 20);
-    if bytes > most {
-        return Err(format!("the program wrote {} MiB of outputs, but its pipeline allows {} MiB", bytes >> 20, most >> 20));
+    let (bytes, limit) = (written.iter().map(|file| file.size).sum::<u64>(), manifest.resources.disk_mb << 20);
+    if bytes > limit {
+        return Err(format!(
+            "the program wrote {} MiB of outputs, but its pipeline allows {} MiB",
+            bytes >> 20,
+            limit >> 20
+        ));
     }
-    if let Some(odd) = left.iter().map(|file| file.path.to_string_lossy()).find(|name| !is_name(name)) {
-        return Err(format!("the program wrote a file with an invalid name: {}", odd.escape_debug()));
+    if let Some(invalid) = written.iter().map(|file| file.path.to_string_lossy()).find(|name| !is_valid_name(name)) {
+        return Err(format!("the program wrote a file with an invalid name: {}", invalid.escape_debug()));
     }
-    let made = |output: &str, path: &Path, media_type: &str| MadeFile {
+    let to_output = |output: &str, path: &Path, media_type: &str| PendingOutput {
         output: output.to_owned(),
-        left_as: path.to_string_lossy().into_owned(),
-        name: beside(of, &path.to_string_lossy().replace('/', " ")),
+        relative_path: path.to_string_lossy().into_owned(),
+        name: output_name(input_name, &path.to_string_lossy().replace('/', " ")),
         media_type: media_type.to_owned(),
         path: outputs.join(path),
     };
     if manifest.outputs.is_empty() {
-        let files = left.iter().filter(|file| file.path != Path::new(RESULT));
+        let files = written.iter().filter(|file| file.path != Path::new(RESULT));
         let named = |path: &Path| {
             let name = path.to_string_lossy();
-            made(&name, path, media_type::of_name(&name))
+            to_output(&name, path, media_type::of_name(&name))
         };
         let files: Vec<_> = files.map(|file| named(&file.path)).collect();
         return match files.len() > RUN_OUTPUTS_MAX {
-            true => Err(format!("the program wrote {} files, but a run can have at most {RUN_OUTPUTS_MAX} outputs", files.len())),
+            true => Err(format!(
+                "the program wrote {} files, but a run can have at most {RUN_OUTPUTS_MAX} outputs",
+                files.len()
+            )),
             false => Ok(files),
         };
     }
     let mut files = Vec::new();
-    for wanted in &manifest.outputs {
-        match left.iter().find(|file| file.path == Path::new(&wanted.file)) {
-            Some(file) => files.push(made(&wanted.name, &file.path, &wanted.media_type)),
-            None if wanted.optional => {}
-            None => return Err(format!("the program succeeded but has not written {}", wanted.file)),
+    for expected in &manifest.outputs {
+        match written.iter().find(|file| file.path == Path::new(&expected.file)) {
+            Some(file) => files.push(to_output(&expected.name, &file.path, &expected.media_type)),
+            None if expected.optional => {}
+            None => return Err(format!("the program succeeded but has not written {}", expected.file)),
         }
     }
     Ok(files)
 }
 
-fn is_name(name: &str) -> bool {
+fn is_valid_name(name: &str) -> bool {
     name.len() <= NAME_LEN_MAX && !name.chars().any(|char| char.is_control() || char == char::REPLACEMENT_CHARACTER)
 }
 
@@ -331,15 +344,15 @@ fn is_name(name: &str) -> bool {
 mod tests {
     use super::*;
 
-    fn left(names: &[&str]) -> (tempfile::TempDir, Vec<Left>) {
+    fn written(names: &[&str]) -> (tempfile::TempDir, Vec<WrittenFile>) {
         let folder = tempfile::tempdir().unwrap();
         for name in names {
             let path = folder.path().join(name);
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, "{}").unwrap();
         }
-        let left = left_in(folder.path()).unwrap();
-        (folder, left)
+        let written = list_written_files(folder.path()).unwrap();
+        (folder, written)
     }
 
     fn manifest(outputs: &Value) -> Manifest {
@@ -351,33 +364,33 @@ mod tests {
 
     #[test]
     fn declared_outputs_are_required_and_the_default_is_all_files() {
-        let (folder, all) = left(&["a/table.csv", "mask.png", "result.json"]);
-        let made = files(folder.path(), &all, &manifest(&json!([])), "CMU-1.svs").unwrap();
-        let told: Vec<_> = made.iter().map(|file| (&*file.output, &*file.name, &*file.media_type)).collect();
-        let wanted = [("a/table.csv", "CMU-1 a table.csv", "text/csv"), ("mask.png", "CMU-1 mask.png", "image/png")];
-        assert_eq!(told, wanted);
-        let promised =
+        let (folder, all) = written(&["a/table.csv", "mask.png", "result.json"]);
+        let created = files(folder.path(), &all, &manifest(&json!([])), "CMU-1.svs").unwrap();
+        let actual: Vec<_> = created.iter().map(|file| (&*file.output, &*file.name, &*file.media_type)).collect();
+        let expected = [("a/table.csv", "CMU-1 a table.csv", "text/csv"), ("mask.png", "CMU-1 mask.png", "image/png")];
+        assert_eq!(actual, expected);
+        let declared =
             |file: &str, optional: bool| manifest(&json!([{ "name": "m", "file": file, "optional": optional }]));
-        assert_eq!(files(folder.path(), &all, &promised("mask.png", false), "x").unwrap().len(), 1);
-        assert_eq!(files(folder.path(), &all, &promised("no.png", true), "x").unwrap().len(), 0);
-        assert!(files(folder.path(), &all, &promised("no.png", false), "x").unwrap_err().contains("no.png"));
+        assert_eq!(files(folder.path(), &all, &declared("mask.png", false), "x").unwrap().len(), 1);
+        assert_eq!(files(folder.path(), &all, &declared("no.png", true), "x").unwrap().len(), 0);
+        assert!(files(folder.path(), &all, &declared("no.png", false), "x").unwrap_err().contains("no.png"));
     }
 
     #[test]
     fn parameters_that_were_not_given_have_their_defaults() {
-        let form = json!({ "properties": { "a": { "default": 1 }, "b": { "default": 2 }, "c": {} } });
-        assert_eq!(with_defaults(&json!({ "b": null }), &form), json!({ "a": 1, "b": null }));
+        let schema = json!({ "properties": { "a": { "default": 1 }, "b": { "default": 2 }, "c": {} } });
+        assert_eq!(with_defaults(&json!({ "b": null }), &schema), json!({ "a": 1, "b": null }));
         assert_eq!(with_defaults(&Value::Null, &json!({})), json!({}));
     }
 
     #[test]
     fn a_result_is_a_small_object() {
-        let (folder, all) = left(&["result.json"]);
+        let (folder, all) = written(&["result.json"]);
         assert_eq!(result(folder.path(), &all), Ok(json!({})));
         for (text, word) in [("[1]", "not a JSON object"), ("{", "not valid JSON"), (&*" ".repeat(70_000), "at most")] {
             fs::write(folder.path().join(RESULT), text).unwrap();
-            let left = left_in(folder.path()).unwrap();
-            assert!(result(folder.path(), &left).unwrap_err().contains(word), "{word}");
+            let written = list_written_files(folder.path()).unwrap();
+            assert!(result(folder.path(), &written).unwrap_err().contains(word), "{word}");
         }
     }
 }

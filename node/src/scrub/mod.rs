@@ -7,13 +7,13 @@ mod progress;
 
 use crate::{
     Node,
-    blobs::{Blob, Walk},
-    mending,
+    blobs::{Blob, DiskVerifier},
+    repair,
     tasks::blocking,
 };
 use microtome_proto::{Timestamp, node::ScrubReport};
 use parking_lot::Mutex;
-use progress::Progress;
+use progress::ScrubProgress;
 use std::{
     io,
     ops::Range,
@@ -23,32 +23,32 @@ use std::{
 };
 
 /// Groups per read (1 MiB).
-const GROUPS_AT_ONCE: u64 = 64;
+const GROUPS_PER_READ: u64 = 64;
 /// How often progress is saved.
-const SAVED_EVERY: Duration = Duration::from_secs(30);
+const SAVE_INTERVAL: Duration = Duration::from_secs(30);
 /// How long a replica stays open with its page checksums before its data must be verified again.
-const RIGHT_FOR: Duration = Duration::from_secs(15 * 60);
-const FORGET_EVERY: Duration = Duration::from_secs(60);
+const CHECKSUM_TTL: Duration = Duration::from_secs(15 * 60);
+const CHECKSUM_EXPIRY_INTERVAL: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Knobs {
+pub(crate) struct ScrubSettings {
     /// Read rate. 0 disables the scrub.
     pub(crate) bytes_per_s: u64,
     /// Time between the starts of two rounds.
-    pub(crate) every: Duration,
+    pub(crate) interval: Duration,
 }
 
 /// The scrub of a node.
 #[derive(Debug)]
 pub(crate) struct Scrub {
     path: PathBuf,
-    progress: Mutex<Progress>,
+    progress: Mutex<ScrubProgress>,
 }
 
 impl Scrub {
     /// Loads the saved progress from `path`. Blocks.
     pub(crate) fn open(path: PathBuf) -> Self {
-        Self { progress: Mutex::new(Progress::load(&path)), path }
+        Self { progress: Mutex::new(ScrubProgress::load(&path)), path }
     }
 
     /// Returns the progress, given that the node stores `total` bytes.
@@ -65,8 +65,8 @@ impl Scrub {
 }
 
 /// Periodically closes replicas that have been open for long, so that reads verify them again.
-pub(crate) async fn forget(node: Arc<Node>) {
-    let mut ticks = tokio::time::interval(FORGET_EVERY);
+pub(crate) async fn expire_checksums(node: Arc<Node>) {
+    let mut ticks = tokio::time::interval(CHECKSUM_EXPIRY_INTERVAL);
     loop {
         tokio::select! {
             () = node.stop.cancelled() => return,
@@ -74,7 +74,7 @@ pub(crate) async fn forget(node: Arc<Node>) {
         }
         let owner = Arc::clone(&node);
         let closed = blocking(move || {
-            owner.blobs.close_opened_before(RIGHT_FOR);
+            owner.blobs.close_opened_before(CHECKSUM_TTL);
             Ok(())
         });
         if let Err(error) = closed.await {
@@ -84,16 +84,20 @@ pub(crate) async fn forget(node: Arc<Node>) {
 }
 
 /// Runs scrub rounds until the node stops.
-pub(crate) async fn run(node: Arc<Node>, knobs: Knobs) {
-    if knobs.bytes_per_s == 0 {
+pub(crate) async fn run(node: Arc<Node>, settings: ScrubSettings) {
+    if settings.bytes_per_s == 0 {
         tracing::warn!("scrubbing is off: damaged data is detected only when it is read");
         return;
     }
-    let mut pace = Pace { bytes_per_s: knobs.bytes_per_s, saved: Instant::now() };
+    let mut throttle = ScrubThrottle { bytes_per_s: settings.bytes_per_s, saved: Instant::now() };
     loop {
         let due_in = {
             let progress = node.scrub.progress.lock();
-            if progress.is_under_way() { Duration::ZERO } else { progress.due_in(Timestamp::now(), knobs.every) }
+            if progress.is_in_progress() {
+                Duration::ZERO
+            } else {
+                progress.due_in(Timestamp::now(), settings.interval)
+            }
         };
         tokio::select! {
             () = node.stop.cancelled() => return,
@@ -101,18 +105,18 @@ pub(crate) async fn run(node: Arc<Node>, knobs: Knobs) {
         }
         tokio::select! {
             () = node.stop.cancelled() => return node.scrub.save().await,
-            () = round(&node, &mut pace) => {}
+            () = round(&node, &mut throttle) => {}
         }
         node.scrub.save().await;
     }
 }
 
-async fn round(node: &Arc<Node>, pace: &mut Pace) {
+async fn round(node: &Arc<Node>, throttle: &mut ScrubThrottle) {
     let is_new = {
         let mut progress = node.scrub.progress.lock();
-        let is_new = !progress.is_under_way();
+        let is_new = !progress.is_in_progress();
         if is_new {
-            progress.begin(Timestamp::now());
+            progress.start(Timestamp::now());
         }
         is_new
     };
@@ -120,11 +124,11 @@ async fn round(node: &Arc<Node>, pace: &mut Pace) {
         tracing::info!("scrub started");
     }
     // Replicas added from now on wait for the next round.
-    let rest = node.scrub.progress.lock().rest(node.blobs.ids());
+    let rest = node.scrub.progress.lock().remaining(node.blobs.ids());
     for (id, from) in rest {
         let Some(blob) = node.blobs.get(&id) else { continue };
-        if let Err(error) = walk(node, &blob, from, pace).await {
-            mending::unmended(node, Arc::clone(&blob), &error).await;
+        if let Err(error) = walk(node, &blob, from, throttle).await {
+            repair::handle_failed_repair(node, Arc::clone(&blob), &error).await;
         }
         let mut progress = node.scrub.progress.lock();
         (progress.material, progress.group) = (Some(id), None);
@@ -134,23 +138,23 @@ async fn round(node: &Arc<Node>, pace: &mut Pace) {
     tracing::info!(bytes = progress.read, damaged_groups = progress.damaged, "scrub finished");
 }
 
-async fn walk(node: &Arc<Node>, blob: &Arc<Blob>, from: u64, pace: &mut Pace) -> io::Result<()> {
+async fn walk(node: &Arc<Node>, blob: &Arc<Blob>, from: u64, throttle: &mut ScrubThrottle) -> io::Result<()> {
     let opened = Arc::clone(blob);
     let mut walk = blocking(move || {
         // A damaged hash tree must be repaired first.
-        Walk::open(Arc::clone(&opened)).or_else(|_| {
-            opened.mend(0..1, false)?;
-            Walk::open(opened)
+        DiskVerifier::open(Arc::clone(&opened)).or_else(|_| {
+            opened.repair(0..1, false)?;
+            DiskVerifier::open(opened)
         })
     })
     .await?;
     let count = blob.group_count();
     let mut start = from.min(count);
     while start < count && node.blobs.holds(blob) {
-        let groups = start..(start + GROUPS_AT_ONCE).min(count);
-        let (began, looked_at, of) = (Instant::now(), groups.clone(), Arc::clone(blob));
+        let groups = start..(start + GROUPS_PER_READ).min(count);
+        let (started, batch, replica) = (Instant::now(), groups.clone(), Arc::clone(blob));
         let damaged;
-        (walk, damaged) = blocking(move || look(walk, &of, looked_at)).await?;
+        (walk, damaged) = blocking(move || verify_and_repair(walk, &replica, batch)).await?;
         let bytes = blob.bytes_of(groups.clone());
         {
             let mut progress = node.scrub.progress.lock();
@@ -158,7 +162,7 @@ async fn walk(node: &Arc<Node>, blob: &Arc<Blob>, from: u64, pace: &mut Pace) ->
             progress.damaged += damaged;
             (progress.material, progress.group) = (Some(blob.manifest().material.clone()), Some(groups.end));
         }
-        pace.keep(&node.scrub, bytes, began).await;
+        throttle.wait(&node.scrub, bytes, started).await;
         start = groups.end;
     }
     Ok(())
@@ -166,39 +170,44 @@ async fn walk(node: &Arc<Node>, blob: &Arc<Blob>, from: u64, pace: &mut Pace) ->
 
 /// Verifies and repairs `groups`, and returns how many were damaged. Unrepairable groups are recorded and do not stop
 /// the scrub.
-fn look(mut walk: Walk, blob: &Arc<Blob>, groups: Range<u64>) -> io::Result<(Walk, u64)> {
-    let (wrong, is_tree_damaged) = match walk.wrong(groups.clone()) {
+fn verify_and_repair(
+    mut verifier: DiskVerifier,
+    blob: &Arc<Blob>,
+    groups: Range<u64>,
+) -> io::Result<(DiskVerifier, u64)> {
+    let (damaged_groups, is_tree_damaged) = match verifier.damaged_groups(groups.clone()) {
         Err(error) if error.kind() == io::ErrorKind::InvalidData => (groups.clone().collect(), true),
-        wrong => (wrong?, false),
+        damaged_groups => (damaged_groups?, false),
     };
-    let damaged = wrong.len() as u64;
+    let damaged = damaged_groups.len() as u64;
     // One repair of the tree covers all groups.
-    let parts = if is_tree_damaged { vec![groups] } else { wrong.iter().map(|&group| group..group + 1).collect() };
+    let parts =
+        if is_tree_damaged { vec![groups] } else { damaged_groups.iter().map(|&group| group..group + 1).collect() };
     for part in parts {
-        match blob.mend(part, true) {
+        match blob.repair(part, true) {
             Err(error) if error.kind() != io::ErrorKind::InvalidData => return Err(error),
             _ => {}
         }
     }
     if is_tree_damaged {
-        walk = Walk::open(Arc::clone(blob))?;
+        verifier = DiskVerifier::open(Arc::clone(blob))?;
     }
-    Ok((walk, damaged))
+    Ok((verifier, damaged))
 }
 
 /// Limits the read rate and saves progress periodically.
-struct Pace {
+struct ScrubThrottle {
     bytes_per_s: u64,
     saved: Instant,
 }
 
-impl Pace {
-    async fn keep(&mut self, scrub: &Scrub, bytes: u64, began: Instant) {
-        if self.saved.elapsed() > SAVED_EVERY {
+impl ScrubThrottle {
+    async fn wait(&mut self, scrub: &Scrub, bytes: u64, started: Instant) {
+        if self.saved.elapsed() > SAVE_INTERVAL {
             self.saved = Instant::now();
             scrub.save().await;
         }
-        let wanted = Duration::from_secs_f64(bytes as f64 / self.bytes_per_s as f64);
-        tokio::time::sleep(wanted.saturating_sub(began.elapsed())).await;
+        let target = Duration::from_secs_f64(bytes as f64 / self.bytes_per_s as f64);
+        tokio::time::sleep(target.saturating_sub(started.elapsed())).await;
     }
 }

@@ -10,7 +10,7 @@ const VERSION: u32 = 1;
 
 /// Progress of one round over all replicas in order of material id. After a crash, the last few seconds are repeated.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Progress {
+pub(super) struct ScrubProgress {
     version: u32,
     /// Start of the current or last round.
     started_at: Option<Timestamp>,
@@ -26,7 +26,7 @@ pub(super) struct Progress {
     pub(super) damaged: u64,
 }
 
-impl Progress {
+impl ScrubProgress {
     /// Loads the saved progress. A missing or invalid file gives the default.
     pub(super) fn load(path: &Path) -> Self {
         let read = fs::read(path).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
@@ -38,22 +38,22 @@ impl Progress {
         disk::write(path, &serde_json::to_vec(self).map_err(io::Error::other)?)
     }
 
-    pub(super) fn is_under_way(&self) -> bool {
+    pub(super) fn is_in_progress(&self) -> bool {
         self.started_at.is_some() && self.finished_at.is_none()
     }
 
     /// Time until the next round should start.
-    pub(super) fn due_in(&self, now: Timestamp, every: Duration) -> Duration {
+    pub(super) fn due_in(&self, now: Timestamp, interval: Duration) -> Duration {
         let since = |at: Timestamp| {
             let ms = now.as_millis().saturating_sub(at.as_millis());
             Duration::from_millis(u64::try_from(ms).unwrap_or(0))
         };
         // A clock that was set back delays the round by at most one interval.
-        self.started_at.map_or(Duration::ZERO, |at| every.saturating_sub(since(at)).min(every))
+        self.started_at.map_or(Duration::ZERO, |at| interval.saturating_sub(since(at)).min(interval))
     }
 
     /// Returns the replicas that remain in this round, each with its first unverified group.
-    pub(super) fn rest(&self, all: Vec<MaterialId>) -> Vec<(MaterialId, u64)> {
+    pub(super) fn remaining(&self, all: Vec<MaterialId>) -> Vec<(MaterialId, u64)> {
         let from = |id: &MaterialId| match self.material.as_ref().map(|last| id.cmp(last)) {
             None | Some(Ordering::Greater) => Some(0),
             Some(Ordering::Equal) => self.group,
@@ -62,7 +62,7 @@ impl Progress {
         all.into_iter().filter_map(|id| from(&id).map(|from| (id, from))).collect()
     }
 
-    pub(super) fn begin(&mut self, now: Timestamp) {
+    pub(super) fn start(&mut self, now: Timestamp) {
         *self = Self { version: VERSION, started_at: Some(now), ..Self::default() };
     }
 
@@ -74,12 +74,12 @@ impl Progress {
     pub(super) fn report(&self, total: u64) -> Option<ScrubReport> {
         let started_at = self.started_at?;
         let read = self.read.min(total);
-        let is_over = self.finished_at.is_some();
+        let is_finished = self.finished_at.is_some();
         Some(ScrubReport {
             started_at,
             finished_at: self.finished_at,
             read: self.read,
-            left: if is_over { 0 } else { total - read },
+            left: if is_finished { 0 } else { total - read },
             damaged: self.damaged,
         })
     }
@@ -93,26 +93,26 @@ mod tests {
     fn a_round_resumes_after_a_restart_and_the_next_follows_the_interval() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("scrub.json");
-        let mut progress = Progress::load(&path);
+        let mut progress = ScrubProgress::load(&path);
         let (start, week) = (Timestamp::from_millis(1_000_000), Duration::from_secs(7 * 86_400));
         assert_eq!(progress.due_in(start, week), Duration::ZERO, "the first round starts immediately");
-        progress.begin(start);
+        progress.start(start);
         (progress.material, progress.group, progress.read) = (Some("m-1".parse().unwrap()), Some(64), 1 << 20);
         progress.save(&path).unwrap();
-        let mut again = Progress::load(&path);
+        let mut again = ScrubProgress::load(&path);
         assert_eq!(again, progress);
-        assert!(again.is_under_way());
+        assert!(again.is_in_progress());
         let ids: Vec<MaterialId> = ["m-0", "m-1", "m-2"].map(|id| id.parse().unwrap()).to_vec();
-        assert_eq!(again.rest(ids.clone()), [(ids[1].clone(), 64), (ids[2].clone(), 0)]);
-        let done = Progress { group: None, ..again.clone() };
-        assert_eq!(done.rest(ids.clone()), [(ids[2].clone(), 0)]);
+        assert_eq!(again.remaining(ids.clone()), [(ids[1].clone(), 64), (ids[2].clone(), 0)]);
+        let done = ScrubProgress { group: None, ..again.clone() };
+        assert_eq!(done.remaining(ids.clone()), [(ids[2].clone(), 0)]);
         assert_eq!(again.report(3 << 20).map(|report| (report.read, report.left)), Some((1 << 20, 2 << 20)));
         again.finish(Timestamp::from_millis(1_060_000));
-        assert!(!again.is_under_way());
+        assert!(!again.is_in_progress());
         assert_eq!(again.report(3 << 20).map(|report| report.left), Some(0));
         assert_eq!(again.due_in(Timestamp::from_millis(1_060_000), week), week - Duration::from_secs(60));
         assert_eq!(again.due_in(Timestamp::from_millis(0), week), week, "the clock was set back");
         fs::write(&path, b"{\"version\":9}").unwrap();
-        assert_eq!(Progress::load(&path), Progress::default());
+        assert_eq!(ScrubProgress::load(&path), ScrubProgress::default());
     }
 }

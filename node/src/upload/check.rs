@@ -5,19 +5,19 @@
 //! check. Aborting the upload or stopping the node cancels it. A rejection deletes the data and the material, fenced by
 //! the assignment's generation.
 
-use super::state::{State, Upload};
+use super::state::{Upload, WriterState};
 use crate::{
     Node,
     blobs::FILE,
-    check::{self, Checks, Subject, Untold, Verdict},
+    check::{self, CheckSubject, CheckUnavailable, CheckVerdict, UploadChecker},
     disk,
 };
 use microtome_proto::{
     Code, Problem,
     internal::ReplicaReport,
-    limits::CHECK_TOLD_LEN_MAX,
+    limits::CHECK_STATUS_LEN_MAX,
     material::CheckResult,
-    protocol::{BELONGING, RECOVERY},
+    protocol::{ACCOUNTS_AND_SPACES, RECOVERY},
     tus,
 };
 use parking_lot::Mutex;
@@ -30,60 +30,60 @@ use tokio::sync::watch;
 /// How long a request waits for a running check.
 const WAIT_MAX: Duration = Duration::from_secs(20);
 /// Initial and maximum delay before retrying an inconclusive check.
-const PAUSES: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(60));
+const RETRY_DELAYS: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(60));
 /// Polling interval for due retries.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Seconds by which the download URL's token outlives the check timeout.
-const ADDRESS_SPARE_S: u64 = 60;
+const TOKEN_MARGIN_S: u64 = 60;
 
 #[derive(Debug, Default)]
-pub(super) struct Checking {
+pub(super) struct CheckState {
     /// The secret of the download URL while a check is running. It grants access to the unpublished file.
     running: watch::Sender<Option<String>>,
-    failed: Mutex<Option<Failed>>,
+    failed: Mutex<Option<CheckFailure>>,
 }
 
 /// The last inconclusive check.
 #[derive(Debug, Clone)]
-struct Failed {
-    again_at: Instant,
-    pause: Duration,
+struct CheckFailure {
+    retry_at: Instant,
+    delay: Duration,
     reason: String,
 }
 
-impl Checking {
+impl CheckState {
     fn secret(&self) -> Option<String> {
         self.running.borrow().clone()
     }
 
     /// Waits until a check starts.
-    pub(super) async fn begun(&self) {
+    pub(super) async fn started(&self) {
         // The channel cannot close while `self` is borrowed.
         let _ = self.running.subscribe().wait_for(Option::is_some).await;
     }
 
     fn fail(&self, reason: String) {
         let mut failed = self.failed.lock();
-        let pause = failed.as_ref().map_or(PAUSES.0, |before| (before.pause * 2).min(PAUSES.1));
-        *failed = Some(Failed { again_at: Instant::now() + pause, pause, reason });
+        let delay = failed.as_ref().map_or(RETRY_DELAYS.0, |before| (before.delay * 2).min(RETRY_DELAYS.1));
+        *failed = Some(CheckFailure { retry_at: Instant::now() + delay, delay, reason });
     }
 }
 
 /// Marks the check as running until dropped.
-struct Running<'a>(&'a Checking);
+struct RunningCheck<'a>(&'a CheckState);
 
-impl Drop for Running<'_> {
+impl Drop for RunningCheck<'_> {
     fn drop(&mut self) {
         self.0.running.send_replace(None);
     }
 }
 
 /// Retries inconclusive checks until the node stops.
-pub(super) async fn again(node: &Arc<Node>) {
-    while node.stop.run_until_cancelled(tokio::time::sleep(LOOK_EVERY)).await.is_some() {
+pub(super) async fn retry_loop(node: &Arc<Node>) {
+    while node.stop.run_until_cancelled(tokio::time::sleep(POLL_INTERVAL)).await.is_some() {
         for upload in node.uploads.all() {
-            let is_due = upload.checking.failed.lock().as_ref().is_some_and(|it| it.again_at <= Instant::now());
-            if is_due && upload.checking.secret().is_none() {
+            let is_due = upload.check_state.failed.lock().as_ref().is_some_and(|it| it.retry_at <= Instant::now());
+            if is_due && upload.check_state.secret().is_none() {
                 let owner = Arc::clone(node);
                 node.tasks.spawn(async move { upload.offset(&owner).await });
             }
@@ -93,25 +93,25 @@ pub(super) async fn again(node: &Arc<Node>) {
 
 impl Upload {
     /// Explains to operators why a fully received upload is not complete yet.
-    pub(super) fn check_told(&self) -> Option<String> {
-        if self.checking.secret().is_some() {
+    pub(super) fn check_status(&self) -> Option<String> {
+        if self.check_state.secret().is_some() {
             return Some("being checked".to_owned());
         }
-        let failed = self.checking.failed.lock().clone()?;
-        let mut told = format!("cannot be checked: {}", failed.reason);
-        let end = (0..=CHECK_TOLD_LEN_MAX.min(told.len())).rev().find(|end| told.is_char_boundary(*end));
-        told.truncate(end.unwrap_or(0));
-        Some(told)
+        let failed = self.check_state.failed.lock().clone()?;
+        let mut status = format!("cannot be checked: {}", failed.reason);
+        let end = (0..=CHECK_STATUS_LEN_MAX.min(status.len())).rev().find(|end| status.is_char_boundary(*end));
+        status.truncate(end.unwrap_or(0));
+        Some(status)
     }
 
     /// Whether `secret` belongs to the running check.
     pub(crate) fn is_checked_by(&self, secret: &str) -> bool {
-        self.checking.secret().as_deref() == Some(secret)
+        self.check_state.secret().as_deref() == Some(secret)
     }
 
     /// Waits up to `WAIT_MAX` for a running check. Returns `false` if it is still running.
     pub(super) async fn wait_for_check(&self) -> bool {
-        let mut running = self.checking.running.subscribe();
+        let mut running = self.check_state.running.subscribe();
         tokio::time::timeout(WAIT_MAX, running.wait_for(Option::is_none)).await.is_ok()
     }
 
@@ -120,38 +120,38 @@ impl Upload {
     ///
     /// # Errors
     /// `not_checked` if the check is inconclusive, and other codes if it was cancelled. The upload is unchanged.
-    pub(super) async fn judge(self: &Arc<Self>, node: &Arc<Node>, blake3: &str) -> Result<Verdict, Problem> {
-        let expected = self.expected();
-        let is_part = expected.concat.as_deref() == Some(tus::PARTIAL);
-        let is_free = is_part || expected.belonging.is_output || self.size() == 0;
-        let Some(checks) = node.checks.as_ref().filter(|_| !is_free) else { return Ok(Verdict::Accepted) };
-        let failed = self.checking.failed.lock().clone();
-        if let Some(failed) = failed.filter(|failed| failed.again_at > Instant::now()) {
+    pub(super) async fn run_check(self: &Arc<Self>, node: &Arc<Node>, blake3: &str) -> Result<CheckVerdict, Problem> {
+        let spec = self.spec();
+        let is_part = spec.concat.as_deref() == Some(tus::PARTIAL);
+        let is_exempt = is_part || spec.context.is_output || self.size() == 0;
+        let Some(checks) = node.checks.as_ref().filter(|_| !is_exempt) else { return Ok(CheckVerdict::Accepted) };
+        let failed = self.check_state.failed.lock().clone();
+        if let Some(failed) = failed.filter(|failed| failed.retry_at > Instant::now()) {
             return Err(not_checked(self, &failed.reason));
         }
         // Aborting the upload revokes this lease, which cancels the check.
-        let turn = self.turns.take(Arc::default(), true);
+        let lease = self.leases.acquire(Arc::default(), true);
         let secret = format!("{:032x}", rand::random::<u128>());
         let subject = self.subject(node, checks, blake3, &secret);
-        self.checking.running.send_replace(Some(secret));
-        let running = Running(&self.checking);
-        let told = tokio::select! {
-            () = turn.over() => Err(Problem::new(Code::Locked, "the check was cancelled together with its upload")),
+        self.check_state.running.send_replace(Some(secret));
+        let running = RunningCheck(&self.check_state);
+        let outcome = tokio::select! {
+            () = lease.revoked() => Err(Problem::new(Code::Locked, "the check was cancelled together with its upload")),
             () = node.stop.cancelled() => Err(Problem::new(Code::NotReady, "the node is stopping")),
-            told = checks.judge(&subject) => Ok(told),
+            told = checks.check(&subject) => Ok(told),
         };
         drop(running);
-        match told? {
+        match outcome? {
             Ok(verdict) => {
-                *self.checking.failed.lock() = None;
-                if !matches!(verdict, Verdict::Refused(_)) {
+                *self.check_state.failed.lock() = None;
+                if !matches!(verdict, CheckVerdict::Rejected(_)) {
                     self.report_check(node, checks.result(&verdict));
                 }
                 Ok(verdict)
             }
-            Err(Untold(reason)) => {
-                tracing::warn!(material = %expected.material, reason, "cannot check upload; will retry");
-                self.checking.fail(reason.clone());
+            Err(CheckUnavailable(reason)) => {
+                tracing::warn!(material = %spec.material, reason, "cannot check upload; will retry");
+                self.check_state.fail(reason.clone());
                 Err(not_checked(self, &reason))
             }
         }
@@ -159,48 +159,48 @@ impl Upload {
 
     /// Reports the check result if the coordinators' protocol supports it.
     fn report_check(&self, node: &Arc<Node>, result: CheckResult) {
-        let (id, generation) = (self.expected().material.clone(), self.expected().generation);
+        let (id, generation) = (self.spec().material.clone(), self.spec().generation);
         if let Some(reason) = &result.not_scanned {
             tracing::warn!(material = %id, reason, "accepted an upload without a scan");
         }
-        if node.spoken.load(Ordering::Relaxed) >= RECOVERY {
+        if node.coordinator_protocol.load(Ordering::Relaxed) >= RECOVERY {
             drop(node.report(id, ReplicaReport::Checked { generation, result }));
         }
     }
 
     /// Deletes a rejected upload, reports it so that its material is deleted, and returns the error for the client.
-    pub(super) async fn refuse(self: &Arc<Self>, node: &Arc<Node>, state: &mut State, reason: String) -> Problem {
-        let (id, generation) = (self.expected().material.clone(), self.expected().generation);
+    pub(super) async fn reject(self: &Arc<Self>, node: &Arc<Node>, state: &mut WriterState, reason: String) -> Problem {
+        let (id, generation) = (self.spec().material.clone(), self.spec().generation);
         tracing::warn!(material = %id, reason, "the check rejected an upload");
         if let Some(checks) = &node.checks {
-            checks.refused().remember(&id, self.expected().owner.clone(), reason.clone());
+            checks.rejections().remember(&id, self.spec().owner.clone(), reason.clone());
         }
-        let failing = node.failing(&id);
-        if let Err(error) = self.clear(node, state).await {
+        let guard = node.failure_guard(&id);
+        if let Err(error) = self.discard(node, state).await {
             return disk::problem(&error);
         }
-        failing.tell(match node.spoken.load(Ordering::Relaxed) >= BELONGING {
+        guard.report(match node.coordinator_protocol.load(Ordering::Relaxed) >= ACCOUNTS_AND_SPACES {
             true => ReplicaReport::Refused { generation, reason: reason.clone() },
             false => ReplicaReport::Failed { generation, reason: reason.clone() },
         });
         check::problem(&reason)
     }
 
-    fn subject(&self, node: &Node, checks: &Checks, blake3: &str, secret: &str) -> Subject {
-        let expected = self.expected();
-        let id = &expected.material;
+    fn subject(&self, node: &Node, checks: &UploadChecker, blake3: &str, secret: &str) -> CheckSubject {
+        let spec = self.spec();
+        let id = &spec.material;
         let mut url = format!("{}/v1/materials/{id}/file?check={secret}", node.url);
-        if let Some(token) = node.auth.token_for_check(id, checks.within().as_secs() + ADDRESS_SPARE_S) {
+        if let Some(token) = node.auth.token_for_check(id, checks.total_timeout().as_secs() + TOKEN_MARGIN_S) {
             url = format!("{url}&token={token}");
         }
-        Subject {
+        CheckSubject {
             id: id.clone(),
-            name: expected.name.clone(),
+            name: spec.name.clone(),
             size: self.size(),
-            media_type: expected.media_type.clone(),
+            media_type: spec.media_type.clone(),
             blake3: blake3.to_owned(),
-            space: expected.belonging.space.clone(),
-            case: expected.belonging.case.as_ref().map(ToString::to_string),
+            space: spec.context.space.clone(),
+            case: spec.context.case.as_ref().map(ToString::to_string),
             url,
             path: self.path(),
         }
@@ -213,6 +213,6 @@ impl Upload {
 }
 
 fn not_checked(upload: &Upload, reason: &str) -> Problem {
-    let id = &upload.expected().material;
+    let id = &upload.spec().material;
     Problem::new(Code::NotChecked, format!("{id} was received completely but could not be checked yet: {reason}"))
 }

@@ -8,32 +8,32 @@ use microtome_proto::{
 
 /// The checksum that a request declares for its body.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Announced {
-    Nothing,
+pub(crate) enum DeclaredChecksum {
+    Absent,
     /// Sent in a header.
-    Sum(Checksum),
+    InHeader(Checksum),
     /// Sent in a trailer, so the algorithm is unknown until the body ends.
     InTrailer,
 }
 
 /// Running digests of the body, for every algorithm that may be needed.
-pub(super) struct Sums {
+pub(super) struct BodyDigests {
     sha: Vec<(Algorithm, Context)>,
     blake3: Option<Box<blake3::Hasher>>,
 }
 
-impl Sums {
-    pub(super) fn new(announced: &Announced) -> Self {
-        let wanted = |algorithm| match announced {
-            Announced::Nothing => false,
-            Announced::Sum(checksum) => checksum.algorithm == algorithm,
-            Announced::InTrailer => true,
+impl BodyDigests {
+    pub(super) fn new(declared: &DeclaredChecksum) -> Self {
+        let is_needed = |algorithm| match declared {
+            DeclaredChecksum::Absent => false,
+            DeclaredChecksum::InHeader(checksum) => checksum.algorithm == algorithm,
+            DeclaredChecksum::InTrailer => true,
         };
         let sha = [(Algorithm::Sha1, &SHA1_FOR_LEGACY_USE_ONLY), (Algorithm::Sha256, &SHA256)];
-        let sha = sha.into_iter().filter(|(algorithm, _)| wanted(*algorithm));
+        let sha = sha.into_iter().filter(|(algorithm, _)| is_needed(*algorithm));
         Self {
-            sha: sha.map(|(algorithm, how)| (algorithm, Context::new(how))).collect(),
-            blake3: wanted(Algorithm::Blake3).then(Box::default),
+            sha: sha.map(|(algorithm, implementation)| (algorithm, Context::new(implementation))).collect(),
+            blake3: is_needed(Algorithm::Blake3).then(Box::default),
         }
     }
 
@@ -48,11 +48,11 @@ impl Sums {
     ///
     /// # Errors
     /// `checksum_mismatch`, or `bad_request` if a declared trailer is missing.
-    pub(super) fn check(self, announced: &Announced, trailer: Option<Checksum>) -> Result<(), Problem> {
-        let checksum = match announced {
-            Announced::Nothing => return Ok(()),
-            Announced::Sum(checksum) => checksum.clone(),
-            Announced::InTrailer => trailer.ok_or_else(|| {
+    pub(super) fn check(self, declared: &DeclaredChecksum, trailer: Option<Checksum>) -> Result<(), Problem> {
+        let checksum = match declared {
+            DeclaredChecksum::Absent => return Ok(()),
+            DeclaredChecksum::InHeader(checksum) => checksum.clone(),
+            DeclaredChecksum::InTrailer => trailer.ok_or_else(|| {
                 Problem::new(Code::BadRequest, "the trailer 'Upload-Checksum' was declared but not sent")
             })?,
         };
@@ -62,11 +62,11 @@ impl Sums {
             return Ok(());
         }
         let hexadecimal = |digest: &[u8]| digest.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
-        let (found, said) = (hexadecimal(&found.unwrap_or_default()), hexadecimal(&checksum.digest));
+        let (found, expected) = (hexadecimal(&found.unwrap_or_default()), hexadecimal(&checksum.digest));
         let name = algorithm.name();
         Err(Problem::new(
             Code::ChecksumMismatch,
-            format!("the {name} checksum of the body is {found}, but {said} was expected"),
+            format!("the {name} checksum of the body is {found}, but {expected} was expected"),
         ))
     }
 
@@ -93,22 +93,22 @@ mod tests {
         texts.iter().map(|text| text.parse().unwrap()).collect()
     }
 
-    fn checked(announced: &Announced, trailer: Option<Checksum>, pieces: &[&[u8]]) -> Option<Code> {
-        let mut sums = Sums::new(announced);
-        pieces.iter().for_each(|piece| sums.update(piece));
-        sums.check(announced, trailer).err().map(|problem| problem.code)
+    fn checked(declared: &DeclaredChecksum, trailer: Option<Checksum>, pieces: &[&[u8]]) -> Option<Code> {
+        let mut digests = BodyDigests::new(declared);
+        pieces.iter().for_each(|piece| digests.update(piece));
+        digests.check(declared, trailer).err().map(|problem| problem.code)
     }
 
     #[test]
     fn every_algorithm_detects_a_mismatch_in_header_and_trailer() {
         for checksum in of_abc() {
-            let announced = Announced::Sum(checksum.clone());
-            assert_eq!(checked(&announced, None, &[b"a", b"", b"bc"]), None);
-            assert_eq!(checked(&announced, None, &[b"abd"]), Some(Code::ChecksumMismatch));
-            assert_eq!(checked(&Announced::InTrailer, Some(checksum.clone()), &[b"ab", b"c"]), None);
-            assert_eq!(checked(&Announced::InTrailer, Some(checksum), &[b"ab"]), Some(Code::ChecksumMismatch));
+            let declared = DeclaredChecksum::InHeader(checksum.clone());
+            assert_eq!(checked(&declared, None, &[b"a", b"", b"bc"]), None);
+            assert_eq!(checked(&declared, None, &[b"abd"]), Some(Code::ChecksumMismatch));
+            assert_eq!(checked(&DeclaredChecksum::InTrailer, Some(checksum.clone()), &[b"ab", b"c"]), None);
+            assert_eq!(checked(&DeclaredChecksum::InTrailer, Some(checksum), &[b"ab"]), Some(Code::ChecksumMismatch));
         }
-        assert_eq!(checked(&Announced::InTrailer, None, &[b"abc"]), Some(Code::BadRequest));
-        assert_eq!(checked(&Announced::Nothing, None, &[b"abc"]), None);
+        assert_eq!(checked(&DeclaredChecksum::InTrailer, None, &[b"abc"]), Some(Code::BadRequest));
+        assert_eq!(checked(&DeclaredChecksum::Absent, None, &[b"abc"]), None);
     }
 }

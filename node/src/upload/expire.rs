@@ -1,7 +1,7 @@
 //! Expires abandoned uploads and unused parts, which releases their disk space. The node does this because only it
 //! knows when data last arrived.
 
-use super::state::{State, Upload};
+use super::state::{Upload, WriterState};
 use crate::{Node, disk};
 use microtome_proto::{Code, Problem, Timestamp};
 use parking_lot::Mutex;
@@ -11,22 +11,22 @@ use std::{
 };
 
 /// Minimum and maximum polling interval.
-const LOOK_EVERY: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(60));
+const POLL_INTERVAL: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(60));
 /// Idle time after which an upload's files are closed, because many uploads may be waiting for their clients.
-const CLOSED_AFTER: Duration = Duration::from_secs(60);
+const CLOSE_AFTER: Duration = Duration::from_secs(60);
 
 /// Timeout of a request to the coordinators.
-const ASK_WITHIN: Duration = Duration::from_secs(5);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// After a start, nothing expires for the expiry time divided by this. Clients could not continue while the node was
 /// down, and the clock may not be correct yet.
-const GRACE: u32 = 24;
+const GRACE_DIVISOR: u32 = 24;
 
 /// Time of the client's last activity.
 #[derive(Debug)]
-pub(super) struct Idle(Mutex<Instant>);
+pub(super) struct IdleTimer(Mutex<Instant>);
 
-impl Idle {
+impl IdleTimer {
     /// Creates a timer that has already been idle for `before`.
     pub(super) fn since(before: Duration) -> Self {
         let now = Instant::now();
@@ -38,7 +38,7 @@ impl Idle {
         *self.0.lock() = Instant::now();
     }
 
-    fn time(&self) -> Duration {
+    fn elapsed(&self) -> Duration {
         self.0.lock().elapsed()
     }
 }
@@ -47,23 +47,23 @@ impl Idle {
 pub(super) async fn run(node: &Arc<Node>) {
     let after = node.uploads.expire_after;
     let started = Instant::now();
-    let (least, most) = LOOK_EVERY;
+    let (min, max) = POLL_INTERVAL;
     loop {
         for upload in node.uploads.all() {
             upload.close_idle();
-            let Some(after) = after.filter(|after| started.elapsed() >= *after / GRACE) else { continue };
+            let Some(after) = after.filter(|after| started.elapsed() >= *after / GRACE_DIVISOR) else { continue };
             // A concatenation was already acknowledged, and its client has nothing more to send.
             if upload.is_final() {
                 continue;
             }
             if let Err(problem) = upload.expire(node, after).await {
-                tracing::warn!(material = %upload.expected().material, %problem, "cannot expire an idle upload");
+                tracing::warn!(material = %upload.spec().material, %problem, "cannot expire an idle upload");
             }
         }
-        if let Some(after) = after.filter(|after| started.elapsed() >= *after / GRACE) {
+        if let Some(after) = after.filter(|after| started.elapsed() >= *after / GRACE_DIVISOR) {
             expire_parts(node, after).await;
         }
-        let pause = tokio::time::sleep(after.map_or(most, |after| (after / 10).clamp(least, most)));
+        let pause = tokio::time::sleep(after.map_or(max, |after| (after / 10).clamp(min, max)));
         if node.stop.run_until_cancelled(pause).await.is_none() {
             return;
         }
@@ -78,7 +78,7 @@ async fn expire_parts(node: &Arc<Node>, after: Duration) {
         if Timestamp::now().millis_since(manifest.created_at) < after_ms {
             continue;
         }
-        match node.cluster.with_deadline(ASK_WITHIN).delete_material(&manifest.material).await {
+        match node.client.with_deadline(REQUEST_TIMEOUT).delete_material(&manifest.material).await {
             Ok(()) => tracing::info!(material = %manifest.material, "unused upload part expired"),
             Err(error) if matches!(error.code(), Some(Code::Conflict | Code::NotFound | Code::Gone)) => {}
             Err(error) => {
@@ -93,17 +93,17 @@ async fn expire_parts(node: &Arc<Node>, after: Duration) {
 impl Upload {
     /// When the upload expires unless more data arrives.
     pub(crate) fn expires_at(&self, node: &Node) -> Option<Timestamp> {
-        let left = node.uploads.expire_after.filter(|_| !self.is_final())?.saturating_sub(self.idle.time());
+        let left = node.uploads.expire_after.filter(|_| !self.is_final())?.saturating_sub(self.idle.elapsed());
         Some(Timestamp::now().plus_millis(u64::try_from(left.as_millis()).unwrap_or(0)))
     }
 
     /// Closes the files of an idle upload. The next request recovers the offset from disk.
     fn close_idle(&self) {
-        if self.idle.time() >= CLOSED_AFTER
+        if self.idle.elapsed() >= CLOSE_AFTER
             && let Ok(mut state) = self.state.try_lock()
-            && matches!(*state, State::Open(_))
+            && matches!(*state, WriterState::Open(_))
         {
-            *state = State::Unopened;
+            *state = WriterState::Unopened;
         }
     }
 
@@ -111,13 +111,13 @@ impl Upload {
     ///
     /// # Errors
     /// `no_space` if the upload was aborted.
-    pub(super) async fn give_back(self: &Arc<Self>, node: &Arc<Node>) -> Result<(), Problem> {
+    pub(super) async fn release_if_empty(self: &Arc<Self>, node: &Arc<Node>) -> Result<(), Problem> {
         // A locked upload is active.
         let Ok(mut state) = self.state.try_lock() else { return Ok(()) };
-        if matches!(*state, State::Ended) || self.open(&mut state).await?.offset() > 0 {
+        if matches!(*state, WriterState::Ended) || self.open(&mut state).await?.offset() > 0 {
             return Ok(());
         }
-        self.clear(node, &mut state).await.map_err(|error| disk::problem(&error))?;
+        self.discard(node, &mut state).await.map_err(|error| disk::problem(&error))?;
         Err(Problem::new(Code::NoSpace, "this node is being drained and has received no data for the upload"))
     }
 
@@ -125,11 +125,11 @@ impl Upload {
     async fn expire(self: &Arc<Self>, node: &Arc<Node>, after: Duration) -> Result<(), Problem> {
         // A locked upload is active.
         let Ok(mut state) = self.state.try_lock() else { return Ok(()) };
-        if matches!(*state, State::Ended) || self.idle.time() < after {
+        if matches!(*state, WriterState::Ended) || self.idle.elapsed() < after {
             return Ok(());
         }
         let writer = self.open(&mut state).await?;
-        if writer.is_whole() {
+        if writer.is_complete() {
             drop(state);
             // The check can be slow and must not delay other uploads.
             let (upload, owner) = (Arc::clone(self), Arc::clone(node));
@@ -137,13 +137,13 @@ impl Upload {
             return Ok(());
         }
         let offset = writer.offset();
-        let failing = node.failing(&self.expected().material);
-        self.clear(node, &mut state).await.map_err(|error| disk::problem(&error))?;
-        let expected = self.expected();
-        let of = if self.lacks_size() { String::new() } else { format!("of {} ", self.size()) };
+        let guard = node.failure_guard(&self.spec().material);
+        self.discard(node, &mut state).await.map_err(|error| disk::problem(&error))?;
+        let spec = self.spec();
+        let of = if self.is_size_deferred() { String::new() } else { format!("of {} ", self.size()) };
         let reason = format!("no data received for {} s, after {offset} {of}bytes", after.as_secs());
-        tracing::info!(material = %expected.material, reason, "upload expired");
-        failing.failed(expected.generation, reason);
+        tracing::info!(material = %spec.material, reason, "upload expired");
+        guard.report_failed(spec.generation, reason);
         Ok(())
     }
 }
@@ -152,12 +152,12 @@ impl Upload {
 mod tests {
     use super::*;
     use crate::{
-        disk::{Layout, Space},
-        incoming::{Expected, Incoming},
+        disk::{DataLayout, DiskSpace},
+        incoming::{IncomingReplica, TransferSpec},
     };
     use microtome_proto::{
         Generation,
-        internal::{Belonging, Reserve},
+        internal::{Reserve, UploadContext},
     };
     use std::{fs, path::Path};
 
@@ -172,7 +172,7 @@ mod tests {
     #[tokio::test]
     async fn an_idle_upload_closes_its_files_and_reopens_them_on_demand() {
         let dir = tempfile::tempdir().unwrap();
-        let layout = Layout::create(dir.path()).unwrap();
+        let layout = DataLayout::create(dir.path()).unwrap();
         let reserve = Reserve {
             material: "m-0123456789".parse().unwrap(),
             generation: Generation(1),
@@ -183,14 +183,14 @@ mod tests {
             concat: None,
             owner: None,
             metadata: None,
-            belonging: Belonging::default(),
+            belonging: UploadContext::default(),
             gives_back: false,
             description: None,
         };
-        let incoming = Incoming::create(&layout, Expected::upload(reserve)).unwrap();
+        let incoming = IncomingReplica::create(&layout, TransferSpec::upload(reserve)).unwrap();
         let folder = incoming.folder().to_owned();
-        let promise = Space::new(layout.root().to_owned(), Some(0)).unwrap().promise(100_000).unwrap();
-        let upload = Arc::new(Upload::new(incoming, promise, Duration::ZERO));
+        let reservation = DiskSpace::new(layout.root().to_owned(), Some(0)).unwrap().try_reserve(100_000).unwrap();
+        let upload = Arc::new(Upload::new(incoming, reservation, Duration::ZERO));
         {
             let mut state = upload.state.lock().await;
             let writer = upload.open(&mut state).await.unwrap();
@@ -200,11 +200,11 @@ mod tests {
         upload.close_idle();
         assert!(open_in(&folder) > 0, "the upload is not idle yet");
 
-        *upload.idle.0.lock() = Instant::now().checked_sub(CLOSED_AFTER).unwrap();
-        let at_work = upload.state.lock().await;
+        *upload.idle.0.lock() = Instant::now().checked_sub(CLOSE_AFTER).unwrap();
+        let guard = upload.state.lock().await;
         upload.close_idle();
         assert!(open_in(&folder) > 0, "the upload is locked");
-        drop(at_work);
+        drop(guard);
         upload.close_idle();
         assert_eq!(open_in(&folder), 0);
         let mut state = upload.state.lock().await;

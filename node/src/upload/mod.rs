@@ -10,44 +10,44 @@
 //!
 //! This module sees only the request body. The `http` module handles the protocol.
 
+mod body;
 mod check;
 mod checksum;
 mod complete;
+mod concat;
 mod expire;
-mod fill;
-mod join;
+mod lease;
 mod linked;
 mod receive;
 mod resume;
 mod state;
 mod tail;
-mod turns;
 mod writer;
 
-pub(crate) use checksum::Announced;
-pub(crate) use fill::{buffers, too_long};
-pub(crate) use state::{Said, Upload};
+pub(crate) use body::{buffers, too_long};
+pub(crate) use checksum::DeclaredChecksum;
+pub(crate) use state::{AppendParams, Upload};
 
 use crate::{
     Node,
     disk::{self, NoSpace},
-    incoming::{Expected, Incoming},
+    incoming::{IncomingReplica, TransferSpec},
     tasks::blocking,
 };
 use microtome_proto::{
     Code, Generation, MaterialId, Problem,
     internal::{self, Reserve, SIZE_DEFERRED},
-    limits::{CHECKS_TOLD_MAX, UPLOADS_MAX},
+    limits::{CHECK_STATUSES_MAX, UPLOADS_MAX},
 };
 use parking_lot::RwLock;
-use state::State;
+use state::WriterState;
 use std::{collections::HashMap, io, sync::Arc, time::Duration};
 
 /// Bytes between checkpoints, which limits the loss in a crash. A body with a checksum is kept completely or not at
 /// all.
 const CHECKPOINT_BYTES: u64 = 64 << 20;
 /// Interval at which an abort revokes the writer lease again.
-const END_AGAIN_AFTER: Duration = Duration::from_secs(1);
+const REVOKE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The uploads in progress on this node.
 #[derive(Debug, Default)]
@@ -58,7 +58,7 @@ pub(crate) struct Uploads {
     /// Serialises admission, so that a duplicate order creates only one folder.
     admitting: tokio::sync::Mutex<()>,
     /// Serialises concatenations, because a disk finishes them faster one at a time.
-    joining: tokio::sync::Mutex<()>,
+    concatenating: tokio::sync::Mutex<()>,
 }
 
 impl Uploads {
@@ -72,7 +72,7 @@ impl Uploads {
 
     /// Whether the material has an upload with a newer generation.
     pub(crate) fn is_newer(&self, id: &MaterialId, generation: Generation) -> bool {
-        self.get(id).is_some_and(|upload| upload.expected().generation > generation)
+        self.get(id).is_some_and(|upload| upload.spec().generation > generation)
     }
 
     fn all(&self) -> Vec<Arc<Upload>> {
@@ -83,12 +83,12 @@ impl Uploads {
     pub(crate) fn progress(&self) -> Vec<internal::Incoming> {
         let mut checks = 0;
         let progress = |upload: &Arc<Upload>| internal::Incoming {
-            material: upload.expected().material.clone(),
-            generation: upload.expected().generation,
+            material: upload.spec().material.clone(),
+            generation: upload.spec().generation,
             offset: upload.durable(),
-            check: upload.check_told().filter(|_| {
+            check: upload.check_status().filter(|_| {
                 checks += 1;
-                checks <= CHECKS_TOLD_MAX
+                checks <= CHECK_STATUSES_MAX
             }),
         };
         self.uploads.read().values().map(progress).collect()
@@ -103,25 +103,25 @@ impl Uploads {
     /// - Disk errors.
     pub(crate) async fn reserve(node: &Arc<Node>, reserve: Reserve) -> Result<(), Problem> {
         let _admitting = node.uploads.admitting.lock().await;
-        let _still = node.clones.still().await;
-        if node.clones.is_under_way(&reserve.material) {
+        let _clones = node.clones.lock_changes().await;
+        if node.clones.is_in_progress(&reserve.material) {
             let detail = format!("{} is being cloned to this node under a newer assignment", reserve.material);
             return Err(Problem::new(Code::StaleGeneration, detail));
         }
         if let Some(upload) = node.uploads.get(&reserve.material) {
-            let expected = upload.expected();
+            let spec = upload.spec();
             // A deferred size may have been declared since.
-            let same_size = expected.size == reserve.size || reserve.size == SIZE_DEFERRED;
-            if reserve.gives_back && expected.generation == reserve.generation {
-                return upload.give_back(node).await;
+            let same_size = spec.size == reserve.size || reserve.size == SIZE_DEFERRED;
+            if reserve.gives_back && spec.generation == reserve.generation {
+                return upload.release_if_empty(node).await;
             }
-            if expected.generation == reserve.generation && same_size {
+            if spec.generation == reserve.generation && same_size {
                 return Ok(());
             }
-            if expected.generation >= reserve.generation {
+            if spec.generation >= reserve.generation {
                 return Err(Problem::new(
                     Code::StaleGeneration,
-                    format!("the upload of {} is assigned under generation {}", reserve.material, expected.generation),
+                    format!("the upload of {} is assigned under generation {}", reserve.material, spec.generation),
                 ));
             }
         }
@@ -136,19 +136,18 @@ impl Uploads {
                 )),
             };
         }
-        let told = node.has_told.try_read().ok().filter(|told| **told);
-        let _told = told.ok_or_else(|| {
-            Problem::new(
-                Code::NotReady,
-                "this node is still reporting its inventory: retry, or use another node",
-            )
+        let reported = node.inventory_reported.try_read().ok().filter(|reported| **reported);
+        let _reported = reported.ok_or_else(|| {
+            Problem::new(Code::NotReady, "this node is still reporting its inventory: retry, or use another node")
         })?;
-        if node.is_failing(&reserve.material) {
-            let detail =
-                format!("an upload of {} failed on this node and has not been reported to the coordinators yet", reserve.material);
+        if node.has_unreported_failure(&reserve.material) {
+            let detail = format!(
+                "an upload of {} failed on this node and has not been reported to the coordinators yet",
+                reserve.material
+            );
             return Err(Problem::new(Code::NotReady, detail));
         }
-        Self::end(node, &reserve.material, reserve.generation).await.map_err(|error| disk::problem(&error))?;
+        Self::abort(node, &reserve.material, reserve.generation).await.map_err(|error| disk::problem(&error))?;
         if node.uploads.uploads.read().len() >= UPLOADS_MAX {
             let detail = format!("{UPLOADS_MAX} uploads are in progress on this node: finish or cancel some of them");
             return Err(Problem::new(Code::NoSpace, detail));
@@ -156,15 +155,15 @@ impl Uploads {
         // Without a size, require enough space for one checkpoint.
         let is_deferred = reserve.size == SIZE_DEFERRED;
         let size = if is_deferred { CHECKPOINT_BYTES } else { reserve.size };
-        let promise = node.space.promise(size).map_err(|error| no_space(&error))?;
+        let reservation = node.space.try_reserve(size).map_err(|error| no_space(&error))?;
         if is_deferred {
-            promise.set_left(0);
+            reservation.set_left(0);
         }
         let layout = node.layout.clone();
         let material = reserve.material.clone();
-        let made = blocking(move || Incoming::create(&layout, Expected::upload(reserve))).await;
-        let made = made.map_err(|error| disk::problem(&error))?;
-        let upload = Arc::new(Upload::new(made, promise, Duration::ZERO));
+        let created = blocking(move || IncomingReplica::create(&layout, TransferSpec::upload(reserve))).await;
+        let created = created.map_err(|error| disk::problem(&error))?;
+        let upload = Arc::new(Upload::new(created, reservation, Duration::ZERO));
         node.uploads.uploads.write().insert(material, Arc::clone(&upload));
         if upload.size() == 0 {
             upload.offset(node).await?;
@@ -174,12 +173,12 @@ impl Uploads {
 
     /// Registers the uploads interrupted by a restart. A background task verifies their offsets, completes those that
     /// have all their data, and then runs the expiry and check retry loops.
-    pub(crate) fn take_up(node: &Arc<Node>, left_behind: Vec<Incoming>) {
-        for incoming in left_behind {
-            let promise = node.space.promise_again(incoming.room_wanted());
-            let id = incoming.expected().material.clone();
-            let idle = incoming.untouched_for();
-            node.uploads.uploads.write().insert(id, Arc::new(Upload::new(incoming, promise, idle)));
+    pub(crate) fn restore(node: &Arc<Node>, interrupted: Vec<IncomingReplica>) {
+        for incoming in interrupted {
+            let reservation = node.space.restore_reservation(incoming.space_needed());
+            let id = incoming.spec().material.clone();
+            let idle = incoming.idle_time();
+            node.uploads.uploads.write().insert(id, Arc::new(Upload::new(incoming, reservation, idle)));
         }
         let all = node.uploads.all();
         let node = Arc::clone(node);
@@ -188,46 +187,46 @@ impl Uploads {
                 if node.stop.is_cancelled() {
                     return;
                 }
-                let (taken, owner) = (Arc::clone(&upload), Arc::clone(&node));
-                let taking = node.tasks.spawn(async move {
-                    if let Err(problem) = taken.offset(&owner).await {
-                        tracing::warn!(material = %taken.expected().material, %problem, "cannot restore an interrupted upload");
+                let (restored, owner) = (Arc::clone(&upload), Arc::clone(&node));
+                let restoring = node.tasks.spawn(async move {
+                    if let Err(problem) = restored.offset(&owner).await {
+                        tracing::warn!(material = %restored.spec().material, %problem, "cannot restore an interrupted upload");
                     }
                 });
                 // A check can be slow, so do not let it delay the other uploads.
                 tokio::select! {
-                    _ = taking => {}
-                    () = upload.checking.begun() => {}
+                    _ = restoring => {}
+                    () = upload.check_state.started() => {}
                 }
             }
-            tokio::join!(expire::run(&node), check_again(&node));
+            tokio::join!(expire::run(&node), retry_checks(&node));
         });
     }
 
     /// Aborts an upload if its generation is at most `generation`, and moves its data to the trash. Returns whether it
     /// did.
-    pub(crate) async fn end(node: &Arc<Node>, id: &MaterialId, generation: Generation) -> io::Result<bool> {
-        let Some(upload) = node.uploads.get(id).filter(|upload| upload.expected().generation <= generation) else {
+    pub(crate) async fn abort(node: &Arc<Node>, id: &MaterialId, generation: Generation) -> io::Result<bool> {
+        let Some(upload) = node.uploads.get(id).filter(|upload| upload.spec().generation <= generation) else {
             return Ok(false);
         };
         let mut state = loop {
             // Repeat, because a new request may acquire the lease in between.
-            upload.turns.end_present();
-            if let Ok(state) = tokio::time::timeout(END_AGAIN_AFTER, upload.state.lock()).await {
+            upload.leases.revoke_current();
+            if let Ok(state) = tokio::time::timeout(REVOKE_INTERVAL, upload.state.lock()).await {
                 break state;
             }
         };
-        if matches!(*state, State::Ended) {
+        if matches!(*state, WriterState::Ended) {
             return Ok(false);
         }
-        upload.clear(node, &mut state).await?;
+        upload.discard(node, &mut state).await?;
         Ok(true)
     }
 }
 
-async fn check_again(node: &Arc<Node>) {
+async fn retry_checks(node: &Arc<Node>) {
     if node.checks.is_some() {
-        check::again(node).await;
+        check::retry_loop(node).await;
     }
 }
 

@@ -8,27 +8,27 @@ use crate::{
         LEAVES,
         tree::{self, GROUP_LEN, LEAF_LEN, Leaf, LeafHasher, SpineBuilder},
     },
-    disk::{self, Writing},
-    incoming::Incoming,
+    disk::{self, BulkWriter},
+    incoming::IncomingReplica,
     upload::{
         tail::Tail,
-        writer::{LEAVES_AT_ONCE, Writer},
+        writer::{LEAVES_PER_BATCH, UploadWriter},
     },
 };
 use microtome_proto::limits::MATERIAL_SIZE_MAX;
 use std::{fs::File, io, os::unix::fs::FileExt as _, sync::Arc};
 
 /// Number of trailing groups to rehash.
-const PROVEN_AGAIN: usize = 2 * LEAVES_AT_ONCE;
+const REHASHED_GROUPS: usize = 2 * LEAVES_PER_BATCH;
 
-impl Writer {
+impl UploadWriter {
     /// Opens a writer at the end of the durable data.
-    pub(crate) fn resume(incoming: &Incoming) -> io::Result<Self> {
-        if let Some(writer) = Self::of_linked(incoming)? {
+    pub(crate) fn resume(incoming: &IncomingReplica) -> io::Result<Self> {
+        if let Some(writer) = Self::from_linked(incoming)? {
             return Ok(writer);
         }
         let size = incoming.size();
-        let writing = incoming.open_writing()?;
+        let writing = incoming.open_writer()?;
         let file = writing.file();
         let leaves_file = incoming.open_file(LEAVES)?;
         disk::sync_folder(incoming.folder())?;
@@ -37,33 +37,33 @@ impl Writer {
         let mut leaves = stored_leaves(&leaves_file, size)?;
         leaves.truncate(whole_groups(file, size)?);
         // A provisional leaf stays on disk until the final one overwrites it.
-        let early = is_early(file, size, &leaves)?;
-        let sound = if early { 0 } else { sound_prefix(file, size, &leaves)? };
-        leaves.truncate(sound);
-        if !early {
+        let provisional = has_provisional_leaf(file, size, &leaves)?;
+        let valid = if provisional { 0 } else { valid_prefix(file, size, &leaves)? };
+        leaves.truncate(valid);
+        if !provisional {
             // The finished file must have exactly the right length.
-            shorten(&leaves_file, leaves.len() as u64 * LEAF_LEN)?;
+            truncate_to(&leaves_file, leaves.len() as u64 * LEAF_LEN)?;
         }
 
         let mut writer = Self::after(incoming, writing, leaves_file, &leaves);
-        if early {
-            writer.take_up(size, |_| true)?;
+        if provisional {
+            writer.restore_tail(size, |_| true)?;
         } else if let Some(tail) = Tail::read(&writer.folder) {
-            writer.take_up(tail.offset(), |leaf| tail.leaf() == Some(leaf))?;
+            writer.restore_tail(tail.offset(), |leaf| tail.leaf() == Some(leaf))?;
         }
         // Discard rejected or non-durable data, but keep preallocated space.
-        shorten(writer.file.file(), if incoming.has_room_first() { size } else { writer.offset() })?;
+        truncate_to(writer.file.file(), if incoming.should_preallocate() { size } else { writer.offset() })?;
         if size == 0 && leaves.is_empty() {
             // An empty file has one leaf, which no write would produce.
             let leaf = tree::leaf(0, 0, &[]);
             writer.spine.push(leaf);
-            writer.fresh.push(leaf);
+            writer.pending.push(leaf);
         }
         Ok(writer)
     }
 
     /// Creates a writer that continues after the groups of `leaves`.
-    pub(super) fn after(incoming: &Incoming, file: Writing, leaves_file: File, leaves: &[Leaf]) -> Self {
+    pub(super) fn after(incoming: &IncomingReplica, file: BulkWriter, leaves_file: File, leaves: &[Leaf]) -> Self {
         let (size, count) = (incoming.size(), leaves.len() as u64);
         let mut spine = SpineBuilder::new(size);
         leaves.iter().for_each(|leaf| spine.push(*leaf));
@@ -74,15 +74,15 @@ impl Writer {
             leaves: Arc::new(leaves_file),
             size,
             spine,
-            fresh: Vec::new(),
-            fresh_from: count,
+            pending: Vec::new(),
+            pending_from: count,
         }
     }
 
     /// Advances to `offset` within the first group without a leaf, if its data exists and passes `is_valid`. `offset`
     /// can be the end of the group if the size was declared after the tail was written.
-    fn take_up(&mut self, offset: u64, is_right: impl Fn(Leaf) -> bool) -> io::Result<()> {
-        let index = self.fresh_from;
+    fn restore_tail(&mut self, offset: u64, is_valid: impl Fn(Leaf) -> bool) -> io::Result<()> {
+        let index = self.pending_from;
         let group = tree::group_range(self.size, index);
         let within = group.start < offset && offset <= group.end;
         if !within || self.file.file().metadata()?.len() < offset {
@@ -90,8 +90,8 @@ impl Writer {
         }
         let mut bytes = vec![0; (offset - group.start) as usize];
         self.file.file().read_exact_at(&mut bytes, group.start)?;
-        if [self.size, MATERIAL_SIZE_MAX].iter().any(|&size| is_right(tree::leaf(size, index, &bytes))) {
-            let Self { hasher, spine, fresh, .. } = self;
+        if [self.size, MATERIAL_SIZE_MAX].iter().any(|&size| is_valid(tree::leaf(size, index, &bytes))) {
+            let Self { hasher, spine, pending: fresh, .. } = self;
             hasher.update(&bytes, |leaf| {
                 spine.push(leaf);
                 fresh.push(leaf);
@@ -103,12 +103,12 @@ impl Writer {
 
 /// Whether the leaf of a single-group file was written before the size was known. It was then computed as a non-root
 /// value, which differs from the final one.
-fn is_early(file: &File, size: u64, leaves: &[Leaf]) -> io::Result<bool> {
-    Ok(tree::group_count(size) == 1 && !leaves.is_empty() && is_sound(file, size, MATERIAL_SIZE_MAX, leaves, 0)?)
+fn has_provisional_leaf(file: &File, size: u64, leaves: &[Leaf]) -> io::Result<bool> {
+    Ok(tree::group_count(size) == 1 && !leaves.is_empty() && matches_leaf(file, size, MATERIAL_SIZE_MAX, leaves, 0)?)
 }
 
 /// Durably truncates the file to `len`. A shorter file is not touched, which preserves its modification time.
-fn shorten(file: &File, len: u64) -> io::Result<()> {
+fn truncate_to(file: &File, len: u64) -> io::Result<()> {
     if file.metadata()?.len() > len {
         file.set_len(len)?;
         file.sync_all()?;
@@ -132,14 +132,14 @@ fn whole_groups(file: &File, size: u64) -> io::Result<usize> {
 
 /// Returns the number of leading leaves that match the file. Steps back until it finds a valid group, then scans
 /// forward to the first invalid one.
-pub(super) fn sound_prefix(file: &File, size: u64, leaves: &[Leaf]) -> io::Result<usize> {
-    let step = PROVEN_AGAIN;
+pub(super) fn valid_prefix(file: &File, size: u64, leaves: &[Leaf]) -> io::Result<usize> {
+    let step = REHASHED_GROUPS;
     let mut start = leaves.len().saturating_sub(step);
-    while start > 0 && !is_sound(file, size, size, leaves, start)? {
+    while start > 0 && !matches_leaf(file, size, size, leaves, start)? {
         start = start.saturating_sub(step);
     }
     for index in start..leaves.len() {
-        if !is_sound(file, size, size, leaves, index)? {
+        if !matches_leaf(file, size, size, leaves, index)? {
             return Ok(index);
         }
     }
@@ -147,7 +147,7 @@ pub(super) fn sound_prefix(file: &File, size: u64, leaves: &[Leaf]) -> io::Resul
 }
 
 /// Whether a group matches its leaf, computed for a file of `size_of_tree` bytes.
-fn is_sound(file: &File, size: u64, size_of_tree: u64, leaves: &[Leaf], index: usize) -> io::Result<bool> {
+fn matches_leaf(file: &File, size: u64, size_of_tree: u64, leaves: &[Leaf], index: usize) -> io::Result<bool> {
     let range = tree::group_range(size, index as u64);
     let mut bytes = vec![0; (range.end - range.start) as usize];
     file.read_exact_at(&mut bytes, range.start)?;

@@ -1,12 +1,13 @@
 //! One upload: its lock, its offset, and appending to it.
 
 use super::{
-    check::Checking, checksum::Announced, expire::Idle, fill::Buffers, no_space, receive, turns::Turns, writer::Writer,
+    body::BodyBuffers, check::CheckState, checksum::DeclaredChecksum, expire::IdleTimer, lease::WriterLeases, no_space,
+    receive, writer::UploadWriter,
 };
 use crate::{
     Node,
-    disk::{self, Promise},
-    incoming::{Expected, Incoming},
+    disk::{self, SpaceReservation},
+    incoming::{IncomingReplica, TransferSpec},
     tasks::blocking,
 };
 use microtome_proto::{Code, Problem, limits::MATERIAL_SIZE_MAX};
@@ -22,61 +23,61 @@ use std::{
 use tokio::sync::MutexGuard;
 
 /// Time that a superseded writer gets to make its data durable.
-const TAKE_OVER_WITHIN: Duration = Duration::from_secs(20);
+const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// One upload.
 #[derive(Debug)]
 pub(crate) struct Upload {
-    pub(super) incoming: Incoming,
-    pub(super) promise: Promise,
+    pub(super) incoming: IncomingReplica,
+    pub(super) reservation: SpaceReservation,
     durable: AtomicU64,
-    pub(super) idle: Idle,
-    pub(super) turns: Turns,
-    pub(super) checking: Checking,
-    pub(super) state: tokio::sync::Mutex<State>,
+    pub(super) idle: IdleTimer,
+    pub(super) leases: WriterLeases,
+    pub(super) check_state: CheckState,
+    pub(super) state: tokio::sync::Mutex<WriterState>,
     /// When the concatenation last failed, for the retry delay.
-    pub(super) rest: Mutex<Option<Instant>>,
+    pub(super) concat_failed_at: Mutex<Option<Instant>>,
 }
 
 /// Header values of a PATCH request.
 #[derive(Debug)]
-pub(crate) struct Said {
+pub(crate) struct AppendParams {
     /// `Upload-Offset`.
     pub(crate) offset: u64,
     /// `Upload-Length`, if present.
     pub(crate) size: Option<u64>,
     /// `Upload-Checksum`.
-    pub(crate) announced: Announced,
+    pub(crate) checksum: DeclaredChecksum,
 }
 
 /// The part of an upload that must be locked to modify it.
 #[derive(Debug)]
-pub(super) enum State {
+pub(super) enum WriterState {
     /// The offset must be recovered from disk, initially or after a failure.
     Unopened,
     /// Ready to be written to.
-    Open(Box<Writer>),
+    Open(Box<UploadWriter>),
     /// Completed or aborted.
     Ended,
 }
 
 impl Upload {
     /// Creates an upload that has already been idle for `idle`.
-    pub(super) fn new(incoming: Incoming, promise: Promise, idle: Duration) -> Self {
+    pub(super) fn new(incoming: IncomingReplica, reservation: SpaceReservation, idle: Duration) -> Self {
         Self {
             incoming,
-            promise,
+            reservation,
             durable: AtomicU64::new(0),
-            idle: Idle::since(idle),
-            turns: Turns::default(),
-            checking: Checking::default(),
-            state: tokio::sync::Mutex::new(State::Unopened),
-            rest: Mutex::default(),
+            idle: IdleTimer::since(idle),
+            leases: WriterLeases::default(),
+            check_state: CheckState::default(),
+            state: tokio::sync::Mutex::new(WriterState::Unopened),
+            concat_failed_at: Mutex::default(),
         }
     }
 
-    pub(crate) fn expected(&self) -> &Expected {
-        self.incoming.expected()
+    pub(crate) fn spec(&self) -> &TransferSpec {
+        self.incoming.spec()
     }
 
     /// The final size, or the maximum size while it is [deferred](Self::is_size_deferred).
@@ -85,8 +86,8 @@ impl Upload {
     }
 
     /// Whether the client has yet to declare the size.
-    pub(crate) fn lacks_size(&self) -> bool {
-        self.incoming.lacks_size()
+    pub(crate) fn is_size_deferred(&self) -> bool {
+        self.incoming.is_size_deferred()
     }
 
     /// Bytes known to be durable.
@@ -96,8 +97,8 @@ impl Upload {
 
     pub(super) fn set_durable(&self, offset: u64) {
         self.durable.store(offset, Ordering::Release);
-        if !self.lacks_size() {
-            self.promise.set_left(self.size().saturating_sub(offset));
+        if !self.is_size_deferred() {
+            self.reservation.set_left(self.size().saturating_sub(offset));
         }
     }
 
@@ -115,15 +116,15 @@ impl Upload {
         }
         let mut state = match self.state.try_lock() {
             Ok(state) => state,
-            Err(_) if self.turns.may_go_on() => return Ok(self.durable()),
+            Err(_) if self.leases.has_active_writer() => return Ok(self.durable()),
             Err(_) => {
-                self.turns.end_present();
+                self.leases.revoke_current();
                 self.lock().await?
             }
         };
         let writer = self.open(&mut state).await?;
         let offset = writer.offset();
-        if writer.is_whole() {
+        if writer.is_complete() {
             match self.complete(node, &mut state).await {
                 Err(problem) if problem.code == Code::NotChecked => {}
                 completed => completed?,
@@ -143,46 +144,46 @@ impl Upload {
     pub(crate) async fn append(
         self: &Arc<Self>,
         node: &Arc<Node>,
-        said: Said,
-        buffers: Buffers,
+        params: AppendParams,
+        buffers: BodyBuffers,
     ) -> Result<u64, Problem> {
-        let offset = said.offset;
+        let offset = params.offset;
         if offset < self.durable() {
             return Err(self.mismatch(offset, self.durable()));
         }
         if !self.wait_for_check().await {
-            let detail = format!("{} was received completely and is being checked", self.expected().material);
+            let detail = format!("{} was received completely and is being checked", self.spec().material);
             return Err(Problem::new(Code::Locked, detail));
         }
         self.idle.touch();
-        let turn = self.turns.take(buffers.heard(), said.announced == Announced::Nothing);
+        let lease = self.leases.acquire(buffers.last_received(), params.checksum == DeclaredChecksum::Absent);
         let mut state = self.lock().await?;
-        if turn.is_over() {
+        if lease.is_revoked() {
             return Err(taken_over());
         }
-        let present = self.open(&mut state).await?.offset();
-        if offset != present {
-            return Err(self.mismatch(offset, present));
+        let current = self.open(&mut state).await?.offset();
+        if offset != current {
+            return Err(self.mismatch(offset, current));
         }
-        if let Some(size) = said.size {
-            self.tell_size(&mut state, size).await?;
+        if let Some(size) = params.size {
+            self.set_size(&mut state, size).await?;
         }
         self.open(&mut state).await?;
-        let State::Open(writer) = std::mem::replace(&mut *state, State::Unopened) else {
+        let WriterState::Open(writer) = std::mem::replace(&mut *state, WriterState::Unopened) else {
             return Err(Problem::new(Code::Internal, "the upload is not open"));
         };
-        let (writer, ended) = receive::receive(self, &turn, &node.stop, writer, &said.announced, buffers).await;
+        let (writer, ended) = receive::receive(self, &lease, &node.stop, writer, &params.checksum, buffers).await;
         self.idle.touch();
-        if self.lacks_size() {
-            self.promise.set_left(0);
+        if self.is_size_deferred() {
+            self.reservation.set_left(0);
         }
         if let Some(writer) = writer {
-            *state = State::Open(writer);
+            *state = WriterState::Open(writer);
         }
         ended?;
         let writer = self.open(&mut state).await?;
         let offset = writer.offset();
-        if writer.is_whole() {
+        if writer.is_complete() {
             self.complete(node, &mut state).await?;
         }
         Ok(offset)
@@ -190,14 +191,14 @@ impl Upload {
 
     /// Sets the size of a deferred-length upload. The writer must be reopened, because hashing depends on the size. All
     /// received data is durable at this point.
-    async fn tell_size(self: &Arc<Self>, state: &mut State, size: u64) -> Result<(), Problem> {
+    async fn set_size(self: &Arc<Self>, state: &mut WriterState, size: u64) -> Result<(), Problem> {
         let offset = self.open(state).await?.offset();
-        if !self.lacks_size() {
+        if !self.is_size_deferred() {
             if size == self.size() {
                 return Ok(());
             }
-            let stands = format!("the upload's length is {} bytes and cannot be changed to {size}", self.size());
-            return Err(Problem::new(Code::BadRequest, stands));
+            let detail = format!("the upload's length is {} bytes and cannot be changed to {size}", self.size());
+            return Err(Problem::new(Code::BadRequest, detail));
         }
         if size > MATERIAL_SIZE_MAX {
             return Err(Problem::new(
@@ -209,69 +210,72 @@ impl Upload {
             let detail = format!("Upload-Length is {size}, but {offset} bytes have already been received");
             return Err(Problem::new(Code::BadRequest, detail));
         }
-        self.promise.raise_to(size - offset).map_err(|error| no_space(&error))?;
-        *state = State::Unopened;
+        self.reservation.raise_to(size - offset).map_err(|error| no_space(&error))?;
+        *state = WriterState::Unopened;
         let upload = Arc::clone(self);
-        let told = blocking(move || upload.incoming.tell_size(size)).await;
-        if told.is_err() {
-            self.promise.set_left(0);
+        let stored = blocking(move || upload.incoming.set_size(size)).await;
+        if stored.is_err() {
+            self.reservation.set_left(0);
         }
-        told.map_err(|error| disk::problem(&error))
+        stored.map_err(|error| disk::problem(&error))
     }
 
-    async fn lock(&self) -> Result<MutexGuard<'_, State>, Problem> {
-        tokio::time::timeout(TAKE_OVER_WITHIN, self.state.lock())
+    async fn lock(&self) -> Result<MutexGuard<'_, WriterState>, Problem> {
+        tokio::time::timeout(TAKEOVER_TIMEOUT, self.state.lock())
             .await
             .map_err(|_| Problem::new(Code::Locked, "an earlier request is still writing its data to disk"))
     }
 
     /// Returns the writer, recovering the durable offset from disk if it is not open.
-    pub(super) async fn open<'a>(self: &Arc<Self>, state: &'a mut State) -> Result<&'a mut Writer, Problem> {
-        if matches!(state, State::Unopened) {
+    pub(super) async fn open<'a>(
+        self: &Arc<Self>,
+        state: &'a mut WriterState,
+    ) -> Result<&'a mut UploadWriter, Problem> {
+        if matches!(state, WriterState::Unopened) {
             let upload = Arc::clone(self);
             let resumed = move || {
-                let writer = Writer::resume(&upload.incoming)?;
-                if upload.incoming.has_room_first() && !writer.is_whole() {
+                let writer = UploadWriter::resume(&upload.incoming)?;
+                if upload.incoming.should_preallocate() && !writer.is_complete() {
                     // Needed even without preallocation: writes run concurrently only if they do not extend the file.
                     writer.file.file().set_len(upload.size())?;
-                    upload.promise.keep(writer.file.file(), upload.size());
+                    upload.reservation.preallocate(writer.file.file(), upload.size());
                 }
                 Ok(writer)
             };
             let writer = blocking(resumed).await;
             let writer = writer.map_err(|error| disk::problem(&error))?;
             self.set_durable(writer.offset());
-            *state = State::Open(Box::new(writer));
+            *state = WriterState::Open(Box::new(writer));
         }
         match state {
-            State::Open(writer) => Ok(writer.as_mut()),
-            _ => Err(Problem::new(Code::Gone, format!("the upload of {} has ended", self.expected().material))),
+            WriterState::Open(writer) => Ok(writer.as_mut()),
+            _ => Err(Problem::new(Code::Gone, format!("the upload of {} has ended", self.spec().material))),
         }
     }
 
     /// Deletes the upload's data and unregisters it.
-    pub(super) async fn clear(self: &Arc<Self>, node: &Arc<Node>, state: &mut State) -> io::Result<()> {
-        *state = State::Unopened;
+    pub(super) async fn discard(self: &Arc<Self>, node: &Arc<Node>, state: &mut WriterState) -> io::Result<()> {
+        *state = WriterState::Unopened;
         let upload = Arc::clone(self);
         blocking(move || upload.incoming.discard()).await?;
-        *state = State::Ended;
-        self.leave(node);
+        *state = WriterState::Ended;
+        self.unregister(node);
         node.empty_trash();
         Ok(())
     }
 
     /// Releases the reservation and removes the upload from the node's map.
-    pub(super) fn leave(self: &Arc<Self>, node: &Node) {
-        self.promise.set_left(0);
+    pub(super) fn unregister(self: &Arc<Self>, node: &Node) {
+        self.reservation.set_left(0);
         let mut uploads = node.uploads.uploads.write();
-        if uploads.get(&self.expected().material).is_some_and(|other| Arc::ptr_eq(other, self)) {
-            uploads.remove(&self.expected().material);
+        if uploads.get(&self.spec().material).is_some_and(|other| Arc::ptr_eq(other, self)) {
+            uploads.remove(&self.spec().material);
         }
     }
 
-    fn mismatch(&self, told: u64, present: u64) -> Problem {
-        let id = &self.expected().material;
-        Problem::new(Code::OffsetMismatch, format!("the upload of {id} is at offset {present}, not {told}"))
+    fn mismatch(&self, requested: u64, current: u64) -> Problem {
+        let id = &self.spec().material;
+        Problem::new(Code::OffsetMismatch, format!("the upload of {id} is at offset {current}, not {requested}"))
     }
 }
 

@@ -6,74 +6,74 @@
 
 use crate::{
     blobs::tree::{self, GROUP_LEN, LEAF_LEN, Leaf, LeafHasher, SpineBuilder},
-    disk::Writing,
+    disk::BulkWriter,
     upload::{CHECKPOINT_BYTES, tail::Tail},
 };
 use std::{fs::File, io, os::unix::fs::FileExt as _, path::PathBuf, sync::Arc};
 
 /// Leaves per synced append. Unit tests use a small value, so that small files need many appends.
-pub(super) const LEAVES_AT_ONCE: usize = if cfg!(test) { 4 } else { (CHECKPOINT_BYTES / GROUP_LEN) as usize };
+pub(super) const LEAVES_PER_BATCH: usize = if cfg!(test) { 4 } else { (CHECKPOINT_BYTES / GROUP_LEN) as usize };
 
 /// Writes one upload, in order.
 #[derive(Debug)]
-pub(crate) struct Writer {
+pub(crate) struct UploadWriter {
     pub(super) folder: PathBuf,
-    pub(super) file: Arc<Writing>,
+    pub(super) file: Arc<BulkWriter>,
     pub(super) leaves: Arc<File>,
     pub(super) size: u64,
     pub(super) hasher: LeafHasher,
     pub(super) spine: SpineBuilder,
     /// Leaves since the last checkpoint, starting at group `pending_from`.
-    pub(super) fresh: Vec<Leaf>,
-    pub(super) fresh_from: u64,
+    pub(super) pending: Vec<Leaf>,
+    pub(super) pending_from: u64,
 }
 
-impl Writer {
+impl UploadWriter {
     /// Offset of the next byte. Earlier data is written but not necessarily durable.
     pub(crate) fn offset(&self) -> u64 {
         self.hasher.offset()
     }
 
     /// Whether all bytes are written.
-    pub(crate) fn is_whole(&self) -> bool {
+    pub(crate) fn is_complete(&self) -> bool {
         self.offset() == self.size
     }
 
     /// Bytes in complete groups since the last checkpoint.
-    pub(crate) fn fresh_bytes(&self) -> u64 {
-        self.fresh.len() as u64 * GROUP_LEN
+    pub(crate) fn pending_bytes(&self) -> u64 {
+        self.pending.len() as u64 * GROUP_LEN
     }
 
     /// Returns a cursor for writing data before it is hashed.
-    pub(super) fn ahead(&self) -> Ahead {
-        Ahead { file: Arc::clone(&self.file), offset: self.offset(), size: self.size }
+    pub(super) fn cursor(&self) -> WriteCursor {
+        WriteCursor { file: Arc::clone(&self.file), offset: self.offset(), size: self.size }
     }
 
     /// Writes and hashes the next bytes, which must not exceed the size. The writer is unchanged on failure.
     pub(crate) fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.ahead().next(bytes.len())?.write(bytes)?;
+        self.cursor().next(bytes.len())?.write(bytes)?;
         self.hash(bytes);
         Ok(())
     }
 
     /// Hashes the next bytes, which are written already.
     pub(super) fn hash(&mut self, bytes: &[u8]) {
-        let Self { hasher, spine, fresh, .. } = self;
+        let Self { hasher, spine, pending, .. } = self;
         hasher.update(bytes, |leaf| {
             spine.push(leaf);
-            fresh.push(leaf);
+            pending.push(leaf);
         });
     }
 
     /// Creates a checkpoint for the complete groups since the last one. With `with_tail`, includes the incomplete
     /// group. Checkpoints must be committed in order.
     pub(crate) fn checkpoint(&mut self, with_tail: bool) -> Checkpoint {
-        let first = self.fresh_from;
-        let leaves = std::mem::take(&mut self.fresh);
-        self.fresh_from += leaves.len() as u64;
-        let tail = if with_tail { self.hasher.begun() } else { None };
+        let first = self.pending_from;
+        let leaves = std::mem::take(&mut self.pending);
+        self.pending_from += leaves.len() as u64;
+        let tail = if with_tail { self.hasher.partial_group() } else { None };
         let tail = tail.map(|(leaf, _)| Tail::new(self.offset(), &leaf));
-        let groups_end = tree::group_range(self.size, self.fresh_from).start;
+        let groups_end = tree::group_range(self.size, self.pending_from).start;
         let offset = tail.as_ref().map_or(groups_end, Tail::offset);
         Checkpoint {
             folder: self.folder.clone(),
@@ -94,37 +94,37 @@ impl Writer {
 
 /// Allocates consecutive file ranges, so that they can be written concurrently.
 #[derive(Debug)]
-pub(super) struct Ahead {
-    file: Arc<Writing>,
+pub(super) struct WriteCursor {
+    file: Arc<BulkWriter>,
     offset: u64,
     size: u64,
 }
 
 /// The start of an allocated range.
 #[derive(Debug)]
-pub(super) struct Place {
-    file: Arc<Writing>,
+pub(super) struct FileOffset {
+    file: Arc<BulkWriter>,
     offset: u64,
 }
 
-impl Ahead {
+impl WriteCursor {
     /// Whether writes use direct I/O.
     pub(super) fn is_direct(&self) -> bool {
         self.file.is_direct()
     }
 
     /// Allocates the next `len` bytes. Fails if they exceed the size.
-    pub(super) fn next(&mut self, len: usize) -> io::Result<Place> {
+    pub(super) fn next(&mut self, len: usize) -> io::Result<FileOffset> {
         if len as u64 > self.size - self.offset {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, "the data exceeds the declared size"));
         }
-        let place = Place { file: Arc::clone(&self.file), offset: self.offset };
+        let position = FileOffset { file: Arc::clone(&self.file), offset: self.offset };
         self.offset += len as u64;
-        Ok(place)
+        Ok(position)
     }
 }
 
-impl Place {
+impl FileOffset {
     pub(super) fn write(&self, bytes: &[u8]) -> io::Result<()> {
         self.file.write_at(bytes, self.offset)
     }
@@ -134,7 +134,7 @@ impl Place {
 #[derive(Debug)]
 pub(crate) struct Checkpoint {
     folder: PathBuf,
-    file: Arc<Writing>,
+    file: Arc<BulkWriter>,
     leaves_file: Arc<File>,
     first: u64,
     leaves: Vec<Leaf>,
@@ -151,11 +151,11 @@ impl Checkpoint {
         }
         self.file.sync()?;
         if !self.leaves.is_empty() {
-            let place = self.first * LEAF_LEN;
+            let position = self.first * LEAF_LEN;
             let before = self.leaves_file.metadata()?.len();
             if let Err(error) = self.append_leaves() {
                 // Unsynced leaves must not be mistaken for durable ones when the upload is reopened.
-                let _ = self.leaves_file.set_len(before.max(place));
+                let _ = self.leaves_file.set_len(before.max(position));
                 return Err(error);
             }
         }
@@ -166,8 +166,8 @@ impl Checkpoint {
     }
 
     fn append_leaves(&self) -> io::Result<()> {
-        for (place, leaves) in self.steps() {
-            self.leaves_file.write_all_at(leaves, place)?;
+        for (position, leaves) in self.batches() {
+            self.leaves_file.write_all_at(leaves, position)?;
             self.leaves_file.sync_data()?;
         }
         Ok(())
@@ -175,8 +175,8 @@ impl Checkpoint {
 
     /// Returns the batches of leaves with their file offsets. A crash can tear an unsynced batch, so a batch must not
     /// exceed the number of leaves that are verified on resume.
-    pub(super) fn steps(&self) -> impl Iterator<Item = (u64, &[u8])> {
-        let places = (self.first * LEAF_LEN..).step_by(LEAVES_AT_ONCE * LEAF_LEN as usize);
-        places.zip(self.leaves.chunks(LEAVES_AT_ONCE).map(<[Leaf]>::as_flattened))
+    pub(super) fn batches(&self) -> impl Iterator<Item = (u64, &[u8])> {
+        let positions = (self.first * LEAF_LEN..).step_by(LEAVES_PER_BATCH * LEAF_LEN as usize);
+        positions.zip(self.leaves.chunks(LEAVES_PER_BATCH).map(<[Leaf]>::as_flattened))
     }
 }

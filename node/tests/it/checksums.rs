@@ -18,7 +18,7 @@ fn blake3_of(data: &[u8]) -> String {
 
 /// "hello world" and its digests.
 const HELLO: &[u8] = b"hello world";
-const OF_HELLO: [&str; 2] =
+const HELLO_DIGESTS: [&str; 2] =
     ["sha1 Kq5sNclPz7QV2+lfQIuc6R7oRu0=", "sha256 uU0nuZNNPgilLlLX2n2r+sSE7+N6U4DukIj3rOLvzek="];
 
 #[tokio::test]
@@ -27,7 +27,7 @@ async fn a_matching_body_is_stored_and_a_mismatch_changes_nothing() {
     let id = material(1);
     node.reserve(&reserve(&id, 3 * HELLO.len() as u64)).await;
     let mut at = 0;
-    for checksum in [OF_HELLO[0].to_owned(), OF_HELLO[1].to_owned(), blake3_of(HELLO)] {
+    for checksum in [HELLO_DIGESTS[0].to_owned(), HELLO_DIGESTS[1].to_owned(), blake3_of(HELLO)] {
         let wrong = node.patch(&id, at, "hello w0rld").header("upload-checksum", &checksum).send().await.unwrap();
         assert_eq!(wrong.status().as_u16(), MISMATCH, "{checksum}");
         assert_eq!(wrong.headers()["tus-resumable"], "1.0.0");
@@ -46,12 +46,12 @@ async fn unknown_algorithms_and_malformed_digests_are_rejected() {
     let id = material(2);
     node.reserve(&reserve(&id, 11)).await;
     for checksum in ["md5 XrY7u+Ae7tCTyyK7j1rNww==", "sha1", "sha1 Kq5s", "sha1 %%%", ""] {
-        let refused = node.patch(&id, 0, HELLO).header("upload-checksum", checksum).send().await.unwrap();
-        assert_eq!(refused.status(), StatusCode::BAD_REQUEST, "{checksum}");
+        let rejected = node.patch(&id, 0, HELLO).header("upload-checksum", checksum).send().await.unwrap();
+        assert_eq!(rejected.status(), StatusCode::BAD_REQUEST, "{checksum}");
         assert_eq!(node.offset(&id).await, 0);
     }
-    let told = node.request("OPTIONS", &format!("/v1/uploads/{id}")).send().await.unwrap();
-    assert_eq!(told.headers()["tus-checksum-algorithm"], "sha1,sha256,blake3");
+    let options = node.request("OPTIONS", &format!("/v1/uploads/{id}")).send().await.unwrap();
+    assert_eq!(options.headers()["tus-checksum-algorithm"], "sha1,sha256,blake3");
 }
 
 /// The body is larger than the checkpoint interval. None of it may become durable after a mismatch, a power failure or
@@ -67,8 +67,8 @@ async fn a_large_body_is_kept_whole_or_not_at_all() {
 
     let mut wrong = data[first..].to_vec();
     wrong[120 << 20] ^= 1;
-    let refused = node.patch(&id, first as u64, wrong).header("upload-checksum", &checksum).send().await.unwrap();
-    assert_eq!(refused.status().as_u16(), MISMATCH);
+    let rejected = node.patch(&id, first as u64, wrong).header("upload-checksum", &checksum).send().await.unwrap();
+    assert_eq!(rejected.status().as_u16(), MISMATCH);
     assert_eq!(node.offset(&id).await, first as u64);
     let file = node.folder.path().join("incoming").join(id.as_str()).join("file");
     assert_eq!(file.metadata().unwrap().len(), first as u64, "rejected data uses no disk space");
@@ -93,16 +93,16 @@ async fn a_body_with_a_checksum_may_pause() {
     let id = material(5);
     node.reserve(&reserve(&id, HELLO.len() as u64)).await;
     let mut connection = TcpStream::connect(node.url.trim_start_matches("http://")).await.unwrap();
-    let head = head(&id, 0, &format!("Content-Length: {}\r\nUpload-Checksum: {}", HELLO.len(), OF_HELLO[0]));
+    let head = head(&id, 0, &format!("Content-Length: {}\r\nUpload-Checksum: {}", HELLO.len(), HELLO_DIGESTS[0]));
     connection.write_all(head.as_bytes()).await.unwrap();
     connection.write_all(&HELLO[..5]).await.unwrap();
     // Longer than the stall timeout of requests without a checksum.
     tokio::time::sleep(Duration::from_millis(1200)).await;
     assert_eq!(node.offset(&id).await, 0);
     connection.write_all(&HELLO[5..]).await.unwrap();
-    let mut answer = String::new();
-    connection.read_to_string(&mut answer).await.unwrap();
-    assert!(answer.starts_with("HTTP/1.1 204"), "{answer}");
+    let mut response = String::new();
+    connection.read_to_string(&mut response).await.unwrap();
+    assert!(response.starts_with("HTTP/1.1 204"), "{response}");
 }
 
 fn head(id: &MaterialId, offset: usize, more: &str) -> String {
@@ -122,16 +122,16 @@ async fn the_checksum_can_be_sent_in_a_trailer() {
         let head = head(&id, offset, "Transfer-Encoding: chunked\r\nTrailer: Expires, upload-checksum");
         let request = format!("{head}{:x}\r\n{body}\r\n0\r\n{trailer}\r\n", body.len());
         connection.write_all(request.as_bytes()).await.unwrap();
-        let mut answer = String::new();
-        connection.read_to_string(&mut answer).await.unwrap();
-        answer.split(' ').nth(1).unwrap().parse::<u16>().unwrap()
+        let mut response = String::new();
+        connection.read_to_string(&mut response).await.unwrap();
+        response.split(' ').nth(1).unwrap().parse::<u16>().unwrap()
     };
-    let right = format!("Upload-Checksum: {}\r\n", OF_HELLO[0]);
+    let right = format!("Upload-Checksum: {}\r\n", HELLO_DIGESTS[0]);
     assert_eq!(trailed(0, "hello w0rld", &right).await, MISMATCH);
     assert_eq!(trailed(0, "hello world", "").await, 400, "the declared trailer is missing");
     assert_eq!(trailed(0, "hello world", "Upload-Checksum: md5 XrY7\r\n").await, 400);
     assert_eq!(node.offset(&id).await, 0);
     assert_eq!(trailed(0, "hello world", &right).await, 204);
-    assert_eq!(trailed(11, "hello world", &format!("Upload-Checksum: {}\r\n", OF_HELLO[1])).await, 204);
+    assert_eq!(trailed(11, "hello world", &format!("Upload-Checksum: {}\r\n", HELLO_DIGESTS[1])).await, 204);
     assert_eq!(node.file(&id).await.bytes().await.unwrap(), [HELLO; 2].concat());
 }

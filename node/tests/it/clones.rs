@@ -1,6 +1,6 @@
 //! Cloning and deleting replicas.
 
-use crate::support::{Seen, TestNode, bytes, flip, hash, material, reserve};
+use crate::support::{FakeCoordinatorState, TestNode, bytes, flip, hash, material, reserve};
 use axum::{
     Router,
     body::Body,
@@ -21,7 +21,7 @@ use std::sync::{
 const MIB: usize = 1 << 20;
 const RANGE: usize = 8 * MIB;
 
-fn copy(id: &MaterialId, generation: u64, data: &[u8], sources: &[&str]) -> Order {
+fn clone_order(id: &MaterialId, generation: u64, data: &[u8], sources: &[&str]) -> Order {
     Order::Copy {
         material: id.clone(),
         generation: Generation(generation),
@@ -41,29 +41,28 @@ fn is_verified(generation: u64) -> impl Fn(&ReplicaReport) -> bool {
 }
 
 /// A proxy in front of a real node. It counts the bytes it serves, and can corrupt them or fail.
-struct Holder {
+struct SourceProxy {
     url: String,
     real: String,
     sent: AtomicU64,
-    lies: AtomicBool,
+    corrupts: AtomicBool,
     /// Number of range requests to serve before failing.
     ranges_left: AtomicU64,
 }
 
-impl Holder {
+impl SourceProxy {
     async fn start(real: &TestNode, ranges_left: u64) -> Arc<Self> {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let holder = Arc::new(Self {
+        let proxy = Arc::new(Self {
             url: format!("http://{}", listener.local_addr().unwrap()),
             real: real.url.clone(),
             sent: AtomicU64::new(0),
-            lies: AtomicBool::new(false),
+            corrupts: AtomicBool::new(false),
             ranges_left: AtomicU64::new(ranges_left),
         });
-        let router =
-            Router::new().route("/internal/v1/blobs/{id}/{what}", get(hand_out)).with_state(Arc::clone(&holder));
+        let router = Router::new().route("/internal/v1/blobs/{id}/{what}", get(forward)).with_state(Arc::clone(&proxy));
         tokio::spawn(async move { axum::serve(listener, router).await.unwrap() });
-        holder
+        proxy
     }
 
     fn sent(&self) -> u64 {
@@ -71,18 +70,18 @@ impl Holder {
     }
 }
 
-async fn hand_out(
-    State(holder): State<Arc<Holder>>,
+async fn forward(
+    State(proxy): State<Arc<SourceProxy>>,
     Path((id, what)): Path<(String, String)>,
     headers: HeaderMap,
 ) -> Response {
     let is_data = what == "data";
     let take = |left: u64| left.checked_sub(1);
-    if is_data && holder.ranges_left.fetch_update(Ordering::SeqCst, Ordering::SeqCst, take).is_err() {
+    if is_data && proxy.ranges_left.fetch_update(Ordering::SeqCst, Ordering::SeqCst, take).is_err() {
         return StatusCode::NOT_FOUND.into_response();
     }
     let client = reqwest::Client::builder().no_proxy().tls_certs_only([]).build().unwrap();
-    let mut request = client.get(format!("{}/internal/v1/blobs/{id}/{what}", holder.real));
+    let mut request = client.get(format!("{}/internal/v1/blobs/{id}/{what}", proxy.real));
     for name in ["range", "authorization"] {
         if let Some(value) = headers.get(name) {
             request = request.header(name, value.clone());
@@ -92,8 +91,8 @@ async fn hand_out(
     let (status, headers) = (response.status(), response.headers().clone());
     let mut body = response.bytes().await.unwrap().to_vec();
     if is_data {
-        holder.sent.fetch_add(body.len() as u64, Ordering::SeqCst);
-        if holder.lies.load(Ordering::SeqCst) {
+        proxy.sent.fetch_add(body.len() as u64, Ordering::SeqCst);
+        if proxy.corrupts.load(Ordering::SeqCst) {
             let middle = body.len() / 2;
             body[middle] ^= 1;
         }
@@ -108,35 +107,35 @@ async fn source(id: &MaterialId, data: &[u8]) -> TestNode {
 }
 
 /// Starts a clone that stalls after four ranges. Returns the source node, its proxy and the cloning node.
-async fn four_ranges_have_come(id: &MaterialId, data: &[u8]) -> (TestNode, Arc<Holder>, TestNode) {
+async fn stalled_clone(id: &MaterialId, data: &[u8]) -> (TestNode, Arc<SourceProxy>, TestNode) {
     let real = source(id, data).await;
-    let holder = Holder::start(&real, 4).await;
+    let proxy = SourceProxy::start(&real, 4).await;
     let node = TestNode::start().await;
-    node.coordinator.order(copy(id, 1, data, &[&holder.url]));
+    node.coordinator.order(clone_order(id, 1, data, &[&proxy.url]));
     node.coordinator
         .wait("four ranges", |seen| {
-            let incoming = seen.last_beat.as_ref().map(|beat| beat.incoming.clone()).unwrap_or_default();
+            let incoming = seen.last_heartbeat.as_ref().map(|beat| beat.incoming.clone()).unwrap_or_default();
             incoming.iter().any(|incoming| incoming.offset == 4 * RANGE as u64)
         })
         .await;
-    (real, holder, node)
+    (real, proxy, node)
 }
 
 #[tokio::test]
 async fn a_clone_uses_all_sources_and_tolerates_a_corrupt_one() {
     let (id, data) = (material(1), bytes(5 * RANGE + 12_345, 1));
     let real = source(&id, &data).await;
-    let (honest, liar) = (Holder::start(&real, u64::MAX).await, Holder::start(&real, u64::MAX).await);
-    liar.lies.store(true, Ordering::SeqCst);
+    let (intact, corrupt) = (SourceProxy::start(&real, u64::MAX).await, SourceProxy::start(&real, u64::MAX).await);
+    corrupt.corrupts.store(true, Ordering::SeqCst);
     let node = TestNode::start().await;
-    node.coordinator.order(copy(&id, 7, &data, &[&liar.url, &honest.url, "http://127.0.0.1:1"]));
+    node.coordinator.order(clone_order(&id, 7, &data, &[&corrupt.url, &intact.url, "http://127.0.0.1:1"]));
     node.coordinator.wait_for_report(&id, is_verified(7)).await;
     assert_eq!(node.file(&id).await.bytes().await.unwrap(), data);
-    assert!(liar.sent() > 0, "the corrupt source was tried");
-    assert_eq!(honest.sent(), data.len() as u64, "the intact source sent every byte exactly once");
+    assert!(corrupt.sent() > 0, "the corrupt source was tried");
+    assert_eq!(intact.sent(), data.len() as u64, "the intact source sent every byte exactly once");
     // The new replica can be a source itself.
     let third = TestNode::start().await;
-    third.coordinator.order(copy(&id, 8, &data, &[&node.url]));
+    third.coordinator.order(clone_order(&id, 8, &data, &[&node.url]));
     third.coordinator.wait_for_report(&id, is_verified(8)).await;
     assert_eq!(third.file(&id).await.bytes().await.unwrap(), data);
 }
@@ -144,19 +143,19 @@ async fn a_clone_uses_all_sources_and_tolerates_a_corrupt_one() {
 #[tokio::test]
 async fn an_interrupted_clone_resumes_and_fetches_nothing_twice() {
     let (id, data) = (material(2), bytes(6 * RANGE, 2));
-    let (_real, holder, node) = four_ranges_have_come(&id, &data).await;
+    let (_real, proxy, node) = stalled_clone(&id, &data).await;
     let (folder, coordinator) = node.stop().await;
     coordinator.seen().orders.clear();
     let node = TestNode::start_on(folder, coordinator).await;
     let inventory = node.coordinator.seen().inventories.last().unwrap().clone();
     assert_eq!(inventory.incoming, [(id.clone(), Generation(1))], "the clone is reported as in progress");
-    let first = holder.sent();
-    holder.ranges_left.store(u64::MAX, Ordering::SeqCst);
+    let first = proxy.sent();
+    proxy.ranges_left.store(u64::MAX, Ordering::SeqCst);
     // A new assignment reuses the data of the old one.
-    node.coordinator.order(copy(&id, 2, &data, &[&holder.url]));
+    node.coordinator.order(clone_order(&id, 2, &data, &[&proxy.url]));
     node.coordinator.wait_for_report(&id, is_verified(2)).await;
     assert_eq!(first, 4 * RANGE as u64);
-    assert_eq!(holder.sent(), data.len() as u64, "nothing was fetched twice");
+    assert_eq!(proxy.sent(), data.len() as u64, "nothing was fetched twice");
     assert_eq!(node.file(&id).await.bytes().await.unwrap(), data);
     let left: Vec<_> = std::fs::read_dir(node.folder.path().join("materials").join(id.as_str())).unwrap().collect();
     assert_eq!(left.len(), 4, "file, leaves, spine and manifest: {left:?}");
@@ -166,30 +165,34 @@ async fn an_interrupted_clone_resumes_and_fetches_nothing_twice() {
 #[tokio::test]
 async fn the_received_ranges_of_a_clone_are_readable() {
     let (id, data) = (material(1), bytes(6 * RANGE, 4));
-    let (real, _holder, node) = four_ranges_have_come(&id, &data).await;
-    let mut come = Vec::new();
+    let (real, _proxy, node) = stalled_clone(&id, &data).await;
+    let mut received = Vec::new();
     for index in 0..6 {
         if node.part(&id, index * RANGE, 1).await.status() == StatusCode::PARTIAL_CONTENT {
-            come.push(index);
+            received.push(index);
         }
     }
-    let missing = (0..6).find(|index| !come.contains(index)).unwrap();
-    assert_eq!(come.len(), 4, "{come:?}");
-    for &index in &come {
+    let missing = (0..6).find(|index| !received.contains(index)).unwrap();
+    assert_eq!(received.len(), 4, "{received:?}");
+    for &index in &received {
         let part = node.part(&id, index * RANGE + 5, RANGE - 5).await.bytes().await.unwrap();
         assert_eq!(part, data[index * RANGE + 5..(index + 1) * RANGE]);
     }
-    let nobody_has_it = node.part(&id, missing * RANGE, 10).await;
-    assert_eq!(nobody_has_it.status(), StatusCode::SERVICE_UNAVAILABLE);
-    assert_eq!(node.file(&id).await.status(), StatusCode::SERVICE_UNAVAILABLE, "an incomplete file is not served as complete");
+    let unavailable = node.part(&id, missing * RANGE, 10).await;
+    assert_eq!(unavailable.status(), StatusCode::SERVICE_UNAVAILABLE);
+    assert_eq!(
+        node.file(&id).await.status(),
+        StatusCode::SERVICE_UNAVAILABLE,
+        "an incomplete file is not served as complete"
+    );
 
     // The same holds after a restart without a new order, and damage is repaired as usual.
     let (folder, coordinator) = node.stop().await;
     coordinator.seen().orders.clear();
     coordinator.locate(&id, &[&real.url]);
-    flip(&folder.path().join("incoming").join(id.as_str()).join("file"), (come[0] * RANGE + 7) as u64);
+    flip(&folder.path().join("incoming").join(id.as_str()).join("file"), (received[0] * RANGE + 7) as u64);
     let node = TestNode::start_on(folder, coordinator).await;
-    for &index in &come {
+    for &index in &received {
         let part = node.part(&id, index * RANGE, 10).await;
         assert_eq!(part.status(), StatusCode::PARTIAL_CONTENT);
         assert_eq!(part.bytes().await.unwrap(), data[index * RANGE..][..10]);
@@ -197,7 +200,7 @@ async fn the_received_ranges_of_a_clone_are_readable() {
     let elsewhere = node.part(&id, missing * RANGE, 10).await;
     assert_eq!(elsewhere.status(), StatusCode::TEMPORARY_REDIRECT);
     assert!(elsewhere.headers()["location"].to_str().unwrap().starts_with(&real.url));
-    node.coordinator.order(copy(&id, 1, &data, &[&real.url]));
+    node.coordinator.order(clone_order(&id, 1, &data, &[&real.url]));
     node.coordinator.wait_for_report(&id, is_verified(1)).await;
     assert_eq!(node.file(&id).await.bytes().await.unwrap(), data);
 }
@@ -206,7 +209,7 @@ async fn the_received_ranges_of_a_clone_are_readable() {
 async fn a_clone_order_for_an_existing_replica_only_updates_its_generation() {
     let (id, data) = (material(3), bytes(100_000, 3));
     let node = source(&id, &data).await;
-    node.coordinator.order(copy(&id, 5, &data, &[]));
+    node.coordinator.order(clone_order(&id, 5, &data, &[]));
     node.coordinator.wait_for_report(&id, is_verified(5)).await;
     let (folder, coordinator) = node.stop().await;
     coordinator.seen().orders.clear();
@@ -241,14 +244,16 @@ async fn a_drop_order_deletes_complete_and_incomplete_replicas_but_not_newer_one
     let (whole, half, upload, newer) = (material(5), material(6), material(7), material(8));
     let data = bytes(2 * RANGE, 5);
     let node = source(&whole, &data).await;
-    let holder = Holder::start(&node, 0).await;
+    let proxy = SourceProxy::start(&node, 0).await;
     node.put(&newer, &data).await;
-    node.coordinator.order(copy(&newer, 9, &data, &[]));
+    node.coordinator.order(clone_order(&newer, 9, &data, &[]));
     node.coordinator.wait_for_report(&newer, is_verified(9)).await;
     node.reserve(&reserve(&upload, 100)).await;
-    node.coordinator.order(copy(&half, 1, &data, &[&holder.url]));
+    node.coordinator.order(clone_order(&half, 1, &data, &[&proxy.url]));
     node.coordinator
-        .wait("two transfers in progress", |seen| seen.last_beat.as_ref().is_some_and(|beat| beat.incoming.len() == 2))
+        .wait("two transfers in progress", |seen| {
+            seen.last_heartbeat.as_ref().is_some_and(|beat| beat.incoming.len() == 2)
+        })
         .await;
     node.coordinator.seen().orders.clear();
     for id in [&whole, &half, &upload, &newer] {
@@ -269,8 +274,8 @@ async fn a_drop_order_deletes_complete_and_incomplete_replicas_but_not_newer_one
     assert_eq!(node.file(&newer).await.status(), StatusCode::OK, "a replica with a newer generation is kept");
     assert_eq!(std::fs::read_dir(node.folder.path().join("incoming")).unwrap().count(), 0);
     // One heartbeat may already have been in flight.
-    node.coordinator.wait_for_beats(2).await;
-    let beat = node.coordinator.seen().last_beat.clone().unwrap();
+    node.coordinator.wait_for_heartbeats(2).await;
+    let beat = node.coordinator.seen().last_heartbeat.clone().unwrap();
     assert_eq!((beat.report.disk_promised, beat.report.materials), (0, 1));
     let (folder, _) = node.stop().await;
     assert_eq!(std::fs::read_dir(folder.path().join("trash")).unwrap().count(), 0, "it is deleted, not only moved");
@@ -282,11 +287,12 @@ async fn an_order_to_drop_an_incomplete_replica_keeps_a_complete_one() {
     let (whole, half) = (material(5), material(6));
     let data = bytes(2 * RANGE, 5);
     let node = source(&whole, &data).await;
-    let holder = Holder::start(&node, 0).await;
-    node.coordinator.order(copy(&half, 1, &data, &[&holder.url]));
-    let are_under_way =
-        |count| move |seen: &Seen| seen.last_beat.as_ref().is_some_and(|beat| beat.incoming.len() == count);
-    node.coordinator.wait("one transfer in progress", are_under_way(1)).await;
+    let proxy = SourceProxy::start(&node, 0).await;
+    node.coordinator.order(clone_order(&half, 1, &data, &[&proxy.url]));
+    let in_progress = |count| {
+        move |seen: &FakeCoordinatorState| seen.last_heartbeat.as_ref().is_some_and(|beat| beat.incoming.len() == count)
+    };
+    node.coordinator.wait("one transfer in progress", in_progress(1)).await;
     node.coordinator.seen().orders.clear();
     for id in [&whole, &half] {
         node.coordinator.order(Order::Drop {
@@ -297,8 +303,8 @@ async fn an_order_to_drop_an_incomplete_replica_keeps_a_complete_one() {
             keeps_upload: false,
         });
     }
-    node.coordinator.wait("no transfer in progress", are_under_way(0)).await;
-    node.coordinator.wait_for_beats(2).await;
+    node.coordinator.wait("no transfer in progress", in_progress(0)).await;
+    node.coordinator.wait_for_heartbeats(2).await;
     assert_eq!(node.file(&half).await.status(), StatusCode::NOT_FOUND);
     assert_eq!(node.file(&whole).await.status(), StatusCode::OK);
 }
@@ -327,7 +333,7 @@ async fn replicas_listed_in_the_inventory_response_are_deleted() {
     coordinator.seen().to_be_dropped.push(id.clone());
     let node = TestNode::start_on(folder, coordinator).await;
     node.coordinator
-        .wait("an empty node", |seen| seen.last_beat.as_ref().is_some_and(|beat| beat.report.materials == 0))
+        .wait("an empty node", |seen| seen.last_heartbeat.as_ref().is_some_and(|beat| beat.report.materials == 0))
         .await;
     assert_eq!(node.file(&id).await.status(), StatusCode::NOT_FOUND);
 }
@@ -340,18 +346,20 @@ async fn a_rejected_report_triggers_an_inventory_that_deletes_the_replica() {
     let node = TestNode::start().await;
     {
         let mut seen = node.coordinator.seen();
-        seen.refuses_reports = Some(Code::StaleGeneration);
+        seen.rejects_reports = Some(Code::StaleGeneration);
         seen.to_be_dropped = vec![id.clone()];
-        seen.orders = vec![copy(&id, 7, &data, &[&real.url])];
+        seen.orders = vec![clone_order(&id, 7, &data, &[&real.url])];
     }
     node.coordinator.wait_for_report(&id, is_verified(7)).await;
     node.coordinator.seen().orders.clear();
-    let is_told = |held: &[microtome_proto::internal::Held]| held.iter().any(|held| held.material == id);
-    node.coordinator.wait("an inventory with the replica", |seen| seen.inventories.iter().any(|page| is_told(&page.held))).await;
+    let is_listed = |held: &[microtome_proto::internal::InventoryEntry]| held.iter().any(|held| held.material == id);
+    node.coordinator
+        .wait("an inventory with the replica", |seen| seen.inventories.iter().any(|page| is_listed(&page.held)))
+        .await;
     let folder = node.folder.path().join("materials").join(id.as_str());
-    tokio::time::timeout(crate::support::HANGS_AFTER, async {
+    tokio::time::timeout(crate::support::TEST_TIMEOUT, async {
         while folder.exists() {
-            node.coordinator.wait_for_beats(1).await;
+            node.coordinator.wait_for_heartbeats(1).await;
         }
     })
     .await
@@ -365,7 +373,7 @@ async fn a_delayed_failure_report_does_not_cancel_a_newer_clone() {
     let (id, data) = (material(2), bytes(100_000, 2));
     let real = source(&id, &data).await;
     let node = TestNode::start().await;
-    let without_room = match copy(&id, 1, &data, &[&real.url]) {
+    let too_large = match clone_order(&id, 1, &data, &[&real.url]) {
         Order::Copy { material, generation, blake3, name, media_type, sources, concat, owner, .. } => Order::Copy {
             material,
             generation,
@@ -382,16 +390,16 @@ async fn a_delayed_failure_report_does_not_cancel_a_newer_clone() {
     };
     {
         let mut seen = node.coordinator.seen();
-        seen.refuses_reports = Some(Code::NoLeader);
-        seen.orders = vec![without_room];
+        seen.rejects_reports = Some(Code::NoLeader);
+        seen.orders = vec![too_large];
     }
     let is_failed = |report: &ReplicaReport| matches!(report, ReplicaReport::Failed { .. });
     node.coordinator.wait_for_report(&id, is_failed).await;
-    node.coordinator.seen().orders = vec![copy(&id, 1, &data, &[&real.url])];
-    node.coordinator.wait_for_beats(5).await;
-    let beat = node.coordinator.seen().last_beat.clone().unwrap();
+    node.coordinator.seen().orders = vec![clone_order(&id, 1, &data, &[&real.url])];
+    node.coordinator.wait_for_heartbeats(5).await;
+    let beat = node.coordinator.seen().last_heartbeat.clone().unwrap();
     assert_eq!((beat.incoming.len(), beat.report.materials), (0, 0));
-    node.coordinator.seen().refuses_reports = None;
+    node.coordinator.seen().rejects_reports = None;
     node.coordinator.wait_for_report(&id, is_verified(1)).await;
     assert_eq!(node.file(&id).await.bytes().await.unwrap(), data);
 }
@@ -400,11 +408,11 @@ async fn a_delayed_failure_report_does_not_cancel_a_newer_clone() {
 #[tokio::test]
 async fn a_delayed_reservation_does_not_disturb_a_clone() {
     let (id, data) = (material(3), bytes(6 * RANGE, 3));
-    let (real, _holder, node) = four_ranges_have_come(&id, &data).await;
+    let (real, _proxy, node) = stalled_clone(&id, &data).await;
     let late = node.reserve(&reserve(&id, data.len() as u64)).await;
     assert_eq!(late.status(), StatusCode::CONFLICT);
     assert_eq!(crate::support::code(late).await, "stale_generation");
-    node.coordinator.seen().orders = vec![copy(&id, 1, &data, &[&real.url])];
+    node.coordinator.seen().orders = vec![clone_order(&id, 1, &data, &[&real.url])];
     node.coordinator.wait_for_report(&id, is_verified(1)).await;
     assert!(node.file(&id).await.bytes().await.unwrap() == data);
 }
@@ -417,7 +425,7 @@ async fn a_clone_waits_for_its_only_source_to_repair_its_hash_tree() {
     assert!(real.file(&id).await.bytes().await.unwrap() == data);
     flip(&real.path(&id, "leaves"), 1000);
     let node = TestNode::start().await;
-    node.coordinator.order(copy(&id, 1, &data, &[&real.url]));
+    node.coordinator.order(clone_order(&id, 1, &data, &[&real.url]));
     node.coordinator.wait_for_report(&id, is_verified(1)).await;
     assert!(node.file(&id).await.bytes().await.unwrap() == data);
 }

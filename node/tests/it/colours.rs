@@ -1,6 +1,6 @@
 //! Serving ICC profiles, and converting colours to sRGB on request.
 
-use crate::pixels::{decoded, get, holding, plain_slide, read, refused, synthetic_slide};
+use crate::pixels::{decoded, get, get_error, node_with, plain_slide, read, synthetic_slide};
 use crate::support::number;
 use microtome_proto::slide::SlideInfo;
 use microtome_slide::Rgb;
@@ -58,12 +58,12 @@ fn with_profile(slide: &[u8], profile: &[u8]) -> Vec<u8> {
     let (fields, next) = file[first + 2..first + 2 + 12 * count + 4].split_at(12 * count);
     let (mut fields, next): (Vec<Vec<u8>>, _) = (fields.chunks(12).map(<[u8]>::to_vec).collect(), next.to_vec());
     let tag = |field: &Vec<u8>| u16::from_le_bytes([field[0], field[1]]);
-    let place = file.len() as u32;
+    let offset = file.len() as u32;
     file.extend(profile);
     file.resize(file.len().next_multiple_of(2), 0);
     let mut field = [ICC_PROFILE.to_le_bytes(), 7_u16.to_le_bytes()].concat();
     field.extend((profile.len() as u32).to_le_bytes());
-    field.extend(place.to_le_bytes());
+    field.extend(offset.to_le_bytes());
     fields.push(field);
     fields.sort_by_key(tag);
     let directory = file.len() as u32;
@@ -79,24 +79,24 @@ fn plain_with(profile: &[u8]) -> Vec<u8> {
 }
 
 /// Whether the images are equal after swapping red and green.
-fn swapped(picture: &Rgb, other: &Rgb) -> bool {
-    let pairs = picture.data.chunks_exact(3).zip(other.data.chunks_exact(3));
+fn swapped(image: &Rgb, other: &Rgb) -> bool {
+    let pairs = image.data.chunks_exact(3).zip(other.data.chunks_exact(3));
     let near = |a: &u8, b: &u8| a.abs_diff(*b) <= 2;
-    (picture.width, picture.height) == (other.width, other.height)
+    (image.width, image.height) == (other.width, other.height)
         && pairs.into_iter().all(|(a, b)| near(&a[0], &b[1]) && near(&a[1], &b[0]) && near(&a[2], &b[2]))
 }
 
 #[tokio::test]
 async fn a_profile_is_described_and_served_unchanged() {
     let profile = swapping_profile();
-    let (node, id) = holding(&plain_with(&profile)).await;
+    let (node, id) = node_with(&plain_with(&profile)).await;
     let info: SlideInfo = get(&node, &format!("/v1/materials/{id}/slide")).await.json().await.unwrap();
     let icc = info.icc.unwrap();
     assert_eq!((icc.size, icc.description.as_deref()), (profile.len() as u64, Some("swapped RG")));
-    let given = get(&node, &icc.url).await;
-    assert_eq!(given.headers()["content-type"], "application/vnd.iccprofile");
-    let etag = given.headers()["etag"].clone();
-    assert!(given.bytes().await.unwrap() == profile);
+    let served = get(&node, &icc.url).await;
+    assert_eq!(served.headers()["content-type"], "application/vnd.iccprofile");
+    let etag = served.headers()["etag"].clone();
+    assert!(served.bytes().await.unwrap() == profile);
     let again = node.request("GET", &icc.url).header(header::IF_NONE_MATCH, etag).send().await.unwrap();
     assert_eq!(again.status(), StatusCode::NOT_MODIFIED);
     let head = node.request("HEAD", &icc.url).send().await.unwrap();
@@ -105,12 +105,12 @@ async fn a_profile_is_described_and_served_unchanged() {
 
 #[tokio::test]
 async fn colours_are_converted_only_on_request() {
-    let (node, id) = holding(&plain_with(&swapping_profile())).await;
+    let (node, id) = node_with(&plain_with(&swapping_profile())).await;
     let slide = read(&plain_slide());
     let png = async |path: &str| {
-        let answer = get(&node, path).await;
-        assert_eq!(answer.status(), StatusCode::OK, "{path}");
-        (answer.headers()["etag"].clone(), decoded(&answer.bytes().await.unwrap()))
+        let response = get(&node, path).await;
+        assert_eq!(response.status(), StatusCode::OK, "{path}");
+        (response.headers()["etag"].clone(), decoded(&response.bytes().await.unwrap()))
     };
     for path in [
         format!("/dzi/{id}_files/9/1_1.png?"),
@@ -118,28 +118,28 @@ async fn colours_are_converted_only_on_request() {
         format!("/iiif/2/{id}/full/full/90/default.png?"),
         format!("/regions/{id}?x=5&y=6&w=120&h=50&format=png&"),
     ] {
-        let (own_tag, own) = png(&path).await;
+        let (original_tag, original) = png(&path).await;
         let (tag, converted) = png(&format!("{path}icc=srgb")).await;
-        assert!(own != converted && swapped(&own, &converted), "{path}");
-        assert_ne!(own_tag, tag, "{path}");
+        assert!(original != converted && swapped(&original, &converted), "{path}");
+        assert_ne!(original_tag, tag, "{path}");
     }
-    let own = png(&format!("/regions/{id}?x=5&y=6&w=120&h=50&format=png")).await.1;
-    assert!(own == slide.region(5, 6, 0, 120, 50).unwrap());
+    let original = png(&format!("/regions/{id}?x=5&y=6&w=120&h=50&format=png")).await.1;
+    assert!(original == slide.region(5, 6, 0, 120, 50).unwrap());
     let raw = get(&node, &format!("/regions/{id}?x=5&y=6&w=120&h=50&format=raw&icc=srgb")).await.bytes().await.unwrap();
-    assert!(swapped(&own, &Rgb { width: 120, height: 50, data: raw.to_vec() }));
+    assert!(swapped(&original, &Rgb { width: 120, height: 50, data: raw.to_vec() }));
 }
 
 /// Native tiles have the scanner's colours, so converted tiles must be rendered.
 #[tokio::test]
 async fn converted_tiles_are_rendered_and_others_stay_native() {
-    let (node, id) = holding(&with_profile(synthetic_slide(), &swapping_profile())).await;
-    let (plain, plain_id) = holding(synthetic_slide()).await;
+    let (node, id) = node_with(&with_profile(synthetic_slide(), &swapping_profile())).await;
+    let (plain, plain_id) = node_with(synthetic_slide()).await;
     let side = read(synthetic_slide()).levels()[0].tile_width;
     let iiif = format!("/iiif/3/ID/0,0,{side},{side}/max/0/default.jpg");
     for address in ["/tiles/ID/0/0_0.jpg", "/dzi/ID_files/11/0_0.jpg", &iiif] {
-        for (query, made) in [("", "native"), ("?icc=srgb", "rendered")] {
+        for (query, kind) in [("", "native"), ("?icc=srgb", "rendered")] {
             let path = format!("{}{query}", address.replace("ID", id.as_str()));
-            assert_eq!(get(&node, &path).await.headers()["microtome-tile"], made, "{path}");
+            assert_eq!(get(&node, &path).await.headers()["microtome-tile"], kind, "{path}");
             // A slide without a profile is not converted.
             let path = format!("{}{query}", address.replace("ID", plain_id.as_str()));
             assert_eq!(get(&plain, &path).await.headers()["microtome-tile"], "native", "{path}");
@@ -148,23 +148,23 @@ async fn converted_tiles_are_rendered_and_others_stay_native() {
     // The profile applies to the thumbnail. The label and macro images come from another camera.
     for (name, converted) in [("thumbnail", true), ("label", false), ("macro", false)] {
         let path = format!("/v1/materials/{id}/associated/{name}.png");
-        let own = get(&node, &path).await.bytes().await.unwrap();
+        let original = get(&node, &path).await.bytes().await.unwrap();
         let other = get(&node, &format!("{path}?icc=srgb")).await.bytes().await.unwrap();
-        assert_eq!(own != other, converted, "{name}");
+        assert_eq!(original != other, converted, "{name}");
     }
     let info: SlideInfo = get(&plain, &format!("/v1/materials/{plain_id}/slide")).await.json().await.unwrap();
     assert_eq!(info.icc, None);
-    let missing = refused(&plain, &format!("/v1/materials/{plain_id}/icc")).await;
+    let missing = get_error(&plain, &format!("/v1/materials/{plain_id}/icc")).await;
     assert_eq!(missing, (404, "no_icc_profile".to_owned()));
 }
 
 #[tokio::test]
 async fn an_invalid_profile_is_served_but_not_used_for_conversion() {
-    let (node, id) = holding(&plain_with(b"this is no profile at all")).await;
+    let (node, id) = node_with(&plain_with(b"this is no profile at all")).await;
     let info: SlideInfo = get(&node, &format!("/v1/materials/{id}/slide")).await.json().await.unwrap();
     assert_eq!(info.icc.map(|icc| (icc.size, icc.description)), Some((25, None)));
-    let given = get(&node, &format!("/v1/materials/{id}/icc")).await.bytes().await.unwrap();
-    assert_eq!(&given[..], b"this is no profile at all");
+    let served = get(&node, &format!("/v1/materials/{id}/icc")).await.bytes().await.unwrap();
+    assert_eq!(&served[..], b"this is no profile at all");
     for path in [
         format!("/tiles/{id}/0/0_0.jpg"),
         format!("/dzi/{id}_files/9/1_1.jpg"),
@@ -173,7 +173,7 @@ async fn an_invalid_profile_is_served_but_not_used_for_conversion() {
     ] {
         let query = if path.starts_with("/regions") { "?w=5&h=5" } else { "?" };
         let wanted = format!("{path}{query}&icc=srgb");
-        assert_eq!(refused(&node, &wanted).await, (422, "bad_icc_profile".to_owned()), "{wanted}");
+        assert_eq!(get_error(&node, &wanted).await, (422, "bad_icc_profile".to_owned()), "{wanted}");
         assert_eq!(get(&node, &format!("{path}{query}")).await.status(), StatusCode::OK, "{path}");
     }
     // A profile that extends beyond the end of the file counts as slide damage.
@@ -181,7 +181,7 @@ async fn an_invalid_profile_is_served_but_not_used_for_conversion() {
     let cut = file.len() - 2;
     let at = file.windows(2).rposition(|pair| pair == ICC_PROFILE.to_le_bytes()).unwrap();
     file[at + 8..at + 12].copy_from_slice(&(cut as u32).to_le_bytes());
-    let (node, id) = holding(&file).await;
-    assert_eq!(refused(&node, &format!("/v1/materials/{id}/icc")).await.0, 422);
+    let (node, id) = node_with(&file).await;
+    assert_eq!(get_error(&node, &format!("/v1/materials/{id}/icc")).await.0, 422);
     assert_eq!(get(&node, &format!("/v1/materials/{id}/slide")).await.status(), StatusCode::OK);
 }

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 const GROUP: usize = 16 << 10;
 
-async fn announced(node: &TestNode, id: &MaterialId) {
+async fn reserve_deferred(node: &TestNode, id: &MaterialId) {
     assert_eq!(node.reserve(&reserve(id, SIZE_DEFERRED)).await.status(), StatusCode::NO_CONTENT);
 }
 
@@ -24,9 +24,9 @@ async fn announced(node: &TestNode, id: &MaterialId) {
 async fn the_length_may_come_with_the_last_bytes_or_after_them() {
     let node = TestNode::start().await;
     let lens = [0, 1, GROUP - 1, GROUP, GROUP + 1, 3 * GROUP, 16 << 20, (16 << 20) + 5, (65 << 20) + 9];
-    for (number_of, len) in lens.into_iter().enumerate() {
-        let (id, data) = (material(number_of as u32), bytes(len, number_of as u64));
-        announced(&node, &id).await;
+    for (index, len) in lens.into_iter().enumerate() {
+        let (id, data) = (material(index as u32), bytes(len, index as u64));
+        reserve_deferred(&node, &id).await;
         let first = len - len / 3;
         let patched = node.patch(&id, 0, data[..first].to_vec()).send().await.unwrap();
         assert_eq!(number(&patched, "upload-offset"), first as u64);
@@ -34,7 +34,7 @@ async fn the_length_may_come_with_the_last_bytes_or_after_them() {
         assert_eq!((number(&head, "upload-offset"), number(&head, "upload-defer-length")), (first as u64, 1));
         assert!(!head.headers().contains_key("upload-length"));
 
-        let at = if number_of % 2 == 0 {
+        let at = if index % 2 == 0 {
             first
         } else {
             node.patch(&id, first as u64, data[first..].to_vec()).send().await.unwrap();
@@ -51,10 +51,10 @@ async fn the_length_may_come_with_the_last_bytes_or_after_them() {
             assert!(node.file(&id).await.bytes().await.unwrap() == data, "{len}");
         }
     }
-    let promised = node
-        .coordinator
-        .wait("all reservations to be released", |seen| seen.last_beat.as_ref().is_some_and(|beat| beat.report.disk_promised == 0));
-    promised.await;
+    let released = node.coordinator.wait("all reservations to be released", |seen| {
+        seen.last_heartbeat.as_ref().is_some_and(|beat| beat.report.disk_promised == 0)
+    });
+    released.await;
 }
 
 /// Space is reserved as data arrives, and released when data is discarded.
@@ -66,10 +66,10 @@ async fn space_is_reserved_only_for_received_data() {
     let mut config = config(folder.path(), coordinator.url());
     config.reserve_bytes = Some(8 << 20);
     let node = TestNode::start_with(config, Arc::clone(&folder), Arc::clone(&coordinator)).await;
-    coordinator.wait_for_beats(1).await;
+    coordinator.wait_for_heartbeats(1).await;
     let (id, idle, data) = (material(1), material(2), bytes(70 << 20, 1));
     for id in [&idle, &id] {
-        announced(&node, id).await;
+        reserve_deferred(&node, id).await;
         node.patch(id, 0, data[..1].to_vec()).send().await.unwrap();
     }
     let right = format!("blake3 {}", STANDARD.encode(blake3::hash(&data[1..]).as_bytes()));
@@ -78,10 +78,11 @@ async fn space_is_reserved_only_for_received_data() {
         let sent = node.patch(&id, 1, data[1..].to_vec()).header("upload-checksum", checksum).send().await.unwrap();
         assert_eq!(sent.status().as_u16(), status);
         node.head(&id).await;
-        let beats = coordinator.beats() + 1;
+        let beats = coordinator.heartbeats() + 1;
         coordinator
             .wait("no reservation", |seen| {
-                seen.beats > beats && seen.last_beat.as_ref().is_some_and(|beat| beat.report.disk_promised == 0)
+                seen.heartbeats > beats
+                    && seen.last_heartbeat.as_ref().is_some_and(|beat| beat.report.disk_promised == 0)
             })
             .await;
     }
@@ -97,12 +98,12 @@ async fn space_is_reserved_only_for_received_data() {
 async fn the_length_can_be_set_only_once() {
     let node = TestNode::start().await;
     let (id, data) = (material(1), bytes(100_000, 1));
-    announced(&node, &id).await;
+    reserve_deferred(&node, &id).await;
     node.patch(&id, 0, data[..50_000].to_vec()).send().await.unwrap();
     let with = |node: &TestNode, length: u64| node.patch(&id, 50_000, "").header("upload-length", length).send();
     for (length, status) in [(49_999, 400), (MATERIAL_SIZE_MAX + 1, 413), (MATERIAL_SIZE_MAX, 507)] {
-        let refused = with(&node, length).await.unwrap();
-        assert_eq!(refused.status().as_u16(), status, "{length}");
+        let rejected = with(&node, length).await.unwrap();
+        assert_eq!(rejected.status().as_u16(), status, "{length}");
         assert_eq!(number(&node.head(&id).await, "upload-defer-length"), 1);
     }
     let elsewhere = node.patch(&id, 49_000, "").header("upload-length", 100_000).send().await.unwrap();
@@ -111,7 +112,7 @@ async fn the_length_can_be_set_only_once() {
     let (folder, coordinator) = node.stop().await;
     let node = TestNode::start_on(folder, coordinator).await;
     assert_eq!(number(&node.head(&id).await, "upload-length"), 100_000);
-    announced(&node, &id).await;
+    reserve_deferred(&node, &id).await;
     assert_eq!(with(&node, 100_001).await.unwrap().status(), StatusCode::BAD_REQUEST);
     assert_eq!(node.patch(&id, 50_000, vec![0; 50_001]).send().await.unwrap().status(), StatusCode::PAYLOAD_TOO_LARGE);
     let last = node.patch(&id, 50_000, data[50_000..].to_vec()).header("upload-length", 100_000).send().await.unwrap();

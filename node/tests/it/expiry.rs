@@ -17,14 +17,14 @@ async fn an_idle_upload_expires_and_releases_its_space() {
     let mut config = config(folder.path(), coordinator.url());
     config.uploads_expire_after = Some(Duration::from_secs(1));
     let node = TestNode::start_with(config, folder, coordinator).await;
-    node.coordinator.wait_for_beats(1).await;
-    let (left, whole) = (material(1), material(2));
+    node.coordinator.wait_for_heartbeats(1).await;
+    let (abandoned, whole) = (material(1), material(2));
     let data = bytes(SIZE as usize, 1);
-    let reserved = node.reserve(&reserve(&left, SIZE)).await;
+    let reserved = node.reserve(&reserve(&abandoned, SIZE)).await;
     assert!(reserved.headers().contains_key("upload-expires"));
-    let patched = node.patch(&left, 0, data[..1_000_000].to_vec()).send().await.unwrap();
+    let patched = node.patch(&abandoned, 0, data[..1_000_000].to_vec()).send().await.unwrap();
     assert!(patched.headers()["upload-expires"].to_str().unwrap().ends_with(" GMT"));
-    assert!(node.head(&left).await.headers().contains_key("upload-expires"));
+    assert!(node.head(&abandoned).await.headers().contains_key("upload-expires"));
     node.put(&whole, &data).await;
     assert!(!node.head(&whole).await.headers().contains_key("upload-expires"));
 
@@ -36,12 +36,14 @@ async fn an_idle_upload_expires_and_releases_its_space() {
         }
         _ => false,
     };
-    node.coordinator.wait_for_report(&left, is_failed).await;
+    node.coordinator.wait_for_report(&abandoned, is_failed).await;
     node.coordinator
-        .wait("the space to be released", |seen| seen.last_beat.as_ref().is_some_and(|beat| beat.report.disk_promised == 0))
+        .wait("the space to be released", |seen| {
+            seen.last_heartbeat.as_ref().is_some_and(|beat| beat.report.disk_promised == 0)
+        })
         .await;
-    assert!(!node.folder.path().join("incoming").join(left.as_str()).exists());
-    assert_eq!(node.patch(&left, 1_000_000, "late").send().await.unwrap().status(), StatusCode::NOT_FOUND);
+    assert!(!node.folder.path().join("incoming").join(abandoned.as_str()).exists());
+    assert_eq!(node.patch(&abandoned, 1_000_000, "late").send().await.unwrap().status(), StatusCode::NOT_FOUND);
     assert_eq!(node.file(&whole).await.bytes().await.unwrap(), data);
 }
 

@@ -2,23 +2,23 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr)]
 
-#[allow(dead_code)]
-mod drawn;
 mod support;
+#[allow(dead_code)]
+mod tiff_builder;
 
-mod checked;
 mod checksums;
 mod clones;
 mod colours;
+mod concatenation;
 mod deferred;
 mod expiry;
 mod full_disk;
 mod iiif;
-mod joins;
-mod mending;
 mod pixels;
+mod read_activity;
 mod reads;
-mod reads_told;
+mod repair;
 mod runs;
-mod starts;
+mod startup;
+mod upload_checks;
 mod uploads;

@@ -1,7 +1,7 @@
 //! Tiles, Deep Zoom, regions and slide metadata over HTTP.
 
-use crate::drawn;
 use crate::support::{FakeCoordinator, TestNode, bytes, code, material, number};
+use crate::tiff_builder;
 use microtome_proto::{MaterialId, slide::SlideInfo};
 use microtome_slide::{Rgb, Slide, synthetic};
 use reqwest::{Response, StatusCode, header};
@@ -27,11 +27,11 @@ pub(crate) fn read(slide: &[u8]) -> Slide {
 
 /// An uncompressed slide: none of its tiles can be passed through.
 pub(crate) fn plain_slide() -> Vec<u8> {
-    drawn::tiff(&[(300, 200), (150, 100)], |x, y| [(x / 2) as u8, y as u8, 99])
+    tiff_builder::tiff(&[(300, 200), (150, 100)], |x, y| [(x / 2) as u8, y as u8, 99])
 }
 
 /// A node that holds `slide`.
-pub(crate) async fn holding(slide: &[u8]) -> (TestNode, MaterialId) {
+pub(crate) async fn node_with(slide: &[u8]) -> (TestNode, MaterialId) {
     let (node, id) = (TestNode::start().await, material(1));
     node.put(&id, slide).await;
     (node, id)
@@ -41,7 +41,7 @@ pub(crate) async fn get(node: &TestNode, path: &str) -> Response {
     node.request("GET", path).send().await.unwrap()
 }
 
-pub(crate) async fn refused(node: &TestNode, path: &str) -> (u16, String) {
+pub(crate) async fn get_error(node: &TestNode, path: &str) -> (u16, String) {
     let response = get(node, path).await;
     assert_eq!(response.headers()[header::CACHE_CONTROL], "no-store", "{path}");
     assert_eq!(response.headers()[header::CONTENT_TYPE], "application/problem+json", "{path}");
@@ -54,7 +54,7 @@ pub(crate) fn decoded(png: &[u8]) -> Rgb {
 }
 
 /// A counter in the metrics.
-pub(crate) async fn counted(node: &TestNode, name: &str) -> u64 {
+pub(crate) async fn counter(node: &TestNode, name: &str) -> u64 {
     metric(node, &format!("{name}_total")).await
 }
 
@@ -66,18 +66,18 @@ async fn metric(node: &TestNode, name: &str) -> u64 {
 
 #[tokio::test]
 async fn the_metrics_count_open_slides() {
-    let (node, id) = holding(synthetic_slide()).await;
+    let (node, id) = node_with(synthetic_slide()).await;
     assert_eq!(metric(&node, "slides_open").await, 0);
     assert_eq!(get(&node, &format!("/v1/materials/{id}/slide")).await.status(), StatusCode::OK);
     assert_eq!(metric(&node, "slides_open").await, 1);
-    let (node, id) = holding(b"no slide, but a text").await;
+    let (node, id) = node_with(b"no slide, but a text").await;
     assert_ne!(get(&node, &format!("/v1/materials/{id}/slide")).await.status(), StatusCode::OK);
     assert_eq!(metric(&node, "slides_open").await, 0, "a cached failure does not count as an open slide");
 }
 
 #[tokio::test]
 async fn a_native_tile_is_the_files_own_bytes() {
-    let (node, id) = holding(synthetic_slide()).await;
+    let (node, id) = node_with(synthetic_slide()).await;
     let slide = read(synthetic_slide());
     for (level, shape) in slide.levels().iter().enumerate() {
         for (column, row) in [(0, 0), (shape.columns - 1, 0), (shape.columns - 1, shape.rows - 1)] {
@@ -104,7 +104,7 @@ async fn a_native_tile_is_the_files_own_bytes() {
 
 #[tokio::test]
 async fn tiles_support_if_none_match_and_head() {
-    let (node, id) = holding(synthetic_slide()).await;
+    let (node, id) = node_with(synthetic_slide()).await;
     let path = format!("/tiles/{id}/0/1_1.jpg");
     let etag = get(&node, &path).await.headers()["etag"].to_str().unwrap().to_owned();
     for known in [etag.clone(), format!("W/{etag}"), format!("\"other\", {etag}"), "*".to_owned()] {
@@ -125,9 +125,9 @@ async fn tiles_support_if_none_match_and_head() {
 
 #[tokio::test]
 async fn out_of_range_requests_are_distinguished_from_malformed_ones() {
-    let (node, id) = holding(synthetic_slide()).await;
+    let (node, id) = node_with(synthetic_slide()).await;
     let outside = (404, "outside_slide".to_owned());
-    let nonsense = (400, "bad_request".to_owned());
+    let malformed = (400, "bad_request".to_owned());
     let columns = read(synthetic_slide()).levels()[0].columns;
     for path in [
         format!("/tiles/{id}/0/{columns}_0.jpg"),
@@ -138,7 +138,7 @@ async fn out_of_range_requests_are_distinguished_from_malformed_ones() {
         format!("/regions/{id}?level=9&x=0&y=0&w=1&h=1"),
         format!("/v1/materials/{id}/associated/portrait"),
     ] {
-        assert_eq!(refused(&node, &path).await, outside, "{path}");
+        assert_eq!(get_error(&node, &path).await, outside, "{path}");
     }
     for path in [
         format!("/tiles/{id}/0/-1_0.jpg"),
@@ -157,16 +157,16 @@ async fn out_of_range_requests_are_distinguished_from_malformed_ones() {
         format!("/regions/{id}?w=5&h=5&x=0.5"),
         format!("/regions/{id}?w=5&h=5&format=bmp"),
     ] {
-        assert_eq!(refused(&node, &path).await, nonsense, "{path}");
+        assert_eq!(get_error(&node, &path).await, malformed, "{path}");
     }
-    assert_eq!(refused(&node, &format!("/dzi/{id}.xml")).await, (404, "not_found".to_owned()));
-    assert_eq!(refused(&node, &format!("/regions/{id}?w=10000&h=10000")).await, (413, "too_large".to_owned()));
-    assert_eq!(refused(&node, &format!("/regions/{id}?w=70000&h=9")).await, (413, "too_large".to_owned()));
+    assert_eq!(get_error(&node, &format!("/dzi/{id}.xml")).await, (404, "not_found".to_owned()));
+    assert_eq!(get_error(&node, &format!("/regions/{id}?w=10000&h=10000")).await, (413, "too_large".to_owned()));
+    assert_eq!(get_error(&node, &format!("/regions/{id}?w=70000&h=9")).await, (413, "too_large".to_owned()));
 }
 
 #[tokio::test]
 async fn concurrent_requests_render_a_tile_once() {
-    let (node, id) = holding(&plain_slide()).await;
+    let (node, id) = node_with(&plain_slide()).await;
     let path = format!("/tiles/{id}/0/1_2.jpg");
     let tiles = (0..32).map(|_| get(&node, &path));
     let tiles = futures_util::future::join_all(tiles).await;
@@ -179,27 +179,27 @@ async fn concurrent_requests_render_a_tile_once() {
     let slide = read(&plain_slide());
     let expected = microtome_slide::encode::jpeg(&slide.tile(0, 1, 2).unwrap(), 85).unwrap();
     assert!(first.unwrap() == expected);
-    assert_eq!(counted(&node, "pictures_drawn").await, 1);
-    assert_eq!(counted(&node, "tiles_native").await, 0);
+    assert_eq!(counter(&node, "pictures_drawn").await, 1);
+    assert_eq!(counter(&node, "tiles_native").await, 0);
 }
 
 #[tokio::test]
 async fn small_regions_are_cached_but_large_or_raw_ones_are_not() {
-    let (node, id) = holding(synthetic_slide()).await;
-    let ask = async |query: &str| get(&node, &format!("/regions/{id}?x=3&y=4&{query}")).await.bytes().await.unwrap();
+    let (node, id) = node_with(synthetic_slide()).await;
+    let fetch = async |query: &str| get(&node, &format!("/regions/{id}?x=3&y=4&{query}")).await.bytes().await.unwrap();
     for query in ["w=100&h=90", "w=100&h=90&format=png"] {
-        assert_eq!(ask(query).await, ask(query).await);
+        assert_eq!(fetch(query).await, fetch(query).await);
     }
-    assert_eq!((counted(&node, "pictures_drawn").await, counted(&node, "regions_cut").await), (2, 0));
+    assert_eq!((counter(&node, "pictures_drawn").await, counter(&node, "regions_cut").await), (2, 0));
     for query in ["w=100&h=90&format=raw", "w=1100&h=1000"] {
-        assert_eq!(ask(query).await, ask(query).await);
+        assert_eq!(fetch(query).await, fetch(query).await);
     }
-    assert_eq!((counted(&node, "pictures_drawn").await, counted(&node, "regions_cut").await), (2, 4));
+    assert_eq!((counter(&node, "pictures_drawn").await, counter(&node, "regions_cut").await), (2, 4));
 }
 
 #[tokio::test]
 async fn slide_info_lists_levels_and_associated_images() {
-    let (node, id) = holding(synthetic_slide()).await;
+    let (node, id) = node_with(synthetic_slide()).await;
     let info: SlideInfo = get(&node, &format!("/v1/materials/{id}/slide")).await.json().await.unwrap();
     let tiles: SlideInfo = get(&node, &format!("/tiles/{id}/tiles.json")).await.json().await.unwrap();
     assert_eq!(info, tiles);
@@ -226,7 +226,7 @@ async fn slide_info_lists_levels_and_associated_images() {
 
 #[tokio::test]
 async fn deep_zoom_passes_whole_tiles_through_and_renders_the_rest() {
-    let (node, id) = holding(synthetic_slide()).await;
+    let (node, id) = node_with(synthetic_slide()).await;
     let info: SlideInfo = get(&node, &format!("/tiles/{id}/tiles.json")).await.json().await.unwrap();
     let side = info.levels[0].tile_width;
     let descriptor = get(&node, &info.deep_zoom).await;
@@ -271,7 +271,7 @@ async fn deep_zoom_passes_whole_tiles_through_and_renders_the_rest() {
 
 #[tokio::test]
 async fn regions_are_the_slides_pixels() {
-    let (node, id) = holding(synthetic_slide()).await;
+    let (node, id) = node_with(synthetic_slide()).await;
     let slide = read(synthetic_slide());
     for (x, y, level, width, height) in
         [(0, 0, 0, 300, 200), (777, 333, 0, 241, 99), (400, 400, 1, 100, 80), (-50, 1000, 0, 200, 200)]
@@ -305,22 +305,22 @@ async fn regions_are_the_slides_pixels() {
 
 #[tokio::test]
 async fn the_fast_path_responds_exactly_like_the_router() {
-    let (node, id) = holding(synthetic_slide()).await;
+    let (node, id) = node_with(synthetic_slide()).await;
     for path in [format!("/tiles/{id}/0/1_1.jpg"), format!("/dzi/{id}_files/11/1_1.jpg")] {
         let first = get(&node, &path).await.bytes().await.unwrap();
-        let before = counted(&node, "tiles_at_hand").await;
-        let at_hand = get(&node, &path).await;
-        assert_eq!(counted(&node, "tiles_at_hand").await, before + 1, "{path}");
+        let before = counter(&node, "tiles_at_hand").await;
+        let fast = get(&node, &path).await;
+        assert_eq!(counter(&node, "tiles_at_hand").await, before + 1, "{path}");
         // HEAD goes through the router.
-        let mut heads = [node.request("HEAD", &path).send().await.unwrap(), at_hand];
-        let [routed, own] = heads.each_mut().map(|answer| {
-            let mut headers = answer.headers().clone();
+        let mut heads = [node.request("HEAD", &path).send().await.unwrap(), fast];
+        let [routed, own] = heads.each_mut().map(|response| {
+            let mut headers = response.headers().clone();
             headers.remove(header::DATE);
             headers
         });
         assert_eq!(routed, own, "{path}");
-        let [_, at_hand] = heads;
-        assert_eq!(at_hand.bytes().await.unwrap(), first, "{path}");
+        let [_, fast] = heads;
+        assert_eq!(fast.bytes().await.unwrap(), first, "{path}");
         let known = node.request("GET", &path).header(header::IF_NONE_MATCH, &own[header::ETAG]).send().await.unwrap();
         assert_eq!(known.status(), StatusCode::NOT_MODIFIED, "{path}");
     }
@@ -329,7 +329,7 @@ async fn the_fast_path_responds_exactly_like_the_router() {
 #[tokio::test]
 async fn a_file_that_is_not_a_slide_can_be_downloaded_but_not_viewed() {
     let junk = bytes(70_000, 3);
-    let (node, id) = holding(&junk).await;
+    let (node, id) = node_with(&junk).await;
     for path in [
         format!("/tiles/{id}/0/0_0.jpg"),
         format!("/tiles/{id}/tiles.json"),
@@ -342,7 +342,7 @@ async fn a_file_that_is_not_a_slide_can_be_downloaded_but_not_viewed() {
         format!("/iiif/2/{id}/full/full/0/default.jpg"),
         format!("/v1/materials/{id}/icc"),
     ] {
-        assert_eq!(refused(&node, &path).await, (422, "not_a_slide".to_owned()), "{path}");
+        assert_eq!(get_error(&node, &path).await, (422, "not_a_slide".to_owned()), "{path}");
     }
     assert!(node.file(&id).await.bytes().await.unwrap() == junk);
 }
@@ -351,8 +351,8 @@ async fn a_file_that_is_not_a_slide_can_be_downloaded_but_not_viewed() {
 async fn a_truncated_slide_is_reported_as_invalid() {
     let slide = plain_slide();
     for len in [3, 8, 9, slide.len() / 2, slide.len() - 5] {
-        let (node, id) = holding(&slide[..len]).await;
-        let (status, code) = refused(&node, &format!("/tiles/{id}/1/0_0.jpg")).await;
+        let (node, id) = node_with(&slide[..len]).await;
+        let (status, code) = get_error(&node, &format!("/tiles/{id}/1/0_0.jpg")).await;
         assert!(status == 422 && ["damaged_slide", "not_a_slide"].contains(&code.as_str()), "{len}: {status} {code}");
     }
 }
@@ -361,13 +361,13 @@ async fn a_truncated_slide_is_reported_as_invalid() {
 async fn requests_for_remote_materials_are_redirected() {
     let node = TestNode::start().await;
     let id = material(7);
-    assert_eq!(refused(&node, &format!("/tiles/{id}/0/0_0.jpg")).await.0, 404);
-    let there = material(8);
-    node.coordinator.locate(&there, &["http://127.0.0.1:9"]);
+    assert_eq!(get_error(&node, &format!("/tiles/{id}/0/0_0.jpg")).await.0, 404);
+    let remote = material(8);
+    node.coordinator.locate(&remote, &["http://127.0.0.1:9"]);
     for path in [
-        format!("/tiles/{there}/0/1_2.jpg?token=x"),
-        format!("/dzi/{there}.dzi?overlap=1"),
-        format!("/regions/{there}?w=1&h=2"),
+        format!("/tiles/{remote}/0/1_2.jpg?token=x"),
+        format!("/dzi/{remote}.dzi?overlap=1"),
+        format!("/regions/{remote}?w=1&h=2"),
     ] {
         let redirect = get(&node, &path).await;
         assert_eq!(redirect.status(), StatusCode::TEMPORARY_REDIRECT);
@@ -377,7 +377,7 @@ async fn requests_for_remote_materials_are_redirected() {
 
 #[tokio::test]
 async fn a_damaged_tile_is_never_served() {
-    let (node, id) = holding(&plain_slide()).await;
+    let (node, id) = node_with(&plain_slide()).await;
     // This offset is in the tile at column 3, row 1, far from the data needed to open the slide.
     let file = node.folder.path().join("materials").join(id.as_str()).join("file");
     std::fs::File::options().write(true).open(file).unwrap().write_all_at(b"\x42", 100_000).unwrap();
@@ -385,7 +385,7 @@ async fn a_damaged_tile_is_never_served() {
     let (folder, _) = node.stop().await;
     let node = TestNode::start_on(folder, FakeCoordinator::start().await).await;
     let path = format!("/tiles/{id}/0/3_1.jpg");
-    let (status, code) = refused(&node, &path).await;
+    let (status, code) = get_error(&node, &path).await;
     assert!((status, code.as_str()) == (503, "unavailable"), "{status} {code}");
     assert_eq!(get(&node, &format!("/tiles/{id}/1/0_0.jpg")).await.status(), StatusCode::OK);
 
@@ -393,20 +393,20 @@ async fn a_damaged_tile_is_never_served() {
     // The previous location stays cached for a moment.
     let located = async {
         loop {
-            let answer = get(&node, &path).await;
-            if answer.status() == StatusCode::TEMPORARY_REDIRECT {
-                return answer;
+            let response = get(&node, &path).await;
+            if response.status() == StatusCode::TEMPORARY_REDIRECT {
+                return response;
             }
             tokio::task::yield_now().await;
         }
     };
-    let answer = tokio::time::timeout(crate::support::HANGS_AFTER, located).await.unwrap();
-    assert_eq!(answer.headers()["location"], format!("http://127.0.0.1:9{path}"));
+    let response = tokio::time::timeout(crate::support::TEST_TIMEOUT, located).await.unwrap();
+    assert_eq!(response.headers()["location"], format!("http://127.0.0.1:9{path}"));
 }
 
 #[tokio::test]
 async fn a_deleted_replica_serves_no_tiles() {
-    let (node, id) = holding(synthetic_slide()).await;
+    let (node, id) = node_with(synthetic_slide()).await;
     let path = format!("/tiles/{id}/0/0_0.jpg");
     // Repeat, so that the connection threads cache the slide.
     for _ in 0..4 {

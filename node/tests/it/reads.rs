@@ -1,6 +1,6 @@
 //! Downloads: ranges, preconditions and verification.
 
-use crate::support::{Seen, TestNode, bytes, code, flip, hash, material, number};
+use crate::support::{FakeCoordinatorState, TestNode, bytes, code, flip, hash, material, number};
 use microtome_proto::MaterialId;
 use reqwest::{RequestBuilder, Response, StatusCode, header};
 use std::{fs, sync::Arc};
@@ -131,7 +131,8 @@ async fn a_damaged_hash_tree_blocks_unverifiable_reads_and_is_rebuilt_from_an_in
     assert_eq!(code(get(&node, &id, "bytes=16777216-").send().await.unwrap()).await, "unavailable");
 
     // The leaves are rebuilt from the file, and the spine from the leaves.
-    let is_damaged = |seen: &Seen| seen.last_beat.as_ref().is_some_and(|beat| !beat.damaged.is_empty());
+    let is_damaged =
+        |seen: &FakeCoordinatorState| seen.last_heartbeat.as_ref().is_some_and(|beat| !beat.damaged.is_empty());
     node.coordinator.wait("a damaged replica", is_damaged).await;
     flip(&file("file"), 17 * MIB as u64 - 1);
     node.coordinator.wait("an intact replica", |seen| !is_damaged(seen)).await;

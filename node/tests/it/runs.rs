@@ -1,9 +1,9 @@
 //! Runs as the coordinator sees them.
 
-use crate::support::{FakeCoordinator, TestNode, bytes, coordinator::Seen, material, runs::tissue};
+use crate::support::{FakeCoordinator, TestNode, bytes, coordinator::FakeCoordinatorState, material, runs::tissue};
 use microtome_proto::{
     Code, Generation, MaterialId, RunId,
-    internal::{Order, Particulars, RunReport},
+    internal::{Order, RunDetails, RunReport},
 };
 use microtome_slide::synthetic;
 use std::sync::OnceLock;
@@ -19,7 +19,7 @@ fn slide() -> &'static (Vec<u8>, f64) {
     })
 }
 
-async fn holding(data: &[u8]) -> (TestNode, MaterialId) {
+async fn node_with(data: &[u8]) -> (TestNode, MaterialId) {
     let (node, id) = (TestNode::start().await, material(1));
     node.put(&id, data).await;
     (node, id)
@@ -29,18 +29,18 @@ fn is_done(report: &RunReport) -> bool {
     matches!(report, RunReport::Done { .. })
 }
 
-fn nothing_under_way(node: &TestNode) -> bool {
+fn has_no_runs(node: &TestNode) -> bool {
     nothing_runs(&node.coordinator.seen())
 }
 
-fn nothing_runs(seen: &Seen) -> bool {
-    seen.last_beat.as_ref().is_some_and(|beat| beat.runs.is_empty())
+fn nothing_runs(seen: &FakeCoordinatorState) -> bool {
+    seen.last_heartbeat.as_ref().is_some_and(|beat| beat.runs.is_empty())
 }
 
 #[tokio::test]
 async fn tissue_is_found_and_its_outputs_are_materials() {
     let (data, truth) = slide();
-    let (node, id) = holding(data).await;
+    let (node, id) = node_with(data).await;
     node.coordinator.order(tissue(1, 5, &[&id]));
     let report = node.coordinator.run_report("the end", is_done).await;
     let RunReport::Done { attempt, outputs, result, bytes_moved, .. } = report else { unreachable!() };
@@ -67,7 +67,7 @@ async fn tissue_is_found_and_its_outputs_are_materials() {
         .runs
         .created
         .iter()
-        .map(|(key, wanted, _)| (key.clone(), wanted.clone()))
+        .map(|(key, request, _)| (key.clone(), request.clone()))
         .collect::<Vec<_>>();
     // The keys are unique per attempt and output, and fit in a header.
     let keys: std::collections::BTreeSet<_> = created.iter().map(|(key, _)| key.as_str()).collect();
@@ -78,19 +78,19 @@ async fn tissue_is_found_and_its_outputs_are_materials() {
     assert_eq!((origin.run, origin.attempt), (RunId::from_counter(1), Generation(5)));
 
     // Every heartbeat repeats the order. A finished attempt does not run again and leaves no files.
-    node.coordinator.wait_for_beats(2).await;
-    let is_idle = |seen: &Seen| seen.last_beat.as_ref().is_some_and(|beat| beat.runs.is_empty());
+    node.coordinator.wait_for_heartbeats(2).await;
+    let is_idle = |seen: &FakeCoordinatorState| seen.last_heartbeat.as_ref().is_some_and(|beat| beat.runs.is_empty());
     node.coordinator.wait("the run to be cleaned up", is_idle).await;
-    node.coordinator.wait_for_beats(5).await;
+    node.coordinator.wait_for_heartbeats(5).await;
     let reports = node.coordinator.seen().runs.reports.len();
     assert_eq!(reports, 3, "{:?}", node.coordinator.seen().runs.reports);
-    assert!(nothing_under_way(&node));
+    assert!(has_no_runs(&node));
     assert_eq!(std::fs::read_dir(node.folder.path().join("runs")).unwrap().count(), 0);
 }
 
 #[tokio::test]
 async fn an_attempt_repeated_after_a_restart_publishes_once() {
-    let (node, id) = holding(&slide().0).await;
+    let (node, id) = node_with(&slide().0).await;
     node.coordinator.order(tissue(1, 5, &[&id]));
     let first = node.coordinator.run_report("the end", is_done).await;
     std::fs::create_dir_all(node.folder.path().join("runs/r-1-5/half")).unwrap();
@@ -104,7 +104,7 @@ async fn an_attempt_repeated_after_a_restart_publishes_once() {
 
 #[tokio::test]
 async fn failures_are_reported_with_a_clear_reason() {
-    let (node, id) = holding(&bytes(50_000, 4)).await;
+    let (node, id) = node_with(&bytes(50_000, 4)).await;
     let missing = material(99);
     let run = |number, pipeline: &str, inputs: &[&MaterialId], parameters| Order::Run {
         run: RunId::from_counter(number),
@@ -112,7 +112,7 @@ async fn failures_are_reported_with_a_clear_reason() {
         pipeline: pipeline.to_owned(),
         inputs: inputs.iter().map(|&id| id.clone()).collect(),
         parameters,
-        particulars: Particulars::default(),
+        particulars: RunDetails::default(),
     };
     let none = serde_json::json!({});
     node.coordinator.order(run(1, "tissue", &[&id], none.clone()));
@@ -122,10 +122,10 @@ async fn failures_are_reported_with_a_clear_reason() {
     node.coordinator.order(run(5, "tissue", &[&id], serde_json::json!({"speed": 9})));
     // A report may be sent twice if its response is slow.
     let is_end = |report: &RunReport| matches!(report, RunReport::Failed { .. } | RunReport::Refused { .. });
-    let told = |seen: &Seen, number| {
+    let has_ended = |seen: &FakeCoordinatorState, number| {
         seen.runs.reports.iter().any(|(run, report)| *run == RunId::from_counter(number) && is_end(report))
     };
-    node.coordinator.wait("five reports", |seen| (1..=5).all(|number| told(seen, number))).await;
+    node.coordinator.wait("five reports", |seen| (1..=5).all(|number| has_ended(seen, number))).await;
     let reports = node.coordinator.seen().runs.reports.clone();
     let of = |number| {
         let of_run = |(run, report): &&(RunId, RunReport)| *run == RunId::from_counter(number) && is_end(report);
@@ -143,68 +143,70 @@ async fn failures_are_reported_with_a_clear_reason() {
 
 #[tokio::test]
 async fn a_stale_attempt_ends_quietly() {
-    let (node, id) = holding(&slide().0).await;
-    node.coordinator.seen().runs.refuses = Some(Code::StaleGeneration);
+    let (node, id) = node_with(&slide().0).await;
+    node.coordinator.seen().runs.rejects_reports = Some(Code::StaleGeneration);
     node.coordinator.order(tissue(1, 5, &[&id]));
-    node.coordinator.wait("a report", |seen| seen.runs.refused > 0).await;
-    node.coordinator.wait("the end", |seen| seen.last_beat.as_ref().is_some_and(|beat| beat.runs.is_empty())).await;
-    node.coordinator.wait_for_beats(3).await;
+    node.coordinator.wait("a report", |seen| seen.runs.rejected > 0).await;
+    node.coordinator
+        .wait("the end", |seen| seen.last_heartbeat.as_ref().is_some_and(|beat| beat.runs.is_empty()))
+        .await;
+    node.coordinator.wait_for_heartbeats(3).await;
     let seen = node.coordinator.seen();
-    assert_eq!((seen.runs.refused, seen.runs.created.len(), seen.runs.reports.len()), (1, 0, 0));
+    assert_eq!((seen.runs.rejected, seen.runs.created.len(), seen.runs.reports.len()), (1, 0, 0));
 }
 
 #[tokio::test]
 async fn a_report_waits_for_a_leader_until_the_attempt_is_stopped() {
-    let (node, id) = holding(&slide().0).await;
-    node.coordinator.seen().runs.refuses = Some(Code::NoLeader);
+    let (node, id) = node_with(&slide().0).await;
+    node.coordinator.seen().runs.rejects_reports = Some(Code::NoLeader);
     node.coordinator.order(tissue(1, 5, &[&id]));
-    node.coordinator.wait("two tries", |seen| seen.runs.refused >= 2).await;
-    let beat = |seen: &Seen| seen.last_beat.as_ref().map_or(0, |beat| beat.runs.len());
+    node.coordinator.wait("two tries", |seen| seen.runs.rejected >= 2).await;
+    let beat = |seen: &FakeCoordinatorState| seen.last_heartbeat.as_ref().map_or(0, |beat| beat.runs.len());
     node.coordinator.wait("the run in a heartbeat", |seen| beat(seen) == 1).await;
 
     node.coordinator.seen().orders = vec![Order::Stop { run: RunId::from_counter(1), attempt: Generation(5) }];
     node.coordinator.wait("the end", |seen| beat(seen) == 0).await;
-    node.coordinator.seen().runs.refuses = None;
-    node.coordinator.wait_for_beats(3).await;
+    node.coordinator.seen().runs.rejects_reports = None;
+    node.coordinator.wait_for_heartbeats(3).await;
     assert!(node.coordinator.seen().runs.reports.is_empty());
 
     // A newer attempt of the same run starts normally.
-    node.coordinator.seen().runs.refuses = Some(Code::NoLeader);
-    let refused = node.coordinator.seen().runs.refused;
+    node.coordinator.seen().runs.rejects_reports = Some(Code::NoLeader);
+    let rejected = node.coordinator.seen().runs.rejected;
     node.coordinator.seen().orders = vec![tissue(1, 6, &[&id])];
-    node.coordinator.wait("a try", |seen| seen.runs.refused > refused).await;
-    node.coordinator.seen().runs.refuses = None;
+    node.coordinator.wait("a try", |seen| seen.runs.rejected > rejected).await;
+    node.coordinator.seen().runs.rejects_reports = None;
     node.coordinator.run_report("the end", is_done).await;
 }
 
 #[tokio::test]
 async fn runs_beyond_the_slot_limit_wait_and_appear_in_heartbeats() {
-    let (node, id) = holding(&slide().0).await;
-    node.coordinator.seen().runs.refuses = Some(Code::NoLeader);
+    let (node, id) = node_with(&slide().0).await;
+    node.coordinator.seen().runs.rejects_reports = Some(Code::NoLeader);
     for run in 1..=3 {
         node.coordinator.order(tissue(run, 1, &[&id]));
     }
-    let labels = |seen: &Seen| {
-        let runs = seen.last_beat.iter().flat_map(|beat| &beat.runs);
+    let labels = |seen: &FakeCoordinatorState| {
+        let runs = seen.last_heartbeat.iter().flat_map(|beat| &beat.runs);
         runs.filter(|run| run.progress.label == "waiting for a free slot").count()
     };
     node.coordinator
         .wait("all three in a heartbeat", |seen| {
-            seen.last_beat.as_ref().is_some_and(|beat| beat.runs.len() == 3) && labels(seen) >= 2
+            seen.last_heartbeat.as_ref().is_some_and(|beat| beat.runs.len() == 3) && labels(seen) >= 2
         })
         .await;
-    node.coordinator.seen().runs.refuses = None;
-    let ended = |seen: &Seen| seen.runs.reports.iter().filter(|(_, report)| is_done(report)).count();
+    node.coordinator.seen().runs.rejects_reports = None;
+    let ended = |seen: &FakeCoordinatorState| seen.runs.reports.iter().filter(|(_, report)| is_done(report)).count();
     node.coordinator.wait("all three", |seen| ended(seen) == 3).await;
 }
 
 #[tokio::test]
 async fn a_stopping_node_gives_its_runs_back() {
-    let (node, id) = holding(&slide().0).await;
-    node.coordinator.seen().runs.refuses = Some(Code::NoLeader);
+    let (node, id) = node_with(&slide().0).await;
+    node.coordinator.seen().runs.rejects_reports = Some(Code::NoLeader);
     node.coordinator.order(tissue(1, 5, &[&id]));
-    node.coordinator.wait("a try", |seen| seen.runs.refused >= 1).await;
-    node.coordinator.seen().runs.refuses = None;
+    node.coordinator.wait("a try", |seen| seen.runs.rejected >= 1).await;
+    node.coordinator.seen().runs.rejects_reports = None;
     // The attempt ends with a report whether or not it had started.
     let (_, coordinator): (_, std::sync::Arc<FakeCoordinator>) = node.stop().await;
     let reports = coordinator.seen().runs.reports.clone();
@@ -215,34 +217,38 @@ async fn a_stopping_node_gives_its_runs_back() {
 /// A wrong clock or a missing secret can be transient. Giving up would leave the coordinator waiting for the attempt.
 #[tokio::test]
 async fn a_report_is_retried_after_an_authentication_error() {
-    let (node, id) = holding(&slide().0).await;
-    node.coordinator.seen().runs.refuses = Some(Code::Unauthorized);
+    let (node, id) = node_with(&slide().0).await;
+    node.coordinator.seen().runs.rejects_reports = Some(Code::Unauthorized);
     node.coordinator.order(tissue(1, 5, &[&id]));
-    node.coordinator.wait("a report", |seen| seen.runs.refused > 0).await;
-    node.coordinator.seen().runs.refuses = None;
+    node.coordinator.wait("a report", |seen| seen.runs.rejected > 0).await;
+    node.coordinator.seen().runs.rejects_reports = None;
     node.coordinator.run_report("the end", is_done).await;
 }
 
 /// The stop order was stale, and the run order is repeated.
 #[tokio::test]
 async fn a_stopped_attempt_runs_if_it_is_ordered_again() {
-    let (node, id) = holding(&slide().0).await;
-    node.coordinator.seen().runs.refuses = Some(Code::NoLeader);
+    let (node, id) = node_with(&slide().0).await;
+    node.coordinator.seen().runs.rejects_reports = Some(Code::NoLeader);
     node.coordinator.order(tissue(1, 5, &[&id]));
-    node.coordinator.wait("it runs", |seen| seen.last_beat.as_ref().is_some_and(|beat| !beat.runs.is_empty())).await;
+    node.coordinator
+        .wait("it runs", |seen| seen.last_heartbeat.as_ref().is_some_and(|beat| !beat.runs.is_empty()))
+        .await;
     let stop = Order::Stop { run: RunId::from_counter(1), attempt: Generation(5) };
     node.coordinator.seen().orders = vec![stop];
-    node.coordinator.wait("the end", |seen| seen.last_beat.as_ref().is_some_and(|beat| beat.runs.is_empty())).await;
+    node.coordinator
+        .wait("the end", |seen| seen.last_heartbeat.as_ref().is_some_and(|beat| beat.runs.is_empty()))
+        .await;
     {
         let mut seen = node.coordinator.seen();
-        (seen.orders, seen.runs.refuses) = (vec![tissue(1, 5, &[&id])], None);
+        (seen.orders, seen.runs.rejects_reports) = (vec![tissue(1, 5, &[&id])], None);
     }
     node.coordinator.run_report("the end", is_done).await;
 }
 
 #[tokio::test]
 async fn an_attempt_runs_again_if_its_output_was_deleted() {
-    let (node, id) = holding(&slide().0).await;
+    let (node, id) = node_with(&slide().0).await;
     node.coordinator.seen().runs.gone = 1;
     node.coordinator.order(tissue(1, 5, &[&id]));
     node.coordinator.run_report("the end", is_done).await;
@@ -253,8 +259,8 @@ async fn an_attempt_runs_again_if_its_output_was_deleted() {
 /// An oversized output, for example, would be rejected on any node.
 #[tokio::test]
 async fn a_rejected_output_fails_the_run_with_the_coordinators_message() {
-    let (node, id) = holding(&slide().0).await;
-    node.coordinator.seen().runs.refuses_materials = Some(Code::TooLarge);
+    let (node, id) = node_with(&slide().0).await;
+    node.coordinator.seen().runs.rejects_materials = Some(Code::TooLarge);
     node.coordinator.order(tissue(1, 5, &[&id]));
     let is_failed = |report: &RunReport| matches!(report, RunReport::Failed { .. });
     let RunReport::Failed { attempt, reason, .. } = node.coordinator.run_report("a failure", is_failed).await else {

@@ -1,6 +1,8 @@
 //! Uploads: the tus 1.0.0 protocol and durability.
 
-use crate::support::{HANGS_AFTER, Seen, TestNode, bytes, code, config, hash, material, number, reserve};
+use crate::support::{
+    FakeCoordinatorState, TEST_TIMEOUT, TestNode, bytes, code, config, hash, material, number, reserve,
+};
 use futures_util::StreamExt as _;
 use microtome_proto::{Code, Generation, MaterialId, internal::ReplicaReport, internal::Reserve};
 use reqwest::{Body, StatusCode};
@@ -25,23 +27,23 @@ async fn eventually(what: &str, mut holds: impl AsyncFnMut() -> bool) {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    tokio::time::timeout(HANGS_AFTER, waiting).await.unwrap_or_else(|_| panic!("timed out waiting until {what}"));
+    tokio::time::timeout(TEST_TIMEOUT, waiting).await.unwrap_or_else(|_| panic!("timed out waiting until {what}"));
 }
 
 /// Waits until the file has the given length. Polling with HEAD could stop a writer that stalls for a second and lose
 /// its in-flight data.
-async fn wait_until_written(node: &TestNode, id: &MaterialId, wanted: u64) {
+async fn wait_until_written(node: &TestNode, id: &MaterialId, len: u64) {
     let file = node.folder.path().join("incoming").join(id.as_str()).join("file");
-    eventually("the bytes are written", async || std::fs::metadata(&file).is_ok_and(|file| file.len() >= wanted)).await;
+    eventually("the bytes are written", async || std::fs::metadata(&file).is_ok_and(|file| file.len() >= len)).await;
 }
 
 #[tokio::test]
 async fn a_chunked_upload_becomes_a_verified_replica() {
     let node = TestNode::start().await;
     let (id, data) = (material(1), bytes(5 * MIB + 12_345, 1));
-    let wanted = Reserve { blake3: Some(hash(&data).to_uppercase()), ..reserve(&id, data.len() as u64) };
-    assert_eq!(node.reserve(&wanted).await.status(), StatusCode::NO_CONTENT);
-    assert_eq!(node.reserve(&wanted).await.status(), StatusCode::NO_CONTENT, "reserving is idempotent");
+    let request = Reserve { blake3: Some(hash(&data).to_uppercase()), ..reserve(&id, data.len() as u64) };
+    assert_eq!(node.reserve(&request).await.status(), StatusCode::NO_CONTENT);
+    assert_eq!(node.reserve(&request).await.status(), StatusCode::NO_CONTENT, "reserving is idempotent");
 
     let mut at = 0;
     for len in [1, 1000, 3 * MIB, 16_383, 0, MIB + 5, data.len()] {
@@ -71,18 +73,18 @@ async fn an_upload_resumes_after_a_shutdown_and_after_a_crash() {
     node.patch(&id, 0, data[..2 * MIB + 100].to_vec()).send().await.unwrap();
 
     let crashed = node.crashed().await;
-    let told = (2 * MIB + 100) as u64;
-    assert_eq!(crashed.offset(&id).await, told, "acknowledged data is durable");
-    let last = crashed.patch(&id, told, data[told as usize..].to_vec()).send().await.unwrap();
+    let acknowledged = (2 * MIB + 100) as u64;
+    assert_eq!(crashed.offset(&id).await, acknowledged, "acknowledged data is durable");
+    let last = crashed.patch(&id, acknowledged, data[acknowledged as usize..].to_vec()).send().await.unwrap();
     assert_eq!(last.status(), StatusCode::NO_CONTENT);
     assert_eq!(crashed.file(&id).await.bytes().await.unwrap(), data);
 
     let (folder, coordinator) = node.stop().await;
     let node = TestNode::start_on(folder, coordinator).await;
-    assert_eq!(node.offset(&id).await, told);
-    let promised = node.coordinator.seen().last_beat.as_ref().unwrap().report.disk_promised;
-    assert!(promised >= data.len() as u64 - told, "space for the rest is reserved again: {promised}");
-    node.patch(&id, told, data[told as usize..].to_vec()).send().await.unwrap();
+    assert_eq!(node.offset(&id).await, acknowledged);
+    let promised = node.coordinator.seen().last_heartbeat.as_ref().unwrap().report.disk_promised;
+    assert!(promised >= data.len() as u64 - acknowledged, "space for the rest is reserved again: {promised}");
+    node.patch(&id, acknowledged, data[acknowledged as usize..].to_vec()).send().await.unwrap();
     assert_eq!(node.file(&id).await.bytes().await.unwrap(), data);
 }
 
@@ -94,10 +96,12 @@ async fn the_space_of_a_large_upload_counts_once_even_after_a_restart() {
     node.reserve(&reserve(&id, size)).await;
     let counts_once = async |node: &TestNode| {
         let file = node.folder.path().join("incoming").join(id.as_str()).join("file");
-        let taken = file.metadata().unwrap().blocks() * 512;
+        let allocated = file.metadata().unwrap().blocks() * 512;
         let once = size..size + MIB as u64;
-        let is_once = |promised: u64| once.contains(&(promised + taken));
-        let beat = |seen: &Seen| seen.last_beat.as_ref().is_some_and(|beat| is_once(beat.report.disk_promised));
+        let is_once = |promised: u64| once.contains(&(promised + allocated));
+        let beat = |seen: &FakeCoordinatorState| {
+            seen.last_heartbeat.as_ref().is_some_and(|beat| is_once(beat.report.disk_promised))
+        };
         node.coordinator.wait("the space to count once", beat).await;
     };
     for (start, end) in [(0, MIB), (MIB, 2 * MIB)] {
@@ -106,7 +110,7 @@ async fn the_space_of_a_large_upload_counts_once_even_after_a_restart() {
         counts_once(&node).await;
     }
     let (folder, coordinator) = node.stop().await;
-    coordinator.seen().last_beat = None;
+    coordinator.seen().last_heartbeat = None;
     let node = TestNode::start_on(folder, coordinator).await;
     counts_once(&node).await;
     assert_eq!(node.offset(&id).await, data.len() as u64);
@@ -174,17 +178,17 @@ async fn the_newer_writer_takes_over_and_the_older_gets_an_error() {
     assert_eq!(older.status(), StatusCode::LOCKED);
 
     let (second, body) = slow_body();
-    let silent = tokio::spawn(node.patch(&id, piece as u64, body).send());
+    let stalled = tokio::spawn(node.patch(&id, piece as u64, body).send());
     second.send(data[piece..=piece].to_vec()).await.unwrap();
     let newer = node.patch(&id, piece as u64, data[piece..].to_vec()).send().await.unwrap();
     drop(second);
-    let silent = silent.await.unwrap().unwrap();
+    let stalled = stalled.await.unwrap().unwrap();
     // Either request may arrive first. One is fenced, and their data is never mixed.
     match newer.status() {
-        StatusCode::NO_CONTENT => assert!(silent.status().is_client_error()),
-        StatusCode::CONFLICT => assert_eq!(silent.status(), StatusCode::LOCKED),
+        StatusCode::NO_CONTENT => assert!(stalled.status().is_client_error()),
+        StatusCode::CONFLICT => assert_eq!(stalled.status(), StatusCode::LOCKED),
         // Depends on whether the superseded request had written any data.
-        StatusCode::LOCKED => assert!(matches!(silent.status(), StatusCode::CONFLICT | StatusCode::NO_CONTENT)),
+        StatusCode::LOCKED => assert!(matches!(stalled.status(), StatusCode::CONFLICT | StatusCode::NO_CONTENT)),
         other => panic!("{other}"),
     }
     if newer.status() != StatusCode::NO_CONTENT {
@@ -295,8 +299,8 @@ async fn an_empty_upload_completes_on_reservation() {
 async fn a_file_with_the_wrong_hash_is_rejected_and_deleted() {
     let node = TestNode::start().await;
     let (id, data) = (material(10), bytes(100_000, 10));
-    let wanted = Reserve { blake3: Some(hash(b"something else")), ..reserve(&id, data.len() as u64) };
-    node.reserve(&wanted).await;
+    let request = Reserve { blake3: Some(hash(b"something else")), ..reserve(&id, data.len() as u64) };
+    node.reserve(&request).await;
     let response = node.patch(&id, 0, data.clone()).send().await.unwrap();
     assert_eq!(response.status(), StatusCode::UNPROCESSABLE_ENTITY);
     assert_eq!(code(response).await, "hash_mismatch");
@@ -313,7 +317,7 @@ async fn an_upload_that_does_not_fit_is_rejected_before_its_first_byte() {
     assert_eq!(response.status().as_u16(), 507);
     assert_eq!(code(response).await, "no_space");
     // Reserved space is not available to other uploads.
-    let beat = node.coordinator.seen().last_beat.clone().unwrap();
+    let beat = node.coordinator.seen().last_heartbeat.clone().unwrap();
     let most = beat.report.disk_free / 10 * 9;
     assert_eq!(node.reserve(&reserve(&material(12), most)).await.status(), StatusCode::NO_CONTENT);
     assert_eq!(node.reserve(&reserve(&material(13), most)).await.status().as_u16(), 507);
@@ -340,19 +344,19 @@ async fn delete_ends_the_upload_and_its_material() {
 #[tokio::test]
 async fn delete_keeps_a_complete_replica_that_the_coordinators_do_not_know() {
     let node = TestNode::start().await;
-    let (whole, begun, data) = (material(31), material(32), bytes(100, 31));
+    let (whole, incomplete, data) = (material(31), material(32), bytes(100, 31));
     node.put(&whole, &data).await;
-    node.reserve(&reserve(&begun, 100)).await;
+    node.reserve(&reserve(&incomplete, 100)).await;
     let delete = async |id: &MaterialId| {
         let request = node.request("DELETE", &format!("/v1/uploads/{id}")).header("tus-resumable", "1.0.0");
         request.send().await.unwrap().status()
     };
-    for (refuses, status) in [(Code::NotFound, StatusCode::NOT_FOUND), (Code::Gone, StatusCode::GONE)] {
-        node.coordinator.seen().refuses_deletions = Some(refuses);
+    for (rejection, status) in [(Code::NotFound, StatusCode::NOT_FOUND), (Code::Gone, StatusCode::GONE)] {
+        node.coordinator.seen().rejects_deletions = Some(rejection);
         assert_eq!(delete(&whole).await, status);
         assert_eq!(node.file(&whole).await.bytes().await.unwrap(), data);
     }
-    assert_eq!(delete(&begun).await, StatusCode::NO_CONTENT);
+    assert_eq!(delete(&incomplete).await, StatusCode::NO_CONTENT);
     assert_eq!(std::fs::read_dir(node.folder.path().join("incoming")).unwrap().count(), 0);
 }
 
@@ -376,7 +380,7 @@ async fn an_upload_that_the_coordinators_reject_is_not_acknowledged() {
     node.reserve(&reserve(&id, 10)).await;
     {
         let mut seen = node.coordinator.seen();
-        seen.refuses_reports = Some(Code::StaleGeneration);
+        seen.rejects_reports = Some(Code::StaleGeneration);
         seen.to_be_dropped = vec![id.clone()];
     }
     let last = node.patch(&id, 0, "0123456789").send().await.unwrap();
@@ -392,7 +396,7 @@ async fn a_reservation_is_durable_when_it_is_acknowledged() {
     assert_eq!(node.reserve(&reserve(&id, data.len() as u64)).await.status(), StatusCode::NO_CONTENT);
     let crashed = node.crashed().await;
     assert_eq!(crashed.offset(&id).await, 0);
-    let promised = crashed.coordinator.seen().last_beat.as_ref().unwrap().report.disk_promised;
+    let promised = crashed.coordinator.seen().last_heartbeat.as_ref().unwrap().report.disk_promised;
     assert_eq!(promised, data.len() as u64);
     crashed.patch(&id, 0, data.clone()).send().await.unwrap();
     assert!(crashed.file(&id).await.bytes().await.unwrap() == data);
@@ -402,28 +406,28 @@ async fn a_reservation_is_durable_when_it_is_acknowledged() {
 #[tokio::test]
 async fn no_space_is_returned_only_if_the_node_has_none_of_the_data() {
     let node = TestNode::start().await;
-    let (begun, whole, new) = (material(22), material(23), material(24));
-    node.reserve(&reserve(&begun, 1000)).await;
-    node.patch(&begun, 0, vec![1; 10]).send().await.unwrap();
+    let (incomplete, whole, new) = (material(22), material(23), material(24));
+    node.reserve(&reserve(&incomplete, 1000)).await;
+    node.patch(&incomplete, 0, vec![1; 10]).send().await.unwrap();
     node.put(&whole, &[2; 10]).await;
     let (folder, coordinator) = node.stop().await;
     let mut config = config(folder.path(), coordinator.url());
     config.reserve_bytes = Some(u64::MAX);
-    let beats = coordinator.beats();
+    let beats = coordinator.heartbeats();
     let node = TestNode::start_with(config, folder, coordinator).await;
-    node.coordinator.wait("a heartbeat", |seen| seen.beats > beats).await;
-    let answer = async |id: &MaterialId, generation: u64, size: u64| {
-        let answer = node.reserve(&Reserve { generation: Generation(generation), ..reserve(id, size) }).await;
-        if answer.status() == StatusCode::NO_CONTENT { "here".to_owned() } else { code(answer).await }
+    node.coordinator.wait("a heartbeat", |seen| seen.heartbeats > beats).await;
+    let outcome = async |id: &MaterialId, generation: u64, size: u64| {
+        let outcome = node.reserve(&Reserve { generation: Generation(generation), ..reserve(id, size) }).await;
+        if outcome.status() == StatusCode::NO_CONTENT { "here".to_owned() } else { code(outcome).await }
     };
-    assert_eq!(answer(&new, 1, 1000).await, "no_space");
-    assert_eq!(answer(&begun, 1, 1000).await, "here");
-    assert_eq!(answer(&begun, 0, 1000).await, "stale_generation");
-    assert_eq!(answer(&whole, 1, 10).await, "here");
-    assert_eq!(answer(&whole, 2, 10).await, "not_ready");
-    assert_eq!(node.offset(&begun).await, 10);
+    assert_eq!(outcome(&new, 1, 1000).await, "no_space");
+    assert_eq!(outcome(&incomplete, 1, 1000).await, "here");
+    assert_eq!(outcome(&incomplete, 0, 1000).await, "stale_generation");
+    assert_eq!(outcome(&whole, 1, 10).await, "here");
+    assert_eq!(outcome(&whole, 2, 10).await, "not_ready");
+    assert_eq!(node.offset(&incomplete).await, 10);
     // Data of an older assignment is deleted first, because that may free enough space.
-    assert_eq!(answer(&begun, 2, 1000).await, "no_space");
-    assert!(!node.folder.path().join("incoming").join(begun.as_str()).exists());
-    assert_eq!(node.head(&begun).await.status(), StatusCode::NOT_FOUND);
+    assert_eq!(outcome(&incomplete, 2, 1000).await, "no_space");
+    assert!(!node.folder.path().join("incoming").join(incomplete.as_str()).exists());
+    assert_eq!(node.head(&incomplete).await.status(), StatusCode::NOT_FOUND);
 }

@@ -24,7 +24,7 @@ pub(super) enum Compression {
 
 impl Compression {
     /// Detects the format from the first six bytes of a file.
-    pub(super) fn of(magic: &[u8]) -> Option<Self> {
+    pub(super) fn detect(magic: &[u8]) -> Option<Self> {
         match magic {
             [0x1f, 0x8b, ..] => Some(Self::Gzip),
             [0xfd, b'7', b'z', b'X', b'Z', 0, ..] => Some(Self::Xz),
@@ -35,7 +35,7 @@ impl Compression {
 
     /// Returns a reader of the decompressed archive.
     pub(super) fn open(self, package: &Path) -> Result<Box<dyn Read>, PackageError> {
-        let file = BufReader::new(File::open(package).map_err(PackageError::machine(package))?);
+        let file = BufReader::new(File::open(package).map_err(PackageError::io(package))?);
         Ok(match self {
             Self::Gzip => Box::new(MultiGzDecoder::new(file)),
             Self::Xz => Box::new(xz(file)?),
@@ -48,12 +48,12 @@ impl Compression {
 fn xz(file: impl BufRead) -> Result<impl Read, PackageError> {
     let refuse = |error: io::Error| match error.get_ref().and_then(|cause| cause.downcast_ref::<Error>()) {
         Some(Error::MemLimit) => {
-            let most = XZ_MEMORY_MAX >> 20;
-            PackageError::Refused(format!(
-                "the .xz needs more than {most} MiB of memory to unpack: repack it with 'xz -9' or lower"
+            let max = XZ_MEMORY_MAX >> 20;
+            PackageError::Invalid(format!(
+                "the .xz needs more than {max} MiB of memory to unpack: repack it with 'xz -9' or lower"
             ))
         }
-        _ => PackageError::Refused(format!("the .xz cannot be read: {error}")),
+        _ => PackageError::Invalid(format!("the .xz cannot be read: {error}")),
     };
     let stream = Stream::new_stream_decoder(XZ_MEMORY_MAX, CONCATENATED).map_err(|error| refuse(error.into()))?;
     let mut reader = BufReader::new(XzDecoder::new_stream(file, stream));

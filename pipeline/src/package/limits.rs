@@ -23,19 +23,19 @@ impl Default for UnpackLimits {
 }
 
 /// Unpacked size up to which any compression ratio is accepted.
-const HARMLESS: u64 = 64 << 20;
+const RATIO_EXEMPT_BYTES: u64 = 64 << 20;
 
 impl UnpackLimits {
     /// Checks an archive of `len` bytes that has expanded to `bytes` so far.
     pub(super) fn check(&self, bytes: u64, len: u64) -> Result<(), PackageError> {
         if bytes > self.bytes {
-            return Err(PackageError::Refused(format!(
+            return Err(PackageError::Invalid(format!(
                 "the package is too large: it unpacks to more than {} MiB",
                 self.bytes >> 20
             )));
         }
-        if bytes > HARMLESS.max(len.saturating_mul(self.ratio)) {
-            return Err(PackageError::Refused(format!(
+        if bytes > RATIO_EXEMPT_BYTES.max(len.saturating_mul(self.ratio)) {
+            return Err(PackageError::Invalid(format!(
                 "the package unpacks to more than {} times its size and may be a decompression bomb",
                 self.ratio
             )));
@@ -45,12 +45,12 @@ impl UnpackLimits {
 }
 
 /// A reader that fails after a number of bytes, which limits the memory used for archive metadata.
-pub(super) struct Bounded<R> {
+pub(super) struct LimitedReader<R> {
     pub(super) inner: R,
     pub(super) left: u64,
 }
 
-impl<R: Read> Read for Bounded<R> {
+impl<R: Read> Read for LimitedReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let read = self.inner.read(buffer)?;
         self.left = self.left.checked_sub(read as u64).ok_or_else(|| io::Error::other("the archive is too long"))?;

@@ -3,12 +3,12 @@
 //! This module decides what an archive may contain and how large it may get. Only [`staging`] writes to disk; the
 //! readers for each format pass their entries to it.
 
-mod about;
 mod compressed;
-mod form;
+mod documents;
 mod limits;
 mod names;
 mod pack;
+mod parameter_schema;
 mod staging;
 mod tar;
 mod zip;
@@ -51,10 +51,10 @@ pub struct Package {
 pub enum PackageError {
     /// The package is invalid. The message is for its author and names the entry.
     #[error("{0}")]
-    Refused(String),
+    Invalid(String),
     /// A local I/O error, such as a full disk.
     #[error("{}: {source}", path.display())]
-    Machine {
+    Io {
         /// The path that could not be read or written.
         path: PathBuf,
         /// The underlying error.
@@ -63,15 +63,15 @@ pub enum PackageError {
 }
 
 impl PackageError {
-    fn machine(path: &Path) -> impl FnOnce(io::Error) -> Self {
+    fn io(path: &Path) -> impl FnOnce(io::Error) -> Self {
         let path = path.to_owned();
-        move |source| Self::Machine { path, source }
+        move |source| Self::Io { path, source }
     }
 
     /// Creates an error about one archive entry.
-    fn entry(name: &str, why: impl std::fmt::Display) -> Self {
-        let shown: String = name.chars().filter(|char| !char.is_control()).take(200).collect();
-        Self::Refused(format!("'{shown}': {why}"))
+    fn entry(name: &str, reason: impl std::fmt::Display) -> Self {
+        let printable: String = name.chars().filter(|char| !char.is_control()).take(200).collect();
+        Self::Invalid(format!("'{printable}': {reason}"))
     }
 }
 
@@ -86,23 +86,23 @@ impl PackageError {
 pub fn unpack(package: &Path, into: &Path, limits: &UnpackLimits) -> Result<Package, PackageError> {
     let taken = || io::Error::new(ErrorKind::AlreadyExists, "the folder already exists");
     if fs::symlink_metadata(into).is_ok() {
-        return Err(PackageError::machine(into)(taken()));
+        return Err(PackageError::io(into)(taken()));
     }
-    let mut file = File::open(package).map_err(PackageError::machine(package))?;
-    let len = file.metadata().map_err(PackageError::machine(package))?.len();
+    let mut file = File::open(package).map_err(PackageError::io(package))?;
+    let len = file.metadata().map_err(PackageError::io(package))?.len();
     let mut magic = Vec::new();
-    file.by_ref().take(6).read_to_end(&mut magic).map_err(PackageError::machine(package))?;
+    file.by_ref().take(6).read_to_end(&mut magic).map_err(PackageError::io(package))?;
 
-    let mut staging = Staging::begin(into, limits, len)?;
-    match Compression::of(&magic) {
+    let mut staging = Staging::create(into, limits, len)?;
+    match Compression::detect(&magic) {
         Some(compression) => tar::read(compression.open(package)?, &mut staging)?,
         None if magic.starts_with(b"PK") => zip::read(package, &mut staging)?,
         None => {
-            let why = "this is neither a .zip nor a .tar.gz, .tar.xz or .tar.zst";
-            return Err(PackageError::Refused(why.to_owned()));
+            let reason = "this is neither a .zip nor a .tar.gz, .tar.xz or .tar.zst";
+            return Err(PackageError::Invalid(reason.to_owned()));
         }
     }
-    let root = staging.link()?;
+    let root = staging.create_symlinks()?;
     Package::open(&root)?;
     staging.publish(&root, into)?;
     Package::open(into)
@@ -115,7 +115,7 @@ impl Package {
     /// Fails if `pipeline.toml` or `form.json` is invalid, or the program is missing.
     pub fn open(folder: &Path) -> Result<Self, PackageError> {
         let manifest = read_text(folder, MANIFEST)?.ok_or_else(|| {
-            PackageError::Refused(format!(
+            PackageError::Invalid(format!(
                 "there is no '{MANIFEST}' at the root of the package: add one to describe the pipeline"
             ))
         })?;
@@ -124,30 +124,30 @@ impl Package {
             let line = before.matches('\n').count() + 1;
             PackageError::entry(MANIFEST, format!("line {line}: {}", error.message()))
         })?;
-        manifest.check().map_err(|why| PackageError::entry(MANIFEST, why))?;
+        manifest.check().map_err(|reason| PackageError::entry(MANIFEST, reason))?;
         let form = match read_text(folder, FORM)? {
             Some(form) => serde_json::from_str(&form).map_err(|error| {
                 let line = form.lines().nth(error.line().saturating_sub(1)).unwrap_or_default();
                 let invisible = text::find_invisible(line);
-                let why =
+                let reason =
                     invisible.map(|(_, name)| format!(": this line contains {name}, use a plain space instead"));
-                PackageError::entry(FORM, format!("{error}{}", why.unwrap_or_default()))
+                PackageError::entry(FORM, format!("{error}{}", reason.unwrap_or_default()))
             })?,
             None => json!({"type": "object", "additionalProperties": false}),
         };
         if !form.is_object() {
             return Err(PackageError::entry(FORM, "it must be a JSON Schema object"));
         }
-        let form = form::converted(form).map_err(|why| PackageError::entry(FORM, why))?;
-        about::complete(folder, &mut manifest).map_err(|why| PackageError::entry(MANIFEST, why))?;
+        let form = parameter_schema::convert(form).map_err(|reason| PackageError::entry(FORM, reason))?;
+        documents::complete(folder, &mut manifest).map_err(|reason| PackageError::entry(MANIFEST, reason))?;
         let package = Self { folder: folder.to_owned(), manifest, form };
-        package.has_its_programs().map_err(|why| PackageError::entry(MANIFEST, why))?;
+        package.check_programs().map_err(|reason| PackageError::entry(MANIFEST, reason))?;
         Ok(package)
     }
 
     /// Checks that the package contains the programs that it starts. A command without a slash is resolved at run time
     /// and is not checked.
-    fn has_its_programs(&self) -> Result<(), String> {
+    fn check_programs(&self) -> Result<(), String> {
         let Manifest { kind, command, merge, image, .. } = &self.manifest;
         let is_file = |path: &str| fs::metadata(self.folder.join(path)).ok().filter(fs::Metadata::is_file);
         for word in [command.first(), merge.first()].into_iter().flatten() {
@@ -167,17 +167,15 @@ impl Package {
         }
         for path in self.manifest.paths.in_package() {
             let (top, below) = path.split_once('/').unwrap_or((path, ""));
-            let is_there = fs::symlink_metadata(self.folder.join(top)).is_ok();
-            if is_there && !(below.is_empty() && self.folder.join(top).is_dir()) {
+            let exists = fs::symlink_metadata(self.folder.join(top)).is_ok();
+            if exists && !(below.is_empty() && self.folder.join(top).is_dir()) {
                 return Err(format!(
                     "'paths': '/pipeline/{path}' conflicts with the package's own '{top}': choose another folder"
                 ));
             }
         }
         match image {
-            Some(image) if is_file(image).is_none() => {
-                Err(format!("the image '{image}' is not a file in the package"))
-            }
+            Some(image) if is_file(image).is_none() => Err(format!("the image '{image}' is not a file in the package")),
             _ => Ok(()),
         }
     }
@@ -189,11 +187,11 @@ fn read_text(folder: &Path, name: &str) -> Result<Option<String>, PackageError> 
     let file = match File::open(&path) {
         Ok(file) => file,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(PackageError::machine(&path)(error)),
+        Err(error) => return Err(PackageError::io(&path)(error)),
     };
     let mut bytes = Vec::new();
-    let bound = PIPELINE_TEXT_LEN_MAX as u64 + 1;
-    file.take(bound).read_to_end(&mut bytes).map_err(|error| PackageError::entry(name, error))?;
+    let limit = PIPELINE_TEXT_LEN_MAX as u64 + 1;
+    file.take(limit).read_to_end(&mut bytes).map_err(|error| PackageError::entry(name, error))?;
     if bytes.len() > PIPELINE_TEXT_LEN_MAX {
         return Err(PackageError::entry(name, format!("it is larger than {} KiB", PIPELINE_TEXT_LEN_MAX >> 10)));
     }

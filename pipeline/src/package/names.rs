@@ -49,7 +49,7 @@ pub(super) fn follow<'a>(
     let folders = |path: &str| path.split('/').filter(|part| !part.is_empty()).map(str::to_owned).collect::<Vec<_>>();
     let (top, mut at) = (folders(top), folders(link));
     at.pop();
-    let mut way: VecDeque<&str> = VecDeque::new();
+    let mut remaining: VecDeque<&str> = VecDeque::new();
     let mut hops = 0;
     let mut next = Some(target);
     loop {
@@ -61,9 +61,9 @@ pub(super) fn follow<'a>(
             if target.starts_with('/') {
                 return Err(outside());
             }
-            target.split('/').rev().for_each(|part| way.push_front(part));
+            target.split('/').rev().for_each(|part| remaining.push_front(part));
         }
-        match way.pop_front() {
+        match remaining.pop_front() {
             None => return Ok(at.join("/")),
             Some("" | ".") => {}
             Some("..") if at.len() <= top.len() => return Err(outside()),
@@ -100,8 +100,8 @@ mod tests {
             (b"a/b/c/d/e/f/g/h/i", "deep"),
             (&[b'a'; 256], "255"),
         ] {
-            let refusal = path(name, 8).unwrap_err();
-            assert!(refusal.contains(word), "{refusal}");
+            let rejection = path(name, 8).unwrap_err();
+            assert!(rejection.contains(word), "{rejection}");
         }
     }
 
@@ -115,15 +115,15 @@ mod tests {
             "sub/lib" => Some("../real"),
             _ => None,
         };
-        let lead = |link, target, top| follow(link, target, top, links);
-        assert_eq!(lead("sub/x", "lib/so.1", ""), Ok("real/so.1".to_owned()));
-        assert_eq!(lead("x", "up/real", ""), Ok("real".to_owned()));
+        let resolve = |link, target, top| follow(link, target, top, links);
+        assert_eq!(resolve("sub/x", "lib/so.1", ""), Ok("real/so.1".to_owned()));
+        assert_eq!(resolve("x", "up/real", ""), Ok("real".to_owned()));
         // The resolved target counts, not its spelling.
-        assert!(lead("x", "out", "").unwrap_err().contains("outside"));
-        assert!(lead("x", "/pipeline/a", "").unwrap_err().contains("outside"));
-        assert!(lead("x", "a", "").unwrap_err().contains("loop"));
+        assert!(resolve("x", "out", "").unwrap_err().contains("outside"));
+        assert!(resolve("x", "/pipeline/a", "").unwrap_err().contains("outside"));
+        assert!(resolve("x", "a", "").unwrap_err().contains("loop"));
         // The wrapping folder is stripped, so a path through it is invalid.
-        assert_eq!(lead("top/a/x", "../b", "top"), Ok("top/b".to_owned()));
-        assert!(lead("top/x", "../top/b", "top").unwrap_err().contains("outside"));
+        assert_eq!(resolve("top/a/x", "../b", "top"), Ok("top/b".to_owned()));
+        assert!(resolve("top/x", "../top/b", "top").unwrap_err().contains("outside"));
     }
 }

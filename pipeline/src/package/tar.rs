@@ -2,7 +2,7 @@
 //!
 //! Headers are parsed here because the `tar` crate's iterator reads names of any length into memory.
 
-use super::{PackageError, limits::Bounded, staging::Staging};
+use super::{PackageError, limits::LimitedReader, staging::Staging};
 use std::{
     io::{self, Read},
     str,
@@ -13,13 +13,13 @@ const BLOCK: u64 = 512;
 /// Maximum length of a name, link target or extended header, in bytes.
 const HEADER_LEN_MAX: u64 = 64 << 10;
 /// Maximum bytes of headers and padding per entry.
-const AROUND_ENTRY: u64 = 2 * BLOCK + HEADER_LEN_MAX;
+const ENTRY_OVERHEAD: u64 = 2 * BLOCK + HEADER_LEN_MAX;
 /// Maximum padding after the end of the archive.
-const FILLING: u64 = 1 << 20;
+const TRAILING_PADDING: u64 = 1 << 20;
 
 /// Values from extended headers, which apply to the next entry.
 #[derive(Default)]
-struct Told {
+struct ExtendedHeader {
     name: Option<Vec<u8>>,
     target: Option<Vec<u8>>,
     size: Option<u64>,
@@ -28,38 +28,39 @@ struct Told {
 /// Unpacks all of `archive`.
 pub(super) fn read(archive: impl Read, staging: &mut Staging<'_>) -> Result<(), PackageError> {
     let limits = staging.limits();
-    let left = limits.entries.saturating_mul(AROUND_ENTRY).saturating_add(limits.bytes).saturating_add(FILLING);
-    let mut archive = Bounded { inner: archive, left };
-    let cut = |error: io::Error| PackageError::Refused(format!("{error}: the package is damaged or truncated"));
-    let mut told = Told::default();
-    while let Some(header) = next_header(&mut archive).map_err(cut)? {
+    let left =
+        limits.entries.saturating_mul(ENTRY_OVERHEAD).saturating_add(limits.bytes).saturating_add(TRAILING_PADDING);
+    let mut archive = LimitedReader { inner: archive, left };
+    let damaged = |error: io::Error| PackageError::Invalid(format!("{error}: the package is damaged or truncated"));
+    let mut extended = ExtendedHeader::default();
+    while let Some(header) = next_header(&mut archive).map_err(damaged)? {
         // Headers can be a decompression bomb too.
         staging.check(left - archive.left)?;
         let kind = header.entry_type();
-        let name = told.name.clone().unwrap_or_else(|| header.path_bytes().into_owned());
-        let refuse = |why: String| PackageError::entry(&String::from_utf8_lossy(&name), why);
+        let name = extended.name.clone().unwrap_or_else(|| header.path_bytes().into_owned());
+        let refuse = |reason: String| PackageError::entry(&String::from_utf8_lossy(&name), reason);
         let mut size = header.entry_size().map_err(|error| refuse(error.to_string()))?;
-        let describes = matches!(
+        let is_extension = matches!(
             kind,
             EntryType::GNULongName | EntryType::GNULongLink | EntryType::XHeader | EntryType::XGlobalHeader
         );
-        if describes {
+        if is_extension {
             if size > HEADER_LEN_MAX {
                 return Err(refuse("its extended header is too long".to_owned()));
             }
             let mut text = Vec::new();
-            (&mut archive).take(size).read_to_end(&mut text).map_err(cut)?;
+            (&mut archive).take(size).read_to_end(&mut text).map_err(damaged)?;
             match kind {
-                EntryType::GNULongName => told.name = Some(until_zero(text)),
-                EntryType::GNULongLink => told.target = Some(until_zero(text)),
-                EntryType::XHeader => told.hear(&text).map_err(refuse)?,
+                EntryType::GNULongName => extended.name = Some(until_zero(text)),
+                EntryType::GNULongLink => extended.target = Some(until_zero(text)),
+                EntryType::XHeader => extended.parse_pax(&text).map_err(refuse)?,
                 _ => {}
             }
-            skip(&mut archive, size.next_multiple_of(BLOCK) - size).map_err(cut)?;
+            skip(&mut archive, size.next_multiple_of(BLOCK) - size).map_err(damaged)?;
             continue;
         }
-        let Told { target, size: told_size, .. } = std::mem::take(&mut told);
-        size = told_size.unwrap_or(size);
+        let ExtendedHeader { target, size: extended_size, .. } = std::mem::take(&mut extended);
+        size = extended_size.unwrap_or(size);
         let target = target.or_else(|| header.link_name_bytes().map(|name| name.into_owned())).unwrap_or_default();
         let mode = header.mode().map_err(|error| refuse(error.to_string()))?;
         let mut bytes = (&mut archive).take(size);
@@ -76,10 +77,10 @@ pub(super) fn read(archive: impl Read, staging: &mut Staging<'_>) -> Result<(), 
         }
         // Skip the padding and the contents of ignored entries.
         let rest = bytes.limit().saturating_add(size.next_multiple_of(BLOCK) - size);
-        skip(&mut archive, rest).map_err(cut)?;
+        skip(&mut archive, rest).map_err(damaged)?;
     }
     // Read to the end so that the decompressor verifies its checksum.
-    io::copy(&mut archive.take(FILLING), &mut io::sink()).map(drop).map_err(cut)
+    io::copy(&mut archive.take(TRAILING_PADDING), &mut io::sink()).map(drop).map_err(damaged)
 }
 
 /// Reads the next header. Returns `None` at the block of zeros that ends the archive.
@@ -110,9 +111,9 @@ fn until_zero(mut text: Vec<u8>) -> Vec<u8> {
     text
 }
 
-impl Told {
+impl ExtendedHeader {
     /// Parses newline-terminated `LENGTH KEY=VALUE` records (POSIX pax interchange format).
-    fn hear(&mut self, mut records: &[u8]) -> Result<(), String> {
+    fn parse_pax(&mut self, mut records: &[u8]) -> Result<(), String> {
         while !records.is_empty() {
             let (key, value, rest) = record(records).ok_or("its extended header is damaged")?;
             match key {

@@ -17,10 +17,10 @@ fn unpacked(package: &[u8], limits: &UnpackLimits) -> Result<(tempfile::TempDir,
     let package = unpack(&file, &into, limits);
     let beside = fs::read_dir(dir.path()).unwrap().count();
     assert_eq!(beside, 1 + usize::from(package.is_ok()), "something is left");
-    package.map(|package| (dir, package)).map_err(|refusal| refusal.to_string())
+    package.map(|package| (dir, package)).map_err(|rejection| rejection.to_string())
 }
 
-fn refusal(package: &[u8]) -> String {
+fn rejection(package: &[u8]) -> String {
     unpacked(package, &UnpackLimits::default()).map(|(_, package)| package).unwrap_err()
 }
 
@@ -44,9 +44,9 @@ fn zip_of(name: &str, mode: u32, bytes: &[u8]) -> Vec<u8> {
 
 /// Replaces every occurrence of `from`.
 fn forged(mut archive: Vec<u8>, from: &[u8], to: &[u8]) -> Vec<u8> {
-    let places: Vec<usize> = (0..=archive.len() - from.len()).filter(|at| archive[*at..].starts_with(from)).collect();
-    assert!(!places.is_empty());
-    places.into_iter().for_each(|at| archive[at..at + to.len()].copy_from_slice(to));
+    let offsets: Vec<usize> = (0..=archive.len() - from.len()).filter(|at| archive[*at..].starts_with(from)).collect();
+    assert!(!offsets.is_empty());
+    offsets.into_iter().for_each(|at| archive[at..at + to.len()].copy_from_slice(to));
     archive
 }
 
@@ -167,7 +167,7 @@ fn unsafe_entries_are_rejected_by_name() {
     let tar = |kind, name: &str, target: &str| tarred(&[tar_entry(kind, name, target, 0o644, b"")]);
     let set_uid = tarred(&[tar_entry(EntryType::Regular, "su", "", 0o4755, b"")]);
     let through = [tar_entry(EntryType::Symlink, "way", "..", 0o777, b""), file("way/out", b"x")];
-    for (archive, name, why) in [
+    for (archive, name, reason) in [
         (zip_of("../evil", 0o644, b"x"), "../evil", "'..'"),
         (zip_of("/etc/cron.d/evil", 0o644, b"x"), "/etc/cron.d/evil", "outside"),
         (forged(zip_of("a_b", 0o644, b"x"), b"a_b", b"a\\b"), "a\\b", "backslash"),
@@ -185,8 +185,8 @@ fn unsafe_entries_are_rejected_by_name() {
         (tarred(&[file("twice", b"1"), file("twice", b"2")]), "twice", "twice"),
         (tarred(&[file("count/in", b"1")]), "count/in", "not a folder"),
     ] {
-        let refusal = refusal(&archive);
-        assert!(refusal.contains(name) && refusal.contains(why), "{name}: {refusal}");
+        let rejection = rejection(&archive);
+        assert!(rejection.contains(name) && rejection.contains(reason), "{name}: {rejection}");
     }
 }
 
@@ -199,15 +199,15 @@ fn bombs_are_refused_before_they_fill_anything() {
     header.set_mode(0o644);
     header.set_cksum();
     let bomb = frame(&[&of_package("")[..], header.as_bytes()].concat(), 1700);
-    assert!(bomb.len() < 10_000 && refusal(&bomb).contains("bomb"));
+    assert!(bomb.len() < 10_000 && rejection(&bomb).contains("bomb"));
     // A long name can be a bomb too.
     let mut header = Header::new_gnu();
     header.set_entry_type(EntryType::GNULongName);
     header.set_size(large);
     header.set_cksum();
-    assert!(refusal(&frame(&[&of_package("")[..], header.as_bytes()].concat(), 1700)).contains("too long"));
+    assert!(rejection(&frame(&[&of_package("")[..], header.as_bytes()].concat(), 1700)).contains("too long"));
 
-    assert!(refusal(&zip_of("zeros", 0o644, &vec![0; 65 << 20])).contains("bomb"));
+    assert!(rejection(&zip_of("zeros", 0o644, &vec![0; 65 << 20])).contains("bomb"));
     let zip = zip_of("zeros", 0o644, &vec![0; 2 << 20]);
     let few = |limits| unpacked(&zip, &limits).map(|(_, package)| package).unwrap_err();
     assert!(few(UnpackLimits { bytes: 1 << 20, ..UnpackLimits::default() }).contains("1 MiB"));
@@ -222,21 +222,21 @@ fn a_zip_is_checked_against_its_directory() {
     // A wrong size.
     let mut lying = honest.clone();
     lying[entry + 24..entry + 28].copy_from_slice(&3_u32.to_le_bytes());
-    assert!(refusal(&lying).contains("some/file"));
+    assert!(rejection(&lying).contains("some/file"));
     // Overlapping entries.
     let first = honest.windows(4).position(|window| window == b"PK\x01\x02").unwrap();
     let mut sharing = honest.clone();
     sharing.copy_within(first + 42..first + 46, entry + 42);
     sharing.copy_within(first + 16..first + 28, entry + 16);
-    assert!(refusal(&sharing).contains("overlapping"), "{}", refusal(&sharing));
+    assert!(rejection(&sharing).contains("overlapping"), "{}", rejection(&sharing));
     // A duplicate name.
     let twice = forged(zip_of("other", 0o644, b"x"), b"other", b"count");
-    assert!(refusal(&twice).contains("twice"));
+    assert!(rejection(&twice).contains("twice"));
     // An end record with too few entries.
     let mut fewer = honest.clone();
     let end = honest.windows(4).rposition(|window| window == b"PK\x05\x06").unwrap();
     fewer[end + 8..end + 12].copy_from_slice(&[2, 0, 2, 0]);
-    assert!(refusal(&fewer).contains("number of entries"), "{}", refusal(&fewer));
+    assert!(rejection(&fewer).contains("number of entries"), "{}", rejection(&fewer));
 }
 
 #[test]
@@ -250,16 +250,16 @@ fn truncated_and_damaged_archives_are_rejected() {
         }
     }
     // Complete frames that contain a truncated archive.
-    assert!(refusal(&frame(&of_package(""), 0)).contains("truncated"));
-    assert!(refusal(b"hello").contains("neither a .zip"));
-    assert!(refusal(b"").contains("neither a .zip"));
+    assert!(rejection(&frame(&of_package(""), 0)).contains("truncated"));
+    assert!(rejection(b"hello").contains("neither a .zip"));
+    assert!(rejection(b"").contains("neither a .zip"));
 }
 
 #[test]
 fn manifest_and_parameter_schema_are_validated() {
     let of = |files: &[(&str, &str)]| {
         let files: Vec<u8> = files.iter().flat_map(|(name, text)| file(name, text.as_bytes())).collect();
-        refusal(&frame(&[files, vec![0; 1024]].concat(), 0))
+        rejection(&frame(&[files, vec![0; 1024]].concat(), 0))
     };
     assert!(of(&[("readme", "")]).contains("no 'pipeline.toml'"));
     assert!(of(&[("pipeline.toml", "name = 'a'\nversion = 1")]).contains("line 2"));
@@ -285,7 +285,7 @@ fn limits_also_apply_to_gzip_and_xz() {
     let mut sum = flate2::Crc::new();
     sum.update(&header[..len - 4]);
     header[len - 4..].copy_from_slice(&sum.sum().to_le_bytes());
-    assert!(refusal(&greedy).contains("256 MiB of memory"), "{}", refusal(&greedy));
+    assert!(rejection(&greedy).contains("256 MiB of memory"), "{}", rejection(&greedy));
 
     let bomb = [of_package(""), file("zeros", &vec![0; 40 << 20]), vec![0; 1024]].concat();
     for archive in [gzipped(&bomb), xz(&bomb, 1)] {

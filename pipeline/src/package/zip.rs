@@ -23,12 +23,12 @@ const LINK: u32 = 0o120_000;
 const TARGET_LEN_MAX: u64 = 4096;
 
 /// A reader with a removable limit. The `zip` crate has no other way to limit the size of the central directory.
-struct Counted {
+struct DirectoryLimit {
     inner: BufReader<File>,
     left: Rc<Cell<Option<u64>>>,
 }
 
-impl Read for Counted {
+impl Read for DirectoryLimit {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let read = self.inner.read(buffer)?;
         if let Some(left) = self.left.get() {
@@ -39,22 +39,22 @@ impl Read for Counted {
     }
 }
 
-impl Seek for Counted {
+impl Seek for DirectoryLimit {
     fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
         self.inner.seek(to)
     }
 }
 
 pub(super) fn read(package: &Path, staging: &mut Staging<'_>) -> Result<(), PackageError> {
-    let unreadable = |error: ZipError| PackageError::Refused(format!("the .zip cannot be read: {error}"));
-    let open = || File::open(package).map(BufReader::new).map_err(PackageError::machine(package));
-    let most = staging.limits().entries;
-    let left = Rc::new(Cell::new(Some(most.saturating_mul(DIRECTORY_PER_ENTRY).max(1 << 20))));
-    let mut archive = ZipArchive::new(Counted { inner: open()?, left: Rc::clone(&left) }).map_err(unreadable)?;
+    let unreadable = |error: ZipError| PackageError::Invalid(format!("the .zip cannot be read: {error}"));
+    let open = || File::open(package).map(BufReader::new).map_err(PackageError::io(package));
+    let max = staging.limits().entries;
+    let left = Rc::new(Cell::new(Some(max.saturating_mul(DIRECTORY_PER_ENTRY).max(1 << 20))));
+    let mut archive = ZipArchive::new(DirectoryLimit { inner: open()?, left: Rc::clone(&left) }).map_err(unreadable)?;
     left.set(None);
     check_directory(open()?, archive.central_directory_start(), archive.len() as u64)?;
 
-    let mut stretches = Vec::new();
+    let mut ranges = Vec::new();
     for index in 0..archive.len() {
         let listed = archive.name_for_index(index).unwrap_or_default().to_owned();
         let mut entry = archive.by_index(index).map_err(|error| PackageError::entry(&listed, error))?;
@@ -63,7 +63,7 @@ pub(super) fn read(package: &Path, staging: &mut Staging<'_>) -> Result<(), Pack
         let name = if str::from_utf8(raw).is_ok() { raw.to_owned() } else { entry.name().as_bytes().to_owned() };
         let mode = entry.unix_mode().unwrap_or_default();
         let size = entry.size();
-        stretches.push((entry.header_start(), entry.data_start().unwrap_or_default() + entry.compressed_size()));
+        ranges.push((entry.header_start(), entry.data_start().unwrap_or_default() + entry.compressed_size()));
         match mode & KIND {
             FOLDER => staging.folder(&name)?,
             0 | REGULAR if name.ends_with(b"/") => staging.folder(&name)?,
@@ -71,8 +71,9 @@ pub(super) fn read(package: &Path, staging: &mut Staging<'_>) -> Result<(), Pack
                 // Read one extra byte to detect an understated size.
                 let len = staging.file(&name, mode, (&mut entry).take(size.saturating_add(1)))?;
                 if len.is_some_and(|len| len != size) {
-                    let why = format!("its size differs from the {size} bytes declared in the directory of the .zip");
-                    return Err(PackageError::entry(&listed, why));
+                    let reason =
+                        format!("its size differs from the {size} bytes declared in the directory of the .zip");
+                    return Err(PackageError::entry(&listed, reason));
                 }
             }
             LINK => {
@@ -85,17 +86,17 @@ pub(super) fn read(package: &Path, staging: &mut Staging<'_>) -> Result<(), Pack
         }
     }
     // Overlapping entries are a known form of ZIP bomb.
-    stretches.sort_unstable();
-    match stretches.is_sorted_by(|(_, end), (begin, _)| end <= begin) {
+    ranges.sort_unstable();
+    match ranges.is_sorted_by(|(_, end), (begin, _)| end <= begin) {
         true => Ok(()),
-        false => Err(PackageError::Refused("the .zip has overlapping entries".to_owned())),
+        false => Err(PackageError::Invalid("the .zip has overlapping entries".to_owned())),
     }
 }
 
 /// Checks the central directory for duplicate names, of which the `zip` crate keeps only the last.
 fn check_directory(mut archive: BufReader<File>, start: u64, entries: u64) -> Result<(), PackageError> {
     let unreadable =
-        |error: io::Error| PackageError::Refused(format!("the directory of the .zip cannot be read: {error}"));
+        |error: io::Error| PackageError::Invalid(format!("the directory of the .zip cannot be read: {error}"));
     archive.seek(SeekFrom::Start(start)).map_err(unreadable)?;
     let mut names = HashSet::new();
     let mut header = [0; 46];
@@ -121,6 +122,6 @@ fn check_directory(mut archive: BufReader<File>, start: u64, entries: u64) -> Re
     }
     match names.len() as u64 == entries {
         true => Ok(()),
-        false => Err(PackageError::Refused("the number of entries in the .zip differs from its end record".to_owned())),
+        false => Err(PackageError::Invalid("the number of entries in the .zip differs from its end record".to_owned())),
     }
 }

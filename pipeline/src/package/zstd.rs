@@ -44,8 +44,8 @@ impl<R: BufRead> Read for Frames<R> {
                 decoded.map_err(io::Error::other)?;
                 continue;
             }
-            let told = self.decoder.get_checksum_from_data();
-            if self.in_frame && told.is_some() && told != self.decoder.get_calculated_checksum() {
+            let expected = self.decoder.get_checksum_from_data();
+            if self.in_frame && expected.is_some() && expected != self.decoder.get_calculated_checksum() {
                 return Err(io::Error::other("checksum mismatch"));
             }
             self.in_frame = self.next_frame()?;

@@ -5,10 +5,10 @@ use microtome_proto::pipeline::Endpoint;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 /// Azure's metadata service, which has an address in the public range.
-const OF_AZURE: Ipv4Addr = Ipv4Addr::new(168, 63, 129, 16);
+const AZURE_METADATA: Ipv4Addr = Ipv4Addr::new(168, 63, 129, 16);
 
 /// Returns the reason, if any, why this address of a granted host is blocked.
-pub(super) fn refusal(to: &Endpoint, address: SocketAddr, named: &[Endpoint]) -> Option<String> {
+pub(super) fn block_reason(to: &Endpoint, address: SocketAddr, named: &[Endpoint]) -> Option<String> {
     let ip = address.ip().to_canonical();
     let is_named = named.iter().any(|named| named.address() == Some(ip) && named.port == address.port());
     // These names always refer to the local machine (RFC 6761).
@@ -34,7 +34,7 @@ fn is_public(ip: IpAddr) -> bool {
                     (a, b, c),
                     (0 | 240..=255, ..) | (100, 64..=127, _) | (192, 0, 0) | (192, 88, 99) | (198, 18 | 19, _)
                 );
-            !is_special && ip != OF_AZURE
+            !is_special && ip != AZURE_METADATA
         }
         IpAddr::V6(ip) => match ip.segments() {
             // NAT64 and 6to4 addresses embed an IPv4 address.
@@ -57,11 +57,11 @@ mod tests {
     #[test]
     fn only_public_and_granted_addresses_are_allowed() {
         let [api, local]: [Endpoint; 2] = ["api.example.org:443", "localhost:443"].map(|text| text.parse().unwrap());
-        let refused = |to: &Endpoint, ip: &str, named: &[Endpoint]| {
-            refusal(to, SocketAddr::new(ip.parse().unwrap(), 443), named).is_some()
+        let rejected = |to: &Endpoint, ip: &str, named: &[Endpoint]| {
+            block_reason(to, SocketAddr::new(ip.parse().unwrap(), 443), named).is_some()
         };
         for ip in ["8.8.8.8", "2606:4700::1111", "64:ff9b::808:808"] {
-            assert!(!refused(&api, ip, &[]), "{ip}");
+            assert!(!rejected(&api, ip, &[]), "{ip}");
         }
         for ip in [
             "127.0.0.1",
@@ -83,10 +83,10 @@ mod tests {
             "2002:a00:1::",
             "::7f00:1",
         ] {
-            assert!(refused(&api, ip, &[]), "{ip}");
+            assert!(rejected(&api, ip, &[]), "{ip}");
         }
-        assert!(!refused(&local, "127.0.0.1", &[]) && refused(&local, "10.0.0.1", &[]));
+        assert!(!rejected(&local, "127.0.0.1", &[]) && rejected(&local, "10.0.0.1", &[]));
         let named: [Endpoint; 2] = ["10.0.0.1:443", "10.0.0.2:80"].map(|text| text.parse().unwrap());
-        assert!(!refused(&api, "10.0.0.1", &named) && refused(&api, "10.0.0.2", &named));
+        assert!(!rejected(&api, "10.0.0.1", &named) && rejected(&api, "10.0.0.2", &named));
     }
 }

@@ -6,18 +6,18 @@ use tokio::io::{AsyncRead, AsyncReadExt as _};
 /// Longest request line and headers together, in bytes.
 const HEAD_LEN_MAX: usize = 64 << 10;
 /// Hop-by-hop headers, which are not forwarded. `Host` is rewritten.
-const OWN: &[&str] = &["connection", "host", "keep-alive", "proxy-connection", "te", "upgrade"];
+const HOP_BY_HOP: &[&str] = &["connection", "host", "keep-alive", "proxy-connection", "te", "upgrade"];
 
 /// The destination of a request, and the first bytes to send there.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Head {
+pub(super) struct ProxyRequest {
     pub(super) to: Endpoint,
     /// Whether this is a `CONNECT` request.
     pub(super) is_tunnel: bool,
     pub(super) forwarded: Vec<u8>,
 }
 
-impl Head {
+impl ProxyRequest {
     /// Reads the request head. May also read the start of the body.
     ///
     /// # Errors
@@ -63,7 +63,7 @@ impl Head {
         let mut forwarded = format!("{method} {slash}{path} {version}\r\nHost: {host}\r\nConnection: close\r\n");
         for line in lines.filter(|line| !line.is_empty()) {
             let name = line.split(':').next().unwrap_or_default().trim().to_ascii_lowercase();
-            if !OWN.contains(&&*name) && !name.starts_with("proxy-") {
+            if !HOP_BY_HOP.contains(&&*name) && !name.starts_with("proxy-") {
                 forwarded.extend([line, "\r\n"]);
             }
         }
@@ -76,8 +76,8 @@ impl Head {
 mod tests {
     use super::*;
 
-    fn parsed(head: &str) -> Result<Head, String> {
-        Head::parse(head.as_bytes(), b"rest")
+    fn parsed(head: &str) -> Result<ProxyRequest, String> {
+        ProxyRequest::parse(head.as_bytes(), b"rest")
     }
 
     #[test]
@@ -106,8 +106,8 @@ mod tests {
             ("CONNECT a HTTP/1.1\r\n\r\n", "HOST:PORT"),
             ("hello\r\n\r\n", "not an HTTP request"),
         ] {
-            let refusal = parsed(head).unwrap_err();
-            assert!(refusal.contains(words), "{refusal}");
+            let rejection = parsed(head).unwrap_err();
+            assert!(rejection.contains(words), "{rejection}");
         }
     }
 }

@@ -8,8 +8,8 @@ mod addresses;
 mod head;
 
 use crate::{Log, sandbox::relay::API_PORT};
-use addresses::refusal;
-use head::Head;
+use addresses::block_reason;
+use head::ProxyRequest;
 use microtome_proto::pipeline::Endpoint;
 use parking_lot::Mutex;
 use std::{
@@ -31,15 +31,15 @@ use tokio::{
 /// Maximum concurrent connections per program.
 const CONNECTIONS_MAX: usize = 64;
 /// Timeout for receiving the request head.
-const HEAD_WITHIN: Duration = Duration::from_secs(30);
+const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
 /// Timeout for resolving a host, and again for connecting to it.
-const CONNECT_WITHIN: Duration = Duration::from_secs(15);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
 /// Maximum number of distinct log lines.
 const LINES_MAX: usize = 200;
 
 /// The hosts that a program may connect to.
 #[derive(Debug, Clone, Default)]
-pub struct Allowed {
+pub struct AllowedHosts {
     /// Hosts that the pipeline requested and the operator granted.
     pub hosts: Vec<Endpoint>,
     /// All hosts that the operator granted. A private address is reachable only if it is listed here.
@@ -57,8 +57,8 @@ impl Drop for Proxy {
     }
 }
 
-struct Shared {
-    allowed: Allowed,
+struct ProxyState {
+    allowed: AllowedHosts,
     log: Log,
     written: Mutex<HashSet<String>>,
     /// The node's socket. It is reachable through the proxy because many programs send every request there.
@@ -67,54 +67,54 @@ struct Shared {
 
 impl Proxy {
     /// Starts the proxy. Requests to the loopback port [`API_PORT`] are forwarded to the socket `api`.
-    pub fn serve(listener: UnixListener, allowed: Allowed, api: Option<&Path>, log: Log) -> Self {
+    pub fn serve(listener: UnixListener, allowed: AllowedHosts, api: Option<&Path>, log: Log) -> Self {
         let (written, api) = (Mutex::default(), api.map(Path::to_owned));
-        let shared = Arc::new(Shared { allowed, log, written, api });
+        let shared = Arc::new(ProxyState { allowed, log, written, api });
         Self(tokio::spawn(async move {
-            let (room, mut connections) = (Arc::new(Semaphore::new(CONNECTIONS_MAX)), JoinSet::new());
-            while let Ok(place) = Arc::clone(&room).acquire_owned().await {
+            let (permits, mut connections) = (Arc::new(Semaphore::new(CONNECTIONS_MAX)), JoinSet::new());
+            while let Ok(permit) = Arc::clone(&permits).acquire_owned().await {
                 let Ok((program, _)) = listener.accept().await else { return };
                 while connections.try_join_next().is_some() {}
                 let shared = Arc::clone(&shared);
                 connections.spawn(async move {
                     // The program notices a broken connection.
-                    let _ = shared.answer(program).await;
-                    drop(place);
+                    let _ = shared.handle(program).await;
+                    drop(permit);
                 });
             }
         }))
     }
 }
 
-impl Shared {
-    async fn answer(&self, mut program: UnixStream) -> io::Result<()> {
-        let head = match timeout(HEAD_WITHIN, Head::read(&mut program)).await {
+impl ProxyState {
+    async fn handle(&self, mut program: UnixStream) -> io::Result<()> {
+        let head = match timeout(HEAD_TIMEOUT, ProxyRequest::read(&mut program)).await {
             Ok(Ok(head)) => head,
-            Ok(Err(why)) => return refuse(&mut program, "400 Bad Request", &why).await,
+            Ok(Err(reason)) => return reject(&mut program, "400 Bad Request", &reason).await,
             Err(_) => return Ok(()),
         };
         if let Some(api) = self.api.as_ref().filter(|_| head.to.port == API_PORT && head.to.host == "127.0.0.1") {
-            return pass(program, UnixStream::connect(api).await?, &head).await;
+            return relay(program, UnixStream::connect(api).await?, &head).await;
         }
         let addresses = match self.addresses(&head.to).await {
             Ok(addresses) => addresses,
-            Err(why) => {
-                self.write(&format!("network: {} is refused: {why}", head.to));
-                return refuse(&mut program, "403 Forbidden", &format!("{} is refused: {why}", head.to)).await;
+            Err(reason) => {
+                self.log_once(&format!("network: {} is refused: {reason}", head.to));
+                return reject(&mut program, "403 Forbidden", &format!("{} is refused: {reason}", head.to)).await;
             }
         };
-        match timeout(CONNECT_WITHIN, TcpStream::connect(&*addresses)).await {
+        match timeout(CONNECT_TIMEOUT, TcpStream::connect(&*addresses)).await {
             Ok(Ok(host)) => {
-                self.write(&format!("network: {}", head.to));
-                pass(program, host, &head).await
+                self.log_once(&format!("network: {}", head.to));
+                relay(program, host, &head).await
             }
             failed => {
-                let why = match failed {
+                let reason = match failed {
                     Ok(Err(error)) => error.to_string(),
-                    _ => format!("no response within {} s", CONNECT_WITHIN.as_secs()),
+                    _ => format!("no response within {} s", CONNECT_TIMEOUT.as_secs()),
                 };
-                self.write(&format!("network: {} cannot be reached: {why}", head.to));
-                refuse(&mut program, "502 Bad Gateway", &format!("{} cannot be reached: {why}", head.to)).await
+                self.log_once(&format!("network: {} cannot be reached: {reason}", head.to));
+                reject(&mut program, "502 Bad Gateway", &format!("{} cannot be reached: {reason}", head.to)).await
             }
         }
     }
@@ -126,20 +126,22 @@ impl Shared {
                 "it was not granted to this pipeline, or 'network' in its pipeline.toml does not name it".to_owned()
             );
         }
-        let found = timeout(CONNECT_WITHIN, lookup_host((&*to.host, to.port))).await;
+        let found = timeout(CONNECT_TIMEOUT, lookup_host((&*to.host, to.port))).await;
         let found = found.map_err(|_| "the DNS lookup timed out".to_owned())?;
         let found: Vec<_> = found.map_err(|error| format!("the DNS lookup failed: {error}"))?.collect();
-        let (refused, allowed): (Vec<_>, Vec<_>) =
-            found.into_iter().partition(|address| refusal(to, *address, &self.allowed.named).is_some());
-        match refused.first() {
-            Some(address) if allowed.is_empty() => Err(refusal(to, *address, &self.allowed.named).unwrap_or_default()),
+        let (rejected, allowed): (Vec<_>, Vec<_>) =
+            found.into_iter().partition(|address| block_reason(to, *address, &self.allowed.named).is_some());
+        match rejected.first() {
+            Some(address) if allowed.is_empty() => {
+                Err(block_reason(to, *address, &self.allowed.named).unwrap_or_default())
+            }
             None if allowed.is_empty() => Err("it has no address".to_owned()),
             _ => Ok(allowed),
         }
     }
 
     /// Writes a line to the run's log unless it is a repeat.
-    fn write(&self, line: &str) {
+    fn log_once(&self, line: &str) {
         let mut written = self.written.lock();
         if written.len() < LINES_MAX && written.insert(line.to_owned()) {
             self.log.line(line);
@@ -148,7 +150,11 @@ impl Shared {
 }
 
 /// Relays bytes between the program and the host until both have closed.
-async fn pass(mut program: UnixStream, mut host: impl AsyncRead + AsyncWrite + Unpin, head: &Head) -> io::Result<()> {
+async fn relay(
+    mut program: UnixStream,
+    mut host: impl AsyncRead + AsyncWrite + Unpin,
+    head: &ProxyRequest,
+) -> io::Result<()> {
     if head.is_tunnel {
         program.write_all(b"HTTP/1.1 200 Connection established\r\n\r\n").await?;
     }
@@ -156,13 +162,13 @@ async fn pass(mut program: UnixStream, mut host: impl AsyncRead + AsyncWrite + U
     copy_bidirectional(&mut program, &mut host).await.map(drop)
 }
 
-async fn refuse(program: &mut UnixStream, status: &str, why: &str) -> io::Result<()> {
-    let body = format!("{why}\n");
+async fn reject(program: &mut UnixStream, status: &str, reason: &str) -> io::Result<()> {
+    let body = format!("{reason}\n");
     let len = body.len();
-    let answer = format!(
+    let response = format!(
         "HTTP/1.1 {status}\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: {len}\r\nConnection: close\r\n\r\n{body}"
     );
-    program.write_all(answer.as_bytes()).await
+    program.write_all(response.as_bytes()).await
 }
 
 #[cfg(test)]

@@ -30,26 +30,26 @@ async fn only_granted_hosts_are_reached_and_all_are_logged() {
     let (socket, log) = (dir.path().join("proxy"), Log::create(&dir.path().join("log")).unwrap());
     let (granted, other) = (host(), host());
     let hosts = vec![format!("localhost:{granted}").parse().unwrap()];
-    let allowed = Allowed { named: hosts.clone(), hosts };
+    let allowed = AllowedHosts { named: hosts.clone(), hosts };
     let api = dir.path().join("api");
     let node = net::UnixListener::bind(&api).unwrap();
     let proxy = Proxy::serve(UnixListener::bind(&socket).unwrap(), allowed, Some(&api), log.clone());
-    let ask = |request: String| {
+    let send = |request: String| {
         let mut program = net::UnixStream::connect(&socket).unwrap();
         program.write_all(request.as_bytes()).unwrap();
-        let mut answer = String::new();
-        program.read_to_string(&mut answer).unwrap();
-        answer
+        let mut response = String::new();
+        program.read_to_string(&mut response).unwrap();
+        response
     };
-    let get = |url: String| ask(format!("GET {url} HTTP/1.1\r\nHost: x\r\n\r\n"));
+    let get = |url: String| send(format!("GET {url} HTTP/1.1\r\nHost: x\r\n\r\n"));
     for _ in 0..2 {
         assert!(get(format!("http://localhost:{granted}/a")).contains("hello GET /a HTTP/1.1"));
     }
-    let tunnel = ask(format!("CONNECT localhost:{granted} HTTP/1.1\r\n\r\nanything"));
+    let tunnel = send(format!("CONNECT localhost:{granted} HTTP/1.1\r\n\r\nanything"));
     assert!(tunnel.starts_with("HTTP/1.1 200") && tunnel.ends_with("hello anything"), "{tunnel}");
     for url in [format!("http://localhost:{other}/"), format!("http://127.0.0.1:{granted}/")] {
-        let answer = get(url);
-        assert!(answer.starts_with("HTTP/1.1 403") && answer.contains("not granted"), "{answer}");
+        let response = get(url);
+        assert!(response.starts_with("HTTP/1.1 403") && response.contains("not granted"), "{response}");
     }
     let answering = thread::spawn(move || {
         let (mut program, mut request) = (node.accept().unwrap().0, [0; 100]);
@@ -59,7 +59,7 @@ async fn only_granted_hosts_are_reached_and_all_are_logged() {
     assert!(get(format!("http://127.0.0.1:{API_PORT}/notify")).starts_with("GET /notify HTTP/1.1"));
     answering.join().unwrap();
 
-    log.end();
+    log.close();
     let text = std::fs::read_to_string(dir.path().join("log")).unwrap();
     let lines: Vec<_> = text.lines().collect();
     assert_eq!(lines[0], format!("network: localhost:{granted}"));

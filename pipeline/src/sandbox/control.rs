@@ -3,7 +3,7 @@
 use tokio::sync::watch::{self, Receiver};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Want {
+pub(super) enum DesiredState {
     Run,
     Pause,
     Stop,
@@ -11,47 +11,47 @@ pub(super) enum Want {
 
 /// Pauses, resumes and stops a program. Clones share state. May be used before the program starts.
 #[derive(Debug, Clone)]
-pub struct Control(watch::Sender<Want>);
+pub struct ProgramControl(watch::Sender<DesiredState>);
 
-impl Default for Control {
+impl Default for ProgramControl {
     fn default() -> Self {
-        Self(watch::Sender::new(Want::Run))
+        Self(watch::Sender::new(DesiredState::Run))
     }
 }
 
-impl Control {
+impl ProgramControl {
     /// Pauses all processes. They keep their memory, and the pause does not count towards the time limit.
     pub fn pause(&self) {
-        self.turn(Want::Pause);
+        self.set(DesiredState::Pause);
     }
 
     /// Resumes the program.
     pub fn resume(&self) {
-        self.turn(Want::Run);
+        self.set(DesiredState::Run);
     }
 
     /// Terminates the program and its descendants. It cannot be resumed or started afterwards.
     pub fn stop(&self) {
-        self.turn(Want::Stop);
+        self.set(DesiredState::Stop);
     }
 
-    fn turn(&self, to: Want) {
-        self.0.send_if_modified(|want| {
-            let turned = *want != Want::Stop && *want != to;
-            if turned {
-                *want = to;
+    fn set(&self, to: DesiredState) {
+        self.0.send_if_modified(|state| {
+            let changed = *state != DesiredState::Stop && *state != to;
+            if changed {
+                *state = to;
             }
-            turned
+            changed
         });
     }
 
     /// Waits until a stop is requested.
     pub(super) async fn stopped(&self) {
         // Cannot fail, because `self` holds a sender.
-        let _ = self.heard().wait_for(|want| *want == Want::Stop).await;
+        let _ = self.subscribe().wait_for(|state| *state == DesiredState::Stop).await;
     }
 
-    pub(super) fn heard(&self) -> Receiver<Want> {
+    pub(super) fn subscribe(&self) -> Receiver<DesiredState> {
         self.0.subscribe()
     }
 }

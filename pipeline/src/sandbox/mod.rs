@@ -15,25 +15,25 @@
 pub(crate) mod confine;
 mod container;
 mod control;
-mod ended;
+mod exit;
+mod launcher_protocol;
+mod layout;
 pub(crate) mod names;
-mod orders;
 mod outputs;
-mod places;
 mod process;
 mod processes;
 pub(crate) mod relay;
 mod wasm;
-mod watch;
+mod watchdog;
 
-pub use control::Control;
-pub use ended::{Ended, Limit};
+pub use control::ProgramControl;
+pub use exit::{ExceededLimit, ProgramExit};
 
 use crate::{Log, Package};
 use container::Podman;
 use microtome_proto::pipeline::{Kind, Resources};
 use microtome_wasm::{Engine, Pixels};
-use outputs::Logs;
+use outputs::LogGuard;
 use process::Launcher;
 use std::{
     env, fs, io,
@@ -44,7 +44,7 @@ use std::{
 
 /// The operator's sandbox settings.
 #[derive(Debug, Clone)]
-pub struct Settings {
+pub struct SandboxSettings {
     /// A binary with the hidden command [`CONFINE`](confine::CONFINE), normally the current one.
     pub launcher: PathBuf,
     /// Folder for persistent data such as container images. Only one process may use it at a time.
@@ -60,7 +60,7 @@ pub struct Settings {
     pub podman: PathBuf,
 }
 
-impl Settings {
+impl SandboxSettings {
     /// Returns the default settings.
     pub fn new(launcher: PathBuf, folder: PathBuf) -> Self {
         Self {
@@ -80,13 +80,13 @@ pub struct Sandbox {
     process: Result<Launcher, String>,
     container: Result<Podman, String>,
     wasm: Result<Engine, String>,
-    notes: Vec<String>,
+    warnings: Vec<String>,
 }
 
 /// A program to run. It starts in `/pipeline`, where its package is mounted. It may write to `/tmp` and to the output
 /// and log folders of its manifest (by default `/outputs` and `/logs`).
 #[derive(Debug)]
-pub struct Task<'a> {
+pub struct SandboxTask<'a> {
     /// The program's package.
     pub package: &'a Package,
     /// The program and its arguments: the manifest's `command` or `merge`.
@@ -134,32 +134,32 @@ pub struct Mount {
 pub enum SandboxError {
     /// This machine cannot run this kind of program. The message gives the cause and the fix.
     #[error("{0}")]
-    NotOffered(String),
+    Unsupported(String),
     /// The package or task is invalid. The message is for its author.
     #[error("the program cannot be started: {0}")]
     Program(String),
     /// A local I/O error.
     #[error("the sandbox failed: {0}")]
-    Machine(#[from] io::Error),
+    Io(#[from] io::Error),
 }
 
 impl Sandbox {
     /// Probes the backends and kills programs left over from a crashed node. Takes about a second if podman is
     /// installed.
-    pub async fn examine(settings: &Settings) -> Self {
-        let (process, container) = tokio::join!(Launcher::examine(settings), Podman::examine(settings));
-        let (process, notes) = match process {
-            Ok((launcher, notes)) => (Ok(launcher), notes),
-            Err(why) => (Err(why), Vec::new()),
+    pub async fn probe(settings: &SandboxSettings) -> Self {
+        let (process, container) = tokio::join!(Launcher::probe(settings), Podman::probe(settings));
+        let (process, warnings) = match process {
+            Ok((launcher, warnings)) => (Ok(launcher), warnings),
+            Err(reason) => (Err(reason), Vec::new()),
         };
-        Self { process, container, wasm: Engine::new(), notes }
+        Self { process, container, wasm: Engine::new(), warnings }
     }
 
     /// Checks that packages of this kind can run.
     ///
     /// # Errors
     /// Returns the cause and the fix.
-    pub fn offers(&self, kind: Kind) -> Result<(), String> {
+    pub fn check_support(&self, kind: Kind) -> Result<(), String> {
         match kind {
             Kind::Process => self.process.as_ref().map(drop).map_err(String::clone),
             Kind::Container => self.container.as_ref().map(drop).map_err(String::clone),
@@ -177,24 +177,24 @@ impl Sandbox {
     }
 
     /// Returns warnings for the operator about restrictions that this machine cannot enforce.
-    pub fn notes(&self) -> &[String] {
-        &self.notes
+    pub fn warnings(&self) -> &[String] {
+        &self.warnings
     }
 
     /// Runs a program. None of its processes is left when the future completes or is dropped.
     ///
     /// # Errors
     /// Fails if the program cannot be started, or on an I/O error.
-    pub async fn carry_out(&self, task: Task<'_>, control: &Control) -> Result<Ended, SandboxError> {
-        let logs = Logs::of(&task);
-        let not_offered = |why: &String| SandboxError::NotOffered(why.clone());
+    pub async fn execute(&self, task: SandboxTask<'_>, control: &ProgramControl) -> Result<ProgramExit, SandboxError> {
+        let logs = LogGuard::new(&task);
+        let unsupported = |reason: &String| SandboxError::Unsupported(reason.clone());
         // Boxed because these futures are large and would inflate every enclosing future.
         let ended = match task.package.manifest.kind {
-            Kind::Process => Box::pin(self.process.as_ref().map_err(not_offered)?.carry_out(&task, control)).await,
-            Kind::Container => Box::pin(self.container.as_ref().map_err(not_offered)?.carry_out(&task, control)).await,
-            Kind::Wasm => Box::pin(wasm::carry_out(self.wasm.as_ref().map_err(not_offered)?, &task, control)).await,
+            Kind::Process => Box::pin(self.process.as_ref().map_err(unsupported)?.execute(&task, control)).await,
+            Kind::Container => Box::pin(self.container.as_ref().map_err(unsupported)?.execute(&task, control)).await,
+            Kind::Wasm => Box::pin(wasm::execute(self.wasm.as_ref().map_err(unsupported)?, &task, control)).await,
         };
-        logs.join(task.work.join("logs")).await;
+        logs.append_files(task.work.join("logs")).await;
         ended
     }
 
@@ -202,16 +202,16 @@ impl Sandbox {
     ///
     /// # Errors
     /// Fails if the image cannot be deleted.
-    pub async fn forget(&self, package: &Package) -> io::Result<()> {
+    pub async fn remove_image(&self, package: &Package) -> io::Result<()> {
         match (&self.container, &package.manifest.image) {
-            (Ok(podman), Some(image)) => podman.forget(&package.folder.join(image)).await,
+            (Ok(podman), Some(image)) => podman.remove_image(&package.folder.join(image)).await,
             _ => Ok(()),
         }
     }
 }
 
 /// Locates an executable by path, or by name in `PATH`.
-fn find(program: &Path) -> Option<PathBuf> {
+fn find_executable(program: &Path) -> Option<PathBuf> {
     let is_program =
         |path: &PathBuf| fs::metadata(path).is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0);
     if program.components().count() > 1 {

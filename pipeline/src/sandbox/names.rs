@@ -11,26 +11,26 @@ pub(super) const RUN_JSON: &str = "run.json";
 ///
 /// Characters that are special in paths, shells or container options become `_`. Duplicates get a number. Long names
 /// are shortened but keep their extension.
-pub fn names_inside<'a>(wanted: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+pub fn mount_names<'a>(requested: impl IntoIterator<Item = &'a str>) -> Vec<String> {
     let mut taken = HashSet::from([RUN_JSON.to_owned()]);
-    wanted.into_iter().map(|wanted| free("", &safe(wanted), &mut taken)).collect()
+    requested.into_iter().map(|requested| reserve_unique("", &sanitise(requested), &mut taken)).collect()
 }
 
 /// Like [`mount_names`], but preserves folders, as in `genes/index`.
-pub fn paths_inside<'a>(wanted: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+pub fn mount_paths<'a>(requested: impl IntoIterator<Item = &'a str>) -> Vec<String> {
     let mut taken = HashSet::new();
-    let path = |wanted: &str| {
-        let mut parts: Vec<String> = wanted.split('/').filter(|part| !part.is_empty()).map(safe).collect();
-        let name = parts.pop().unwrap_or_else(|| safe(""));
+    let path = |requested: &str| {
+        let mut parts: Vec<String> = requested.split('/').filter(|part| !part.is_empty()).map(sanitise).collect();
+        let name = parts.pop().unwrap_or_else(|| sanitise(""));
         let folder: String = parts.iter().flat_map(|part| [numbered(part, 1), "/".to_owned()]).collect();
-        free(&folder, &name, &mut taken)
+        reserve_unique(&folder, &name, &mut taken)
     };
-    wanted.into_iter().map(path).collect()
+    requested.into_iter().map(path).collect()
 }
 
-fn safe(wanted: &str) -> String {
-    let is_odd = |char: char| char.is_control() || matches!(char, '/' | '\\' | ':' | ',' | '"');
-    let mut name = wanted.replace(is_odd, "_");
+fn sanitise(requested: &str) -> String {
+    let is_special = |char: char| char.is_control() || matches!(char, '/' | '\\' | ':' | ',' | '"');
+    let mut name = requested.replace(is_special, "_");
     if name.is_empty() || name == "." || name == ".." || name.starts_with('-') {
         name.replace_range(..name.len().min(1), "_");
     }
@@ -38,7 +38,7 @@ fn safe(wanted: &str) -> String {
 }
 
 /// Reserves the first unused variant of a name in a folder.
-fn free(folder: &str, name: &str, taken: &mut HashSet<String>) -> String {
+fn reserve_unique(folder: &str, name: &str, taken: &mut HashSet<String>) -> String {
     let mut number = 1;
     loop {
         let path = format!("{folder}{}", numbered(name, number));
@@ -51,12 +51,12 @@ fn free(folder: &str, name: &str, taken: &mut HashSet<String>) -> String {
 
 /// Returns `slide.svs`, `slide-2.svs` and so on, shortened if necessary.
 fn numbered(name: &str, number: u32) -> String {
-    let ending_begins = name.rfind('.').filter(|at| *at > 0 && name.len() - at <= 20).unwrap_or(name.len());
-    let (stem, ending) = name.split_at(ending_begins);
+    let extension_start = name.rfind('.').filter(|at| *at > 0 && name.len() - at <= 20).unwrap_or(name.len());
+    let (stem, extension) = name.split_at(extension_start);
     let number = if number == 1 { String::new() } else { format!("-{number}") };
-    let room = NAME_LEN_MAX - ending.len() - number.len();
-    let cut = (0..=room.min(stem.len())).rev().find(|at| stem.is_char_boundary(*at)).unwrap_or_default();
-    format!("{}{number}{ending}", stem.get(..cut).unwrap_or_default())
+    let stem_len_max = NAME_LEN_MAX - extension.len() - number.len();
+    let cut = (0..=stem_len_max.min(stem.len())).rev().find(|at| stem.is_char_boundary(*at)).unwrap_or_default();
+    format!("{}{number}{extension}", stem.get(..cut).unwrap_or_default())
 }
 
 #[cfg(test)]
@@ -66,7 +66,7 @@ mod tests {
     #[test]
     fn names_are_kept_where_they_can_be() {
         let long = format!("{}.svs", "ä".repeat(200));
-        let wanted = [
+        let requested = [
             "CMU-1 (Färbung).svs",
             "a/b.svs",
             "../../etc/shadow",
@@ -84,7 +84,7 @@ mod tests {
             &long,
             &long,
         ];
-        let names = names_inside(wanted);
+        let names = mount_names(requested);
         let expected = [
             "CMU-1 (Färbung).svs",
             "a_b.svs",
@@ -106,12 +106,12 @@ mod tests {
             assert!(name.len() <= 255 && name.ends_with(".svs"), "{name}");
         }
         assert_ne!(names[14], names[15]);
-        assert_eq!(names_inside(names.iter().map(String::as_str)), names, "sanitising is idempotent");
+        assert_eq!(mount_names(names.iter().map(String::as_str)), names, "sanitising is idempotent");
     }
     #[test]
     fn files_of_databases_stay_in_their_folders() {
-        let wanted = ["genes/hg38/index.fa", "genes/hg38/index.fa", "/../../etc/x", "plain", "a//b:c", ""];
+        let requested = ["genes/hg38/index.fa", "genes/hg38/index.fa", "/../../etc/x", "plain", "a//b:c", ""];
         let expected = ["genes/hg38/index.fa", "genes/hg38/index-2.fa", "_./_./etc/x", "plain", "a/b_c", "_"];
-        assert_eq!(paths_inside(wanted), expected);
+        assert_eq!(mount_paths(requested), expected);
     }
 }

@@ -12,39 +12,39 @@ use std::{
 
 /// A process and its descendants.
 #[derive(Debug)]
-pub(super) struct Family {
+pub(super) struct ProcessTree {
     /// Process ids, starting with the root.
     pub(super) pids: Vec<i32>,
     /// Whether the root belongs to the program and counts towards its limits.
-    with_first: bool,
+    include_root: bool,
     /// Number of threads in the counted processes.
     pub(super) threads: u64,
 }
 
 /// An unlinked file that is open for writing.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Nameless {
+pub(super) struct UnlinkedFile {
     pub(super) device: u64,
     pub(super) inode: u64,
     /// Size in bytes.
     pub(super) size: u64,
 }
 
-impl Family {
+impl ProcessTree {
     /// Walks the tree. Stops early once it has found more than `max_threads` threads.
-    pub(super) fn of(first: i32, with_first: bool, most: u64) -> Self {
-        let mut found = Self { pids: vec![first], with_first, threads: 0 };
-        let mut known = BTreeSet::from([first]);
+    pub(super) fn scan(root: i32, include_root: bool, max_threads: u64) -> Self {
+        let mut found = Self { pids: vec![root], include_root, threads: 0 };
+        let mut visited = BTreeSet::from([root]);
         let mut at = 0;
         while let Some(&pid) = found.pids.get(at) {
             for thread in numbers(&format!("/proc/{pid}/task")) {
-                found.threads += u64::from(with_first || pid != first);
+                found.threads += u64::from(include_root || pid != root);
                 let children = fs::read_to_string(format!("/proc/{pid}/task/{thread}/children")).unwrap_or_default();
                 let children = children.split_ascii_whitespace().filter_map(|child| child.parse().ok());
-                found.pids.extend(children.filter(|child| known.insert(*child)));
+                found.pids.extend(children.filter(|child| visited.insert(*child)));
             }
             at += 1;
-            if found.threads > most {
+            if found.threads > max_threads {
                 break;
             }
         }
@@ -53,7 +53,7 @@ impl Family {
 
     /// Returns the processes that count towards the limits.
     pub(super) fn counted(&self) -> &[i32] {
-        self.pids.get(usize::from(!self.with_first)..).unwrap_or_default()
+        self.pids.get(usize::from(!self.include_root)..).unwrap_or_default()
     }
 
     /// Returns the total CPU time in clock ticks, including that of reaped children.
@@ -67,7 +67,7 @@ impl Family {
     }
 
     /// Like `memory`, but counts shared pages once if the kernel reports PSS. Slower, because it walks all pages.
-    pub(super) fn memory_once(&self) -> u64 {
+    pub(super) fn proportional_memory(&self) -> u64 {
         let of = |pid: &i32| match fs::read_to_string(format!("/proc/{pid}/smaps_rollup")) {
             Ok(pages) if pages.contains("Pss_Anon:") => fields_of(&pages, &["Pss_Anon:", "Pss_Shmem:", "SwapPss:"]),
             _ => memory(*pid),
@@ -76,7 +76,7 @@ impl Family {
     }
 
     /// Returns the unlinked files, once per descriptor.
-    pub(super) fn nameless(&self) -> impl Iterator<Item = Nameless> {
+    pub(super) fn unlinked_files(&self) -> impl Iterator<Item = UnlinkedFile> {
         self.counted().iter().flat_map(|pid| {
             let folder = format!("/proc/{pid}/fd");
             numbers(&folder).into_iter().filter_map(move |number| {
@@ -84,7 +84,7 @@ impl Family {
                 // The symlink's mode reflects the descriptor's access mode.
                 let is_written = fs::symlink_metadata(&path).ok()?.permissions().mode() & 0o200 != 0;
                 let file = fs::metadata(&path).ok().filter(|file| is_written && file.is_file() && file.nlink() == 0)?;
-                Some(Nameless { device: file.dev(), inode: file.ino(), size: file.blocks() * 512 })
+                Some(UnlinkedFile { device: file.dev(), inode: file.ino(), size: file.blocks() * 512 })
             })
         })
     }
@@ -92,11 +92,11 @@ impl Family {
 
 /// Stops all descendants of `root`, and `root` itself if `include_root`. Repeats until no new process appears, which
 /// terminates because stopped processes cannot fork.
-pub(super) fn halt(first: i32, with_first: bool) {
-    let mut told = BTreeSet::new();
+pub(super) fn pause(root: i32, include_root: bool) {
+    let mut stopped = BTreeSet::new();
     loop {
-        let family = Family::of(first, with_first, u64::MAX);
-        let new: Vec<i32> = family.counted().iter().copied().filter(|pid| told.insert(*pid)).collect();
+        let tree = ProcessTree::scan(root, include_root, u64::MAX);
+        let new: Vec<i32> = tree.counted().iter().copied().filter(|pid| stopped.insert(*pid)).collect();
         if new.is_empty() {
             return;
         }
@@ -104,8 +104,8 @@ pub(super) fn halt(first: i32, with_first: bool) {
     }
 }
 
-pub(super) fn go_on(first: i32) {
-    Family::of(first, true, u64::MAX).pids.into_iter().for_each(|pid| send(pid, Signal::CONT));
+pub(super) fn resume(root: i32) {
+    ProcessTree::scan(root, true, u64::MAX).pids.into_iter().for_each(|pid| send(pid, Signal::CONT));
 }
 
 /// Sends a signal. Ignores a process that has already exited.
@@ -136,8 +136,8 @@ fn ticks(stat: &str) -> u64 {
 /// The sum of some fields in KiB.
 fn fields_of(text: &str, fields: &[&str]) -> u64 {
     let number = |line: &str| line.split_ascii_whitespace().nth(1)?.parse::<u64>().ok();
-    let wanted = text.lines().filter(|line| fields.iter().any(|field| line.starts_with(field)));
-    wanted.filter_map(number).sum()
+    let matching = text.lines().filter(|line| fields.iter().any(|field| line.starts_with(field)));
+    matching.filter_map(number).sum()
 }
 
 #[cfg(test)]
@@ -162,13 +162,13 @@ mod tests {
             .spawn()
             .unwrap();
         std::io::Read::read_exact(child.stdout.as_mut().unwrap(), &mut [0]).unwrap();
-        let first = child.id().cast_signed();
-        let family = Family::of(first, false, u64::MAX);
-        assert_eq!((family.pids.len(), family.counted().len(), family.threads), (2, 1, 1));
-        halt(first, true);
-        go_on(first);
-        family.pids.iter().for_each(|pid| send(*pid, Signal::KILL));
+        let root = child.id().cast_signed();
+        let tree = ProcessTree::scan(root, false, u64::MAX);
+        assert_eq!((tree.pids.len(), tree.counted().len(), tree.threads), (2, 1, 1));
+        pause(root, true);
+        resume(root);
+        tree.pids.iter().for_each(|pid| send(*pid, Signal::KILL));
         child.wait().unwrap();
-        assert_eq!(Family::of(first, true, u64::MAX).memory(), 0);
+        assert_eq!(ProcessTree::scan(root, true, u64::MAX).memory(), 0);
     }
 }

@@ -23,13 +23,14 @@ pub const PROXY_PORT: u16 = 61_002;
 
 /// A port and the sandbox path of the socket that it is forwarded to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Port {
+pub(super) struct ForwardedPort {
     pub(super) number: u16,
     pub(super) socket: &'static str,
 }
 
-pub(super) const LOOPBACK_API: Port = Port { number: API_PORT, socket: "/run/microtome/api.sock" };
-pub(super) const LOOPBACK_PROXY: Port = Port { number: PROXY_PORT, socket: "/run/microtome/proxy.sock" };
+pub(super) const LOOPBACK_API: ForwardedPort = ForwardedPort { number: API_PORT, socket: "/run/microtome/api.sock" };
+pub(super) const LOOPBACK_PROXY: ForwardedPort =
+    ForwardedPort { number: PROXY_PORT, socket: "/run/microtome/proxy.sock" };
 
 /// Path of this binary in a container. Its libraries are mounted too, because the image may lack them.
 pub(super) const LAUNCHER: &str = "/run/microtome/launcher";
@@ -44,27 +45,27 @@ pub(super) const NOT_STARTED: &str = "the program cannot be started in its conta
 const NOT_STARTED_CODE: i32 = 127;
 
 /// Delay after a failed `accept`.
-const PAUSE: Duration = Duration::from_millis(50);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// Listeners and the sockets that they forward to.
-pub(super) type Listening = Vec<(TcpListener, &'static str)>;
+pub(super) type RelayListeners = Vec<(TcpListener, &'static str)>;
 
-pub(super) fn listen(numbers: &[u16]) -> io::Result<Listening> {
+pub(super) fn listen(numbers: &[u16]) -> io::Result<RelayListeners> {
     let ports = [LOOPBACK_API, LOOPBACK_PROXY].into_iter().filter(|port| numbers.contains(&port.number));
     ports.map(|port| Ok((TcpListener::bind((Ipv4Addr::LOCALHOST, port.number))?, port.socket))).collect()
 }
 
 /// Forwards connections until the process exits.
-pub(super) fn serve(listening: Listening) -> io::Result<()> {
+pub(super) fn serve(listeners: RelayListeners) -> io::Result<()> {
     runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-        for (listener, socket) in listening {
+        for (listener, socket) in listeners {
             listener.set_nonblocking(true)?;
             let listener = tokio::net::TcpListener::from_std(listener)?;
             tokio::spawn(async move {
                 loop {
                     let Ok((mut program, _)) = listener.accept().await else {
                         // Probably out of file descriptors. Wait for some to be closed.
-                        tokio::time::sleep(PAUSE).await;
+                        tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
                         continue;
                     };
                     tokio::spawn(async move {
@@ -81,13 +82,13 @@ pub(super) fn serve(listening: Listening) -> io::Result<()> {
 }
 
 /// The command that starts a program in a container with these ports.
-pub(super) fn command(ports: &[Port], has_loader: bool) -> Vec<String> {
-    let mut words = own_command(has_loader);
-    words.extend([START.to_owned(), numbers(ports.iter().map(|port| port.number))]);
-    words
+pub(super) fn command(ports: &[ForwardedPort], has_loader: bool) -> Vec<String> {
+    let mut args = launcher_command(has_loader);
+    args.extend([START.to_owned(), numbers(ports.iter().map(|port| port.number))]);
+    args
 }
 
-fn own_command(has_loader: bool) -> Vec<String> {
+fn launcher_command(has_loader: bool) -> Vec<String> {
     let loader = [LOADER, "--library-path", LIBRARIES];
     let loader = if has_loader { &loader[..] } else { &[] };
     loader.iter().copied().chain([LAUNCHER, super::confine::CONFINE]).map(str::to_owned).collect()
@@ -98,26 +99,29 @@ fn numbers(ports: impl Iterator<Item = u16>) -> String {
 }
 
 /// Runs a subcommand of the hidden command in a container. Returns only on failure.
-pub(super) fn carry_out(mut words: impl Iterator<Item = OsString>) -> io::Error {
-    let (what, ports) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
+pub(super) fn run_subcommand(mut args: impl Iterator<Item = OsString>) -> io::Error {
+    let (subcommand, ports) = (args.next().unwrap_or_default(), args.next().unwrap_or_default());
     let ports: Vec<u16> = ports.to_string_lossy().split(',').filter_map(|number| number.parse().ok()).collect();
-    if what == START {
-        return start(&ports, words.collect());
+    if subcommand == START {
+        return start(&ports, args.collect());
     }
-    if what != SERVE {
-        return io::Error::new(io::ErrorKind::InvalidInput, "unknown subcommand: this command is for internal use by nodes");
+    if subcommand != SERVE {
+        return io::Error::new(
+            io::ErrorKind::InvalidInput,
+            "unknown subcommand: this command is for internal use by nodes",
+        );
     }
-    let served = listen(&ports).and_then(|listening| {
+    let served = listen(&ports).and_then(|listeners| {
         writeln!(io::stdout(), "ready")?;
-        serve(listening)
+        serve(listeners)
     });
     served.err().unwrap_or_else(|| io::ErrorKind::UnexpectedEof.into())
 }
 
 /// Spawns the relay process, then executes the program.
-fn start(ports: &[u16], words: Vec<OsString>) -> io::Error {
-    let began = || -> io::Result<()> {
-        let own = own_command(Path::new(LOADER).exists());
+fn start(ports: &[u16], args: Vec<OsString>) -> io::Error {
+    let spawn_relay = || -> io::Result<()> {
+        let own = launcher_command(Path::new(LOADER).exists());
         let (first, rest) = own.split_first().ok_or(io::ErrorKind::NotFound)?;
         let mut relay = Command::new(first);
         relay.args(rest).args([SERVE, &numbers(ports.iter().copied())]).env_clear();
@@ -126,23 +130,23 @@ fn start(ports: &[u16], words: Vec<OsString>) -> io::Error {
         relay.stdout.map(|ready| BufReader::new(ready).read_line(&mut line)).transpose()?;
         if line.is_empty() { Err(io::Error::other("the loopback relay did not start")) } else { Ok(()) }
     };
-    let mut words = words.into_iter();
-    let program = words.next().unwrap_or_default();
-    let error = match began() {
-        Ok(()) => Command::new(&program).args(words).exec(),
+    let mut args = args.into_iter();
+    let program = args.next().unwrap_or_default();
+    let error = match spawn_relay() {
+        Ok(()) => Command::new(&program).args(args).exec(),
         Err(error) => error,
     };
-    let why = match error.kind() {
+    let reason = match error.kind() {
         io::ErrorKind::NotFound => "it was not found".to_owned(),
         _ => error.to_string(),
     };
     // The node looks for this line.
-    let _ = writeln!(io::stderr(), "{NOT_STARTED}: '{}': {why}", program.to_string_lossy());
+    let _ = writeln!(io::stderr(), "{NOT_STARTED}: '{}': {reason}", program.to_string_lossy());
     process::exit(NOT_STARTED_CODE)
 }
 
 /// Returns the arguments after the hidden command, if any.
-pub(super) fn further_words() -> Option<impl Iterator<Item = OsString>> {
-    let mut words = env::args_os().skip(2).peekable();
-    words.peek().is_some().then_some(words)
+pub(super) fn subcommand_args() -> Option<impl Iterator<Item = OsString>> {
+    let mut args = env::args_os().skip(2).peekable();
+    args.peek().is_some().then_some(args)
 }

@@ -1,12 +1,12 @@
 //! The WebAssembly backend. Passes the layout to `microtome-wasm` and enforces the disk limit.
 
 use super::{
-    Control, Ended, Limit, SandboxError, Task,
-    control::Want,
-    outputs::judged,
-    places::{Place, Places},
-    processes::Nameless,
-    watch::{REST, REST_MAX, elsewhere, wrote_too_much},
+    ExceededLimit, ProgramControl, ProgramExit, SandboxError, SandboxTask,
+    control::DesiredState,
+    layout::{BindMount, SandboxLayout},
+    outputs::check_final_disk_usage,
+    processes::UnlinkedFile,
+    watchdog::{POLL_INTERVAL, POLL_INTERVAL_MAX, exceeded_disk_limit, run_blocking},
 };
 use crate::Log;
 use microtome_wasm::{self as wasm, Engine};
@@ -22,89 +22,101 @@ use std::{
 use tokio::net::unix::pipe::Receiver;
 
 /// Folders hidden from modules, which cannot use sockets or shared memory.
-const UNSEEN: &[&str] = &["run", "dev"];
+const HIDDEN_FOLDERS: &[&str] = &["run", "dev"];
 
-pub(super) async fn carry_out(engine: &Engine, task: &Task<'_>, control: &Control) -> Result<Ended, SandboxError> {
+pub(super) async fn execute(
+    engine: &Engine,
+    task: &SandboxTask<'_>,
+    control: &ProgramControl,
+) -> Result<ProgramExit, SandboxError> {
     let Some(module) = task.command.first() else {
         return Err(SandboxError::Program("its command names no module".to_owned()));
     };
-    let places = Places::of(task)?;
-    let ((stdout, said), (stderr, said_wrong)) = (into(&task.stdout)?, into(&task.stderr)?);
-    let seen = |places: &[Place], writable: bool| -> Vec<wasm::Place> {
-        let is_seen = |place: &&Place| !UNSEEN.contains(&place.inside.split('/').nth(1).unwrap_or_default());
-        let seen = places.iter().filter(is_seen);
-        seen.map(|Place { here, inside }| wasm::Place { here: here.clone(), inside: inside.clone(), writable })
+    let mounts = SandboxLayout::for_task(task)?;
+    let ((stdout, copy_stdout), (stderr, copy_stderr)) = (pipe_to(&task.stdout)?, pipe_to(&task.stderr)?);
+    let visible = |mounts: &[BindMount], writable: bool| -> Vec<wasm::ModuleMount> {
+        let is_visible =
+            |mount: &&BindMount| !HIDDEN_FOLDERS.contains(&mount.guest.split('/').nth(1).unwrap_or_default());
+        let visible = mounts.iter().filter(is_visible);
+        visible
+            .map(|BindMount { host: here, guest: inside }| wasm::ModuleMount {
+                host: here.clone(),
+                guest: inside.clone(),
+                writable,
+            })
             .collect()
     };
-    let program = wasm::Task {
+    let program = wasm::ModuleTask {
         module: task.package.folder.join(module),
         arguments: task.command.to_vec(),
         environment: task.environment.clone(),
-        places: [seen(&places.read, false), seen(&places.write, true)].concat(),
-        own: places.own.clone(),
+        mounts: [visible(&mounts.read, false), visible(&mounts.write, true)].concat(),
+        scratch: mounts.private.clone(),
         resources: task.resources,
         stdout,
         stderr,
         pixels: Arc::clone(&task.pixels),
     };
-    let written = places.written().iter().map(fs::canonicalize).collect::<io::Result<_>>()?;
-    let (ended, (), ()) = tokio::join!(held(engine, program, written, control), said, said_wrong);
-    Ok(judged(ended?, &places, task.resources.disk_mb).await?)
+    let written = mounts.writable_folders().iter().map(fs::canonicalize).collect::<io::Result<_>>()?;
+    let (ended, (), ()) = tokio::join!(supervise(engine, program, written, control), copy_stdout, copy_stderr);
+    Ok(check_final_disk_usage(ended?, &mounts, task.resources.disk_mb).await?)
 }
 
 /// Returns the write end of a pipe, and a future that copies the pipe into `log`.
-fn into(log: &Log) -> io::Result<(File, impl Future<Output = ()>)> {
+fn pipe_to(log: &Log) -> io::Result<(File, impl Future<Output = ()>)> {
     let (out, inside) = io::pipe()?;
     let out = Receiver::from_owned_fd(out.into())?;
-    Ok((File::from(OwnedFd::from(inside)), log.clone().keep(out)))
+    Ok((File::from(OwnedFd::from(inside)), log.clone().capture(out)))
 }
 
 /// Runs a module, forwards control requests and stops it if it exceeds the disk limit.
-async fn held(
+async fn supervise(
     engine: &Engine,
-    program: wasm::Task,
+    program: wasm::ModuleTask,
     written: Vec<PathBuf>,
-    control: &Control,
-) -> Result<Ended, SandboxError> {
-    let (resources, switch) = (program.resources, wasm::Control::default());
-    let (mut program, mut heard) = (pin!(engine.carry_out(program, &switch)), control.heard());
-    let mut rest = REST;
+    control: &ProgramControl,
+) -> Result<ProgramExit, SandboxError> {
+    let (resources, module_control) = (program.resources, wasm::ModuleControl::default());
+    let (mut program, mut desired) = (pin!(engine.execute(program, &module_control)), control.subscribe());
+    let mut interval = POLL_INTERVAL;
     loop {
-        match *heard.borrow_and_update() {
-            Want::Run => switch.resume(),
-            Want::Pause => switch.pause(),
-            Want::Stop => switch.stop(),
+        match *desired.borrow_and_update() {
+            DesiredState::Run => module_control.resume(),
+            DesiredState::Pause => module_control.pause(),
+            DesiredState::Stop => module_control.stop(),
         }
         tokio::select! {
             ended = &mut program => return match ended {
-                Ok(wasm::Ended::Code(code)) => Ok(Ended::Code(code)),
-                Ok(wasm::Ended::Trapped) => Ok(Ended::Trapped),
-                Ok(wasm::Ended::Limit(wasm::Limit::Time)) => Ok(Ended::Limit(Limit::Time(resources.time_s))),
-                Ok(wasm::Ended::Limit(wasm::Limit::Cpu)) => Ok(Ended::Limit(Limit::Cpu(resources.cpu_s))),
-                Ok(wasm::Ended::Limit(wasm::Limit::Memory)) => Ok(Ended::Limit(Limit::Memory(resources.memory_mb))),
-                Ok(wasm::Ended::Stopped) => Ok(Ended::Stopped),
+                Ok(wasm::ModuleExit::Code(code)) => Ok(ProgramExit::Code(code)),
+                Ok(wasm::ModuleExit::Trapped) => Ok(ProgramExit::Trapped),
+                Ok(wasm::ModuleExit::Limit(wasm::ModuleLimit::Time)) => Ok(ProgramExit::Limit(ExceededLimit::Time(resources.time_s))),
+                Ok(wasm::ModuleExit::Limit(wasm::ModuleLimit::Cpu)) => Ok(ProgramExit::Limit(ExceededLimit::Cpu(resources.cpu_s))),
+                Ok(wasm::ModuleExit::Limit(wasm::ModuleLimit::Memory)) => Ok(ProgramExit::Limit(ExceededLimit::Memory(resources.memory_mb))),
+                Ok(wasm::ModuleExit::Stopped) => Ok(ProgramExit::Stopped),
                 Err(wasm::Error::Program(why)) => Err(SandboxError::Program(why)),
-                Err(wasm::Error::Machine(error)) => Err(SandboxError::Machine(error)),
+                Err(wasm::Error::Io(error)) => Err(SandboxError::Io(error)),
             },
-            _ = heard.changed() => {}
-            () = tokio::time::sleep(rest) => {
+            _ = desired.changed() => {}
+            () = tokio::time::sleep(interval) => {
                 let (folders, begun) = (written.clone(), Instant::now());
-                if let Some(limit) = elsewhere(move || wrote_too_much(&folders, resources.disk_mb, nameless(&folders))).await {
-                    switch.stop();
-                    program.await.map_err(|error| SandboxError::Machine(io::Error::other(error)))?;
-                    return Ok(Ended::Limit(limit));
+                if let Some(limit) = run_blocking(move || exceeded_disk_limit(&folders, resources.disk_mb, unlinked_files(&folders))).await {
+                    module_control.stop();
+                    program.await.map_err(|error| SandboxError::Io(io::Error::other(error)))?;
+                    return Ok(ProgramExit::Limit(limit));
                 }
-                rest = (begun.elapsed() * 10).clamp(REST, REST_MAX);
+                interval = (begun.elapsed() * 10).clamp(POLL_INTERVAL, POLL_INTERVAL_MAX);
             }
         }
     }
 }
 
 /// Returns the unlinked files from `folders` that this process still has open.
-fn nameless(folders: &[PathBuf]) -> Vec<Nameless> {
+fn unlinked_files(folders: &[PathBuf]) -> Vec<UnlinkedFile> {
     let open = fs::read_dir("/proc/self/fd").into_iter().flatten().flatten().map(|file| file.path());
     let theirs =
         open.filter(|file| fs::read_link(file).is_ok_and(|was| folders.iter().any(|folder| was.starts_with(folder))));
-    let about = theirs.filter_map(|file| fs::metadata(file).ok()).filter(|about| about.nlink() == 0);
-    about.map(|about| Nameless { device: about.dev(), inode: about.ino(), size: about.blocks() * 512 }).collect()
+    let metadata = theirs.filter_map(|file| fs::metadata(file).ok()).filter(|metadata| metadata.nlink() == 0);
+    metadata
+        .map(|metadata| UnlinkedFile { device: metadata.dev(), inode: metadata.ino(), size: metadata.blocks() * 512 })
+        .collect()
 }

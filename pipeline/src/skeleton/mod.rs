@@ -20,18 +20,18 @@ const FILES: &[(&str, &str)] = &[
 /// # Errors
 /// Fails if the name is invalid or the folder cannot be written.
 pub fn new_package(folder: &Path, name: &str) -> Result<Package, PackageError> {
-    let wrong = |why: String| PackageError::Refused(why);
+    let invalid = |reason: String| PackageError::Invalid(reason);
     // Validate the name first. A valid name has no quotes, so it cannot break out of the TOML string.
-    let manifest: Manifest = toml::from_str(MANIFEST).map_err(|error| wrong(error.to_string()))?;
-    Manifest { name: name.to_owned(), ..manifest }.check().map_err(wrong)?;
-    let machine = |path: &Path, source| PackageError::Machine { path: path.to_owned(), source };
-    fs::create_dir_all(folder).map_err(|error| machine(folder, error))?;
-    if fs::read_dir(folder).map_err(|error| machine(folder, error))?.next().is_some() {
-        return Err(machine(folder, io::Error::new(io::ErrorKind::DirectoryNotEmpty, "the folder is not empty")));
+    let manifest: Manifest = toml::from_str(MANIFEST).map_err(|error| invalid(error.to_string()))?;
+    Manifest { name: name.to_owned(), ..manifest }.check().map_err(invalid)?;
+    let io_error = |path: &Path, source| PackageError::Io { path: path.to_owned(), source };
+    fs::create_dir_all(folder).map_err(|error| io_error(folder, error))?;
+    if fs::read_dir(folder).map_err(|error| io_error(folder, error))?.next().is_some() {
+        return Err(io_error(folder, io::Error::new(io::ErrorKind::DirectoryNotEmpty, "the folder is not empty")));
     }
     for (file, text) in FILES {
         let path = folder.join(file);
-        fs::write(&path, text.replace(NAME, name)).map_err(|error| machine(&path, error))?;
+        fs::write(&path, text.replace(NAME, name)).map_err(|error| io_error(&path, error))?;
     }
     Package::open(folder)
 }
@@ -47,8 +47,8 @@ mod tests {
         let package = new_package(&folder, "count-cells").unwrap();
         assert_eq!(package.manifest.title(), "count-cells@0.1.0");
         assert!(package.form["properties"]["background"].is_object());
-        assert!(matches!(new_package(&folder, "count-cells"), Err(PackageError::Machine { .. })));
-        let refusal = new_package(&dir.path().join("other"), "Count \"cells\"").unwrap_err();
-        assert!(refusal.to_string().contains("'name'") && !dir.path().join("other").exists(), "{refusal}");
+        assert!(matches!(new_package(&folder, "count-cells"), Err(PackageError::Io { .. })));
+        let rejection = new_package(&dir.path().join("other"), "Count \"cells\"").unwrap_err();
+        assert!(rejection.to_string().contains("'name'") && !dir.path().join("other").exists(), "{rejection}");
     }
 }

@@ -1,7 +1,9 @@
 //! Tests containers, with an image built from this machine's shell.
 
-use crate::bench::{Bench, answering, has_curl, mount, until};
-use microtome_pipeline::{API_PORT, Allowed, Control, Ended, Limit, Log, PROXY_PORT, Package, Proxy, SandboxError};
+use crate::harness::{SandboxHarness, has_curl, mock_node, mount, until};
+use microtome_pipeline::{
+    API_PORT, AllowedHosts, ExceededLimit, Log, PROXY_PORT, Package, ProgramControl, ProgramExit, Proxy, SandboxError,
+};
 use microtome_proto::pipeline::{Kind, Resources};
 use std::{
     fs::{self, File},
@@ -63,8 +65,8 @@ fn make_image(dir: &Path, to: &Path) {
 }
 
 /// Removes podman's run root once podman has exited.
-async fn tidy(bench: &Bench) {
-    let bound = fs::read(bench.dir.path().join("kept/containers/bound")).unwrap();
+async fn tidy(harness: &SandboxHarness) {
+    let bound = fs::read(harness.dir.path().join("kept/containers/bound")).unwrap();
     let [_, short]: [String; 2] = serde_json::from_slice(&bound).unwrap();
     let is_at_work = || {
         let processes = fs::read_dir("/proc").unwrap().flatten();
@@ -75,90 +77,92 @@ async fn tidy(bench: &Bench) {
     fs::remove_dir_all(short).unwrap();
 }
 
-async fn bench() -> Option<Bench> {
-    let bench = Bench::of(Kind::Container, |settings| settings.podman = "podman".into()).await?;
-    let image = bench.dir.path().join("package/image.tar");
-    make_image(bench.dir.path(), &image);
-    Some(bench)
+async fn harness() -> Option<SandboxHarness> {
+    let harness = SandboxHarness::of(Kind::Container, |settings| settings.podman = "podman".into()).await?;
+    let image = harness.dir.path().join("package/image.tar");
+    make_image(harness.dir.path(), &image);
+    Some(harness)
 }
 
-const FEW: Resources = Resources { time_s: 60, cpu_s: 60, memory_mb: 100, processes: 40, files: 64, disk_mb: 20 };
+const LOW_LIMITS: Resources =
+    Resources { time_s: 60, cpu_s: 60, memory_mb: 100, processes: 40, files: 64, disk_mb: 20 };
 
 #[tokio::test]
 async fn containers_have_the_same_layout_and_limits() {
-    let Some(bench) = bench().await else { return };
-    let slide = bench.dir.path().join("slide");
+    let Some(harness) = harness().await else { return };
+    let slide = harness.dir.path().join("slide");
     fs::write(&slide, "|slide|").unwrap();
     let script = "cat data '/inputs/a b.svs' /inputs/run.json; echo $TOKEN; echo \"$KEY\"; ls /; id -u; echo made > /outputs/made; \
         for place in / /pipeline /inputs /proc/sys/kernel; do (echo > $place/new) 2> /dev/null && echo wrote $place; done; \
         (: >> /proc/sys/kernel/core_pattern) 2> /dev/null && echo wrote core_pattern; \
         unshare --user true 2> /dev/null && echo got out; echo heard >&2; exit 5";
-    let came = bench
+    let outcome = harness
         .with(&["sh", "-c", script], |task| {
             task.inputs = vec![mount(&slide, "a b.svs").unwrap()];
             task.environment.push(("TOKEN".to_owned(), "a=b c".to_owned()));
             task.environment.push(("KEY".to_owned(), "BEGIN\nEND".to_owned()));
         })
         .await;
-    assert_eq!((came.ended, &*came.stderr), (Ended::Code(5), "heard"));
-    assert!(came.stdout.starts_with("of the package|slide|{}a=b c\nBEGIN\nEND\n"), "{}", came.stdout);
-    assert!(!came.stdout.contains("wrote") && !came.stdout.contains("got out"), "{}", came.stdout);
-    assert_eq!(fs::read_to_string(bench.outputs().join("made")).unwrap(), "made\n");
+    assert_eq!((outcome.ended, &*outcome.stderr), (ProgramExit::Code(5), "heard"));
+    assert!(outcome.stdout.starts_with("of the package|slide|{}a=b c\nBEGIN\nEND\n"), "{}", outcome.stdout);
+    assert!(!outcome.stdout.contains("wrote") && !outcome.stdout.contains("got out"), "{}", outcome.stdout);
+    assert_eq!(fs::read_to_string(harness.outputs().join("made")).unwrap(), "made\n");
 
     for (script, resources, limit) in [
-        ("sleep 1000", Resources { time_s: 1, ..FEW }, Limit::Time(1)),
-        ("while :; do :; done", Resources { cpu_s: 1, ..FEW }, Limit::Cpu(1)),
-        ("bomb() { bomb | bomb & }; bomb; sleep 1000", FEW, Limit::Processes(40)),
-        ("cat /dev/zero > /outputs/large", FEW, Limit::Disk(20)),
-        ("a=xxxxxxxxxxxxxxxx; while :; do a=$a$a; done", FEW, Limit::Memory(100)),
+        ("sleep 1000", Resources { time_s: 1, ..LOW_LIMITS }, ExceededLimit::Time(1)),
+        ("while :; do :; done", Resources { cpu_s: 1, ..LOW_LIMITS }, ExceededLimit::Cpu(1)),
+        ("bomb() { bomb | bomb & }; bomb; sleep 1000", LOW_LIMITS, ExceededLimit::Processes(40)),
+        ("cat /dev/zero > /outputs/large", LOW_LIMITS, ExceededLimit::Disk(20)),
+        ("a=xxxxxxxxxxxxxxxx; while :; do a=$a$a; done", LOW_LIMITS, ExceededLimit::Memory(100)),
     ] {
-        let came = bench.script(script, resources).await;
+        let outcome = harness.script(script, resources).await;
         // Doubling may also exceed the cgroup limit between two checks.
-        let is_killed = limit == Limit::Memory(100) && came.ended == Ended::Signal(9);
-        assert!(came.ended == Ended::Limit(limit) || is_killed, "{script}: {came:?}");
+        let is_killed = limit == ExceededLimit::Memory(100) && outcome.ended == ProgramExit::Signal(9);
+        assert!(outcome.ended == ProgramExit::Limit(limit) || is_killed, "{script}: {outcome:?}");
     }
-    let error = bench.carry_out(&["nothing"], &Control::default(), |_| {}).await.unwrap_err();
+    let error = harness.execute(&["nothing"], &ProgramControl::default(), |_| {}).await.unwrap_err();
     assert!(matches!(&error, SandboxError::Program(why) if why.contains("nothing")), "{error}");
 
     // The archive's own tag does not keep the image alive when the package is removed.
     let images = || {
-        let folders = ["overlay", "vfs/dir"].map(|folder| bench.dir.path().join("kept/containers/store").join(folder));
+        let folders =
+            ["overlay", "vfs/dir"].map(|folder| harness.dir.path().join("kept/containers/store").join(folder));
         let layers = folders.iter().filter_map(|folder| fs::read_dir(folder).ok()).flatten().flatten();
         layers.filter(|entry| entry.file_name().len() == 64).count()
     };
     assert_eq!(images(), 1);
-    bench.sandbox.forget(&bench.package).await.unwrap();
+    harness.sandbox.remove_image(&harness.package).await.unwrap();
     assert_eq!(images(), 0);
-    tidy(&bench).await;
+    tidy(&harness).await;
 }
 
 #[tokio::test]
 async fn containers_can_be_paused_stopped_and_dropped() {
-    let Some(bench) = bench().await else { return };
-    let (control, begun) = (Control::default(), bench.outputs().join("begun"));
+    let Some(harness) = harness().await else { return };
+    let (control, started) = (ProgramControl::default(), harness.outputs().join("begun"));
     let command = ["sh", "-c", "trap '' TERM; sleep 1000 & echo > /outputs/begun; while :; do sleep 1000; done"];
-    let turning = async {
-        until("it begins", || begun.exists()).await;
+    let controller = async {
+        until("it begins", || started.exists()).await;
         control.pause();
-        until("it is paused", || bench.running().len() >= 2 && bench.is_halted()).await;
+        until("it is paused", || harness.running().len() >= 2 && harness.is_paused()).await;
         control.stop();
     };
-    let (came, ()) = tokio::join!(bench.carry_out(&command, &control, |_| {}), turning);
-    assert_eq!(came.unwrap().ended, Ended::Stopped);
+    let (outcome, ()) = tokio::join!(harness.execute(&command, &control, |_| {}), controller);
+    assert_eq!(outcome.unwrap().ended, ProgramExit::Stopped);
 
-    fs::remove_file(&begun).unwrap();
-    let control = Control::default();
+    fs::remove_file(&started).unwrap();
+    let control = ProgramControl::default();
     tokio::select! {
-        came = bench.carry_out(&command, &control, |_| {}) => panic!("{came:?}"),
-        () = until("it begins", || begun.exists()) => {}
+        came = harness.execute(&command, &control, |_| {}) => panic!("{came:?}"),
+        () = until("it begins", || started.exists()) => {}
     }
-    until("it is ended", || bench.running().is_empty()).await;
-    tidy(&bench).await;
+    until("it is ended", || harness.running().is_empty()).await;
+    tidy(&harness).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn containers_reach_only_granted_hosts() {
-    let Some(bench) = bench().await else { return };
+    let Some(harness) = harness().await else { return };
     if !has_curl() {
         return;
     }
@@ -169,38 +173,38 @@ async fn containers_reach_only_granted_hosts() {
         assert!(program.read(&mut request).unwrap() > 0);
         program.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 6\r\n\r\nhello\n").unwrap();
     });
-    let (socket, hosts) = (bench.dir.path().join("proxy"), vec![at.parse().unwrap()]);
-    let log = Log::create(&bench.dir.path().join("network")).unwrap();
-    let allowed = Allowed { named: hosts.clone(), hosts };
+    let (socket, hosts) = (harness.dir.path().join("proxy"), vec![at.parse().unwrap()]);
+    let log = Log::create(&harness.dir.path().join("network")).unwrap();
+    let allowed = AllowedHosts { named: hosts.clone(), hosts };
     let _proxy = Proxy::serve(UnixListener::bind(&socket).unwrap(), allowed, None, log);
     let script = format!(
         "curl -s http://{at}/; curl -s -o /dev/null -w '%{{http_code}}' http://{other_at}/; unset http_proxy; \
          curl -s http://{at}/ || echo no network"
     );
-    let came = bench
+    let outcome = harness
         .with(&["sh", "-c", &script], |task| {
             task.proxy = Some(socket);
             task.environment.push(("http_proxy".to_owned(), format!("http://127.0.0.1:{PROXY_PORT}")));
         })
         .await;
-    assert_eq!((came.ended, &*came.stdout, &*came.stderr), (Ended::Code(0), "hello\n403no network", ""));
-    tidy(&bench).await;
+    assert_eq!((outcome.ended, &*outcome.stdout, &*outcome.stderr), (ProgramExit::Code(0), "hello\n403no network", ""));
+    tidy(&harness).await;
 }
 
 /// In Pirus packages, the image's program and the working folders are all below `/pipeline`.
 #[tokio::test]
 async fn an_image_keeps_its_own_pipeline_folder() {
-    let Some(mut bench) = bench().await else { return };
-    let folder = bench.package.folder.clone();
+    let Some(mut harness) = harness().await else { return };
+    let folder = harness.package.folder.clone();
     let paths = "\n[paths]\ninputs = '/pipeline/inputs'\noutputs = '/pipeline/outputs'\nlogs = '/pipeline/logs'\ndatabases = '/pipeline/db'\n";
     let manifest = fs::read_to_string(folder.join("pipeline.toml")).unwrap() + paths;
     fs::write(folder.join("pipeline.toml"), manifest).unwrap();
-    bench.package = Package::open(&folder).unwrap();
-    let file = bench.dir.path().join("file");
+    harness.package = Package::open(&folder).unwrap();
+    let file = harness.dir.path().join("file");
     fs::write(&file, "|file|").unwrap();
-    let socket = bench.dir.path().join("socket");
-    let told = answering(&socket);
-    let came = bench
+    let socket = harness.dir.path().join("socket");
+    let requests = mock_node(&socket);
+    let outcome = harness
         .with(&["/pipeline/run/run.sh"], |task| {
             task.inputs = vec![mount(&file, "slide.svs").unwrap()];
             task.databases = vec![mount(&file, "genes/index").unwrap()];
@@ -211,13 +215,13 @@ async fn an_image_keeps_its_own_pipeline_folder() {
             }
         })
         .await;
-    assert_eq!((came.ended, &*came.stderr), (Ended::Code(0), ""));
+    assert_eq!((outcome.ended, &*outcome.stderr), (ProgramExit::Code(0), ""));
     let listed = "data\ndb\nimage.tar\ninputs\nlogs\noutputs\npipeline.toml\nrun\n";
-    assert_eq!(came.stdout, format!("of the package|file|{{config}}|file|{listed}==> tool.log <==\nof a tool"));
-    assert_eq!(fs::read_to_string(bench.outputs().join("made")).unwrap(), "made\n");
+    assert_eq!(outcome.stdout, format!("of the package|file|{{config}}|file|{listed}==> tool.log <==\nof a tool"));
+    assert_eq!(fs::read_to_string(harness.outputs().join("made")).unwrap(), "made\n");
     if has_curl() {
-        let request = told.recv().unwrap();
+        let request = requests.recv().unwrap();
         assert!(request.starts_with("POST /notify/x ") && request.ends_with(r#"{"status": "FINISHING"}"#), "{request}");
     }
-    tidy(&bench).await;
+    tidy(&harness).await;
 }

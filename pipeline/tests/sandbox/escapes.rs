@@ -1,59 +1,59 @@
 //! Tests that programs cannot escape the sandbox.
 
-use crate::bench::{Bench, has_python, mount};
-use microtome_pipeline::{Ended, names_inside};
+use crate::harness::{SandboxHarness, has_python, mount};
+use microtome_pipeline::{ProgramExit, mount_names};
 use microtome_proto::pipeline::Resources;
 use std::{fs, io::Read as _, net::TcpListener, os::unix::net::UnixListener};
 
 #[tokio::test]
 async fn it_sees_what_it_is_given_and_nothing_else() {
-    let Some(bench) = Bench::new().await else { return };
-    let secret = bench.dir.path().join("secret");
+    let Some(harness) = SandboxHarness::new().await else { return };
+    let secret = harness.dir.path().join("secret");
     fs::write(&secret, "of somebody else").unwrap();
     let names = ["../../slide: ä, b\n.svs", "-rf", "x.svs", "x.svs"];
-    let database = bench.dir.path().join("database");
+    let database = harness.dir.path().join("database");
     fs::create_dir(&database).unwrap();
     fs::write(database.join("index"), "genes").unwrap();
     let script = format!(
         "cat /pipeline/data /databases/genes/index; ls /databases/more/of; pwd; id -u; ls -A / /etc /inputs /dev/shm /outputs /tmp; \
         cat '{0}' /etc/shadow /root/.profile; ls '{1}' /home /var /sys /boot; env; ls /proc | grep -c '^[0-9]'; exit 0",
         secret.display(),
-        bench.dir.path().display()
+        harness.dir.path().display()
     );
-    let came = bench
+    let outcome = harness
         .with(&["sh", "-c", &script], |task| {
             task.inputs = names.iter().map(|name| mount(&secret, name).unwrap()).collect();
             task.databases = vec![mount(&database, "genes").unwrap(), mount(&secret, "more/of/it").unwrap()];
         })
         .await;
-    assert_eq!(came.ended, Ended::Code(0));
-    assert!(came.stdout.starts_with("of the packagegenesit\n/pipeline\n65534\n"), "{}", came.stdout);
-    assert!(!came.stdout.contains("of somebody else"), "{}", came.stdout);
-    for name in names_inside(names) {
-        assert!(came.stdout.lines().any(|line| line == name), "{name}: {}", came.stdout);
+    assert_eq!(outcome.ended, ProgramExit::Code(0));
+    assert!(outcome.stdout.starts_with("of the packagegenesit\n/pipeline\n65534\n"), "{}", outcome.stdout);
+    assert!(!outcome.stdout.contains("of somebody else"), "{}", outcome.stdout);
+    for name in mount_names(names) {
+        assert!(outcome.stdout.lines().any(|line| line == name), "{name}: {}", outcome.stdout);
     }
     // Each missing path causes an error message.
     for missing in ["secret", "/etc/shadow", "/root/.profile", "/home", "/var", "/sys", "/boot"] {
-        assert!(came.stderr.lines().any(|line| line.contains(missing)), "{missing}: {}", came.stderr);
+        assert!(outcome.stderr.lines().any(|line| line.contains(missing)), "{missing}: {}", outcome.stderr);
     }
     let variables = ["PATH=", "LANG=", "USER=", "HOME=", "TMPDIR=", "BENCH=", "PWD=", "OLDPWD=", "SHLVL=", "_="];
     let is_known = |line: &str| !line.contains('=') || variables.iter().any(|name| line.starts_with(name));
-    assert!(came.stdout.lines().all(is_known), "{}", came.stdout);
+    assert!(outcome.stdout.lines().all(is_known), "{}", outcome.stdout);
 }
 
 #[tokio::test]
 async fn it_has_none_of_the_nodes_open_files() {
-    let Some(bench) = Bench::new().await else { return };
+    let Some(harness) = SandboxHarness::new().await else { return };
     // A descriptor without close-on-exec.
-    let secret = fs::File::create(bench.dir.path().join("secret")).unwrap();
+    let secret = fs::File::create(harness.dir.path().join("secret")).unwrap();
     rustix::io::fcntl_setfd(&secret, rustix::io::FdFlags::empty()).unwrap();
     // `ls` itself opens descriptor 3.
-    assert_eq!(bench.says("ls /proc/self/fd").await, "0\n1\n2\n3");
+    assert_eq!(harness.stdout_of("ls /proc/self/fd").await, "0\n1\n2\n3");
 }
 
 #[tokio::test]
 async fn it_writes_where_it_may_and_nowhere_else() {
-    let Some(bench) = Bench::new().await else { return };
+    let Some(harness) = SandboxHarness::new().await else { return };
     let script = "for place in /outputs /tmp /logs /dev/shm /inputs /pipeline /databases / /usr /etc /dev /run /proc/sys/kernel; do \
             (echo x > $place/new) 2> /dev/null && echo $place; \
         done; \
@@ -61,13 +61,13 @@ async fn it_writes_where_it_may_and_nowhere_else() {
             /proc/sysrq-trigger /proc/1/mem /proc/1/oom_score_adj; do \
             (: >> $file) 2> /dev/null && echo $file; rm -f $file 2> /dev/null && [ ! -e $file ] && [ $file != /proc/sysrq-trigger ] && echo no $file; \
         done; exit 0";
-    assert_eq!(bench.says(script).await, "/outputs\n/tmp\n/logs\n/dev/shm\n==> new <==\nx");
-    assert_eq!(fs::read_to_string(bench.outputs().join("new")).unwrap(), "x\n");
+    assert_eq!(harness.stdout_of(script).await, "/outputs\n/tmp\n/logs\n/dev/shm\n==> new <==\nx");
+    assert_eq!(fs::read_to_string(harness.outputs().join("new")).unwrap(), "x\n");
 }
 
 #[tokio::test]
 async fn it_reaches_its_socket_and_no_network() {
-    let Some(bench) = Bench::new().await else { return };
+    let Some(harness) = SandboxHarness::new().await else { return };
     if !has_python() {
         return;
     }
@@ -90,34 +90,34 @@ node.connect("/run/microtome/api.sock")
 node.send(b"hello")
 "#
     );
-    let path = bench.dir.path().join("socket");
+    let path = harness.dir.path().join("socket");
     let socket = UnixListener::bind(&path).unwrap();
     let command = ["/usr/bin/python3", "-c", &script];
-    let came = bench.with(&command, |task| task.socket = Some(path)).await;
-    assert_eq!((came.ended, &*came.stderr), (Ended::Code(0), ""));
+    let outcome = harness.with(&command, |task| task.socket = Some(path)).await;
+    assert_eq!((outcome.ended, &*outcome.stderr), (ProgramExit::Code(0), ""));
     let refusals = ["Connection refused", "0 ways out"].into_iter().chain(["Operation not permitted"; 3]);
-    assert_eq!(came.stdout, refusals.collect::<Vec<_>>().join("\n"));
-    let mut said = String::new();
-    socket.accept().unwrap().0.read_to_string(&mut said).unwrap();
-    assert_eq!(said, "hello");
+    assert_eq!(outcome.stdout, refusals.collect::<Vec<_>>().join("\n"));
+    let mut received = String::new();
+    socket.accept().unwrap().0.read_to_string(&mut received).unwrap();
+    assert_eq!(received, "hello");
     assert!(network.accept().is_err());
 }
 
 #[tokio::test]
 async fn a_program_cannot_kill_its_launcher() {
-    let Some(bench) = Bench::new().await else { return };
+    let Some(harness) = SandboxHarness::new().await else { return };
     let script = "kill -9 $PPID; kill -9 1; kill -STOP 1; kill -9 -1 2> /dev/null; echo here";
     // The last one ends the shell's own children, of which it has none.
-    assert_eq!(bench.says(script).await, "here");
+    assert_eq!(harness.stdout_of(script).await, "here");
     // Limits are still enforced.
-    let came =
-        bench.script("kill -STOP 1; kill -STOP $PPID; sleep 1000", Resources { time_s: 1, ..Resources::default() });
-    assert!(matches!(came.await.ended, Ended::Limit(_)));
+    let outcome =
+        harness.script("kill -STOP 1; kill -STOP $PPID; sleep 1000", Resources { time_s: 1, ..Resources::default() });
+    assert!(matches!(outcome.await.ended, ProgramExit::Limit(_)));
 }
 
 #[tokio::test]
 async fn dangerous_system_calls_are_blocked() {
-    let Some(bench) = Bench::new().await else { return };
+    let Some(harness) = SandboxHarness::new().await else { return };
     if !has_python() {
         return;
     }
@@ -141,13 +141,13 @@ for name, call in calls.items():
 if os.path.exists("/usr/bin/su") and os.access("/usr/bin/su", os.X_OK):
     if os.system("su -c id root < /dev/null > /dev/null 2>&1") == 0: print("su")
 "#;
-    let came = bench.python(script, Resources::default()).await;
-    assert_eq!((came.ended, &*came.stdout, &*came.stderr), (Ended::Code(0), "", ""));
+    let outcome = harness.python(script, Resources::default()).await;
+    assert_eq!((outcome.ended, &*outcome.stdout, &*outcome.stderr), (ProgramExit::Code(0), "", ""));
 }
 
 #[tokio::test]
 async fn ordinary_programs_work() {
-    let Some(bench) = Bench::new().await else { return };
+    let Some(harness) = SandboxHarness::new().await else { return };
     if !has_python() {
         return;
     }
@@ -160,7 +160,7 @@ print(pwd.getpwuid(os.getuid()).pw_name, os.getcwd(), tempfile.gettempdir())
 sqlite3.connect("/tmp/db").execute("create table t (a)")
 os.openpty()
 "#;
-    let came = bench.python(script, Resources::default()).await;
-    assert_eq!((came.ended, &*came.stderr), (Ended::Code(0), ""));
-    assert_eq!(came.stdout, "5050\n5050\n42\nnobody /pipeline /tmp");
+    let outcome = harness.python(script, Resources::default()).await;
+    assert_eq!((outcome.ended, &*outcome.stderr), (ProgramExit::Code(0), ""));
+    assert_eq!(outcome.stdout, "5050\n5050\n42\nnobody /pipeline /tmp");
 }

@@ -1,11 +1,11 @@
 //! Tests that WebAssembly modules get the same inputs, limits and controls as other programs.
 
-use crate::bench::{Bench, mount, until};
-use microtome_pipeline::{Control, Ended, Limit};
+use crate::harness::{SandboxHarness, mount, until};
+use microtome_pipeline::{ExceededLimit, ProgramControl, ProgramExit};
 use microtome_proto::pipeline::{Kind, Resources};
 use std::fs;
 
-const FEW: Resources = Resources { time_s: 60, cpu_s: 60, memory_mb: 20, processes: 1, files: 64, disk_mb: 20 };
+const LOW_LIMITS: Resources = Resources { time_s: 60, cpu_s: 60, memory_mb: 20, processes: 1, files: 64, disk_mb: 20 };
 
 /// Common imports and memory. `$write` writes 64 KiB to a file.
 const PRELUDE: &str = r#"
@@ -23,7 +23,7 @@ const PRELUDE: &str = r#"
   (call $must (call $fd_write (local.get $file) (i32.const 0) (i32.const 1) (i32.const 8))))
 "#;
 
-impl Bench {
+impl SandboxHarness {
     async fn modules() -> Option<Self> {
         Self::of(Kind::Wasm, |_| {}).await
     }
@@ -37,8 +37,8 @@ impl Bench {
 
 #[tokio::test]
 async fn a_module_reads_an_input() {
-    let Some(bench) = Bench::modules().await else { return };
-    let command = bench.module(
+    let Some(harness) = SandboxHarness::modules().await else { return };
+    let command = harness.module(
         r#"(data (i32.const 64) "slide.svs")
         (func (export "_start")
           (call $must (call $path_open (i32.const 3) (i32.const 0) (i32.const 64) (i32.const 9) (i32.const 0)
@@ -49,16 +49,16 @@ async fn a_module_reads_an_input() {
           (call $must (call $fd_write (i32.const 1) (i32.const 0) (i32.const 1) (i32.const 8)))
           unreachable)"#,
     );
-    let slide = bench.dir.path().join("slide");
+    let slide = harness.dir.path().join("slide");
     fs::write(&slide, "a slide").unwrap();
-    let came = bench.with(&command, |task| task.inputs = vec![mount(&slide, "slide.svs").unwrap()]).await;
-    assert_eq!((came.ended, &*came.stdout), (Ended::Trapped, "a slide"));
-    assert!(came.stderr.contains("unreachable"), "{}", came.stderr);
+    let outcome = harness.with(&command, |task| task.inputs = vec![mount(&slide, "slide.svs").unwrap()]).await;
+    assert_eq!((outcome.ended, &*outcome.stdout), (ProgramExit::Trapped, "a slide"));
+    assert!(outcome.stderr.contains("unreachable"), "{}", outcome.stderr);
 }
 
 #[tokio::test]
 async fn the_disk_limit_is_enforced() {
-    let Some(bench) = Bench::modules().await else { return };
+    let Some(harness) = SandboxHarness::modules().await else { return };
     // The folders are those of inputs, outputs, the package and temporary files, in this order.
     let opened = r#"(data (i32.const 64) "large")
         (func $open (param $folder i32) (result i32)
@@ -75,24 +75,24 @@ async fn the_disk_limit_is_enforced() {
           (call $must (call $remove (i32.const 6) (i32.const 64) (i32.const 5)))
           (loop $again (call $write (local.get $file)) (br $again)))"#,
     ] {
-        let command = bench.module(&format!("{opened} {program}"));
-        let came = bench.with(&command, |task| task.resources = FEW).await;
-        assert_eq!(came.ended, Ended::Limit(Limit::Disk(20)), "{program}: {came:?}");
+        let command = harness.module(&format!("{opened} {program}"));
+        let outcome = harness.with(&command, |task| task.resources = LOW_LIMITS).await;
+        assert_eq!(outcome.ended, ProgramExit::Limit(ExceededLimit::Disk(20)), "{program}: {outcome:?}");
     }
 }
 
 #[tokio::test]
 async fn a_module_can_be_paused_and_stopped() {
-    let Some(bench) = Bench::modules().await else { return };
-    let command = bench.module(r#"(func (export "_start") (loop $again (call $write (i32.const 1)) (br $again)))"#);
-    let control = Control::default();
-    let running = bench.carry_out(&command, &control, |task| task.resources = FEW);
-    let turning = async {
-        let said = bench.dir.path().join("stdout");
-        until("it begins", || fs::metadata(&said).is_ok_and(|file| file.len() > 0)).await;
+    let Some(harness) = SandboxHarness::modules().await else { return };
+    let command = harness.module(r#"(func (export "_start") (loop $again (call $write (i32.const 1)) (br $again)))"#);
+    let control = ProgramControl::default();
+    let running = harness.execute(&command, &control, |task| task.resources = LOW_LIMITS);
+    let controller = async {
+        let stdout = harness.dir.path().join("stdout");
+        until("it begins", || fs::metadata(&stdout).is_ok_and(|file| file.len() > 0)).await;
         control.pause();
         control.stop();
     };
-    let (came, ()) = tokio::join!(running, turning);
-    assert_eq!(came.unwrap().ended, Ended::Stopped);
+    let (outcome, ()) = tokio::join!(running, controller);
+    assert_eq!(outcome.unwrap().ended, ProgramExit::Stopped);
 }

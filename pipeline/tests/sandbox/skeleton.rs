@@ -1,7 +1,7 @@
 //! Runs the pipeline template against a mock node, both whole and split into shards.
 
-use crate::bench::{Bench, has_python, mount};
-use microtome_pipeline::{Ended, Mount, UnpackLimits, new_package, pack, unpack};
+use crate::harness::{SandboxHarness, has_python, mount};
+use microtome_pipeline::{Mount, ProgramExit, UnpackLimits, new_package, pack, unpack};
 use microtome_proto::pipeline::{Kind, Manifest};
 use serde_json::{Value, json};
 use std::{
@@ -34,13 +34,13 @@ fn region(query: &str) -> Vec<u8> {
 }
 
 /// Handles one request like a node, and forwards progress reports.
-fn answer(mut asker: UnixStream, progress: &Sender<Value>) {
-    let mut heard = BufReader::new(asker.try_clone().unwrap());
+fn respond(mut stream: UnixStream, progress: &Sender<Value>) {
+    let mut reader = BufReader::new(stream.try_clone().unwrap());
     let (mut request, mut length, mut is_known) = (String::new(), 0, false);
-    heard.read_line(&mut request).unwrap();
+    reader.read_line(&mut request).unwrap();
     loop {
         let mut header = String::new();
-        heard.read_line(&mut header).unwrap();
+        reader.read_line(&mut header).unwrap();
         let Some((name, value)) = header.trim().split_once(": ") else { break };
         match name.to_lowercase().as_str() {
             "content-length" => length = value.parse().unwrap(),
@@ -50,7 +50,7 @@ fn answer(mut asker: UnixStream, progress: &Sender<Value>) {
     }
     assert!(is_known, "{request}");
     let mut body = vec![0; length];
-    heard.read_exact(&mut body).unwrap();
+    reader.read_exact(&mut body).unwrap();
     let level = |width, height, downsample| json!({"width": width, "height": height, "downsample": downsample, "tile_width": 100, "tile_height": 100});
     let path = request.split(' ').nth(1).unwrap();
     let (status, content) = match path.split_once('?') {
@@ -66,23 +66,28 @@ fn answer(mut asker: UnixStream, progress: &Sender<Value>) {
         _ => ("404 Not Found", Vec::new()),
     };
     let head = format!("HTTP/1.1 {status}\r\nContent-Length: {}\r\nConnection: close\r\n\r\n", content.len());
-    asker.write_all(&[head.as_bytes(), &content].concat()).unwrap();
+    stream.write_all(&[head.as_bytes(), &content].concat()).unwrap();
 }
 
 fn node(path: &Path) -> Receiver<Value> {
-    let (socket, (progress, told)) = (UnixListener::bind(path).unwrap(), channel());
-    thread::spawn(move || socket.incoming().for_each(|asker| answer(asker.unwrap(), &progress)));
-    told
+    let (socket, (progress, reports)) = (UnixListener::bind(path).unwrap(), channel());
+    thread::spawn(move || socket.incoming().for_each(|stream| respond(stream.unwrap(), &progress)));
+    reports
 }
 
 /// Runs a command of the package and returns its outputs.
-async fn made(bench: &Bench, command: &[String], run: &Value, inputs: Vec<Mount>) -> [Option<Value>; 2] {
+async fn outputs_of(
+    harness: &SandboxHarness,
+    command: &[String],
+    run: &Value,
+    inputs: Vec<Mount>,
+) -> [Option<Value>; 2] {
     let words: Vec<&str> = command.iter().map(String::as_str).collect();
-    let came = bench
+    let outcome = harness
         .with(&words, |task| {
             task.run_json = run.to_string().into_bytes();
             task.inputs = inputs;
-            task.socket = Some(bench.dir.path().join("socket"));
+            task.socket = Some(harness.dir.path().join("socket"));
             task.resources = task.package.manifest.resources;
             for (name, value) in [
                 ("MICROTOME_API", "/run/microtome/api.sock"),
@@ -93,62 +98,62 @@ async fn made(bench: &Bench, command: &[String], run: &Value, inputs: Vec<Mount>
             }
         })
         .await;
-    assert_eq!((came.ended, &*came.stderr), (Ended::Code(0), ""));
-    let read = |name| fs::read(bench.outputs().join(name)).ok().map(|bytes| serde_json::from_slice(&bytes).unwrap());
+    assert_eq!((outcome.ended, &*outcome.stderr), (ProgramExit::Code(0), ""));
+    let read = |name| fs::read(harness.outputs().join(name)).ok().map(|bytes| serde_json::from_slice(&bytes).unwrap());
     ["rows.json", "result.json"].map(read)
 }
 
-async fn measures_the_same_whole_and_in_parts(mut bench: Bench) {
-    let told = node(&bench.dir.path().join("socket"));
-    let (source, archive) = (bench.dir.path().join("source"), bench.dir.path().join("new.zip"));
+async fn measures_the_same_whole_and_in_parts(mut harness: SandboxHarness) {
+    let reports = node(&harness.dir.path().join("socket"));
+    let (source, archive) = (harness.dir.path().join("source"), harness.dir.path().join("new.zip"));
     new_package(&source, "measure").unwrap();
     pack(&source, &archive).unwrap();
-    bench.package = unpack(&archive, &bench.dir.path().join("p-1"), &UnpackLimits::default()).unwrap();
-    let (bench, Manifest { command, merge, .. }) = (&bench, &bench.package.manifest);
+    harness.package = unpack(&archive, &harness.dir.path().join("p-1"), &UnpackLimits::default()).unwrap();
+    let (harness, Manifest { command, merge, .. }) = (&harness, &harness.package.manifest);
     let run = |share: Value, parts: &[Value]| {
         json!({"run": "r-1", "pipeline": "measure", "parameters": {}, "databases": [], "share": share, "parts": parts,
             "inputs": [{"id": "m-1", "name": "slide.svs", "path": "/inputs/slide.svs", "size": 1, "media_type": "image/tiff"}]})
     };
 
-    let [rows, whole] = made(bench, command, &run(Value::Null, &[]), vec![]).await;
+    let [rows, whole] = outputs_of(harness, command, &run(Value::Null, &[]), vec![]).await;
     let dark = (0..HEIGHT).flat_map(|y| (0..WIDTH).map(move |x| is_tissue(x, y))).filter(|tissue| *tissue).count();
     let fraction = whole.as_ref().unwrap()["tissue_fraction"].as_f64().unwrap();
     assert!((fraction - dark as f64 / (WIDTH * HEIGHT) as f64).abs() < 1e-6, "{fraction}");
-    let progress: Vec<Value> = told.try_iter().collect();
+    let progress: Vec<Value> = reports.try_iter().collect();
     assert_eq!((progress.len(), &progress[7]), (8, &json!({"progress": 1.0, "label": "row 8 of 8"})));
 
     let (mut parts, mut inputs) = (Vec::new(), Vec::new());
     for index in 0..3 {
-        let [rows, result] = made(bench, command, &run(json!({"index": index, "count": 3}), &[]), vec![]).await;
+        let [rows, result] = outputs_of(harness, command, &run(json!({"index": index, "count": 3}), &[]), vec![]).await;
         assert_eq!(result, None);
         let name = format!("rows-{index}.json");
-        let kept = bench.dir.path().join(&name);
+        let kept = harness.dir.path().join(&name);
         fs::write(&kept, rows.unwrap().to_string()).unwrap();
         parts.push(json!([{"name": "rows", "path": format!("/inputs/{name}")}]));
         inputs.push(mount(&kept, &name).unwrap());
     }
-    let merged = made(bench, merge, &run(Value::Null, &parts), inputs).await;
+    let merged = outputs_of(harness, merge, &run(Value::Null, &parts), inputs).await;
     assert_eq!(merged, [rows, whole]);
 }
 
 #[tokio::test]
 async fn the_template_gives_the_same_result_whole_and_split() {
-    let Some(bench) = Bench::new().await else { return };
+    let Some(harness) = SandboxHarness::new().await else { return };
     if !has_python() {
         return;
     }
-    measures_the_same_whole_and_in_parts(bench).await;
+    measures_the_same_whole_and_in_parts(harness).await;
 }
 
 #[tokio::test]
 async fn the_template_also_works_unconfined() {
-    let without = |settings: &mut microtome_pipeline::Settings| {
+    let without = |settings: &mut microtome_pipeline::SandboxSettings| {
         settings.bwrap = "/no/bwrap".into();
         settings.unconfined = true;
     };
-    let Some(bench) = Bench::of(Kind::Process, without).await else { return };
+    let Some(harness) = SandboxHarness::of(Kind::Process, without).await else { return };
     if !has_python() {
         return;
     }
-    measures_the_same_whole_and_in_parts(bench).await;
+    measures_the_same_whole_and_in_parts(harness).await;
 }

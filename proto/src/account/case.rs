@@ -1,7 +1,7 @@
 //! Cases: materials of a team that belong together.
 
 use crate::limits::{DESCRIPTION_LEN_MAX, LIFE_S_MAX, NAME_LEN_MAX, NAME_PATTERN};
-use crate::{CaseId, TeamId, Timestamp, material::given};
+use crate::{CaseId, TeamId, Timestamp, material::deserialize_present};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -66,11 +66,11 @@ pub struct PatchCase {
     #[schemars(length(max = DESCRIPTION_LEN_MAX))]
     pub description: Option<String>,
     /// Seconds until new materials expire, regardless of use. Null means never.
-    #[serde(default, deserialize_with = "given", skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = LIFE_S_MAX))]
     pub expires_in_s: Option<Option<u64>>,
     /// Seconds without a read after which new materials expire. Null means never.
-    #[serde(default, deserialize_with = "given", skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = LIFE_S_MAX))]
     pub idle_expires_in_s: Option<Option<u64>>,
 }

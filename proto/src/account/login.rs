@@ -4,7 +4,7 @@ use super::{Confidential, EMAIL_LEN_MAX, EMAIL_PATTERN, Membership, User};
 use crate::{
     Timestamp,
     limits::{NAME_LEN_MAX, NAME_PATTERN, PASSWORD_LEN_MAX, PASSWORD_LEN_MIN, USER_NAME_CHARS_MAX},
-    material::given,
+    material::deserialize_present,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -64,11 +64,11 @@ pub struct ChangePassword {
 #[serde(deny_unknown_fields)]
 pub struct PatchMe {
     /// Display name.
-    #[serde(default, deserialize_with = "given", skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = NAME_LEN_MAX), regex(pattern = NAME_PATTERN))]
     pub display_name: Option<Option<String>>,
     /// E-mail address for password resets.
-    #[serde(default, deserialize_with = "given", skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = EMAIL_LEN_MAX), regex(pattern = EMAIL_PATTERN))]
     pub email: Option<Option<String>>,
     /// The current password. Needed with `email`, since that address can reset the password.

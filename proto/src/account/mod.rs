@@ -79,7 +79,7 @@ mod tests {
         let patch = |text: &str| serde_json::from_str::<PatchCase>(text).unwrap().expires_in_s;
         assert_eq!((patch("{}"), patch(r#"{"expires_in_s":null}"#)), (None, Some(None)));
         assert_eq!(patch(r#"{"expires_in_s":7}"#), Some(Some(7)));
-        let told = serde_json::to_string(&PatchCase { expires_in_s: Some(None), ..PatchCase::default() }).unwrap();
-        assert_eq!(told, r#"{"expires_in_s":null}"#);
+        let json = serde_json::to_string(&PatchCase { expires_in_s: Some(None), ..PatchCase::default() }).unwrap();
+        assert_eq!(json, r#"{"expires_in_s":null}"#);
     }
 }

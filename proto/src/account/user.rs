@@ -5,7 +5,7 @@ use crate::limits::{
     ACCESS_TOKEN_S_MAX, NAME_LEN_MAX, NAME_PATTERN, PASSWORD_LEN_MAX, PASSWORD_LEN_MIN, USER_NAME_CHARS_MAX,
     USER_NAME_PATTERN,
 };
-use crate::{SessionId, Timestamp, UserId, material::given};
+use crate::{SessionId, Timestamp, UserId, material::deserialize_present};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
@@ -114,11 +114,11 @@ pub struct PatchUser {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disabled: Option<bool>,
     /// Display name. Null clears it.
-    #[serde(default, deserialize_with = "given", skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = NAME_LEN_MAX), regex(pattern = NAME_PATTERN))]
     pub display_name: Option<Option<String>>,
     /// E-mail address for password resets. Null clears it.
-    #[serde(default, deserialize_with = "given", skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = EMAIL_LEN_MAX), regex(pattern = EMAIL_PATTERN))]
     pub email: Option<Option<String>>,
 }

@@ -25,8 +25,8 @@ pub struct Heartbeat {
     #[serde(default)]
     pub runs: Vec<RunBeat>,
     /// Read activity. Not sent before [`crate::protocol::ACCOUNTS_AND_SPACES`].
-    #[serde(default, skip_serializing_if = "Uses::is_none")]
-    pub uses: Uses,
+    #[serde(default, skip_serializing_if = "ReadsReport::is_none")]
+    pub uses: ReadsReport,
     /// Version of the node's set of revoked tokens, or 0 if it has none.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub revoked_version: u64,
@@ -41,7 +41,7 @@ fn is_zero(number: &u64) -> bool {
 
 /// Read activity on a node, which keeps materials in use from expiring.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Uses {
+pub struct ReadsReport {
     /// Reads that the coordinators have not acknowledged yet. At most [`crate::limits::USES_MAX`].
     #[serde(default)]
     pub read: Vec<Read>,
@@ -68,7 +68,7 @@ pub struct Read {
     pub ago_ms: u64,
 }
 
-impl Uses {
+impl ReadsReport {
     /// Whether there is nothing to report.
     pub fn is_none(&self) -> bool {
         *self == Self::default()
@@ -107,7 +107,7 @@ pub struct RunBeat {
 
 /// The response to [`Heartbeat`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct HeartbeatAnswer {
+pub struct HeartbeatResponse {
     /// All coordinators' base URLs, the leader first.
     pub coordinators: Vec<String>,
     /// Public URLs of the coordinators that have one, keyed by internal URL.

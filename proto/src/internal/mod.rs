@@ -27,11 +27,41 @@ mod readers;
 mod registration;
 mod upload;
 
-pub use heartbeat::{Heartbeat, HeartbeatAnswer, Incoming, Read, RevokedTokens, RunBeat, Uses};
-pub use orders::{DatabaseFile, InputFolder, Order, Package, Particulars, ReplicaReport, RunReport};
+pub use heartbeat::{Heartbeat, HeartbeatResponse, Incoming, Read, ReadsReport, RevokedTokens, RunBeat};
+pub use orders::{DatabaseFile, InputFolder, Order, Package, ReplicaReport, RunDetails, RunReport};
 pub use readers::{ASKED_BY, Located, Reader};
-pub use registration::{Counting, Held, Inventory, NodeIdentity, Register, Registered, Settled};
-pub use upload::{Belonging, Reserve, SIZE_DEFERRED};
+pub use registration::{
+    Inventory, InventoryEntry, InventoryResponse, InventoryTicket, NodeIdentity, Register, Registered,
+};
+pub use upload::{Reserve, SIZE_DEFERRED, UploadContext};
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `ReadsReport`")]
+pub type Uses = ReadsReport;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `HeartbeatResponse`")]
+pub type HeartbeatAnswer = HeartbeatResponse;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `RunDetails`")]
+pub type Particulars = RunDetails;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `InventoryEntry`")]
+pub type Held = InventoryEntry;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `InventoryTicket`")]
+pub type Counting = InventoryTicket;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `InventoryResponse`")]
+pub type Settled = InventoryResponse;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `UploadContext`")]
+pub type Belonging = UploadContext;
 
 #[cfg(test)]
 mod tests {
@@ -39,8 +69,8 @@ mod tests {
     use crate::{
         Generation, MaterialId, Timestamp,
         limits::{
-            CHECK_TOLD_LEN_MAX, CHECKS_TOLD_MAX, CONTROL_BODY_LEN_MAX, DAMAGED_MAX, INVENTORY_PAGE_SENT, ORDERS_MAX,
-            UPLOADS_MAX, USES_MAX,
+            CHECK_STATUS_LEN_MAX, CHECK_STATUSES_MAX, CONTROL_BODY_LEN_MAX, DAMAGED_MAX, INVENTORY_PAGE_SENT,
+            ORDERS_MAX, UPLOADS_MAX, USES_MAX,
         },
         node::NodeReport,
         run::Progress,
@@ -58,7 +88,7 @@ mod tests {
             concat: Some("final;/v1/uploads/m-b".to_owned()),
             owner: None,
             metadata: None,
-            belonging: Belonging::default(),
+            belonging: UploadContext::default(),
             gives_back: false,
             description: None,
         };
@@ -77,11 +107,11 @@ mod tests {
     fn the_largest_heartbeat_and_inventory_page_fit_the_body_limit() {
         let material = MaterialId::from_random(Timestamp::now(), u128::MAX);
         let generation = Generation(u64::MAX >> 16);
-        let check = Some("\"".repeat(CHECK_TOLD_LEN_MAX));
+        let check = Some("\"".repeat(CHECK_STATUS_LEN_MAX));
         let incoming = Incoming { material: material.clone(), generation, offset: 1 << 40, check: None };
         let checked = Incoming { check, ..incoming.clone() };
         let read = Read { material: material.clone(), ago_ms: u64::MAX };
-        let uses = Uses {
+        let uses = ReadsReport {
             read: vec![read; USES_MAX],
             open: vec![material.clone(); USES_MAX],
             more_read: true,
@@ -100,14 +130,14 @@ mod tests {
             instance: "f".repeat(32),
             start: Some("f".repeat(32)),
             report: NodeReport::default(),
-            incoming: [vec![incoming; UPLOADS_MAX + ORDERS_MAX], vec![checked; CHECKS_TOLD_MAX]].concat(),
+            incoming: [vec![incoming; UPLOADS_MAX + ORDERS_MAX], vec![checked; CHECK_STATUSES_MAX]].concat(),
             damaged: vec![(material.clone(), generation); DAMAGED_MAX],
             runs: vec![run; ORDERS_MAX],
             uses,
             revoked_version: u64::MAX,
             applied: u64::MAX,
         };
-        let held = Held {
+        let held = InventoryEntry {
             material: material.clone(),
             generation,
             size: 1 << 40,

@@ -5,7 +5,7 @@ use crate::{
     Generation, MaterialId, PipelineId, RunId,
     material::{CheckResult, Owner},
     recovery::MaterialDescription,
-    run::{Output, Share, Tails},
+    run::{Output, Shard, Tails},
 };
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
@@ -79,8 +79,8 @@ pub enum Order {
         /// Its parameters.
         parameters: serde_json::Value,
         /// Further details. If any are set, the order requires [`crate::protocol::PIPELINES`].
-        #[serde(default, skip_serializing_if = "Particulars::is_none")]
-        particulars: Particulars,
+        #[serde(default, skip_serializing_if = "RunDetails::is_none")]
+        particulars: RunDetails,
     },
     /// Pause or resume a run attempt. Requires [`crate::protocol::PIPELINES`].
     Hold {
@@ -103,7 +103,7 @@ pub enum Order {
 /// Additional data for runs of installed pipelines and for split runs.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Particulars {
+pub struct RunDetails {
     /// The pipeline's package.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub package: Option<Package>,
@@ -112,7 +112,7 @@ pub struct Particulars {
     pub databases: Vec<DatabaseFile>,
     /// The shard to process, for a split run.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub share: Option<Share>,
+    pub share: Option<Shard>,
     /// The outputs of each shard, for the merge step.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub parts: Vec<Vec<Output>>,
@@ -140,7 +140,7 @@ pub struct InputFolder {
     pub digest: String,
 }
 
-impl Particulars {
+impl RunDetails {
     /// Whether all fields have their defaults.
     pub fn is_none(&self) -> bool {
         *self == Self::default()

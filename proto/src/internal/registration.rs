@@ -25,7 +25,7 @@ pub struct Register {
     /// Its Microtome version.
     pub version: String,
     /// Its protocol version.
-    #[serde(default = "crate::protocol::untold")]
+    #[serde(default = "crate::protocol::default_version")]
     pub protocol: u32,
     /// See [`NodeIdentity::start`]; nodes before [`crate::protocol::RECOVERY`] have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -59,7 +59,7 @@ pub struct Registered {
     /// All coordinators' base URLs, the leader first.
     pub coordinators: Vec<String>,
     /// The coordinator's protocol version.
-    #[serde(default = "crate::protocol::untold")]
+    #[serde(default = "crate::protocol::default_version")]
     pub protocol: u32,
     /// A warning for the node's operator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -68,7 +68,7 @@ pub struct Registered {
 
 /// A verified replica that a node holds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Held {
+pub struct InventoryEntry {
     /// The material.
     pub material: MaterialId,
     /// The generation under which the replica was created.
@@ -86,7 +86,7 @@ pub struct Held {
 /// Issued to a node before it takes its inventory. A page is accepted only if neither the leader nor the node's
 /// replicas have changed since. Otherwise a delayed page would mark newer replicas as lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Counting {
+pub struct InventoryTicket {
     /// Must be sent with each page.
     pub count: u64,
 }
@@ -99,7 +99,7 @@ pub struct Inventory {
     #[serde(default)]
     pub after: Option<MaterialId>,
     /// Complete replicas.
-    pub held: Vec<Held>,
+    pub held: Vec<InventoryEntry>,
     /// Whether it is the last page.
     pub last: bool,
     /// Uploads and clones in progress, whose assignments remain valid. Only on the last page.
@@ -112,7 +112,7 @@ pub struct Inventory {
 
 /// The response to [`Inventory`]. Replicas that are not listed need no action.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Settled {
+pub struct InventoryResponse {
     /// Complete or incoming replicas to delete, because this exact material was deleted or the replica is surplus.
     pub drop: Vec<MaterialId>,
     /// Replicas whose material is missing from the cluster state. They are kept and can be recovered.

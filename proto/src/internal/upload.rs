@@ -35,8 +35,8 @@ pub struct Reserve {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub metadata: Option<String>,
     /// Further context for the upload check.
-    #[serde(default, skip_serializing_if = "Belonging::is_none")]
-    pub belonging: Belonging,
+    #[serde(default, skip_serializing_if = "UploadContext::is_none")]
+    pub belonging: UploadContext,
     /// Set if the node is draining. If no data has arrived, it releases the upload and responds with `no_space`.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub gives_back: bool,
@@ -48,7 +48,7 @@ pub struct Reserve {
 /// Origin and destination of an upload, for the upload check.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Belonging {
+pub struct UploadContext {
     /// The target space.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub space: Option<String>,
@@ -60,7 +60,7 @@ pub struct Belonging {
     pub is_output: bool,
 }
 
-impl Belonging {
+impl UploadContext {
     /// Whether all fields have their defaults.
     pub fn is_none(&self) -> bool {
         *self == Self::default()

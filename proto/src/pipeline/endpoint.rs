@@ -55,7 +55,7 @@ impl FromStr for Endpoint {
             Some((host, port @ 1..)) if is_plain(host) => Self::new(host, port),
             _ => Err("it must be HOST:PORT, 'api.example.org:443' for example".to_owned()),
         }
-        .map_err(|why| format!("'{}': {why}", text.escape_debug()))
+        .map_err(|reason| format!("'{}': {reason}", text.escape_debug()))
     }
 }
 
@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn hosts_are_normalised() {
-        for (text, shown) in [
+        for (text, expected) in [
             ("API.Example.org.:443", "api.example.org:443"),
             ("localhost:8080", "localhost:8080"),
             ("192.0.2.7:80", "192.0.2.7:80"),
@@ -96,7 +96,7 @@ mod tests {
             ("[::ffff:192.0.2.7]:80", "192.0.2.7:80"),
         ] {
             let endpoint: Endpoint = text.parse().unwrap();
-            assert_eq!(endpoint.to_string(), shown);
+            assert_eq!(endpoint.to_string(), expected);
             assert_eq!(serde_json::from_value::<Endpoint>(serde_json::to_value(&endpoint).unwrap()).unwrap(), endpoint);
         }
     }
@@ -115,8 +115,8 @@ mod tests {
             ":80",
             "a b:1",
         ] {
-            let refusal = text.parse::<Endpoint>().unwrap_err();
-            assert!(refusal.contains("api.example.org:443"), "{refusal}");
+            let rejection = text.parse::<Endpoint>().unwrap_err();
+            assert!(rejection.contains("api.example.org:443"), "{rejection}");
         }
     }
 }

@@ -50,7 +50,7 @@ impl Paths {
     pub(super) fn check(&self) -> Result<(), String> {
         let all = self.all();
         for (key, path) in all {
-            let refuse = |why: &str| Err(format!("'paths': '{key}' is '{}': {why}", path.escape_debug()));
+            let refuse = |reason: &str| Err(format!("'paths': '{key}' is '{}': {reason}", path.escape_debug()));
             let is_part = |part: &str| {
                 !matches!(part, "" | "." | "..")
                     && !part.chars().any(|char| char.is_control() || matches!(char, ',' | ':' | '"' | '\\'))
@@ -109,8 +109,8 @@ mod tests {
             ("/outputs/in", "overlap"),
             (&*format!("/{}", "a".repeat(300)), "absolute path"),
         ] {
-            let refusal = Paths { inputs: inputs.to_owned(), ..Paths::default() }.check().unwrap_err();
-            assert!(refusal.contains(word) && refusal.contains("'inputs'"), "{refusal}");
+            let rejection = Paths { inputs: inputs.to_owned(), ..Paths::default() }.check().unwrap_err();
+            assert!(rejection.contains(word) && rejection.contains("'inputs'"), "{rejection}");
         }
     }
 }

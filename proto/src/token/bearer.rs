@@ -1,6 +1,6 @@
 //! The identity and validity period of a verified token.
 
-use super::{LEEWAY_S, Person, Refused, SERVER_LEEWAY_S};
+use super::{LEEWAY_S, Person, SERVER_LEEWAY_S, TokenError};
 use crate::{MaterialId, SessionId, material::Owner};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -60,10 +60,10 @@ impl Bearer {
     ///
     /// # Errors
     /// [`TokenError::Expired`], [`TokenError::MaterialExpired`] or [`TokenError::Early`].
-    pub fn holds(&self, now_s: u64) -> Result<(), Refused> {
+    pub fn holds(&self, now_s: u64) -> Result<(), TokenError> {
         let leeway_s = if self.role == Role::Server { SERVER_LEEWAY_S } else { LEEWAY_S };
-        self.validity.holds_within(now_s, leeway_s).map_err(|refused| match refused {
-            Refused::Expired(ago_s) if self.role == Role::Viewer => Refused::MaterialExpired(ago_s),
+        self.validity.holds_within(now_s, leeway_s).map_err(|rejected| match rejected {
+            TokenError::Expired(ago_s) if self.role == Role::Viewer => TokenError::MaterialExpired(ago_s),
             other => other,
         })
     }
@@ -90,7 +90,7 @@ impl Validity {
     ///
     /// # Errors
     /// [`TokenError::Expired`] or [`TokenError::Early`].
-    pub const fn holds(self, now_s: u64) -> Result<(), Refused> {
+    pub const fn holds(self, now_s: u64) -> Result<(), TokenError> {
         self.holds_within(now_s, LEEWAY_S)
     }
 
@@ -98,12 +98,12 @@ impl Validity {
     ///
     /// # Errors
     /// [`TokenError::Expired`] or [`TokenError::Early`].
-    pub const fn holds_within(self, now_s: u64, leeway_s: u64) -> Result<(), Refused> {
+    pub const fn holds_within(self, now_s: u64, leeway_s: u64) -> Result<(), TokenError> {
         if self.until_s.saturating_add(leeway_s) <= now_s {
-            return Err(Refused::Expired(now_s - self.until_s));
+            return Err(TokenError::Expired(now_s - self.until_s));
         }
         if self.from_s > now_s.saturating_add(leeway_s) {
-            return Err(Refused::Early(self.from_s - now_s));
+            return Err(TokenError::Early(self.from_s - now_s));
         }
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! Caches verified tokens until they expire, so that a tile request needs no signature check. Rejected tokens are not
 //! cached.
 
-use super::{Bearer, KeyRing, Refused};
+use super::{Bearer, KeyRing, TokenError};
 use std::{
     array,
     collections::HashMap,
@@ -24,28 +24,28 @@ pub struct Checker {
     ring: KeyRing,
     /// Randomly seeded, so that callers cannot force collisions.
     hasher: RandomState,
-    shards: [RwLock<Shard>; SHARDS],
+    shards: [RwLock<CacheShard>; SHARDS],
 }
 
 /// Verified tokens and their total length.
 #[derive(Default)]
-struct Shard {
-    tokens: HashMap<u64, Proven, BuildHasherDefault<AsItIs>>,
+struct CacheShard {
+    tokens: HashMap<u64, CachedToken, BuildHasherDefault<IdentityHasher>>,
     len: usize,
 }
 
-impl Shard {
-    fn has_room_for(&self, token: &str) -> bool {
+impl CacheShard {
+    fn has_capacity_for(&self, token: &str) -> bool {
         self.tokens.len() < SHARD_MAX && self.len + token.len() <= SHARD_LEN_MAX
     }
 
-    fn retain(&mut self, keep: impl Fn(&Proven) -> bool) {
-        self.tokens.retain(|_, proven| keep(proven));
-        self.len = self.tokens.values().map(|proven| proven.token.len()).sum();
+    fn retain(&mut self, keep: impl Fn(&CachedToken) -> bool) {
+        self.tokens.retain(|_, cached| keep(cached));
+        self.len = self.tokens.values().map(|cached| cached.token.len()).sum();
     }
 }
 
-struct Proven {
+struct CachedToken {
     token: Box<str>,
     bearer: Arc<Bearer>,
 }
@@ -65,8 +65,8 @@ impl Checker {
     ///
     /// # Errors
     /// Returns the reason for rejecting it.
-    pub fn check(&self, token: &str, now_s: u64) -> Result<Arc<Bearer>, Refused> {
-        if let Some(bearer) = self.known(token) {
+    pub fn check(&self, token: &str, now_s: u64) -> Result<Arc<Bearer>, TokenError> {
+        if let Some(bearer) = self.lookup(token) {
             bearer.holds(now_s)?;
             return Ok(bearer);
         }
@@ -77,29 +77,29 @@ impl Checker {
 
     /// Looks a token up in the cache, without verifying a signature.
     pub fn remembered(&self, token: &str, now_s: u64) -> Option<Arc<Bearer>> {
-        self.known(token).filter(|bearer| bearer.validity.holds(now_s).is_ok())
+        self.lookup(token).filter(|bearer| bearer.validity.holds(now_s).is_ok())
     }
 
-    fn known(&self, token: &str) -> Option<Arc<Bearer>> {
-        let (hash, shard) = self.place(token);
+    fn lookup(&self, token: &str) -> Option<Arc<Bearer>> {
+        let (hash, shard) = self.locate(token);
         let shard = shard.read().unwrap_or_else(PoisonError::into_inner);
-        shard.tokens.get(&hash).filter(|proven| *proven.token == *token).map(|proven| Arc::clone(&proven.bearer))
+        shard.tokens.get(&hash).filter(|cached| *cached.token == *token).map(|cached| Arc::clone(&cached.bearer))
     }
 
     fn remember(&self, token: &str, bearer: &Arc<Bearer>, now_s: u64) {
-        let (hash, shard) = self.place(token);
+        let (hash, shard) = self.locate(token);
         let mut shard = shard.write().unwrap_or_else(PoisonError::into_inner);
-        if !shard.has_room_for(token) {
-            shard.retain(|proven| proven.bearer.validity.holds(now_s).is_ok());
+        if !shard.has_capacity_for(token) {
+            shard.retain(|cached| cached.bearer.validity.holds(now_s).is_ok());
         }
-        if !shard.has_room_for(token) {
+        if !shard.has_capacity_for(token) {
             shard.retain(|_| false);
         }
-        let before = shard.tokens.insert(hash, Proven { token: token.into(), bearer: Arc::clone(bearer) });
+        let before = shard.tokens.insert(hash, CachedToken { token: token.into(), bearer: Arc::clone(bearer) });
         shard.len = shard.len + token.len() - before.map_or(0, |before| before.token.len());
     }
 
-    fn place(&self, token: &str) -> (u64, &RwLock<Shard>) {
+    fn locate(&self, token: &str) -> (u64, &RwLock<CacheShard>) {
         let bytes = token.as_bytes();
         let hash = self.hasher.hash_one(&bytes[bytes.len().saturating_sub(TAIL_LEN)..]);
         (hash, &self.shards[hash as usize % SHARDS])
@@ -108,9 +108,9 @@ impl Checker {
 
 /// Hasher for keys that are already hashes.
 #[derive(Default)]
-struct AsItIs(u64);
+struct IdentityHasher(u64);
 
-impl Hasher for AsItIs {
+impl Hasher for IdentityHasher {
     fn finish(&self) -> u64 {
         self.0
     }
@@ -152,7 +152,7 @@ mod tests {
         let bearer = checker.check(&token, NOW).unwrap();
         assert!(Arc::ptr_eq(&bearer, &checker.check(&token, NOW + 1).unwrap()));
         assert!(Arc::ptr_eq(&bearer, &checker.remembered(&token, NOW + 1).unwrap()));
-        assert_eq!(checker.check(&token, NOW + 200), Err(Refused::Expired(140)));
+        assert_eq!(checker.check(&token, NOW + 200), Err(TokenError::Expired(140)));
         assert!(checker.remembered(&token, NOW + 200).is_none());
     }
 
@@ -167,7 +167,7 @@ mod tests {
         let (_, signature) = good.rsplit_once('.').unwrap();
         let forged = format!("{message}.{signature}");
         for _ in 0..2 {
-            assert_eq!(checker.check(&forged, NOW), Err(Refused::Signature));
+            assert_eq!(checker.check(&forged, NOW), Err(TokenError::Signature));
             assert!(checker.remembered(&forged, NOW).is_none());
         }
         assert!(checker.remembered("", NOW).is_none());
@@ -186,7 +186,7 @@ mod tests {
         }
         for shard in &checker.shards {
             let shard = shard.read().unwrap();
-            let len: usize = shard.tokens.values().map(|proven| proven.token.len()).sum();
+            let len: usize = shard.tokens.values().map(|cached| cached.token.len()).sum();
             assert!(len == shard.len && len <= SHARD_LEN_MAX, "{len} {}", shard.len);
         }
     }

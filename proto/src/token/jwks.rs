@@ -50,17 +50,20 @@ impl Jwks {
             return Err(InvalidKey(format!("a key set may have at most {JWKS_KEYS_MAX} keys, not {}", set.keys.len())));
         }
         let mut read = Self { keys: Vec::new(), left_out: Vec::new() };
-        for (place, value) in set.keys.into_iter().enumerate() {
+        for (index, value) in set.keys.into_iter().enumerate() {
             let jwk = serde_json::from_value::<Jwk>(value).map_err(|_| InvalidKey::new("the key is malformed"));
             if jwk.as_ref().is_ok_and(|jwk| jwk.d.is_some()) {
-                return Err(InvalidKey(format!("key {} of the set is a private key and must not be published", place + 1)));
+                return Err(InvalidKey(format!(
+                    "key {} of the set is a private key and must not be published",
+                    index + 1
+                )));
             }
             match jwk.and_then(Jwk::key) {
                 Ok(key) if key.id.is_some() && read.keys.iter().any(|known| known.id == key.id) => {
-                    read.left_out.push(format!("key {}: duplicate key id", place + 1));
+                    read.left_out.push(format!("key {}: duplicate key id", index + 1));
                 }
                 Ok(key) => read.keys.push(key),
-                Err(error) => read.left_out.push(format!("key {}: {error}", place + 1)),
+                Err(error) => read.left_out.push(format!("key {}: {error}", index + 1)),
             }
         }
         Ok(read)
@@ -76,7 +79,9 @@ impl Jwk {
             return Err(InvalidKey::new("it is not for checking signatures"));
         }
         let fits = |algorithm: &str| match self.alg.as_deref() {
-            Some(other) if other != algorithm => Err(InvalidKey(format!("only {algorithm} is supported for this key type"))),
+            Some(other) if other != algorithm => {
+                Err(InvalidKey(format!("only {algorithm} is supported for this key type")))
+            }
             _ => Ok(()),
         };
         match (self.kty.as_str(), self.crv.as_deref()) {

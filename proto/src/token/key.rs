@@ -1,6 +1,6 @@
 //! Verification keys. Each has a fixed algorithm, which a token cannot override.
 
-use super::{SECRET_LEN_MIN, signer::install};
+use super::{SECRET_LEN_MIN, signer::install_crypto_provider};
 use jsonwebtoken::{Algorithm, DecodingKey, crypto};
 
 /// Minimum and maximum size of an RSA key.
@@ -53,7 +53,7 @@ impl Key {
         if public.len() != POINT_LEN {
             return Err(InvalidKey(format!("an Ed25519 key must have {POINT_LEN} bytes, not {}", public.len())));
         }
-        let key = Self::new(checked(id)?, Algorithm::EdDSA, DecodingKey::from_ed_der(public));
+        let key = Self::new(validate_id(id)?, Algorithm::EdDSA, DecodingKey::from_ed_der(public));
         Ok(Self { ed25519: Some(public.to_vec()), ..key })
     }
 
@@ -63,7 +63,7 @@ impl Key {
             return Err(InvalidKey(format!("the coordinates of a P-256 key must have {POINT_LEN} bytes each")));
         }
         let point = [&[4], x, y].concat();
-        Ok(Self::new(checked(id)?, Algorithm::ES256, DecodingKey::from_ec_der(&point)))
+        Ok(Self::new(validate_id(id)?, Algorithm::ES256, DecodingKey::from_ec_der(&point)))
     }
 
     /// An RSA key (RS256) of 2048 to 8192 bits.
@@ -75,13 +75,15 @@ impl Key {
             return Err(InvalidKey(format!("an RSA key must have {} to {} bits, not {bits}", RSA_BITS.0, RSA_BITS.1)));
         }
         if exponent.last().is_none_or(|last| last % 2 == 0) || exponent == [1] || exponent.len() > 8 {
-            return Err(InvalidKey::new("the exponent of an RSA key must be odd, greater than 1 and at most 8 bytes long"));
+            return Err(InvalidKey::new(
+                "the exponent of an RSA key must be odd, greater than 1 and at most 8 bytes long",
+            ));
         }
-        Ok(Self::new(checked(id)?, Algorithm::RS256, DecodingKey::from_rsa_raw_components(modulus, exponent)))
+        Ok(Self::new(validate_id(id)?, Algorithm::RS256, DecodingKey::from_rsa_raw_components(modulus, exponent)))
     }
 
     fn new(id: Option<String>, algorithm: Algorithm, decoding: DecodingKey) -> Self {
-        install();
+        install_crypto_provider();
         Self { id, algorithm, ed25519: None, decoding }
     }
 
@@ -96,7 +98,7 @@ impl Key {
     }
 }
 
-fn checked(id: Option<String>) -> Result<Option<String>, InvalidKey> {
+fn validate_id(id: Option<String>) -> Result<Option<String>, InvalidKey> {
     match id {
         Some(id) if id.len() > ID_LEN_MAX => Err(InvalidKey(format!("a key id may have at most {ID_LEN_MAX} bytes"))),
         id => Ok(id),

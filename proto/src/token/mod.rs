@@ -11,12 +11,12 @@
 
 mod bearer;
 mod checker;
+mod error;
 mod jwks;
 mod key;
 mod link;
 mod person;
 mod policy;
-mod refused;
 mod rights;
 mod ring;
 mod settings;
@@ -26,13 +26,13 @@ mod tests;
 
 pub use bearer::{Bearer, Role, Validity};
 pub use checker::Checker;
+pub use error::TokenError;
 pub use jwks::Jwks;
 pub use key::{InvalidKey, Key};
 pub use link::{Link, Purpose};
 pub use person::Person;
 pub use policy::Policy;
-pub use refused::Refused;
-pub use rights::{Allowed, Denied, admits_wrong_clocks, material_read, may_be_for_all};
+pub use rights::{Allowed, Denied, admits_wrong_clocks, material_read, may_be_anonymous};
 pub use ring::KeyRing;
 pub use settings::{KeysAt, Provider, Secret, Settings};
 pub use signer::{Claims, Signer};
@@ -72,7 +72,8 @@ pub struct CreateToken {
 
 /// A newly issued token.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct MadeToken {
+#[schemars(rename = "MadeToken")]
+pub struct IssuedToken {
     /// The token.
     pub token: String,
     /// When it expires.
@@ -82,4 +83,18 @@ pub struct MadeToken {
 /// Returns the current Unix time in seconds.
 pub fn now_s() -> u64 {
     u64::try_from(Timestamp::now().as_millis() / 1000).unwrap_or(0)
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `IssuedToken`")]
+pub type MadeToken = IssuedToken;
+
+/// Deprecated name of [`TokenError`]. A re-export, because variants cannot be imported through a type alias.
+#[doc(hidden)]
+pub use TokenError as Refused;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `may_be_anonymous`")]
+pub fn may_be_for_all(method: &http::Method, path: &str) -> bool {
+    may_be_anonymous(method, path)
 }

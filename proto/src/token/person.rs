@@ -30,7 +30,7 @@ pub struct Person {
 
 impl Person {
     /// Extracts the person from an issuer's claims. Returns `None` without a valid subject.
-    pub(super) fn of(issuer: &str, claims: &Map<String, Value>) -> Option<Self> {
+    pub(super) fn from_claims(issuer: &str, claims: &Map<String, Value>) -> Option<Self> {
         let text = |claim: &str| claims.get(claim).and_then(Value::as_str).unwrap_or_default();
         let subject = text("sub").to_owned();
         if !(1..=SUBJECT_LEN_MAX).contains(&subject.len()) {
@@ -39,13 +39,13 @@ impl Person {
         let issuer = issuer.strip_suffix('/').unwrap_or(issuer).to_owned();
         let is_verified = !matches!(claims.get("email_verified"), Some(Value::Bool(false)));
         let email = Some(text("email")).filter(|email| is_verified && crate::account::is_email(email));
-        let names = ["preferred_username", "name", "email"].map(|claim| plain(text(claim), USER_NAME_CHARS_MAX));
+        let names = ["preferred_username", "name", "email"].map(|claim| sanitise(text(claim), USER_NAME_CHARS_MAX));
         let name = names.into_iter().find(|name| !name.is_empty());
         Some(Self {
             user: user_of(&issuer, &subject)?,
-            name: name.unwrap_or_else(|| plain(&subject, USER_NAME_CHARS_MAX)),
+            name: name.unwrap_or_else(|| sanitise(&subject, USER_NAME_CHARS_MAX)),
             // A character has up to four bytes.
-            display_name: Some(plain(text("name"), NAME_LEN_MAX / 4)).filter(|name| !name.is_empty()),
+            display_name: Some(sanitise(text("name"), NAME_LEN_MAX / 4)).filter(|name| !name.is_empty()),
             email: email.map(str::to_owned),
             issuer,
             subject,
@@ -61,7 +61,7 @@ fn user_of(issuer: &str, subject: &str) -> Option<UserId> {
 }
 
 /// Removes control characters and surrounding whitespace, and truncates.
-fn plain(text: &str, chars_max: usize) -> String {
+fn sanitise(text: &str, chars_max: usize) -> String {
     let text: String = text.trim().chars().filter(|char| !char.is_control()).take(chars_max).collect();
     text.trim().to_owned()
 }

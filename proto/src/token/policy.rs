@@ -1,6 +1,6 @@
 //! Maps the claims of a token to a role.
 
-use super::{Bearer, Person, Refused, Role, Validity};
+use super::{Bearer, Person, Role, TokenError, Validity};
 use crate::{UserId, account::is_email, limits::NAME_LEN_MAX};
 use serde_json::{Map, Value};
 use std::sync::Arc;
@@ -35,29 +35,31 @@ pub struct Policy {
 
 impl Policy {
     /// Maps a provider token's claims to a bearer.
-    pub(super) fn bearer(&self, claims: &Map<String, Value>, validity: Validity) -> Result<Bearer, Refused> {
+    pub(super) fn bearer(&self, claims: &Map<String, Value>, validity: Validity) -> Result<Bearer, TokenError> {
         let fits = |audience: &Value| audience.as_str().is_some_and(|one| self.audiences.iter().any(|own| own == one));
-        let is_meant = match claims.get("aud") {
-            None | Some(Value::Null) => return Err(Refused::NoAudience),
+        let audience_matches = match claims.get("aud") {
+            None | Some(Value::Null) => return Err(TokenError::NoAudience),
             Some(Value::Array(all)) => all.iter().any(fits),
             Some(one) => fits(one),
         };
-        if !is_meant {
-            return Err(Refused::Audience);
+        if !audience_matches {
+            return Err(TokenError::Audience);
         }
         let name = name(claims);
         let space = space(claims, self.space_claim.as_deref())?;
-        let person = Person::of(&self.issuer, claims);
-        let is_member = self.all_are_members || self.has(&self.member_role, claims);
+        let person = Person::from_claims(&self.issuer, claims);
+        let is_member = self.all_are_members || self.has_role(&self.member_role, claims);
         let role = match &space {
             _ if self.administrators.contains(&name) && !name.is_empty() => Role::Administrator,
-            _ if self.has(&self.administrator_role, claims) => Role::Administrator,
+            _ if self.has_role(&self.administrator_role, claims) => Role::Administrator,
             Some(_) if is_member => Role::Member,
             Some(_) => Role::Uploader,
             None if is_member && person.is_some() => Role::Member,
-            None if self.lacks_groups(claims) => return Err(Refused::NoRights(GROUPS_LEFT_OUT)),
+            None if self.lacks_groups(claims) => return Err(TokenError::NoRights(GROUPS_LEFT_OUT)),
             None => {
-                return Err(Refused::NoRights("it names no space (goup_path, space), no member and no administrator"));
+                return Err(TokenError::NoRights(
+                    "it names no space (goup_path, space), no member and no administrator",
+                ));
             }
         };
         // Uploaders have no account.
@@ -76,9 +78,9 @@ impl Policy {
     }
 
     /// Whether the claims give a role.
-    fn has(&self, role: &Option<String>, claims: &Map<String, Value>) -> bool {
+    fn has_role(&self, role: &Option<String>, claims: &Map<String, Value>) -> bool {
         let (Some(claim), Some(role)) = (&self.role_claim, role) else { return false };
-        match found(claims, claim) {
+        match find_claim(claims, claim) {
             Some(Value::Array(all)) => all.iter().any(|one| one == role),
             Some(one) => one == role,
             None => false,
@@ -87,7 +89,7 @@ impl Policy {
 }
 
 /// Looks up a claim by its exact name, or else as a dotted path.
-fn found<'a>(claims: &'a Map<String, Value>, path: &str) -> Option<&'a Value> {
+fn find_claim<'a>(claims: &'a Map<String, Value>, path: &str) -> Option<&'a Value> {
     if let Some(value) = claims.get(path) {
         return Some(value);
     }
@@ -97,39 +99,39 @@ fn found<'a>(claims: &'a Map<String, Value>, path: &str) -> Option<&'a Value> {
 }
 
 /// Maps the claims of a token signed by the cluster to a bearer.
-pub(super) fn own(
+pub(super) fn cluster_bearer(
     claims: &Map<String, Value>,
     space_claim: Option<&str>,
     validity: Validity,
-) -> Result<Bearer, Refused> {
+) -> Result<Bearer, TokenError> {
     // A token with an audience was signed for another purpose (RFC 7519, 4.1.3).
     if claims.contains_key("aud") {
-        return Err(Refused::Audience);
+        return Err(TokenError::Audience);
     }
     let space = space(claims, space_claim)?;
     let role = match (claims.get("role"), &space) {
         (Some(role), _) => {
-            serde_json::from_value(role.clone()).map_err(|_| Refused::NoRights("its role is unknown"))?
+            serde_json::from_value(role.clone()).map_err(|_| TokenError::NoRights("its role is unknown"))?
         }
         (None, Some(_)) => Role::Uploader,
-        (None, None) => return Err(Refused::NoRights("it names neither a role nor a space (goup_path, space)")),
+        (None, None) => return Err(TokenError::NoRights("it names neither a role nor a space (goup_path, space)")),
     };
     if matches!(role, Role::Uploader | Role::Member) && space.is_none() {
-        return Err(Refused::NoRights("an uploader's or a member's token must name a space (goup_path, space)"));
+        return Err(TokenError::NoRights("an uploader's or a member's token must name a space (goup_path, space)"));
     }
     let session = match (role, claims.get("sid").and_then(Value::as_str)) {
-        (Role::User, Some(id)) => Some(id.parse().map_err(|_| Refused::NoRights("its session id is invalid"))?),
-        (Role::User, None) => return Err(Refused::NoRights("a user's token must name a session")),
+        (Role::User, Some(id)) => Some(id.parse().map_err(|_| TokenError::NoRights("its session id is invalid"))?),
+        (Role::User, None) => return Err(TokenError::NoRights("a user's token must name a session")),
         _ => None,
     };
     let name = name(claims);
     // The subject is used as a user id later.
     if role == Role::User && name.parse::<UserId>().is_err() {
-        return Err(Refused::NoRights("a user's token must name a user"));
+        return Err(TokenError::NoRights("a user's token must name a user"));
     }
     let material = match (role, claims.get("material").and_then(Value::as_str)) {
-        (Role::Viewer, Some(id)) => Some(id.parse().map_err(|_| Refused::NoRights("its material id is invalid"))?),
-        (Role::Viewer, None) => return Err(Refused::NoRights("a viewer's token must name a material")),
+        (Role::Viewer, Some(id)) => Some(id.parse().map_err(|_| TokenError::NoRights("its material id is invalid"))?),
+        (Role::Viewer, None) => return Err(TokenError::NoRights("a viewer's token must name a material")),
         _ => None,
     };
     let email = email(role, claims);
@@ -148,20 +150,20 @@ fn name(claims: &Map<String, Value>) -> String {
 }
 
 /// Returns the space from any of the space claims.
-fn space(claims: &Map<String, Value>, other: Option<&str>) -> Result<Option<String>, Refused> {
+fn space(claims: &Map<String, Value>, other: Option<&str>) -> Result<Option<String>, TokenError> {
     let mut space: Option<&String> = None;
     let known = SPACE_CLAIMS.into_iter().map(|claim| claims.get(claim));
-    for value in known.chain([other.and_then(|claim| found(claims, claim))]).flatten() {
+    for value in known.chain([other.and_then(|claim| find_claim(claims, claim))]).flatten() {
         match value {
             Value::Null => {}
             Value::String(name) if !is_name(name) => {
-                return Err(Refused::NoRights("its space is not a name of 1 to 255 bytes"));
+                return Err(TokenError::NoRights("its space is not a name of 1 to 255 bytes"));
             }
             Value::String(name) if space.is_some_and(|known| known != name) => {
-                return Err(Refused::NoRights("its claims (space, goup_path) name different spaces"));
+                return Err(TokenError::NoRights("its claims (space, goup_path) name different spaces"));
             }
             Value::String(name) => space = Some(name),
-            _ => return Err(Refused::NoRights("its space is not a name of 1 to 255 bytes")),
+            _ => return Err(TokenError::NoRights("its space is not a name of 1 to 255 bytes")),
         }
     }
     Ok(space.cloned())

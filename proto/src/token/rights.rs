@@ -7,11 +7,11 @@ use http::Method;
 
 /// Classifies a path for authorisation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Place<'a> {
+enum PathKind<'a> {
     /// The API between servers.
     Internal,
     /// `/v1/uploads` and `/v1/materials`, which create uploads.
-    Beginnings,
+    UploadCreation,
     /// `/v1/uploads/{id}`.
     Upload,
     /// One material's pixels, metadata or file.
@@ -24,15 +24,15 @@ enum Place<'a> {
 }
 
 /// Whether a request may be allowed without a token, depending on the space's visibility.
-pub fn may_be_for_all(method: &Method, path: &str) -> bool {
+pub fn may_be_anonymous(method: &Method, path: &str) -> bool {
     let reads = matches!(*method, Method::GET | Method::HEAD);
-    reads && matches!(Place::of(path), Place::Material(_) | Place::Space)
+    reads && matches!(PathKind::of(path), PathKind::Material(_) | PathKind::Space)
 }
 
 /// Returns the id of the material that a request reads, if any.
 pub fn material_read<'a>(method: &Method, path: &'a str) -> Option<&'a str> {
-    match Place::of(path) {
-        Place::Material(id) if matches!(*method, Method::GET | Method::HEAD) => Some(id),
+    match PathKind::of(path) {
+        PathKind::Material(id) if matches!(*method, Method::GET | Method::HEAD) => Some(id),
         _ => None,
     }
 }
@@ -88,26 +88,26 @@ impl Bearer {
     /// Returns the reason for the denial.
     pub fn may(&self, method: &Method, path: &str) -> Result<Allowed, Denied> {
         let reads = matches!(*method, Method::GET | Method::HEAD);
-        match (self.role, Place::of(path)) {
+        match (self.role, PathKind::of(path)) {
             (Role::Server, _) => Ok(Allowed::Whatever),
-            (_, Place::Internal) => Err(Denied::ServersOnly),
+            (_, PathKind::Internal) => Err(Denied::ServersOnly),
             (Role::Administrator, _) => Ok(Allowed::Whatever),
             // The node that has the upload checks its owner.
-            (Role::User | Role::Member, Place::Upload) => Ok(Allowed::Whatever),
+            (Role::User | Role::Member, PathKind::Upload) => Ok(Allowed::Whatever),
             (Role::User | Role::Member, _) => Ok(Allowed::ByBooks),
-            (Role::Uploader, Place::Beginnings) if *method == Method::POST => Ok(Allowed::Whatever),
+            (Role::Uploader, PathKind::UploadCreation) if *method == Method::POST => Ok(Allowed::Whatever),
             // The node checks the owner. POST may carry a method override.
-            (Role::Uploader, Place::Upload)
+            (Role::Uploader, PathKind::Upload)
                 if matches!(*method, Method::HEAD | Method::PATCH | Method::DELETE | Method::POST) =>
             {
                 Ok(Allowed::Whatever)
             }
             // The cluster state decides whether it may upload to this space.
-            (Role::Uploader, Place::Space) if *method == Method::PUT => Ok(Allowed::ByBooks),
-            (Role::Uploader, Place::Candidates) if reads => Ok(Allowed::Whatever),
+            (Role::Uploader, PathKind::Space) if *method == Method::PUT => Ok(Allowed::ByBooks),
+            (Role::Uploader, PathKind::Candidates) if reads => Ok(Allowed::Whatever),
             (Role::Uploader, _) => Err(Denied::UploadsOnly),
-            (Role::Viewer, Place::Material(_)) if !reads => Err(Denied::ReadsOnly),
-            (Role::Viewer, Place::Material(id)) => match &self.material {
+            (Role::Viewer, PathKind::Material(_)) if !reads => Err(Denied::ReadsOnly),
+            (Role::Viewer, PathKind::Material(id)) => match &self.material {
                 Some(own) if own.as_str() == id => Ok(Allowed::Whatever),
                 _ => Err(Denied::OtherMaterial),
             },
@@ -116,7 +116,7 @@ impl Bearer {
     }
 }
 
-impl<'a> Place<'a> {
+impl<'a> PathKind<'a> {
     fn of(path: &'a str) -> Self {
         let mut parts = path.strip_prefix('/').unwrap_or_default().split('/');
         let mut next = || parts.next().unwrap_or_default();
@@ -127,14 +127,14 @@ impl<'a> Place<'a> {
             ("iiif", _) => Self::material(next()),
             ("v1", "uploads") => {
                 if next().is_empty() {
-                    Self::Beginnings
+                    Self::UploadCreation
                 } else {
                     Self::Upload
                 }
             }
-            ("files", "") => Self::Beginnings,
+            ("files", "") => Self::UploadCreation,
             ("v1", "materials") => match (next(), next()) {
-                ("", _) => Self::Beginnings,
+                ("", _) => Self::UploadCreation,
                 (id, "" | "file" | "slide" | "icc" | "associated") => Self::material(id),
                 _ => Self::Other,
             },
@@ -265,7 +265,7 @@ mod tests {
     fn only_reads_of_materials_and_spaces_may_be_anonymous() {
         let may = |request: &str| {
             let (method, path) = request.split_once(' ').unwrap();
-            may_be_for_all(&method.parse().unwrap(), path)
+            may_be_anonymous(&method.parse().unwrap(), path)
         };
         for request in PIXELS.into_iter().chain(["GET /v1/spaces/lab/files", "HEAD /v1/spaces/lab/files/a/b.pdf"]) {
             assert!(may(request), "{request}");

@@ -1,6 +1,6 @@
 //! Verifies tokens against the keys of the cluster and its identity providers.
 
-use super::{Bearer, Key, Link, Policy, Purpose, Refused, TOKEN_LEN_MAX, Validity, policy};
+use super::{Bearer, Key, Link, Policy, Purpose, TOKEN_LEN_MAX, TokenError, Validity, policy};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use jsonwebtoken::Algorithm;
 use serde::Deserialize;
@@ -56,9 +56,9 @@ impl KeyRing {
 
     /// Returns a copy with the keys of the provider at `index` replaced.
     #[must_use]
-    pub fn with_provider(&self, place: usize, keys: Vec<Key>) -> Self {
+    pub fn with_provider(&self, index: usize, keys: Vec<Key>) -> Self {
         let mut ring = self.clone();
-        if let Some(issuer) = ring.providers.get_mut(place) {
+        if let Some(issuer) = ring.providers.get_mut(index) {
             issuer.keys = Some(keys);
         }
         ring
@@ -68,11 +68,11 @@ impl KeyRing {
     ///
     /// # Errors
     /// Returns the reason for rejecting it.
-    pub fn check(&self, token: &str, now_s: u64) -> Result<Bearer, Refused> {
+    pub fn check(&self, token: &str, now_s: u64) -> Result<Bearer, TokenError> {
         let (claims, provider) = self.verify(token)?;
         let validity = validity(&claims)?;
         let bearer = match provider {
-            None => policy::own(&claims, self.space_claim.as_deref(), validity),
+            None => policy::cluster_bearer(&claims, self.space_claim.as_deref(), validity),
             Some(issuer) => issuer.policy.bearer(&claims, validity),
         };
         // Report expiry in preference to other errors.
@@ -87,47 +87,48 @@ impl KeyRing {
     ///
     /// # Errors
     /// As [`KeyRing::check`], and [`TokenError::Audience`] if the purpose differs.
-    pub fn check_link(&self, token: &str, purpose: Purpose, now_s: u64) -> Result<Link, Refused> {
+    pub fn check_link(&self, token: &str, purpose: Purpose, now_s: u64) -> Result<Link, TokenError> {
         let (claims, provider) = self.verify(token)?;
         let link = serde_json::from_value::<Link>(Value::Object(claims)).ok();
-        let link = link.filter(|link| provider.is_none() && link.purpose == purpose).ok_or(Refused::Audience)?;
+        let link = link.filter(|link| provider.is_none() && link.purpose == purpose).ok_or(TokenError::Audience)?;
         Validity { from_s: link.iat, until_s: link.exp }.holds(now_s)?;
         Ok(link)
     }
 
     /// Verifies the signature. Returns the claims and the provider, or `None` if the cluster signed the token.
-    fn verify(&self, token: &str) -> Result<(Map<String, Value>, Option<&Issuer>), Refused> {
+    fn verify(&self, token: &str) -> Result<(Map<String, Value>, Option<&Issuer>), TokenError> {
         if token.len() > TOKEN_LEN_MAX {
-            return Err(Refused::TooLong);
+            return Err(TokenError::TooLong);
         }
-        let (message, signature) = token.rsplit_once('.').ok_or(Refused::Malformed("it does not have three parts"))?;
-        let (header, payload) = message.split_once('.').ok_or(Refused::Malformed("it does not have three parts"))?;
-        let header: Header = read(header).ok_or(Refused::Malformed("its header cannot be read"))?;
+        let (message, signature) =
+            token.rsplit_once('.').ok_or(TokenError::Malformed("it does not have three parts"))?;
+        let (header, payload) = message.split_once('.').ok_or(TokenError::Malformed("it does not have three parts"))?;
+        let header: Header = read(header).ok_or(TokenError::Malformed("its header cannot be read"))?;
         if header.crit.is_some() {
-            return Err(Refused::Malformed("its header has unsupported critical extensions"));
+            return Err(TokenError::Malformed("its header has unsupported critical extensions"));
         }
         let algorithm = match header.alg.as_str() {
             "HS256" => Algorithm::HS256,
             "EdDSA" | "Ed25519" => Algorithm::EdDSA,
             "RS256" => Algorithm::RS256,
             "ES256" => Algorithm::ES256,
-            _ => return Err(Refused::Algorithm),
+            _ => return Err(TokenError::Algorithm),
         };
-        let claims: Map<String, Value> = read(payload).ok_or(Refused::Malformed("its claims cannot be read"))?;
+        let claims: Map<String, Value> = read(payload).ok_or(TokenError::Malformed("its claims cannot be read"))?;
         let provider = self.provider(&claims);
         let keys = match provider {
             None => &self.own,
-            Some((place, issuer)) => issuer.keys.as_ref().ok_or(Refused::KeysNotThere { provider: place })?,
+            Some((index, issuer)) => issuer.keys.as_ref().ok_or(TokenError::KeysNotThere { provider: index })?,
         };
         let candidates = candidates(keys, algorithm, header.kid.as_deref());
         if candidates.is_empty() {
             return Err(match provider {
-                None if claims.contains_key("iss") => Refused::UnknownIssuer,
-                _ => Refused::UnknownKey { provider: provider.map(|(place, _)| place) },
+                None if claims.contains_key("iss") => TokenError::UnknownIssuer,
+                _ => TokenError::UnknownKey { provider: provider.map(|(index, _)| index) },
             });
         }
         if !candidates.iter().any(|key| key.has_signed(message, signature)) {
-            return Err(Refused::Signature);
+            return Err(TokenError::Signature);
         }
         let issuer = provider.map(|(_, issuer)| issuer);
         Ok((claims, issuer))
@@ -156,16 +157,16 @@ fn candidates<'a>(keys: &'a [Key], algorithm: Algorithm, id: Option<&str>) -> Ve
     }
 }
 
-fn validity(claims: &Map<String, Value>) -> Result<Validity, Refused> {
+fn validity(claims: &Map<String, Value>) -> Result<Validity, TokenError> {
     let time = |name: &str| match claims.get(name) {
         None => Ok(None),
         Some(value) => match value.as_f64() {
             // Fractional seconds are allowed and ignored.
             Some(seconds) if (0.0..TIME_S_MAX).contains(&seconds) => Ok(Some(seconds as u64)),
-            _ => Err(Refused::Malformed("a time claim is not a number of seconds")),
+            _ => Err(TokenError::Malformed("a time claim is not a number of seconds")),
         },
     };
-    let until_s = time("exp")?.ok_or(Refused::Malformed("it has no expiry time (exp)"))?;
+    let until_s = time("exp")?.ok_or(TokenError::Malformed("it has no expiry time (exp)"))?;
     Ok(Validity { from_s: time("iat")?.max(time("nbf")?).unwrap_or(0), until_s })
 }
 

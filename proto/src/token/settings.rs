@@ -70,10 +70,10 @@ impl KeysAt {
         let uri = text.parse::<Uri>().ok().filter(|uri| uri.authority().is_some_and(|own| !own.as_str().contains('@')));
         let host = uri.as_ref().and_then(Uri::host).unwrap_or_default();
         let address = host.trim_start_matches('[').trim_end_matches(']').parse::<IpAddr>();
-        let is_here = host == "localhost" || address.is_ok_and(|address| address.is_loopback());
+        let is_loopback = host == "localhost" || address.is_ok_and(|address| address.is_loopback());
         match uri {
             Some(uri) if uri.scheme_str() == Some("https") => Ok(uri),
-            Some(uri) if uri.scheme_str() == Some("http") && is_here => Ok(uri),
+            Some(uri) if uri.scheme_str() == Some("http") && is_loopback => Ok(uri),
             _ => Err(InvalidKey(format!(
                 "'{text}' is not a valid key URL: use https://HOST/PATH (http on loopback only)"
             ))),

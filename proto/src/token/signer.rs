@@ -75,7 +75,7 @@ impl Signer {
     /// # Errors
     /// Fails if it is not an Ed25519 key in that format.
     pub fn from_pem(pem: &str) -> Result<Self, InvalidKey> {
-        install();
+        install_crypto_provider();
         let wrong = || {
             InvalidKey::new(
                 "not an Ed25519 key in PKCS#8 PEM format (BEGIN PRIVATE KEY): generate one with 'openssl genpkey \
@@ -138,6 +138,6 @@ fn thumbprint(public: &[u8]) -> Option<String> {
 }
 
 /// Selects the cryptography backend of `jsonwebtoken`.
-pub(super) fn install() {
+pub(super) fn install_crypto_provider() {
     let _ = aws_lc::DEFAULT_PROVIDER.install_default();
 }

@@ -3,11 +3,11 @@
 //!
 //! If a provider or file cannot be read, its last keys remain in use.
 
-use super::revoked::Revoked;
-use crate::outside;
+use super::revoked::RevocationList;
+use crate::outbound;
 use futures_util::future::{join, join_all};
 use microtome_proto::token::{
-    Bearer, Checker, InvalidKey, JWKS_LEN_MAX, Jwks, Key, KeysAt, Link, Provider, Purpose, Refused, Role, Settings,
+    Bearer, Checker, InvalidKey, JWKS_LEN_MAX, Jwks, Key, KeysAt, Link, Provider, Purpose, Role, Settings, TokenError,
     now_s,
 };
 use std::{
@@ -19,85 +19,90 @@ use std::{
 use tokio::time::Instant;
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Pace {
+pub(super) struct RefreshIntervals {
     /// Interval for a healthy provider.
-    pub(super) every: Duration,
+    pub(super) refresh: Duration,
     /// Interval after a failure or an unknown key id. Stops forged key ids from flooding the provider.
-    pub(super) again_after: Duration,
+    pub(super) retry: Duration,
     /// Timeout for one fetch.
-    pub(super) within: Duration,
+    pub(super) timeout: Duration,
     /// Interval for files.
-    pub(super) files_every: Duration,
+    pub(super) files: Duration,
 }
 
-impl Default for Pace {
+impl Default for RefreshIntervals {
     fn default() -> Self {
         Self {
-            every: Duration::from_secs(300),
-            again_after: Duration::from_secs(30),
-            within: Duration::from_secs(5),
-            files_every: Duration::from_secs(5),
+            refresh: Duration::from_secs(300),
+            retry: Duration::from_secs(30),
+            timeout: Duration::from_secs(5),
+            files: Duration::from_secs(5),
         }
     }
 }
 
 /// The current keys and their sources.
-pub(super) struct Keys {
+pub(super) struct VerifyingKeys {
     checker: RwLock<Arc<Checker>>,
     /// The cluster's keys from the configuration.
     configured: Vec<Key>,
     /// A file with further cluster keys.
-    file: Option<Source<PathBuf>>,
-    providers: Vec<Source<Provider>>,
-    pace: Pace,
-    revoked: Revoked,
+    file: Option<KeySource<PathBuf>>,
+    providers: Vec<KeySource<Provider>>,
+    intervals: RefreshIntervals,
+    revoked: RevocationList,
 }
 
 /// A file or provider.
-struct Source<T> {
+struct KeySource<T> {
     from: T,
-    said: Mutex<Said>,
+    last_read: Mutex<LastRead>,
     /// Time of the last fetch for an unknown key. Locked during such a fetch.
-    asked: Arc<tokio::sync::Mutex<Option<Instant>>>,
+    last_fetch: Arc<tokio::sync::Mutex<Option<Instant>>>,
 }
 
 #[derive(Default)]
-struct Said {
+struct LastRead {
     bytes: Vec<u8>,
     /// Whether the last read failed. A failure is logged only once.
     fails: bool,
 }
 
-impl<T> Source<T> {
+impl<T> KeySource<T> {
     fn new(from: T) -> Self {
-        Self { from, said: Mutex::default(), asked: Arc::default() }
+        Self { from, last_read: Mutex::default(), last_fetch: Arc::default() }
     }
 
     /// Passes the keys to `put` if they have changed. Holds the lock meanwhile, so that the recorded bytes match the
     /// installed keys even with concurrent updates.
-    fn take(&self, read: Result<Vec<u8>, String>, whose: &str, put: impl FnOnce(Vec<Key>)) -> Result<(), InvalidKey> {
-        let mut said = self.said.lock().unwrap_or_else(PoisonError::into_inner);
-        let read = read.and_then(|bytes| match bytes == said.bytes && !bytes.is_empty() {
+    fn update(
+        &self,
+        read: Result<Vec<u8>, String>,
+        source: &str,
+        put: impl FnOnce(Vec<Key>),
+    ) -> Result<(), InvalidKey> {
+        let mut last_read = self.last_read.lock().unwrap_or_else(PoisonError::into_inner);
+        let read = read.and_then(|bytes| match bytes == last_read.bytes && !bytes.is_empty() {
             true => Ok(None),
             false => Jwks::read(&bytes).map(|set| Some((bytes, set))).map_err(|error| error.to_string()),
         });
         match read {
-            Ok(news) => {
-                if mem::take(&mut said.fails) {
-                    tracing::info!(whose, "keys can be read again");
+            Ok(changed) => {
+                if mem::take(&mut last_read.fails) {
+                    tracing::info!(source, "keys can be read again");
                 }
-                let Some((bytes, set)) = news else { return Ok(()) };
-                said.bytes = bytes;
-                for why in &set.left_out {
-                    tracing::warn!(whose, why, "skipped a key");
+                let Some((bytes, set)) = changed else { return Ok(()) };
+                last_read.bytes = bytes;
+                for reason in &set.left_out {
+                    tracing::warn!(source, reason, "skipped a key");
                 }
-                tracing::info!(whose, keys = set.keys.len(), "loaded token verification keys");
+                tracing::info!(source, keys = set.keys.len(), "loaded token verification keys");
                 put(set.keys);
                 Ok(())
             }
             Err(error) => {
-                if !mem::replace(&mut said.fails, true) {
-                    tracing::warn!(whose, error, "cannot read the keys, keeping the previous ones");
+                if !mem::replace(&mut last_read.fails, true) {
+                    tracing::warn!(source, error, "cannot read the keys, keeping the previous ones");
                 }
                 Err(InvalidKey::new(error))
             }
@@ -105,27 +110,27 @@ impl<T> Source<T> {
     }
 }
 
-impl Keys {
+impl VerifyingKeys {
     /// Reads the configuration's keys and files.
-    pub(super) fn open(settings: &Settings, pace: Pace) -> Result<Self, InvalidKey> {
+    pub(super) fn open(settings: &Settings, intervals: RefreshIntervals) -> Result<Self, InvalidKey> {
         let keys = Self {
             checker: RwLock::new(Arc::new(Checker::new(settings.ring()?))),
             configured: settings.own_keys()?,
-            file: settings.verifying_keys.clone().map(Source::new),
-            providers: settings.providers.iter().cloned().map(Source::new).collect(),
-            pace,
-            revoked: Revoked::default(),
+            file: settings.verifying_keys.clone().map(KeySource::new),
+            providers: settings.providers.iter().cloned().map(KeySource::new).collect(),
+            intervals,
+            revoked: RevocationList::default(),
         };
         keys.read_own()?;
-        for (place, source) in keys.providers.iter().enumerate() {
+        for (index, source) in keys.providers.iter().enumerate() {
             if let KeysAt::File(path) = &source.from.keys {
-                keys.take(place, read_file(path))?;
+                keys.update(index, read_file(path))?;
             }
         }
         Ok(keys)
     }
 
-    pub(super) fn remembered(&self, token: &str, now_s: u64) -> Option<Arc<Bearer>> {
+    pub(super) fn cached(&self, token: &str, now_s: u64) -> Option<Arc<Bearer>> {
         self.checker.read().unwrap_or_else(PoisonError::into_inner).remembered(token, now_s)
     }
 
@@ -134,10 +139,10 @@ impl Keys {
     ///
     /// `leeway_s` is the clock skew allowed for server tokens. Others get
     /// [`LEEWAY_S`](microtome_proto::token::LEEWAY_S).
-    pub(super) async fn prove(self: &Arc<Self>, token: &str, leeway_s: u64) -> Result<Arc<Bearer>, Refused> {
+    pub(super) async fn verify(self: &Arc<Self>, token: &str, leeway_s: u64) -> Result<Arc<Bearer>, TokenError> {
         let bearer = match self.check(token) {
-            Err(Refused::UnknownKey { provider: Some(place) } | Refused::KeysNotThere { provider: place }) => {
-                self.ask_again(place).await;
+            Err(TokenError::UnknownKey { provider: Some(index) } | TokenError::KeysNotThere { provider: index }) => {
+                self.refetch(index).await;
                 self.check(token)?
             }
             other => other?,
@@ -149,16 +154,16 @@ impl Keys {
     }
 
     /// Cached tokens need no revocation check, because [`VerifyingKeys::revoke`] clears the cache.
-    fn check(&self, token: &str) -> Result<Arc<Bearer>, Refused> {
-        let (checker, now_s) = (self.now(), now_s());
+    fn check(&self, token: &str) -> Result<Arc<Bearer>, TokenError> {
+        let (checker, now_s) = (self.current_checker(), now_s());
         if let Some(bearer) = checker.remembered(token, now_s) {
             return Ok(bearer);
         }
         if self.revoked.has(token) {
-            return Err(Refused::Revoked);
+            return Err(TokenError::Revoked);
         }
         if self.revoked.has_sessions() && self.revoked.has_session_of(&checker.ring().check(token, now_s)?) {
-            return Err(Refused::Revoked);
+            return Err(TokenError::Revoked);
         }
         checker.check(token, now_s)
     }
@@ -175,38 +180,38 @@ impl Keys {
     }
 
     /// Fetches a provider's keys unless that was done recently. Concurrent callers wait for the same fetch.
-    async fn ask_again(self: &Arc<Self>, place: usize) {
-        let Some(source) = self.providers.get(place) else { return };
-        let mut asked = Arc::clone(&source.asked).lock_owned().await;
-        if asked.is_some_and(|at| at.elapsed() < self.pace.again_after) {
+    async fn refetch(self: &Arc<Self>, index: usize) {
+        let Some(source) = self.providers.get(index) else { return };
+        let mut last_fetch = Arc::clone(&source.last_fetch).lock_owned().await;
+        if last_fetch.is_some_and(|at| at.elapsed() < self.intervals.retry) {
             return;
         }
-        *asked = Some(Instant::now());
+        *last_fetch = Some(Instant::now());
         let keys = Arc::clone(self);
         // Spawned, so that the fetch completes for the other callers even if this one is cancelled.
-        let asking = tokio::spawn(async move {
-            let _ = keys.ask(place).await;
-            drop(asked);
+        let task = tokio::spawn(async move {
+            let _ = keys.fetch(index).await;
+            drop(last_fetch);
         });
-        let _ = asking.await;
+        let _ = task.await;
     }
 
     /// Refreshes all sources periodically.
-    pub(super) async fn follow(&self) {
+    pub(super) async fn refresh_forever(&self) {
         let files = async {
             loop {
-                tokio::time::sleep(self.pace.files_every).await;
+                tokio::time::sleep(self.intervals.files).await;
                 let _ = self.read_own();
             }
         };
-        let providers = (0..self.providers.len()).map(|place| async move {
+        let providers = (0..self.providers.len()).map(|index| async move {
             loop {
-                let read = self.ask(place).await;
-                let is_file = self.providers.get(place).is_some_and(|one| matches!(one.from.keys, KeysAt::File(_)));
+                let read = self.fetch(index).await;
+                let is_file = self.providers.get(index).is_some_and(|one| matches!(one.from.keys, KeysAt::File(_)));
                 let wait = match read {
-                    _ if is_file => self.pace.files_every,
-                    Ok(()) => self.pace.every,
-                    Err(_) => self.pace.again_after,
+                    _ if is_file => self.intervals.files,
+                    Ok(()) => self.intervals.refresh,
+                    Err(_) => self.intervals.retry,
                 };
                 tokio::time::sleep(wait).await;
             }
@@ -214,25 +219,25 @@ impl Keys {
         join(files, join_all(providers)).await;
     }
 
-    async fn ask(&self, place: usize) -> Result<(), InvalidKey> {
-        let Some(source) = self.providers.get(place) else { return Ok(()) };
+    async fn fetch(&self, index: usize) -> Result<(), InvalidKey> {
+        let Some(source) = self.providers.get(index) else { return Ok(()) };
         let read = match &source.from.keys {
-            KeysAt::Url(url) => outside::get(url, self.pace.within).await,
+            KeysAt::Url(url) => outbound::get(url, self.intervals.timeout).await,
             KeysAt::File(path) => read_file(path),
         };
-        self.take(place, read)
+        self.update(index, read)
     }
 
-    fn take(&self, place: usize, read: Result<Vec<u8>, String>) -> Result<(), InvalidKey> {
-        let Some(source) = self.providers.get(place) else { return Ok(()) };
-        source.take(read, &source.from.policy.issuer, |keys| {
-            self.change(|checker| Checker::new(checker.ring().with_provider(place, keys)));
+    fn update(&self, index: usize, read: Result<Vec<u8>, String>) -> Result<(), InvalidKey> {
+        let Some(source) = self.providers.get(index) else { return Ok(()) };
+        source.update(read, &source.from.policy.issuer, |keys| {
+            self.change(|checker| Checker::new(checker.ring().with_provider(index, keys)));
         })
     }
 
     fn read_own(&self) -> Result<(), InvalidKey> {
         let Some(source) = &self.file else { return Ok(()) };
-        source.take(read_file(&source.from), "the cluster", |more| {
+        source.update(read_file(&source.from), "the cluster", |more| {
             let own = self.configured.iter().cloned().chain(more).collect();
             self.change(|checker| Checker::new(checker.ring().with_own(own)));
         })
@@ -241,17 +246,17 @@ impl Keys {
     /// Returns the number of sources that cannot be read.
     #[cfg(test)]
     pub(super) fn failing(&self) -> usize {
-        let own = self.file.iter().map(|source| &source.said);
-        let all = own.chain(self.providers.iter().map(|source| &source.said));
-        all.filter(|said| said.lock().is_ok_and(|said| said.fails)).count()
+        let own = self.file.iter().map(|source| &source.last_read);
+        let all = own.chain(self.providers.iter().map(|source| &source.last_read));
+        all.filter(|last_read| last_read.lock().is_ok_and(|last_read| last_read.fails)).count()
     }
 
     /// See [`KeyRing::check_link`](microtome_proto::token::KeyRing::check_link).
-    pub(super) fn check_link(&self, token: &str, purpose: Purpose) -> Result<Link, Refused> {
-        self.now().ring().check_link(token, purpose, now_s())
+    pub(super) fn check_link(&self, token: &str, purpose: Purpose) -> Result<Link, TokenError> {
+        self.current_checker().ring().check_link(token, purpose, now_s())
     }
 
-    fn now(&self) -> Arc<Checker> {
+    fn current_checker(&self) -> Arc<Checker> {
         Arc::clone(&self.checker.read().unwrap_or_else(PoisonError::into_inner))
     }
 

@@ -17,12 +17,12 @@ use std::sync::Arc;
 /// Request extension that identifies the caller. It has no bearer if tokens are not checked or the request is
 /// anonymous.
 #[derive(Debug, Clone)]
-pub struct Asker {
+pub struct Caller {
     pub(super) bearer: Option<Arc<Bearer>>,
-    pub(super) by_books: bool,
+    pub(super) needs_permission_check: bool,
 }
 
-impl Asker {
+impl Caller {
     /// Returns the caller that the middleware has set.
     ///
     /// # Errors
@@ -32,13 +32,13 @@ impl Asker {
     }
 
     /// The caller when tokens are not checked.
-    pub(super) const fn everybody() -> Self {
-        Self { bearer: None, by_books: false }
+    pub(super) const fn unrestricted() -> Self {
+        Self { bearer: None, needs_permission_check: false }
     }
 
     /// A caller without a token, limited to anonymous access.
-    pub(super) const fn nobody() -> Self {
-        Self { bearer: None, by_books: true }
+    pub(super) const fn anonymous() -> Self {
+        Self { bearer: None, needs_permission_check: true }
     }
 
     /// Returns the verified token, if any.
@@ -49,12 +49,12 @@ impl Asker {
     /// Returns a copy marked as having passed the permission check.
     #[must_use]
     pub fn allowed(&self) -> Self {
-        Self { by_books: false, ..self.clone() }
+        Self { needs_permission_check: false, ..self.clone() }
     }
 
     /// Whether the request still has to be checked against the permissions in the cluster state.
-    pub const fn is_by_books(&self) -> bool {
-        self.by_books
+    pub const fn needs_permission_check(&self) -> bool {
+        self.needs_permission_check
     }
 
     /// Returns the name to record for the caller. For a member with an account, this is the account id.
@@ -100,8 +100,8 @@ pub async fn server(State(auth): State<Auth>, request: Request, next: Next) -> R
 
 /// Middleware for routes that are only for administrators. Must run after [`user`].
 pub async fn administrators(request: Request, next: Next) -> Response {
-    match Asker::of(request.extensions()) {
-        Ok(asker) if asker.is_by_books() => Problem::from(Denied::AdministratorsOnly).into_response(),
+    match Caller::of(request.extensions()) {
+        Ok(caller) if caller.needs_permission_check() => Problem::from(Denied::AdministratorsOnly).into_response(),
         Ok(_) => next.run(request).await,
         Err(problem) => problem.into_response(),
     }
@@ -113,8 +113,8 @@ async fn guarded(auth: &Auth, role: Role, mut request: Request, next: Next) -> R
         return next.run(request).await;
     }
     match auth.check(role, request.method(), request.uri(), request.headers()).await {
-        Ok(asker) => {
-            request.extensions_mut().insert(asker);
+        Ok(caller) => {
+            request.extensions_mut().insert(caller);
             next.run(request).await
         }
         Err(problem) => problem.into_response(),

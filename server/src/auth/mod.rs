@@ -11,29 +11,29 @@
 //! Nodes have no cluster state, and clients drop their `Authorization` header on a redirect. A redirect to a node
 //! therefore carries a short-lived token for the material ([`Auth::add_redirect_token`]).
 
-mod carried;
 mod keys;
 mod middleware;
+mod request_token;
 mod revoked;
 #[cfg(test)]
 mod tests;
 
-pub use middleware::{Asker, administrators, server, user};
+pub use middleware::{Caller, administrators, server, user};
 pub use revoked::token_hash;
 
 use axum::{
     http::{HeaderMap, HeaderValue, Method, Uri, header},
     response::Response,
 };
-use carried::{in_query, stands_for, token};
-use keys::{Keys, Pace};
+use keys::{RefreshIntervals, VerifyingKeys};
 use microtome_proto::{
     Code, MaterialId, Problem, SessionId, Timestamp, UserId,
     token::{
-        Allowed, Bearer, Claims, Denied, InvalidKey, LEEWAY_S, Link, MATERIAL_TOKEN_S, MadeToken, Purpose, Role,
-        SERVER_LEEWAY_S, Settings, Signer, admits_wrong_clocks, material_read, may_be_for_all, now_s,
+        Allowed, Bearer, Claims, Denied, InvalidKey, IssuedToken, LEEWAY_S, Link, MATERIAL_TOKEN_S, Purpose, Role,
+        SERVER_LEEWAY_S, Settings, Signer, admits_wrong_clocks, material_read, may_be_anonymous, now_s,
     },
 };
+use request_token::{in_query, method_override, token};
 use std::{
     net::IpAddr,
     sync::{Arc, Mutex, PoisonError},
@@ -43,26 +43,26 @@ use tokio_util::sync::CancellationToken;
 /// Lifetime of a server's own token, in seconds.
 const SERVER_TOKEN_S: u64 = 300;
 /// Seconds for which a server reuses its token, so that receivers find it in their cache.
-const SERVER_TOKEN_USED_S: u64 = 60;
+const SERVER_TOKEN_REUSE_S: u64 = 60;
 
 /// Checks tokens if the cluster has a secret or key. Clones share state.
 #[derive(Clone, Default)]
-pub struct Auth(Option<Arc<Checked>>, Tokenless);
+pub struct Auth(Option<Arc<AuthState>>, AnonymousPolicy);
 
 /// How to treat requests without a token.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-enum Tokenless {
+enum AnonymousPolicy {
     #[default]
-    Refused,
+    Reject,
     /// Let the cluster state decide on requests that may be anonymous.
-    Asked,
+    CheckState,
 }
 
-struct Checked {
-    keys: Arc<Keys>,
+struct AuthState {
+    keys: Arc<VerifyingKeys>,
     signer: Signer,
     /// Subject, issue time and text of the last server token.
-    own: Mutex<Option<(String, u64, String)>>,
+    server_token: Mutex<Option<(String, u64, String)>>,
 }
 
 impl Auth {
@@ -71,22 +71,22 @@ impl Auth {
     /// # Errors
     /// Fails if a key or file is invalid.
     pub fn new(settings: &Settings) -> Result<Self, InvalidKey> {
-        Self::paced(settings, Pace::default())
+        Self::with_intervals(settings, RefreshIntervals::default())
     }
 
-    fn paced(settings: &Settings, pace: Pace) -> Result<Self, InvalidKey> {
+    fn with_intervals(settings: &Settings, intervals: RefreshIntervals) -> Result<Self, InvalidKey> {
         settings.check()?;
-        let Some(signer) = settings.signer()? else { return Ok(Self(None, Tokenless::default())) };
-        let keys = Arc::new(Keys::open(settings, pace)?);
-        let checked = Checked { keys, signer, own: Mutex::default() };
-        Ok(Self(Some(Arc::new(checked)), Tokenless::default()))
+        let Some(signer) = settings.signer()? else { return Ok(Self(None, AnonymousPolicy::default())) };
+        let keys = Arc::new(VerifyingKeys::open(settings, intervals)?);
+        let state = AuthState { keys, signer, server_token: Mutex::default() };
+        Ok(Self(Some(Arc::new(state)), AnonymousPolicy::default()))
     }
 
     /// Lets requests without a token through to the permission check if [`may_be_anonymous`]. Only for servers that
     /// have the cluster state.
     #[must_use]
-    pub fn asking_the_books(self) -> Self {
-        Self(self.0, Tokenless::Asked)
+    pub fn allow_anonymous_reads(self) -> Self {
+        Self(self.0, AnonymousPolicy::CheckState)
     }
 
     /// Whether tokens are checked.
@@ -99,13 +99,13 @@ impl Auth {
     /// # Errors
     /// `conflict` if tokens are not checked.
     pub fn must_be_on(&self) -> Result<(), Problem> {
-        self.checked().map(|_| ())
+        self.state().map(|_| ())
     }
 
     /// Refreshes the keys from providers and files until `stop` is cancelled.
-    pub async fn keep_up(self, stop: CancellationToken) {
-        if let Some(checked) = &self.0 {
-            stop.run_until_cancelled(checked.keys.follow()).await;
+    pub async fn refresh_keys(self, stop: CancellationToken) {
+        if let Some(state) = &self.0 {
+            stop.run_until_cancelled(state.keys.refresh_forever()).await;
         }
     }
 
@@ -128,13 +128,13 @@ impl Auth {
     }
 
     /// Authorises a request using only cached tokens, without blocking. `false` means that the router has to decide.
-    pub fn at_hand(&self, method: &Method, uri: &Uri, headers: &HeaderMap) -> bool {
-        let Some(checked) = &self.0 else {
+    pub fn allows_fast_path(&self, method: &Method, uri: &Uri, headers: &HeaderMap) -> bool {
+        let Some(state) = &self.0 else {
             return check_origin(Role::Administrator, method, headers).is_ok();
         };
         let Some(token) = token(method, uri, headers) else { return false };
-        let whatever = |bearer: Arc<Bearer>| bearer.may(method, uri.path()) == Ok(Allowed::Whatever);
-        checked.keys.remembered(token, now_s()).is_some_and(whatever)
+        let is_allowed = |bearer: Arc<Bearer>| bearer.may(method, uri.path()) == Ok(Allowed::Whatever);
+        state.keys.cached(token, now_s()).is_some_and(is_allowed)
     }
 
     /// Authenticates and authorises a request. `role` is [`Role::Server`] for the internal API. For the public API it
@@ -142,61 +142,61 @@ impl Auth {
     ///
     /// # Errors
     /// Returns the reason for the rejection.
-    pub async fn check(&self, role: Role, method: &Method, uri: &Uri, headers: &HeaderMap) -> Result<Asker, Problem> {
-        let Some(checked) = &self.0 else {
-            return check_origin(role, method, headers).map(|()| Asker::everybody());
+    pub async fn check(&self, role: Role, method: &Method, uri: &Uri, headers: &HeaderMap) -> Result<Caller, Problem> {
+        let Some(state) = &self.0 else {
+            return check_origin(role, method, headers).map(|()| Caller::unrestricted());
         };
         let Some(token) = token(method, uri, headers) else {
-            let is_asked = self.1 == Tokenless::Asked && role == Role::Administrator;
-            return match is_asked && may_be_for_all(method, uri.path()) {
-                true => Ok(Asker::nobody()),
+            let allows_anonymous = self.1 == AnonymousPolicy::CheckState && role == Role::Administrator;
+            return match allows_anonymous && may_be_anonymous(method, uri.path()) {
+                true => Ok(Caller::anonymous()),
                 false => Err(Problem::new(Code::Unauthorized, "the request carries no token")),
             };
         };
         let leeway_s = if admits_wrong_clocks(method, uri.path()) { SERVER_LEEWAY_S } else { LEEWAY_S };
-        let asker = Self::judge(role, checked.keys.prove(token, leeway_s).await?, method, uri, headers)?;
+        let caller = Self::authorise(role, state.keys.verify(token, leeway_s).await?, method, uri, headers)?;
         // Some redirected clients send their own token along with the material token in the query. Prefer the latter.
-        if asker.is_by_books()
+        if caller.needs_permission_check()
             && let Some(given) = in_query(uri)
-            && let Ok(bearer) = checked.keys.prove(given, LEEWAY_S).await
-            && let Ok(by_material) = Self::judge(role, bearer, method, uri, headers)
+            && let Ok(bearer) = state.keys.verify(given, LEEWAY_S).await
+            && let Ok(by_material) = Self::authorise(role, bearer, method, uri, headers)
         {
             return Ok(by_material);
         }
-        Ok(asker)
+        Ok(caller)
     }
 
     /// Checks the bearer's role against the request.
-    fn judge(
+    fn authorise(
         role: Role,
         bearer: Arc<Bearer>,
         method: &Method,
         uri: &Uri,
         headers: &HeaderMap,
-    ) -> Result<Asker, Problem> {
+    ) -> Result<Caller, Problem> {
         if role == Role::Server && bearer.role != Role::Server {
             return Err(Denied::ServersOnly.into());
         }
         let mut allowed = bearer.may(method, uri.path())?;
-        if let Some(meant) = stands_for(method, headers) {
+        if let Some(overridden) = method_override(method, headers) {
             // The overriding method is the one that takes effect.
-            allowed = bearer.may(&meant, uri.path())?;
+            allowed = bearer.may(&overridden, uri.path())?;
         }
-        Ok(Asker { bearer: Some(bearer), by_books: allowed == Allowed::ByBooks })
+        Ok(Caller { bearer: Some(bearer), needs_permission_check: allowed == Allowed::ByBooks })
     }
 
     /// Returns a token for requests to other servers, if tokens are checked.
     pub fn server_token(&self, subject: &str) -> Option<String> {
-        let checked = self.0.as_ref()?;
+        let state = self.0.as_ref()?;
         let now = now_s();
-        let mut own = checked.own.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((known, made, token)) = &*own
-            && known == subject
-            && (*made..made.saturating_add(SERVER_TOKEN_USED_S)).contains(&now)
+        let mut own = state.server_token.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((cached_subject, issued_at, token)) = &*own
+            && cached_subject == subject
+            && (*issued_at..issued_at.saturating_add(SERVER_TOKEN_REUSE_S)).contains(&now)
         {
             return Some(token.clone());
         }
-        let token = checked.signer.sign(&Claims::new(subject, Role::Server, now, SERVER_TOKEN_S)).ok()?;
+        let token = state.signer.sign(&Claims::new(subject, Role::Server, now, SERVER_TOKEN_S)).ok()?;
         *own = Some((subject.to_owned(), now, token.clone()));
         Some(token)
     }
@@ -208,7 +208,7 @@ impl Auth {
     pub fn user_token(&self, user: &UserId, session: &SessionId, seconds: u64) -> Result<String, Problem> {
         let mut claims = Claims::new(user.as_str(), Role::User, now_s(), seconds);
         claims.session = Some(session.clone());
-        self.checked()?.signer.sign(&claims).map_err(|error| Problem::new(Code::Internal, error.to_string()))
+        self.state()?.signer.sign(&claims).map_err(|error| Problem::new(Code::Internal, error.to_string()))
     }
 
     /// Issues the token for an e-mail link.
@@ -216,7 +216,7 @@ impl Auth {
     /// # Errors
     /// `conflict` if tokens are not checked.
     pub fn link_token(&self, link: &Link) -> Result<String, Problem> {
-        self.checked()?.signer.sign_link(link).map_err(|error| Problem::new(Code::Internal, error.to_string()))
+        self.state()?.signer.sign_link(link).map_err(|error| Problem::new(Code::Internal, error.to_string()))
     }
 
     /// Verifies a link token for `purpose`.
@@ -224,7 +224,7 @@ impl Auth {
     /// # Errors
     /// `conflict` if tokens are not checked, or the reason for rejecting the token.
     pub fn check_link(&self, token: &str, purpose: Purpose) -> Result<Link, Problem> {
-        Ok(self.checked()?.keys.check_link(token, purpose)?)
+        Ok(self.state()?.keys.check_link(token, purpose)?)
     }
 
     /// Verifies a token and returns its bearer.
@@ -232,22 +232,22 @@ impl Auth {
     /// # Errors
     /// `conflict` if tokens are not checked, or the reason for rejecting the token.
     pub async fn bearer(&self, token: &str) -> Result<Arc<Bearer>, Problem> {
-        Ok(self.checked()?.keys.prove(token, LEEWAY_S).await?)
+        Ok(self.state()?.keys.verify(token, LEEWAY_S).await?)
     }
 
     /// Replaces the set of revoked [`token_hash`]es and session ids, if `version` is newer.
     pub fn revoke(&self, version: u64, tokens: Vec<String>) {
-        if let Some(checked) = &self.0 {
-            checked.keys.revoke(version, tokens);
+        if let Some(state) = &self.0 {
+            state.keys.revoke(version, tokens);
         }
     }
 
     /// Returns the version of the revoked set, or 0 if there is none.
     pub fn revoked_version(&self) -> u64 {
-        self.0.as_ref().map_or(0, |checked| checked.keys.revoked_version())
+        self.0.as_ref().map_or(0, |state| state.keys.revoked_version())
     }
 
-    fn checked(&self) -> Result<&Checked, Problem> {
+    fn state(&self) -> Result<&AuthState, Problem> {
         self.0.as_deref().ok_or_else(|| {
             let detail = "this cluster has neither a secret nor a key, so it does not check or issue tokens and every user of \
                  this machine has full access: set 'secret' under [auth] in cluster.toml to enable logins";
@@ -259,20 +259,20 @@ impl Auth {
     ///
     /// # Errors
     /// `conflict` if tokens are not checked.
-    pub fn material_token(&self, asker: &Asker, material: &MaterialId, seconds: u64) -> Result<MadeToken, Problem> {
-        self.checked()?.viewer(asker.name(), material, now_s().saturating_add(seconds))
+    pub fn material_token(&self, caller: &Caller, material: &MaterialId, seconds: u64) -> Result<IssuedToken, Problem> {
+        self.state()?.viewer(caller.name(), material, now_s().saturating_add(seconds))
     }
 
     /// Returns the material for which a redirect needs a token, if any. HTTP clients drop `Authorization` when the host
     /// or port changes. A sufficient token in the query is kept, so that the URL stays stable.
     pub fn material_needing_token(
         &self,
-        asker: &Asker,
+        caller: &Caller,
         (method, uri, headers): (&Method, &Uri, &HeaderMap),
     ) -> Option<MaterialId> {
-        let goes_along =
-            !asker.is_by_books() && !headers.contains_key(header::AUTHORIZATION) && in_query(uri).is_some();
-        if !self.is_on() || goes_along {
+        let survives_redirect =
+            !caller.needs_permission_check() && !headers.contains_key(header::AUTHORIZATION) && in_query(uri).is_some();
+        if !self.is_on() || survives_redirect {
             return None;
         }
         material_read(method, uri.path())?.parse().ok()
@@ -283,18 +283,23 @@ impl Auth {
     ///
     /// # Errors
     /// `conflict` if tokens are not checked.
-    pub fn hand_on(&self, asker: &Asker, material: &MaterialId, response: &mut Response) -> Result<(), Problem> {
+    pub fn add_redirect_token(
+        &self,
+        caller: &Caller,
+        material: &MaterialId,
+        response: &mut Response,
+    ) -> Result<(), Problem> {
         let Some(location) = response.headers().get(header::LOCATION).and_then(|value| value.to_str().ok()) else {
             return Ok(());
         };
         // Never outlive the caller's token, even one that is valid only through the leeway. Otherwise a material token
         // could be renewed for ever.
-        let until_s = asker.bearer().map_or(u64::MAX, |bearer| bearer.validity.until_s);
+        let until_s = caller.bearer().map_or(u64::MAX, |bearer| bearer.validity.until_s);
         let until_s = until_s.min(now_s().saturating_add(MATERIAL_TOKEN_S));
-        let made = self.checked()?.viewer(asker.name(), material, until_s)?;
+        let issued = self.state()?.viewer(caller.name(), material, until_s)?;
         let (path, query) = location.split_once('?').unwrap_or((location, ""));
         let others = query.split('&').filter(|pair| !pair.is_empty() && !pair.starts_with("token="));
-        let own = format!("token={}", made.token);
+        let own = format!("token={}", issued.token);
         let query = others.chain([own.as_str()]).collect::<Vec<_>>().join("&");
         let location = HeaderValue::try_from(format!("{path}?{query}"));
         let location = location.map_err(|_| Problem::new(Code::BadRequest, "the path cannot be used in a redirect"))?;
@@ -304,30 +309,29 @@ impl Auth {
 
     /// Issues a material token for an external upload check, if tokens are checked.
     pub fn token_for_check(&self, material: &MaterialId, seconds: u64) -> Option<String> {
-        let checked = self.0.as_ref()?;
-        checked.viewer("check", material, now_s().saturating_add(seconds)).ok().map(|made| made.token)
+        let state = self.0.as_ref()?;
+        state.viewer("check", material, now_s().saturating_add(seconds)).ok().map(|issued| issued.token)
     }
 }
 
-impl Checked {
-    fn viewer(&self, subject: &str, material: &MaterialId, until_s: u64) -> Result<MadeToken, Problem> {
+impl AuthState {
+    fn viewer(&self, subject: &str, material: &MaterialId, until_s: u64) -> Result<IssuedToken, Problem> {
         let material = Some(material.clone());
         let claims = Claims { exp: until_s, material, ..Claims::new(subject, Role::Viewer, now_s(), 0) };
         let token = self.signer.sign(&claims).map_err(|error| Problem::new(Code::Internal, error.to_string()))?;
         let ends = i64::try_from(claims.exp.saturating_mul(1000)).unwrap_or(i64::MAX);
-        Ok(MadeToken { token, expires_at: Timestamp::from_millis(ends) })
+        Ok(IssuedToken { token, expires_at: Timestamp::from_millis(ends) })
     }
 }
 
 /// Protects a cluster without a secret from cross-site requests. A local browser runs arbitrary pages, so other origins
 /// may read, as with any image server, but not write.
 fn check_origin(role: Role, method: &Method, headers: &HeaderMap) -> Result<(), Problem> {
-    let looks = matches!(*method, Method::GET | Method::HEAD) && role == Role::Administrator;
+    let is_read = matches!(*method, Method::GET | Method::HEAD) && role == Role::Administrator;
     match headers.get(header::ORIGIN) {
-        Some(origin) if !looks && !is_loopback(origin) => Err(Problem::new(
-            Code::Forbidden,
-            "a page from another origin cannot modify a cluster that has no secret",
-        )),
+        Some(origin) if !is_read && !is_loopback(origin) => {
+            Err(Problem::new(Code::Forbidden, "a page from another origin cannot modify a cluster that has no secret"))
+        }
         _ => Ok(()),
     }
 }

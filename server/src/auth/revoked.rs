@@ -20,46 +20,46 @@ pub fn token_hash(token: &str) -> String {
 }
 
 #[derive(Default)]
-pub(super) struct Revoked(RwLock<Arc<Known>>);
+pub(super) struct RevocationList(RwLock<Arc<RevokedSet>>);
 
 #[derive(Default)]
-struct Known {
+struct RevokedSet {
     version: u64,
     tokens: HashSet<String>,
     has_sessions: bool,
 }
 
-impl Revoked {
+impl RevocationList {
     pub(super) fn version(&self) -> u64 {
-        self.known().version
+        self.current().version
     }
 
     /// Replaces the set if `version` is newer. Returns whether it did.
     pub(super) fn replace(&self, version: u64, tokens: Vec<String>) -> bool {
-        let mut known = self.0.write().unwrap_or_else(PoisonError::into_inner);
-        if version <= known.version {
+        let mut current = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        if version <= current.version {
             return false;
         }
         let has_sessions = tokens.iter().any(|token| token.parse::<SessionId>().is_ok());
-        *known = Arc::new(Known { version, tokens: tokens.into_iter().collect(), has_sessions });
+        *current = Arc::new(RevokedSet { version, tokens: tokens.into_iter().collect(), has_sessions });
         true
     }
 
     pub(super) fn has(&self, token: &str) -> bool {
-        let known = self.known();
-        !known.tokens.is_empty() && known.tokens.contains(&token_hash(token))
+        let current = self.current();
+        !current.tokens.is_empty() && current.tokens.contains(&token_hash(token))
     }
 
     /// Whether the set contains any session ids.
     pub(super) fn has_sessions(&self) -> bool {
-        self.known().has_sessions
+        self.current().has_sessions
     }
 
     pub(super) fn has_session_of(&self, bearer: &Bearer) -> bool {
-        bearer.session.as_ref().is_some_and(|session| self.known().tokens.contains(session.as_str()))
+        bearer.session.as_ref().is_some_and(|session| self.current().tokens.contains(session.as_str()))
     }
 
-    fn known(&self) -> Arc<Known> {
+    fn current(&self) -> Arc<RevokedSet> {
         Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner))
     }
 }

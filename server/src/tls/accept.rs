@@ -1,7 +1,7 @@
 //! Accepts TLS and plain HTTP on one port by peeking at a connection's first byte. Both then take the same path. The
 //! handshake and encryption run on the connection thread.
 
-use super::{TlsError, provider, shown::Shown};
+use super::{TlsError, provider, resolver::CertificateResolver};
 use crate::linger::Lingering;
 use rustls::ServerConfig;
 use std::{io, sync::Arc};
@@ -15,28 +15,28 @@ const HANDSHAKE: u8 = 0x16;
 #[derive(Clone)]
 pub struct Acceptor(TlsAcceptor);
 
-pub(crate) enum Opened {
+pub(crate) enum AcceptedStream {
     Plain(Lingering),
     Encrypted(Box<TlsStream<Lingering>>),
 }
 
 impl Acceptor {
-    pub(super) fn new(shown: Arc<Shown>) -> Result<Self, TlsError> {
+    pub(super) fn new(resolver: Arc<CertificateResolver>) -> Result<Self, TlsError> {
         let versions = ServerConfig::builder_with_provider(Arc::new(provider())).with_safe_default_protocol_versions();
         let versions = versions.map_err(|error| TlsError(error.to_string()))?;
-        let mut config = versions.with_no_client_auth().with_cert_resolver(shown);
+        let mut config = versions.with_no_client_auth().with_cert_resolver(resolver);
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
         Ok(Self(TlsAcceptor::from(Arc::new(config))))
     }
 
     /// Waits for the first byte and, for TLS, completes the handshake.
-    pub(crate) async fn open(&self, stream: TcpStream) -> io::Result<Opened> {
+    pub(crate) async fn open(&self, stream: TcpStream) -> io::Result<AcceptedStream> {
         let mut first = [0];
         let is_handshake = stream.peek(&mut first).await? == 1 && first == [HANDSHAKE];
         let stream = Lingering::new(stream);
         match is_handshake {
-            true => self.0.accept(stream).await.map(Box::new).map(Opened::Encrypted),
-            false => Ok(Opened::Plain(stream)),
+            true => self.0.accept(stream).await.map(Box::new).map(AcceptedStream::Encrypted),
+            false => Ok(AcceptedStream::Plain(stream)),
         }
     }
 }

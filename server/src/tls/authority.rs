@@ -8,7 +8,7 @@
 //! same steps as for tokens. The secret already grants full access, so a certificate issued with it proves a server of
 //! this cluster regardless of its host name.
 
-use super::{TlsError, provider, witness};
+use super::{TlsError, cross_signing, provider};
 use microtome_proto::token::{Secret, Settings};
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa, KeyPair,
@@ -26,21 +26,21 @@ use std::{
 /// Key derivation context, which separates this use of the secret from others.
 const CONTEXT: &str = "microtome 2026-11-27 certificate authority";
 /// Attempts to derive a valid scalar. Each fails with a probability of 2^-32.
-const DRAWS_MAX: usize = 8;
+const ATTEMPTS_MAX: usize = 8;
 /// PKCS#8 encoding of a P-256 key, without the final 32 key bytes.
 const PKCS8_BEGIN: [u8; 35] = [
     0x30, 0x41, 0x02, 0x01, 0x00, 0x30, 0x13, 0x06, 0x07, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x02, 0x01, 0x06, 0x08, 0x2a,
     0x86, 0x48, 0xce, 0x3d, 0x03, 0x01, 0x07, 0x04, 0x27, 0x30, 0x25, 0x02, 0x01, 0x01, 0x04, 0x20,
 ];
 /// Validity of a server certificate. It is renewed long before.
-const LIFE: Duration = Duration::from_secs(14 * 86_400);
+const VALIDITY: Duration = Duration::from_secs(14 * 86_400);
 /// Certificates are backdated by this much to allow for clock skew.
-const BEFORE: Duration = Duration::from_secs(86_400);
+const BACKDATE: Duration = Duration::from_secs(86_400);
 
 pub(super) struct Authority {
     issuer: CertifiedIssuer<'static, KeyPair>,
     /// For the authority of a signing key, its certificate signed by that key.
-    witness: Option<CertificateDer<'static>>,
+    cross_certificate: Option<CertificateDer<'static>>,
 }
 
 impl Authority {
@@ -58,20 +58,21 @@ impl Authority {
     }
 
     fn derived(source: &[u8], signing_key: Option<&PrivatePkcs8KeyDer<'_>>) -> Result<Self, TlsError> {
-        let key = key(source).ok_or_else(|| TlsError("cannot derive a key from the secret: choose another secret".to_owned()))?;
+        let key = key(source)
+            .ok_or_else(|| TlsError("cannot derive a key from the secret: choose another secret".to_owned()))?;
         // Lets people and browsers distinguish the authorities of different clusters.
-        let mark = blake3::hash(key.public_key_raw()).to_hex();
+        let fingerprint = blake3::hash(key.public_key_raw()).to_hex();
         let mut params = CertificateParams::default();
         params.distinguished_name.remove(DnType::CommonName);
-        params.distinguished_name.push(DnType::CommonName, format!("Microtome cluster {}", &mark[..8]));
+        params.distinguished_name.push(DnType::CommonName, format!("Microtome cluster {}", &fingerprint[..8]));
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         // The same on all servers, whenever they were started.
         params.not_before = date_time_ymd(2025, 1, 1);
         params.not_after = date_time_ymd(2125, 1, 1);
-        let witness = signing_key.map(|by| witness::certificate(&params, &key, by)).transpose()?;
+        let cross_certificate = signing_key.map(|by| cross_signing::certificate(&params, &key, by)).transpose()?;
         let issuer = CertifiedIssuer::self_signed(params, key).map_err(|error| TlsError(error.to_string()))?;
-        Ok(Self { issuer, witness })
+        Ok(Self { issuer, cross_certificate })
     }
 
     pub(super) fn certificate(&self) -> &CertificateDer<'static> {
@@ -91,37 +92,37 @@ impl Authority {
         params.use_authority_key_identifier_extension = true;
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
-        params.not_before = (now - BEFORE).into();
-        params.not_after = (now + LIFE).into();
+        params.not_before = (now - BACKDATE).into();
+        params.not_after = (now + VALIDITY).into();
         let key = KeyPair::generate().map_err(|error| failed(&error))?;
         let certificate = params.signed_by(&key, &self.issuer).map_err(|error| failed(&error))?;
-        let chain = [certificate.der()].into_iter().chain(&self.witness).cloned().collect();
+        let chain = [certificate.der()].into_iter().chain(&self.cross_certificate).cloned().collect();
         CertifiedKey::from_der(chain, PrivateKeyDer::from(key), &provider()).map_err(|error| failed(&error))
     }
 }
 
 fn key(source: &[u8]) -> Option<KeyPair> {
-    let mut drawn = blake3::Hasher::new_derive_key(CONTEXT).update(source).finalize_xof();
-    (0..DRAWS_MAX).find_map(|_| {
+    let mut stream = blake3::Hasher::new_derive_key(CONTEXT).update(source).finalize_xof();
+    (0..ATTEMPTS_MAX).find_map(|_| {
         let mut number = [0; 32];
-        drawn.fill(&mut number);
+        stream.fill(&mut number);
         let pkcs8 = [&PKCS8_BEGIN[..], &number].concat();
         KeyPair::from_pkcs8_der_and_sign_algo(&pkcs8.into(), &PKCS_ECDSA_P256_SHA256).ok()
     })
 }
 
 /// Extracts the distinct, valid host names from URLs and listen addresses.
-pub(super) fn hosts(named: impl IntoIterator<Item = impl AsRef<str>>) -> Vec<String> {
+pub(super) fn hosts(addresses: impl IntoIterator<Item = impl AsRef<str>>) -> Vec<String> {
     let mut all = Vec::new();
-    for text in named {
+    for text in addresses {
         let text = text.as_ref();
         let rest = text.split_once("://").map_or(text, |(_, rest)| rest);
         let authority = rest.split('/').next().unwrap_or_default();
         let host =
             authority.rsplit_once(':').filter(|(_, port)| !port.ends_with(']')).map_or(authority, |(host, _)| host);
         let host = host.trim_start_matches('[').trim_end_matches(']').to_ascii_lowercase();
-        let is_everywhere = host.parse::<IpAddr>().is_ok_and(|address| address.is_unspecified());
-        if !is_everywhere && ServerName::try_from(host.as_str()).is_ok() && !all.contains(&host) {
+        let is_wildcard = host.parse::<IpAddr>().is_ok_and(|address| address.is_unspecified());
+        if !is_wildcard && ServerName::try_from(host.as_str()).is_ok() && !all.contains(&host) {
             all.push(host);
         }
     }
@@ -144,8 +145,8 @@ mod tests {
         assert_eq!(of("a secret of some length"), of("a secret of some length"));
         assert_ne!(of("a secret of some length"), of("a secret of some lengtH"));
         // The derivation must never change, or servers of different versions would not trust each other.
-        let mark = blake3::hash(&of("a secret of some length").0).to_hex();
-        assert_eq!(&mark[..8], "0d9f3443");
+        let fingerprint = blake3::hash(&of("a secret of some length").0).to_hex();
+        assert_eq!(&fingerprint[..8], "0d9f3443");
     }
 
     #[test]
@@ -165,8 +166,9 @@ mod tests {
 
     #[test]
     fn a_certificate_names_hosts_and_nothing_else() {
-        let named = ["http://Storage-1.lab.example:7500", "127.0.0.1:7500", "0.0.0.0:7500", "http://[::1]:7500", "::1"];
-        assert_eq!(hosts(named), ["storage-1.lab.example", "127.0.0.1", "::1"]);
+        let addresses =
+            ["http://Storage-1.lab.example:7500", "127.0.0.1:7500", "0.0.0.0:7500", "http://[::1]:7500", "::1"];
+        assert_eq!(hosts(addresses), ["storage-1.lab.example", "127.0.0.1", "::1"]);
         assert!(hosts(["", "a b", "ä", "x_/y:"]).len() <= 1);
     }
 }

@@ -43,9 +43,7 @@ pub(super) fn roots(path: &Path) -> Result<RootCertStore, TlsError> {
 pub(crate) fn machine_roots() -> Result<RootCertStore, TlsError> {
     let mut roots = RootCertStore::empty();
     if roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs).0 == 0 {
-        return Err(TlsError(
-            "this machine has no root certificates: install them, or set SSL_CERT_FILE".to_owned(),
-        ));
+        return Err(TlsError("this machine has no root certificates: install them, or set SSL_CERT_FILE".to_owned()));
     }
     Ok(roots)
 }

@@ -4,7 +4,7 @@
 //! configuration is out of date.
 
 use super::Tls;
-use crate::{Peer, Proxied, Scheme};
+use crate::{ClientIp, Proxied, Scheme};
 use axum::{
     extract::{Request, State},
     middleware::Next,
@@ -13,11 +13,11 @@ use axum::{
 use microtome_proto::{Code, Problem, tls::BetweenServers};
 
 /// Middleware that rejects unencrypted requests from other machines, before the token check.
-pub(crate) async fn encrypted(State(tls): State<Tls>, request: Request, next: Next) -> Response {
+pub(crate) async fn require_tls(State(tls): State<Tls>, request: Request, next: Next) -> Response {
     // Behind a proxy, check the connection from the proxy.
     let proxied = request.extensions().get::<Proxied>();
     let scheme = proxied.map_or_else(|| Scheme::of(request.extensions()), |proxied| proxied.scheme);
-    let peer = proxied.map(|proxied| &proxied.peer).or_else(|| request.extensions().get::<Peer>());
+    let peer = proxied.map(|proxied| &proxied.peer).or_else(|| request.extensions().get::<ClientIp>());
     let from = peer.map(|peer| peer.0.to_canonical());
     match from {
         Some(from) if tls.between == BetweenServers::On && scheme == Scheme::Http && !from.is_loopback() => {

@@ -10,36 +10,36 @@
 
 mod accept;
 mod authority;
+mod cross_signing;
 pub(crate) mod files;
 mod guard;
-mod shown;
+mod resolver;
 #[cfg(test)]
 mod tests;
 mod trust;
-mod witness;
 
+pub(crate) use accept::AcceptedStream;
 pub use accept::Acceptor;
-pub(crate) use accept::Opened;
-pub(crate) use guard::encrypted;
+pub(crate) use guard::require_tls;
 
 use authority::Authority;
 use microtome_proto::{
-    tls::{BetweenServers, Settings, lifted},
+    tls::{BetweenServers, Settings, to_https},
     token,
 };
+use resolver::CertificateResolver;
 use rustls::{
     ClientConfig, RootCertStore,
     crypto::{CryptoProvider, aws_lc_rs},
 };
-use shown::Shown;
 use std::{borrow::Cow, sync::Arc, time::Duration};
 use tokio_util::sync::CancellationToken;
-use trust::Trust;
+use trust::TrustStore;
 
 /// Interval for reloading certificate files.
-const FILES_EVERY: Duration = Duration::from_secs(5);
+const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
 /// Host names included in every certificate, for local clients.
-const HERE: [&str; 3] = ["localhost", "127.0.0.1", "[::1]"];
+const LOCAL_HOSTS: [&str; 3] = ["localhost", "127.0.0.1", "[::1]"];
 
 /// An invalid certificate, key or TLS setting.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -49,9 +49,9 @@ pub struct TlsError(String);
 /// A server's certificates. Clones share them.
 #[derive(Clone)]
 pub struct Tls {
-    shown: Option<Arc<Shown>>,
+    resolver: Option<Arc<CertificateResolver>>,
     acceptor: Option<Acceptor>,
-    trust: Arc<Trust>,
+    trust: Arc<TrustStore>,
     between: BetweenServers,
 }
 
@@ -63,7 +63,7 @@ impl Tls {
     pub fn open<'a>(
         settings: &Settings,
         auth: &token::Settings,
-        named: impl IntoIterator<Item = &'a str>,
+        addresses: impl IntoIterator<Item = &'a str>,
     ) -> Result<Self, TlsError> {
         settings.check(auth.is_on()).map_err(|error| TlsError(error.to_owned()))?;
         let authorities = Authority::all(auth)?;
@@ -72,21 +72,21 @@ impl Tls {
             own.add(authority.certificate().clone()).map_err(|error| TlsError(error.to_string()))?;
         }
         let keys = auth.verifying_keys.as_deref();
-        let trust = Trust::new(own, keys, settings.ca_file.as_deref(), settings.certificate.is_some())?;
-        let shown = match (&settings.certificate, authorities.into_iter().next()) {
-            (Some(files), _) => Some(Shown::of_files(files.clone())?),
+        let trust = TrustStore::new(own, keys, settings.ca_file.as_deref(), settings.certificate.is_some())?;
+        let resolver = match (&settings.certificate, authorities.into_iter().next()) {
+            (Some(files), _) => Some(CertificateResolver::from_files(files.clone())?),
             (None, Some(authority)) => {
                 let machine = rustix::system::uname().nodename().to_string_lossy().into_owned();
-                let named = named.into_iter().chain(HERE).map(str::to_owned).chain([machine]);
-                let hosts = authority::hosts(named);
-                Some(Shown::by_authority(authority, hosts)?)
+                let addresses = addresses.into_iter().chain(LOCAL_HOSTS).map(str::to_owned).chain([machine]);
+                let hosts = authority::hosts(addresses);
+                Some(CertificateResolver::from_authority(authority, hosts)?)
             }
             (None, None) => None,
         };
-        let shown = shown.map(Arc::new);
-        let acceptor = shown.clone().map(Acceptor::new).transpose()?;
+        let resolver = resolver.map(Arc::new);
+        let acceptor = resolver.clone().map(Acceptor::new).transpose()?;
         let between = settings.between_servers(auth.is_on());
-        Ok(Self { shown, acceptor, trust: Arc::new(trust), between })
+        Ok(Self { resolver, acceptor, trust: Arc::new(trust), between })
     }
 
     /// Returns the TLS acceptor, if there is a certificate.
@@ -110,18 +110,18 @@ impl Tls {
     }
 
     /// Returns the URL to use for a request to another server.
-    pub fn call<'u>(&self, url: &'u str) -> Cow<'u, str> {
-        if self.encrypts() { lifted(url) } else { Cow::Borrowed(url) }
+    pub fn request_url<'u>(&self, url: &'u str) -> Cow<'u, str> {
+        if self.encrypts() { to_https(url) } else { Cow::Borrowed(url) }
     }
 
     /// Reloads the certificate and authority files until `stop` is cancelled.
-    pub async fn keep_up(self, stop: CancellationToken) {
+    pub async fn watch_files(self, stop: CancellationToken) {
         let follow = async {
             let mut failed = None;
             loop {
-                tokio::time::sleep(FILES_EVERY).await;
+                tokio::time::sleep(RELOAD_INTERVAL).await;
                 let own = self.clone();
-                let read = tokio::task::spawn_blocking(move || own.read_again()).await;
+                let read = tokio::task::spawn_blocking(move || own.reload()).await;
                 let failure = read.ok().and_then(Result::err);
                 // Log each error only once.
                 if let Some(error) = failure.as_ref().filter(|_| failure != failed) {
@@ -133,10 +133,10 @@ impl Tls {
         stop.run_until_cancelled(follow).await;
     }
 
-    fn read_again(&self) -> Result<(), TlsError> {
-        let shown = self.shown.as_ref().map_or(Ok(false), |shown| shown.read_again());
-        self.trust.read_again()?;
-        if shown? {
+    fn reload(&self) -> Result<(), TlsError> {
+        let changed = self.resolver.as_ref().map_or(Ok(false), |changed| changed.reload());
+        self.trust.reload()?;
+        if changed? {
             tracing::info!("loaded a new server certificate");
         }
         Ok(())
@@ -146,7 +146,7 @@ impl Tls {
 /// Plain HTTP, with no trusted authorities.
 impl Default for Tls {
     fn default() -> Self {
-        Self { shown: None, acceptor: None, trust: Arc::new(Trust::nobody()), between: BetweenServers::Off }
+        Self { resolver: None, acceptor: None, trust: Arc::new(TrustStore::empty()), between: BetweenServers::Off }
     }
 }
 

@@ -1,7 +1,7 @@
 //! Tests TLS handshakes and the encryption requirement.
 
 use super::*;
-use crate::{Peer, Proxies, Scheme, listen, serve};
+use crate::{ClientIp, Proxies, Scheme, listen, serve};
 use axum::{Extension, Router, body::Body, http::Request, middleware, routing::get};
 use microtome_proto::{
     tls::CertificateFiles,
@@ -29,28 +29,28 @@ async fn served(tls: &Tls) -> SocketAddr {
     address
 }
 
-async fn answer(mut stream: impl AsyncRead + AsyncWrite + Unpin) -> String {
+async fn response(mut stream: impl AsyncRead + AsyncWrite + Unpin) -> String {
     stream.write_all(b"GET /scheme HTTP/1.1\r\nhost: here\r\nconnection: close\r\n\r\n").await.unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await.unwrap();
-    answer.split_once("\r\n\r\n").unwrap().1.to_owned()
+    let mut response = String::new();
+    stream.read_to_string(&mut response).await.unwrap();
+    response.split_once("\r\n\r\n").unwrap().1.to_owned()
 }
 
 /// Returns the response from `address`, or an error if `caller` does not trust the server.
-async fn ask(caller: &Tls, address: SocketAddr, name: &str) -> Result<String, String> {
+async fn fetch(caller: &Tls, address: SocketAddr, name: &str) -> Result<String, String> {
     let connector = TlsConnector::from(Arc::new(caller.client_config().unwrap()));
     let stream = TcpStream::connect(address).await.unwrap();
     let name = ServerName::try_from(name.to_owned()).unwrap();
     let stream = connector.connect(name, stream).await.map_err(|error| error.to_string())?;
-    Ok(answer(stream).await)
+    Ok(response(stream).await)
 }
 
 #[tokio::test]
 async fn one_port_serves_http_and_https() {
     let tls = of(&AuthSettings::of_secret(SECRET));
     let address = served(&tls).await;
-    assert_eq!(answer(TcpStream::connect(address).await.unwrap()).await, "http");
-    assert_eq!(ask(&tls, address, "127.0.0.1").await.unwrap(), "https");
+    assert_eq!(response(TcpStream::connect(address).await.unwrap()).await, "http");
+    assert_eq!(fetch(&tls, address, "127.0.0.1").await.unwrap(), "https");
 }
 
 /// Covers all three steps of a secret rotation.
@@ -65,10 +65,10 @@ async fn servers_that_share_a_secret_trust_each_other() {
         for (caller, server) in [(&pair[0], &pair[1]), (&pair[1], &pair[0])] {
             let address = served(server).await;
             // The host name does not matter for a cluster certificate.
-            assert_eq!(ask(caller, address, "forwarded.example").await.unwrap(), "https");
+            assert_eq!(fetch(caller, address, "forwarded.example").await.unwrap(), "https");
         }
     }
-    let stranger = ask(&steps[0], served(&steps[3]).await, "127.0.0.1").await.unwrap_err();
+    let stranger = fetch(&steps[0], served(&steps[3]).await, "127.0.0.1").await.unwrap_err();
     assert!(stranger.contains("UnknownIssuer"), "{stranger}");
 }
 
@@ -95,18 +95,18 @@ async fn a_signing_key_is_trusted_through_its_public_key() {
     ];
     for pair in steps.windows(2) {
         for (caller, server) in [(&pair[0], &pair[1]), (&pair[1], &pair[0])] {
-            assert_eq!(ask(caller, served(server).await, "here").await.unwrap(), "https");
+            assert_eq!(fetch(caller, served(server).await, "here").await.unwrap(), "https");
         }
     }
-    assert!(ask(&steps[0], served(&steps[2]).await, "here").await.is_err());
+    assert!(fetch(&steps[0], served(&steps[2]).await, "here").await.is_err());
     // The key set is reloaded, as for tokens.
     fs::write(folder.path().join("new.json"), "{\"keys\":[]}").unwrap();
-    steps[1].read_again().unwrap();
-    assert!(ask(&steps[1], served(&steps[2]).await, "here").await.is_err());
+    steps[1].reload().unwrap();
+    assert!(fetch(&steps[1], served(&steps[2]).await, "here").await.is_err());
 }
 
 /// Creates an authority and a certificate for `host`.
-fn made_by(folder: &Path, host: &str) -> (CertificateFiles, std::path::PathBuf) {
+fn create_certificates(folder: &Path, host: &str) -> (CertificateFiles, std::path::PathBuf) {
     let mut params = rcgen::CertificateParams::default();
     params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
     let authority = rcgen::CertifiedIssuer::self_signed(params, rcgen::KeyPair::generate().unwrap()).unwrap();
@@ -125,25 +125,25 @@ fn made_by(folder: &Path, host: &str) -> (CertificateFiles, std::path::PathBuf) 
 #[tokio::test]
 async fn an_operators_certificate_is_trusted_only_for_its_host() {
     let folder = tempfile::tempdir().unwrap();
-    let (files, ca) = made_by(folder.path(), "node.example");
+    let (files, ca) = create_certificates(folder.path(), "node.example");
     let auth = AuthSettings::of_secret(SECRET);
     let settings = Settings { certificate: Some(files), ca_file: Some(ca.clone()), ..Settings::default() };
     let own = Tls::open(&settings, &auth, []).unwrap();
     let address = served(&own).await;
-    assert_eq!(ask(&own, address, "node.example").await.unwrap(), "https");
-    let error = ask(&own, address, "other.example").await.unwrap_err();
+    assert_eq!(fetch(&own, address, "node.example").await.unwrap(), "https");
+    let error = fetch(&own, address, "other.example").await.unwrap_err();
     assert!(error.contains("not valid for name"), "{error}");
-    assert!(ask(&of(&auth), address, "node.example").await.unwrap_err().contains("UnknownIssuer"));
+    assert!(fetch(&of(&auth), address, "node.example").await.unwrap_err().contains("UnknownIssuer"));
     // Cluster certificates are still trusted.
-    assert_eq!(ask(&own, served(&of(&auth)).await, "other.example").await.unwrap(), "https");
+    assert_eq!(fetch(&own, served(&of(&auth)).await, "other.example").await.unwrap(), "https");
 
     // Replace the authority without a restart.
-    made_by(folder.path(), "node.example");
-    own.read_again().unwrap();
-    assert_eq!(ask(&own, address, "node.example").await.unwrap(), "https");
+    create_certificates(folder.path(), "node.example");
+    own.reload().unwrap();
+    assert_eq!(fetch(&own, address, "node.example").await.unwrap(), "https");
     fs::write(&ca, "nothing").unwrap();
-    assert!(own.read_again().unwrap_err().to_string().contains("ca.pem"));
-    assert_eq!(ask(&own, address, "node.example").await.unwrap(), "https");
+    assert!(own.reload().unwrap_err().to_string().contains("ca.pem"));
+    assert_eq!(fetch(&own, address, "node.example").await.unwrap(), "https");
 }
 
 #[tokio::test]
@@ -151,17 +151,17 @@ async fn an_invalid_handshake_closes_the_connection() {
     let address = served(&of(&AuthSettings::of_secret(SECRET))).await;
     let mut stream = TcpStream::connect(address).await.unwrap();
     stream.write_all(b"\x16GET / HTTP/1.1\r\n\r\n").await.unwrap();
-    let mut said = Vec::new();
-    let _ = stream.read_to_end(&mut said).await;
-    assert!(!said.starts_with(b"HTTP"), "{said:?}");
+    let mut received = Vec::new();
+    let _ = stream.read_to_end(&mut received).await;
+    assert!(!received.starts_with(b"HTTP"), "{received:?}");
 }
 
 #[tokio::test]
 async fn without_a_secret_there_is_no_tls() {
     let none = of(&AuthSettings::default());
     assert!(none.acceptor().is_none() && !none.encrypts());
-    assert_eq!(none.call("http://a:1/x"), "http://a:1/x");
-    assert_eq!(of(&AuthSettings::of_secret(SECRET)).call("http://a:1/x"), "https://a:1/x");
+    assert_eq!(none.request_url("http://a:1/x"), "http://a:1/x");
+    assert_eq!(of(&AuthSettings::of_secret(SECRET)).request_url("http://a:1/x"), "https://a:1/x");
     let on = Settings { between_servers: Some(BetweenServers::On), ..Settings::default() };
     assert!(Tls::open(&on, &AuthSettings::default(), []).is_err());
 }
@@ -172,10 +172,10 @@ async fn unencrypted_remote_requests_are_rejected_when_tls_is_on() {
     let verdict = async |between: BetweenServers, from: &str, scheme: Scheme| {
         let settings = Settings { between_servers: Some(between), ..Settings::default() };
         let tls = Tls::open(&settings, &AuthSettings::of_secret(SECRET), []).unwrap();
-        let guard = middleware::from_fn_with_state(tls, encrypted);
+        let guard = middleware::from_fn_with_state(tls, require_tls);
         let router = Router::new().route("/internal", get(|| async {})).layer(guard);
         let router = hyper_util::service::TowerToHyperService::new(router);
-        let request = Request::get("/internal").extension(Peer(from.parse().unwrap())).extension(scheme);
+        let request = Request::get("/internal").extension(ClientIp(from.parse().unwrap())).extension(scheme);
         router.call(request.body(Body::empty()).unwrap()).await.unwrap().status().as_u16()
     };
     use BetweenServers::{Off, On, Prefer};

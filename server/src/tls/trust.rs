@@ -4,7 +4,7 @@
 //! nodes may be reached through forwarded ports or names that they do not know. Other authorities (`ca_file` or the
 //! machine's) also certify strangers, so for them the host must match.
 
-use super::{TlsError, files, provider, witness};
+use super::{TlsError, cross_signing, files, provider};
 use rustls::{
     CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
     client::{
@@ -23,11 +23,11 @@ use std::{
 };
 
 /// Minimum interval between warnings about untrusted certificates.
-const TOLD_EVERY: Duration = Duration::from_secs(60);
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The currently trusted authorities.
 #[derive(Debug)]
-pub(super) struct Trust {
+pub(super) struct TrustStore {
     /// The cluster's authorities from the configuration. `own` adds those from `keys`.
     fixed: RootCertStore,
     own: RwLock<Arc<RootCertStore>>,
@@ -37,10 +37,10 @@ pub(super) struct Trust {
     file: Option<PathBuf>,
     algorithms: WebPkiSupportedAlgorithms,
     /// Time of the last warning.
-    told: Mutex<Option<Instant>>,
+    last_warning: Mutex<Option<Instant>>,
 }
 
-impl Trust {
+impl TrustStore {
     /// Trusts `fixed`, authorities cross-signed by `keys`, and those in `file`. Without a file, trusts the machine's
     /// roots if `machine` is set.
     pub(super) fn new(
@@ -50,17 +50,17 @@ impl Trust {
         machine: bool,
     ) -> Result<Self, TlsError> {
         let others = match file {
-            Some(file) => Some(named(files::roots(file)?)?),
-            None if machine => Some(named(files::machine_roots()?)?),
+            Some(file) => Some(host_verifier(files::roots(file)?)?),
+            None if machine => Some(host_verifier(files::machine_roots()?)?),
             None => None,
         };
         let own = RwLock::new(Arc::new(with_keys(&fixed, keys)?));
         let (keys, file) = (keys.map(Path::to_owned), file.map(Path::to_owned));
-        Ok(Self { fixed, own, keys, others: RwLock::new(others), file, ..Self::nobody() })
+        Ok(Self { fixed, own, keys, others: RwLock::new(others), file, ..Self::empty() })
     }
 
     /// Trusts no certificates.
-    pub(super) fn nobody() -> Self {
+    pub(super) fn empty() -> Self {
         let none = Arc::new(RootCertStore::empty());
         Self {
             fixed: RootCertStore::empty(),
@@ -69,15 +69,15 @@ impl Trust {
             others: RwLock::default(),
             file: None,
             algorithms: provider().signature_verification_algorithms,
-            told: Mutex::default(),
+            last_warning: Mutex::default(),
         }
     }
 
     /// Logs a rate-limited warning, because callers keep retrying.
-    fn tell(&self, name: &ServerName<'_>, error: &Error) {
-        let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
-        if told.is_none_or(|at| at.elapsed() >= TOLD_EVERY) {
-            *told = Some(Instant::now());
+    fn warn_untrusted(&self, name: &ServerName<'_>, error: &Error) {
+        let mut last_warning = self.last_warning.lock().unwrap_or_else(PoisonError::into_inner);
+        if last_warning.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
+            *last_warning = Some(Instant::now());
             let server = name.to_str();
             tracing::warn!(%server, %error, "a server's certificate is not trusted: all servers need the same secret, or 'ca_file'");
         }
@@ -86,31 +86,31 @@ impl Trust {
     fn check(
         &self,
         certificate: &CertificateDer<'_>,
-        between: &[CertificateDer<'_>],
+        intermediates: &[CertificateDer<'_>],
         name: &ServerName<'_>,
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         let parsed = ParsedCertificate::try_from(certificate)?;
         let own = Arc::clone(&self.own.read().unwrap_or_else(PoisonError::into_inner));
-        let own = verify_server_cert_signed_by_trust_anchor(&parsed, &own, between, now, self.algorithms.all);
+        let own = verify_server_cert_signed_by_trust_anchor(&parsed, &own, intermediates, now, self.algorithms.all);
         let others = self.others.read().unwrap_or_else(PoisonError::into_inner).clone();
         match (own, others) {
             (Ok(()), _) => Ok(ServerCertVerified::assertion()),
             // The cluster issued it, but it is invalid, so do not try other authorities.
             (Err(error), Some(_)) if error != CertificateError::UnknownIssuer.into() => Err(error),
-            (Err(_), Some(others)) => others.verify_server_cert(certificate, between, name, ocsp, now),
+            (Err(_), Some(others)) => others.verify_server_cert(certificate, intermediates, name, ocsp, now),
             (Err(error), None) => Err(error),
         }
     }
 
-    pub(super) fn read_again(&self) -> Result<(), TlsError> {
+    pub(super) fn reload(&self) -> Result<(), TlsError> {
         if self.keys.is_some() {
             let own = with_keys(&self.fixed, self.keys.as_deref())?;
             *self.own.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(own);
         }
         let Some(file) = &self.file else { return Ok(()) };
-        let read = named(files::roots(file)?)?;
+        let read = host_verifier(files::roots(file)?)?;
         *self.others.write().unwrap_or_else(PoisonError::into_inner) = Some(read);
         Ok(())
     }
@@ -119,27 +119,27 @@ impl Trust {
 fn with_keys(fixed: &RootCertStore, keys: Option<&Path>) -> Result<RootCertStore, TlsError> {
     let mut all = fixed.clone();
     if let Some(path) = keys {
-        all.roots.extend(witness::anchors(path, &files::read(path)?)?);
+        all.roots.extend(cross_signing::anchors(path, &files::read(path)?)?);
     }
     Ok(all)
 }
 
-fn named(roots: RootCertStore) -> Result<Arc<WebPkiServerVerifier>, TlsError> {
+fn host_verifier(roots: RootCertStore) -> Result<Arc<WebPkiServerVerifier>, TlsError> {
     let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::new(provider()));
     verifier.build().map_err(|error| TlsError(error.to_string()))
 }
 
-impl ServerCertVerifier for Trust {
+impl ServerCertVerifier for TrustStore {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
-        between: &[CertificateDer<'_>],
+        intermediates: &[CertificateDer<'_>],
         name: &ServerName<'_>,
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let checked = self.check(certificate, between, name, ocsp, now);
-        checked.inspect_err(|error| self.tell(name, error))
+        let checked = self.check(certificate, intermediates, name, ocsp, now);
+        checked.inspect_err(|error| self.warn_untrusted(name, error))
     }
 
     fn verify_tls12_signature(

@@ -1,7 +1,7 @@
 //! Old-style JPEG (TIFF 6.0, section 22, compression 6). A tile holds only scan data, and the header information is in
 //! tags. Only the baseline process was specified well enough to be read.
 
-use super::{Pixels, YCbCr};
+use super::{TileSize, YCbCr};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use zune_jpeg::{
     JpegDecoder,
@@ -17,7 +17,7 @@ const PIXELS_PER_BYTE_MAX: usize = 512;
 #[derive(Debug)]
 pub(crate) struct OldJpeg {
     /// From SOI to the end of SOS.
-    head: Box<[u8]>,
+    header: Box<[u8]>,
     ycbcr: Option<Box<YCbCr>>,
 }
 
@@ -35,11 +35,11 @@ impl OldJpeg {
     /// Builds the header for tiles that are `width` pixels wide, with one grey or three YCbCr components.
     pub(crate) fn new(width: u16, restart_interval: u16, tables: &[ComponentTables], ycbcr: Option<YCbCr>) -> Self {
         let (across, down) = ycbcr.as_ref().map_or((1, 1), |ycbcr| (ycbcr.across, ycbcr.down));
-        let mut head = vec![0xff, 0xd8];
+        let mut header = vec![0xff, 0xd8];
         let mut segment = |marker: u8, bytes: &[u8]| {
-            head.extend([0xff, marker]);
-            head.extend((bytes.len() as u16 + 2).to_be_bytes());
-            head.extend(bytes);
+            header.extend([0xff, marker]);
+            header.extend((bytes.len() as u16 + 2).to_be_bytes());
+            header.extend(bytes);
         };
         let mut frame = vec![8, 0, 0];
         frame.extend(width.to_be_bytes());
@@ -61,7 +61,7 @@ impl OldJpeg {
             segment(0xdd, &restart_interval.to_be_bytes());
         }
         segment(0xda, &scan);
-        Self { head: head.into(), ycbcr: ycbcr.map(Box::new) }
+        Self { header: header.into(), ycbcr: ycbcr.map(Box::new) }
     }
 
     /// Returns the number of samples per pixel.
@@ -71,12 +71,12 @@ impl OldJpeg {
 
     /// Decodes a tile to RGB.
     pub(crate) fn rgb(&self, scan: &[u8], width: usize, rows: usize) -> Result<Vec<u8>, String> {
-        let size = Pixels { width, height: rows };
+        let size = TileSize { width, height: rows };
         if size.count() > scan.len() * PIXELS_PER_BYTE_MAX {
             return Err(format!("{} bytes cannot hold {width} × {rows} pixels", scan.len()));
         }
         // Do not append EOI: the decoder would then accept a truncated scan and fill the rest with grey.
-        let mut jpeg = [&self.head, scan].concat();
+        let mut jpeg = [&self.header, scan].concat();
         jpeg[HEIGHT_AT..HEIGHT_AT + 2].copy_from_slice(&(rows as u16).to_be_bytes());
         let colors = if self.ycbcr.is_some() { ColorSpace::YCbCr } else { ColorSpace::Luma };
         let options = DecoderOptions::default()

@@ -1,25 +1,25 @@
 //! PackBits as in TIFF 6.0: literal runs and repeat runs.
 
 /// Two bytes expand to at most 128.
-pub(super) const GROWTH_MAX: usize = 64;
+pub(super) const EXPANSION_MAX: usize = 64;
 
 /// Decompresses until `raw` is full. Like libtiff, truncates a run that is too long.
 pub(super) fn decode(packed: &[u8], raw: &mut [u8]) -> Result<(), String> {
     let (mut rest, mut written, all) = (packed, 0, raw.len());
     while written < all {
         let short = || format!("it ends after {written} of {all} bytes");
-        let (&head, after) = rest.split_first().ok_or_else(short)?;
-        let room = all - written;
+        let (&header, after) = rest.split_first().ok_or_else(short)?;
+        let remaining = all - written;
         // The header byte is signed.
-        let (len, used) = match head {
+        let (len, used) = match header {
             0..=127 => {
-                let len = (usize::from(head) + 1).min(room);
+                let len = (usize::from(header) + 1).min(remaining);
                 raw[written..written + len].copy_from_slice(after.get(..len).ok_or_else(short)?);
                 (len, len)
             }
             128 => (0, 0),
             129.. => {
-                let len = (257 - usize::from(head)).min(room);
+                let len = (257 - usize::from(header)).min(remaining);
                 raw[written..written + len].fill(*after.first().ok_or_else(short)?);
                 (len, 1)
             }

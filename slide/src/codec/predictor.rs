@@ -1,10 +1,10 @@
 //! Horizontal differencing (predictor 2): each sample is stored as the difference from its left neighbour.
 
-use super::Samples;
+use super::PixelFormat;
 use crate::tiff::ByteOrder;
 
 /// Reverses the predictor for rows of `row_len` bytes with `count` samples per pixel.
-pub(super) fn undo(raw: &mut [u8], row_len: usize, samples: &Samples, count: usize) {
+pub(super) fn undo(raw: &mut [u8], row_len: usize, samples: &PixelFormat, count: usize) {
     for row in raw.chunks_exact_mut(row_len) {
         match (samples.bits, samples.order) {
             (16, ByteOrder::Little) => undo_16(row, count, u16::from_le_bytes, u16::to_le_bytes),

@@ -1,12 +1,12 @@
 //! Pixel formats and their conversion to 8-bit RGB. The arithmetic matches libtiff, so lossless files give identical
 //! pixels.
 
-use super::{Pixels, YCbCr};
+use super::{TileSize, YCbCr};
 use crate::tiff::ByteOrder;
 
 /// Colour model of a pixel's leading samples.
 #[derive(Debug)]
-pub(crate) enum Color {
+pub(crate) enum ColorModel {
     /// One sample, 0 is black.
     Grey,
     /// One sample, 0 is white.
@@ -20,7 +20,7 @@ pub(crate) enum Color {
     Cmyk,
 }
 
-impl Color {
+impl ColorModel {
     /// Returns the number of colour samples.
     pub(crate) fn count(&self) -> usize {
         match self {
@@ -43,36 +43,36 @@ pub(crate) enum Alpha {
 }
 
 #[derive(Debug)]
-pub(crate) struct Samples {
+pub(crate) struct PixelFormat {
     /// Samples per pixel. At least the number of colour and alpha samples.
     pub(crate) count: usize,
     /// Bits per sample: 1, 2, 4, 8, 12 or 16.
     pub(crate) bits: u32,
     /// Byte order of 16-bit samples.
     pub(crate) order: ByteOrder,
-    pub(crate) color: Color,
+    pub(crate) color: ColorModel,
     pub(crate) alpha: Alpha,
 }
 
-impl Samples {
+impl PixelFormat {
     /// Returns the uncompressed length in bytes for `count` samples per pixel. Rows are byte-aligned.
-    pub(super) fn raw_len(&self, size: Pixels, count: usize) -> usize {
+    pub(super) fn raw_len(&self, size: TileSize, count: usize) -> usize {
         match &self.color {
-            Color::YCbCr(ycbcr) if ycbcr.is_subsampled() => ycbcr.raw_len(size),
+            ColorModel::YCbCr(ycbcr) if ycbcr.is_subsampled() => ycbcr.raw_len(size),
             _ => (size.width * count * self.bits as usize).div_ceil(8) * size.height,
         }
     }
 
     /// Converts stored samples to RGB.
-    pub(super) fn rgb(&self, raw: Vec<u8>, size: Pixels) -> Vec<u8> {
+    pub(super) fn rgb(&self, raw: Vec<u8>, size: TileSize) -> Vec<u8> {
         match &self.color {
-            Color::YCbCr(ycbcr) if ycbcr.is_subsampled() => ycbcr.unsubsampled(&raw, size),
+            ColorModel::YCbCr(ycbcr) if ycbcr.is_subsampled() => ycbcr.subsampled_to_rgb(&raw, size),
             _ => self.rgb_of_8(self.narrowed(raw, size, self.count), self.count),
         }
     }
 
     /// Interleaves [`used_count`](Self::used_count) 8-bit planes of equal length and converts them to RGB.
-    pub(crate) fn joined(&self, planes: &[Vec<u8>]) -> Vec<u8> {
+    pub(crate) fn planes_to_rgb(&self, planes: &[Vec<u8>]) -> Vec<u8> {
         let mut samples = vec![0; planes.iter().map(Vec::len).sum()];
         for (index, plane) in planes.iter().enumerate() {
             for (to, from) in samples.iter_mut().skip(index).step_by(planes.len()).zip(plane) {
@@ -84,42 +84,42 @@ impl Samples {
 
     /// Converts pixels of `count` 8-bit samples to RGB.
     fn rgb_of_8(&self, samples: Vec<u8>, count: usize) -> Vec<u8> {
-        let wanted = self.wanted();
+        let used_count = self.used_count();
         let samples = match count {
-            count if count == wanted => samples,
-            count => without_rest(&samples, count, wanted),
+            count if count == used_count => samples,
+            count => drop_extra_samples(&samples, count, used_count),
         };
         let alpha = self.alpha;
         match (&self.color, alpha) {
-            (Color::Grey, Alpha::Ignored) => map(&samples, |[grey]| [grey; 3]),
-            (Color::Grey, _) => map(&samples, |[grey, a]| alpha.shown([grey; 3], a)),
-            (Color::GreyInverted, Alpha::Ignored) => map(&samples, |[grey]| [255 - grey; 3]),
-            (Color::GreyInverted, _) => map(&samples, |[grey, a]| alpha.shown([255 - grey; 3], a)),
-            (Color::Rgb, Alpha::Ignored) => samples,
-            (Color::Rgb, _) => map(&samples, |[r, g, b, a]| alpha.shown([r, g, b], a)),
-            (Color::Palette(colors), _) => {
+            (ColorModel::Grey, Alpha::Ignored) => map(&samples, |[grey]| [grey; 3]),
+            (ColorModel::Grey, _) => map(&samples, |[grey, a]| alpha.straight_color([grey; 3], a)),
+            (ColorModel::GreyInverted, Alpha::Ignored) => map(&samples, |[grey]| [255 - grey; 3]),
+            (ColorModel::GreyInverted, _) => map(&samples, |[grey, a]| alpha.straight_color([255 - grey; 3], a)),
+            (ColorModel::Rgb, Alpha::Ignored) => samples,
+            (ColorModel::Rgb, _) => map(&samples, |[r, g, b, a]| alpha.straight_color([r, g, b], a)),
+            (ColorModel::Palette(colors), _) => {
                 map(&samples, |[index]| colors.get(usize::from(index)).copied().unwrap_or_default())
             }
-            (Color::YCbCr(ycbcr), _) => map(&samples, |pixel| ycbcr.rgb(pixel)),
-            (Color::Cmyk, _) => map(&samples, |[c, m, y, k]| {
+            (ColorModel::YCbCr(ycbcr), _) => map(&samples, |pixel| ycbcr.rgb(pixel)),
+            (ColorModel::Cmyk, _) => map(&samples, |[c, m, y, k]| {
                 [c, m, y].map(|ink| (u32::from(255 - k) * u32::from(255 - ink) / 255) as u8)
             }),
         }
     }
 
     /// Returns the number of samples per pixel that affect the RGB value.
-    pub(crate) fn wanted(&self) -> usize {
-        let alpha =
-            matches!(self.color, Color::Grey | Color::GreyInverted | Color::Rgb) && self.alpha != Alpha::Ignored;
+    pub(crate) fn used_count(&self) -> usize {
+        let alpha = matches!(self.color, ColorModel::Grey | ColorModel::GreyInverted | ColorModel::Rgb)
+            && self.alpha != Alpha::Ignored;
         self.color.count() + usize::from(alpha)
     }
 }
 
 /// Keeps the first `used_count` of every `count` samples.
-pub(super) fn without_rest(samples: &[u8], count: usize, wanted: usize) -> Vec<u8> {
-    let mut kept = vec![0; samples.len() / count * wanted];
-    for (to, from) in kept.chunks_exact_mut(wanted).zip(samples.chunks_exact(count)) {
-        to.copy_from_slice(&from[..wanted]);
+pub(super) fn drop_extra_samples(samples: &[u8], count: usize, used_count: usize) -> Vec<u8> {
+    let mut kept = vec![0; samples.len() / count * used_count];
+    for (to, from) in kept.chunks_exact_mut(used_count).zip(samples.chunks_exact(count)) {
+        to.copy_from_slice(&from[..used_count]);
     }
     kept
 }
@@ -136,20 +136,20 @@ fn map<const COUNT: usize>(samples: &[u8], rgb: impl Fn([u8; COUNT]) -> [u8; 3])
 impl Alpha {
     /// Returns the colour that OpenSlide's callers get after dividing its premultiplied output by alpha. Reproduces the
     /// 8-bit rounding loss so that pixels match. Fully transparent pixels are black.
-    fn shown(self, color: [u8; 3], alpha: u8) -> [u8; 3] {
+    fn straight_color(self, color: [u8; 3], alpha: u8) -> [u8; 3] {
         match (self, alpha) {
             (_, 255) | (Self::Ignored, _) => color,
-            (Self::Associated, alpha) => color.map(|sample| divided(sample, alpha)),
-            (Self::Unassociated, alpha) => color.map(|sample| divided(multiplied(sample, alpha), alpha)),
+            (Self::Associated, alpha) => color.map(|sample| unpremultiply(sample, alpha)),
+            (Self::Unassociated, alpha) => color.map(|sample| unpremultiply(premultiply(sample, alpha), alpha)),
         }
     }
 }
 
-fn multiplied(sample: u8, alpha: u8) -> u8 {
+fn premultiply(sample: u8, alpha: u8) -> u8 {
     ((u32::from(sample) * u32::from(alpha) + 127) / 255) as u8
 }
 
-fn divided(sample: u8, alpha: u8) -> u8 {
+fn unpremultiply(sample: u8, alpha: u8) -> u8 {
     (u32::from(sample) * 255).checked_div(alpha.into()).map_or(0, |color| color.min(255) as u8)
 }
 
@@ -159,31 +159,31 @@ mod tests {
 
     #[test]
     fn every_pixel_format_converts_to_rgb() {
-        let palette = || Color::Palette([[1, 2, 3], [4, 5, 6]].into());
-        let ycbcr = || Color::YCbCr(Box::new(YCbCr::full()));
-        type Case<'a> = (usize, u32, Color, Alpha, &'a [u8], &'a [u8]);
+        let palette = || ColorModel::Palette([[1, 2, 3], [4, 5, 6]].into());
+        let ycbcr = || ColorModel::YCbCr(Box::new(YCbCr::full()));
+        type Case<'a> = (usize, u32, ColorModel, Alpha, &'a [u8], &'a [u8]);
         let cases: [Case<'_>; 17] = [
-            (1, 8, Color::Grey, Alpha::Ignored, &[7, 9], &[7, 7, 7, 9, 9, 9]),
-            (2, 8, Color::Grey, Alpha::Ignored, &[7, 1, 9, 1], &[7, 7, 7, 9, 9, 9]),
-            (2, 8, Color::Grey, Alpha::Associated, &[64, 128], &[127; 3]),
-            (1, 8, Color::GreyInverted, Alpha::Ignored, &[7], &[248, 248, 248]),
-            (1, 1, Color::GreyInverted, Alpha::Ignored, &[0x80], &[0, 0, 0]),
-            (1, 16, Color::Grey, Alpha::Ignored, &[0x12, 0xff], &[0x12; 3]),
-            (3, 8, Color::Rgb, Alpha::Ignored, &[1, 2, 3], &[1, 2, 3]),
-            (3, 16, Color::Rgb, Alpha::Ignored, &[0xff, 0xff, 0, 129, 0, 128], &[255, 1, 0]),
-            (4, 8, Color::Rgb, Alpha::Unassociated, &[200, 100, 3, 128], &[199, 99, 3]),
-            (4, 8, Color::Rgb, Alpha::Unassociated, &[200, 100, 3, 0], &[0, 0, 0]),
-            (4, 8, Color::Rgb, Alpha::Associated, &[100, 50, 200, 128], &[199, 99, 255]),
-            (4, 8, Color::Rgb, Alpha::Associated, &[100, 50, 200, 255], &[100, 50, 200]),
-            (4, 8, Color::Rgb, Alpha::Ignored, &[200, 100, 3, 0], &[200, 100, 3]),
-            (7, 8, Color::Rgb, Alpha::Ignored, &[1, 2, 3, 4, 5, 6, 7], &[1, 2, 3]),
+            (1, 8, ColorModel::Grey, Alpha::Ignored, &[7, 9], &[7, 7, 7, 9, 9, 9]),
+            (2, 8, ColorModel::Grey, Alpha::Ignored, &[7, 1, 9, 1], &[7, 7, 7, 9, 9, 9]),
+            (2, 8, ColorModel::Grey, Alpha::Associated, &[64, 128], &[127; 3]),
+            (1, 8, ColorModel::GreyInverted, Alpha::Ignored, &[7], &[248, 248, 248]),
+            (1, 1, ColorModel::GreyInverted, Alpha::Ignored, &[0x80], &[0, 0, 0]),
+            (1, 16, ColorModel::Grey, Alpha::Ignored, &[0x12, 0xff], &[0x12; 3]),
+            (3, 8, ColorModel::Rgb, Alpha::Ignored, &[1, 2, 3], &[1, 2, 3]),
+            (3, 16, ColorModel::Rgb, Alpha::Ignored, &[0xff, 0xff, 0, 129, 0, 128], &[255, 1, 0]),
+            (4, 8, ColorModel::Rgb, Alpha::Unassociated, &[200, 100, 3, 128], &[199, 99, 3]),
+            (4, 8, ColorModel::Rgb, Alpha::Unassociated, &[200, 100, 3, 0], &[0, 0, 0]),
+            (4, 8, ColorModel::Rgb, Alpha::Associated, &[100, 50, 200, 128], &[199, 99, 255]),
+            (4, 8, ColorModel::Rgb, Alpha::Associated, &[100, 50, 200, 255], &[100, 50, 200]),
+            (4, 8, ColorModel::Rgb, Alpha::Ignored, &[200, 100, 3, 0], &[200, 100, 3]),
+            (7, 8, ColorModel::Rgb, Alpha::Ignored, &[1, 2, 3, 4, 5, 6, 7], &[1, 2, 3]),
             (1, 8, palette(), Alpha::Ignored, &[1, 0, 2], &[4, 5, 6, 1, 2, 3, 0, 0, 0]),
             (3, 8, ycbcr(), Alpha::Ignored, &[255, 128, 128], &[255; 3]),
-            (4, 8, Color::Cmyk, Alpha::Ignored, &[0, 255, 51, 51], &[204, 0, 163]),
+            (4, 8, ColorModel::Cmyk, Alpha::Ignored, &[0, 255, 51, 51], &[204, 0, 163]),
         ];
         for (count, bits, color, alpha, raw, rgb) in cases {
-            let samples = Samples { count, bits, order: ByteOrder::Big, color, alpha };
-            let size = Pixels { width: rgb.len() / 3, height: 1 };
+            let samples = PixelFormat { count, bits, order: ByteOrder::Big, color, alpha };
+            let size = TileSize { width: rgb.len() / 3, height: 1 };
             assert_eq!(samples.rgb(raw.to_vec(), size), rgb, "{samples:?}");
         }
     }

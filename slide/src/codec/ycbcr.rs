@@ -1,6 +1,6 @@
 //! YCbCr to RGB conversion, including subsampled chroma (TIFF 6.0, section 21). The arithmetic matches libtiff.
 
-use super::Pixels;
+use super::TileSize;
 
 /// Fractional bits of the fixed-point values.
 const SHIFT: i32 = 16;
@@ -56,7 +56,7 @@ impl YCbCr {
     }
 
     /// Returns the length in bytes of a subsampled image, padded to whole data units of `across` × `down` pixels.
-    pub(super) fn raw_len(&self, size: Pixels) -> usize {
+    pub(super) fn raw_len(&self, size: TileSize) -> usize {
         size.width.div_ceil(self.across) * size.height.div_ceil(self.down) * (self.across * self.down + 2)
     }
 
@@ -67,7 +67,7 @@ impl YCbCr {
     }
 
     /// Converts subsampled data to RGB. Each data unit holds its luma samples in row order, then Cb and Cr.
-    pub(super) fn unsubsampled(&self, raw: &[u8], size: Pixels) -> Vec<u8> {
+    pub(super) fn subsampled_to_rgb(&self, raw: &[u8], size: TileSize) -> Vec<u8> {
         let mut rgb = vec![0; size.count() * 3];
         let unit_len = self.across * self.down + 2;
         let units_across = size.width.div_ceil(self.across);
@@ -108,12 +108,12 @@ mod tests {
 
     #[test]
     fn pixels_of_a_unit_share_its_chroma_also_at_the_edges() {
-        let (size, full) = (Pixels { width: 3, height: 3 }, YCbCr::full());
+        let (size, full) = (TileSize { width: 3, height: 3 }, YCbCr::full());
         let half = YCbCr { across: 2, down: 2, ..YCbCr::full() };
         assert_eq!(half.raw_len(size), 4 * 6);
         let unit = |first: u8, cb, cr| [first, first + 1, first + 2, first + 3, cb, cr];
         let raw = [unit(10, 100, 130), unit(20, 110, 140), unit(30, 120, 150), unit(40, 130, 160)].concat();
-        let rgb = half.unsubsampled(&raw, size);
+        let rgb = half.subsampled_to_rgb(&raw, size);
         let pixels: Vec<[u8; 3]> = [[10, 100, 130], [11, 100, 130], [20, 110, 140], [12, 100, 130], [13, 100, 130]]
             .into_iter()
             .chain([[22, 110, 140], [30, 120, 150], [31, 120, 150], [40, 130, 160]])

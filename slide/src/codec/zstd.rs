@@ -4,7 +4,7 @@ use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 use std::io::Read;
 
 /// A four-byte block, including its three-byte header, expands to at most 128 KiB.
-pub(super) const GROWTH_MAX: usize = 32 << 10;
+pub(super) const EXPANSION_MAX: usize = 32 << 10;
 /// Maximum window size in bytes, as used by libzstd's highest level. Memory grows with the decoded data, not with the
 /// declared window.
 const WINDOW_LEN_MAX: u64 = 128 << 20;
@@ -12,8 +12,8 @@ const WINDOW_LEN_MAX: u64 = 128 << 20;
 const STEP_LEN: usize = 1 << 20;
 
 /// Decompresses until `raw` is full, then verifies the checksum. Excess data is ignored.
-pub(super) fn decode(packed: &[u8], raw: &mut [u8]) -> Result<(), String> {
-    let mut rest = packed;
+pub(super) fn decode(compressed: &[u8], raw: &mut [u8]) -> Result<(), String> {
+    let mut rest = compressed;
     let mut decoder = FrameDecoder::new();
     decoder.set_max_window_size(WINDOW_LEN_MAX);
     decoder.init(&mut rest).map_err(|error| error.to_string())?;
@@ -55,18 +55,18 @@ mod tests {
     #[test]
     fn data_round_trips_and_corruption_is_detected() {
         let raw: Vec<u8> = (0..500_000u32).map(|i| (i.wrapping_mul(i) >> 9) as u8).collect();
-        let packed = compress_to_vec(raw.as_slice(), CompressionLevel::Fastest);
-        let mut back = vec![0; raw.len()];
-        decode(&packed, &mut back).unwrap();
-        assert_eq!(raw, back);
-        decode(&packed, &mut back[..100]).unwrap();
-        for len in [0, 3, 10, packed.len() / 2, packed.len() - 1] {
-            assert!(decode(&packed[..len], &mut back).is_err(), "{len}");
+        let compressed = compress_to_vec(raw.as_slice(), CompressionLevel::Fastest);
+        let mut decoded = vec![0; raw.len()];
+        decode(&compressed, &mut decoded).unwrap();
+        assert_eq!(raw, decoded);
+        decode(&compressed, &mut decoded[..100]).unwrap();
+        for len in [0, 3, 10, compressed.len() / 2, compressed.len() - 1] {
+            assert!(decode(&compressed[..len], &mut decoded).is_err(), "{len}");
         }
-        assert!(decode(&packed, &mut vec![0; raw.len() + 1]).is_err());
-        let mut checksum_wrong = packed;
+        assert!(decode(&compressed, &mut vec![0; raw.len() + 1]).is_err());
+        let mut checksum_wrong = compressed;
         *checksum_wrong.last_mut().unwrap() ^= 1;
-        assert!(decode(&checksum_wrong, &mut back).is_err());
+        assert!(decode(&checksum_wrong, &mut decoded).is_err());
     }
 
     /// Builds a frame: magic number, descriptor without content size, a window of `1 KiB << window`, and RLE blocks of
@@ -83,10 +83,10 @@ mod tests {
 
     #[test]
     fn maximally_compressed_frames_stay_within_the_expansion_limit() {
-        let (packed, mut raw) = (repeated(10, 20), vec![0; 20 * (128 << 10)]);
-        decode(&packed, &mut raw).unwrap();
+        let (compressed, mut raw) = (repeated(10, 20), vec![0; 20 * (128 << 10)]);
+        decode(&compressed, &mut raw).unwrap();
         assert!(raw.iter().all(|&byte| byte == 7));
-        assert!(raw.len() / GROWTH_MAX <= packed.len());
+        assert!(raw.len() / EXPANSION_MAX <= compressed.len());
         // An overlong frame is accepted if its window is small. With a large window it would cost too much.
         decode(&repeated(7, 2000), &mut raw[..1000]).unwrap();
         assert!(decode(&repeated(17, 2000), &mut raw[..1000]).unwrap_err().contains("longer than the expected"));

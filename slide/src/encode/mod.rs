@@ -44,13 +44,13 @@ pub fn png_gray(width: u32, height: u32, gray: &[u8]) -> Result<Vec<u8>> {
 }
 
 fn write_png(width: u32, height: u32, data: &[u8], color: ExtendedColorType) -> Result<Vec<u8>> {
-    let refuse = |why: &str| SlideError::Unsupported(format!("a PNG of {width} × {height} pixels: {why}"));
+    let unsupported = |why: &str| SlideError::Unsupported(format!("a PNG of {width} × {height} pixels: {why}"));
     if u64::from(width) * u64::from(height) * u64::from(color.channel_count()) != data.len() as u64 {
-        return Err(refuse(&format!("the buffer has {} bytes", data.len())));
+        return Err(unsupported(&format!("the buffer has {} bytes", data.len())));
     }
     let mut out = Vec::with_capacity(data.len() / 2 + 1024);
     PngEncoder::new_with_quality(&mut out, CompressionType::Fast, FilterType::Adaptive)
         .write_image(data, width, height, color)
-        .map_err(|error| refuse(&error.to_string()))?;
+        .map_err(|error| unsupported(&error.to_string()))?;
     Ok(out)
 }

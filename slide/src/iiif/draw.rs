@@ -1,7 +1,7 @@
 //! Renders a plan from the smallest level with enough resolution, in bands to limit memory. Rotation and quality are
 //! applied afterwards.
 
-use super::{Format, Plan, Quality, plan::sides, region::Rectangle};
+use super::{Format, Plan, Quality, plan::slide_size, region::Rectangle};
 use crate::{
     Level, Rgb, Slide, SlideError, encode,
     error::Result,
@@ -21,7 +21,7 @@ impl Plan {
     /// `TooLarge` if the slide has no level small enough to render from. `Damaged` or `Unsupported` if the data cannot
     /// be decoded.
     pub fn draw(&self, slide: &Slide) -> Result<Rgb> {
-        let source = Source::of(slide, self);
+        let source = RenderLevel::of(slide, self);
         let Window { x, y, width, height } = source.window(self.region);
         if width * height > RENDER_PIXELS_MAX as f64 {
             return Err(SlideError::TooLarge(format!(
@@ -38,38 +38,38 @@ impl Plan {
         };
         // A tile that spans several bands is decoded once per band.
         region::check_cost(grid, bands.iter().map(window))?;
-        let mut picture: Option<Rgb> = None;
+        let mut image: Option<Rgb> = None;
         for band in &bands {
             let (first, end) = (band.start, band.end);
-            let drawn = region::render(grid, window(band), self.width, end - first, |tile, part, picture, at| {
-                slide.draw(source.level, tile, part, picture, at)
+            let drawn = region::render(grid, window(band), self.width, end - first, |tile, part, image, at| {
+                slide.draw(source.level, tile, part, image, at)
             })?;
             if bands.len() == 1 {
-                picture = Some(drawn);
+                image = Some(drawn);
             } else {
-                let whole = picture.get_or_insert_with(|| Rgb::white(self.width, self.height));
+                let whole = image.get_or_insert_with(|| Rgb::white(self.width, self.height));
                 whole.paste((0, first), &drawn, (0, 0), (drawn.width, drawn.height));
             }
         }
-        let picture = picture.unwrap_or_else(|| Rgb::white(self.width, self.height));
-        Ok(self.turn.apply(picture))
+        let image = image.unwrap_or_else(|| Rgb::white(self.width, self.height));
+        Ok(self.turn.apply(image))
     }
 
     /// Applies the requested [`Quality`] and encodes the image. `jpeg_quality` is on libjpeg's scale of 1 to 100.
     ///
     /// # Errors
     /// See [`encode`].
-    pub fn encode(&self, mut picture: Rgb, jpeg_quality: u8) -> Result<Vec<u8>> {
-        let encoded = self.encoded(&mut picture, jpeg_quality);
-        picture.done();
+    pub fn encode(&self, mut image: Rgb, jpeg_quality: u8) -> Result<Vec<u8>> {
+        let encoded = self.encoded(&mut image, jpeg_quality);
+        image.done();
         encoded
     }
 
-    fn encoded(&self, picture: &mut Rgb, jpeg_quality: u8) -> Result<Vec<u8>> {
+    fn encoded(&self, image: &mut Rgb, jpeg_quality: u8) -> Result<Vec<u8>> {
         if self.quality == Quality::Color {
             return match self.format {
-                Format::Jpeg => encode::jpeg(picture, jpeg_quality),
-                Format::Png => encode::png(picture),
+                Format::Jpeg => encode::jpeg(image, jpeg_quality),
+                Format::Png => encode::png(image),
             };
         }
         let bitonal = self.quality == Quality::Bitonal;
@@ -78,15 +78,15 @@ impl Plan {
             128.. => 255,
             _ => 0,
         };
-        let (pixels, _) = picture.data.as_chunks_mut::<3>();
+        let (pixels, _) = image.data.as_chunks_mut::<3>();
         match self.format {
             Format::Jpeg => {
                 pixels.iter_mut().for_each(|pixel| *pixel = [gray(pixel); 3]);
-                encode::jpeg(picture, jpeg_quality)
+                encode::jpeg(image, jpeg_quality)
             }
             Format::Png => {
                 let pixels: Vec<u8> = pixels.iter().map(gray).collect();
-                encode::png_gray(picture.width, picture.height, &pixels)
+                encode::png_gray(image.width, image.height, &pixels)
             }
         }
     }
@@ -102,11 +102,11 @@ impl Plan {
         let mut bands = Vec::new();
         let mut first = 0;
         while first < self.height {
-            let most = (first + rows).min(self.height);
-            let border = ((y + f64::from(most) * step + 1e-3) / tile).floor() * tile;
+            let max_end = (first + rows).min(self.height);
+            let border = ((y + f64::from(max_end) * step + 1e-3) / tile).floor() * tile;
             let at = (border - y) / step;
             let exact = (at - at.round()).abs() * step < 1e-3 && at.round() >= f64::from(first + rows.div_ceil(2));
-            let end = if most < self.height && exact { at.round() as u32 } else { most };
+            let end = if max_end < self.height && exact { at.round() as u32 } else { max_end };
             bands.push(first..end);
             first = end;
         }
@@ -120,7 +120,7 @@ fn luminance([red, green, blue]: &[u8; 3]) -> u8 {
 }
 
 /// The level from which an image is rendered.
-struct Source {
+struct RenderLevel {
     level: usize,
     width: f64,
     height: f64,
@@ -129,7 +129,7 @@ struct Source {
     down: f64,
 }
 
-impl Source {
+impl RenderLevel {
     fn of(slide: &Slide, plan: &Plan) -> Self {
         let scale = plan.scale();
         let all = slide.levels().iter().enumerate();
@@ -142,7 +142,7 @@ impl Source {
     }
 
     fn new(slide: &Slide, level: usize, shape: &Level) -> Self {
-        let (top_width, top_height) = sides(slide);
+        let (top_width, top_height) = slide_size(slide);
         let (width, height) = (shape.width as f64, shape.height as f64);
         let (across, down) = (f64::from(top_width) / width, f64::from(top_height) / height);
         // Level sizes are rounded to whole pixels. Recover the exact integer factor, which the tiles follow.

@@ -1,6 +1,6 @@
 //! Generates `info.json`.
 
-use super::{Version, plan::sides};
+use super::{Version, plan::slide_size};
 use crate::{
     Slide,
     deep_zoom::DeepZoom,
@@ -16,17 +16,17 @@ const FEATURES: &str = "\"canonicalLinkHeader\",\"mirroring\",\"profileLinkHeade
 /// Advertises the stored tile size if the tiles are square, with powers of two as scale factors. Omits scale factors
 /// and sizes for which the slide has no level small enough.
 pub fn info(version: Version, slide: &Slide, id: &str) -> String {
-    let (width, height) = sides(slide);
+    let (width, height) = slide_size(slide);
     let tile = DeepZoom::new(slide, None, 0).tile_size();
     let scales: Vec<u32> = (0..32)
         .map(|power| 1 << power)
         .take_while(|scale| *scale == 1 || width.max(height).div_ceil(scale / 2) > tile)
-        .filter(|scale| is_drawn(slide, *scale, tile, tile))
+        .filter(|scale| can_render(slide, *scale, tile, tile))
         .collect();
     let sizes = (0..32)
         .map(|power| 1 << power)
         .take_while(|scale| *scale == 1 || width.max(height) / (scale / 2) > 1)
-        .filter(|scale| is_drawn(slide, *scale, width.div_ceil(*scale), height.div_ceil(*scale)))
+        .filter(|scale| can_render(slide, *scale, width.div_ceil(*scale), height.div_ceil(*scale)))
         .map(|scale| (width.div_ceil(scale), height.div_ceil(scale)))
         .filter(|(width, height)| u64::from(*width) * u64::from(*height) <= IIIF_PIXELS_MAX)
         .filter(|(width, height)| *width.max(height) <= IIIF_SIDE_MAX && *width.max(height) >= 64.min(tile));
@@ -64,7 +64,7 @@ pub fn info(version: Version, slide: &Slide, id: &str) -> String {
 }
 
 /// Returns true if an image of `width` × `height` pixels at downsample `scale` can be rendered within the limits.
-fn is_drawn(slide: &Slide, scale: u32, width: u32, height: u32) -> bool {
+fn can_render(slide: &Slide, scale: u32, width: u32, height: u32) -> bool {
     let downsample = |level: &crate::Level| level.downsample;
     // Rounding a level's size down slightly inflates its downsample factor.
     let from = slide.levels().iter().map(downsample).filter(|own| *own <= f64::from(scale) * 1.01).fold(1.0, f64::max);
@@ -76,13 +76,13 @@ fn is_drawn(slide: &Slide, scale: u32, width: u32, height: u32) -> bool {
 fn quoted(text: &str) -> String {
     let mut quoted = String::with_capacity(text.len() + 2);
     quoted.push('"');
-    for letter in text.chars() {
-        match letter {
-            '"' | '\\' => quoted.extend(['\\', letter]),
-            letter if letter.is_control() => {
-                let _ = write!(quoted, "\\u{:04x}", u32::from(letter));
+    for character in text.chars() {
+        match character {
+            '"' | '\\' => quoted.extend(['\\', character]),
+            character if character.is_control() => {
+                let _ = write!(quoted, "\\u{:04x}", u32::from(character));
             }
-            letter => quoted.push(letter),
+            character => quoted.push(character),
         }
     }
     quoted.push('"');

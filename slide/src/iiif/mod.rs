@@ -16,7 +16,7 @@ mod size;
 pub use info::info;
 pub use plan::Plan;
 pub use request::{Format, Quality, Request};
-pub use rotation::Turn;
+pub use rotation::Rotation;
 
 /// A version of the Image API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -56,6 +56,10 @@ pub enum Refused {
     NotImplemented(String),
 }
 
-fn bad<T>(why: impl Into<String>) -> Result<T, Refused> {
+fn bad_request<T>(why: impl Into<String>) -> Result<T, Refused> {
     Err(Refused::Bad(why.into()))
 }
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `Rotation`")]
+pub type Turn = Rotation;

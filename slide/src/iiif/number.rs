@@ -1,7 +1,7 @@
 //! Strict number parsing. The standard parsers also accept signs, exponents and infinities, which IIIF does not.
 
 /// Parses digits, saturating on overflow.
-pub(super) fn whole(text: &str) -> Option<u64> {
+pub(super) fn integer(text: &str) -> Option<u64> {
     let digits = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     digits.then(|| text.parse().unwrap_or(u64::MAX))
 }
@@ -9,7 +9,7 @@ pub(super) fn whole(text: &str) -> Option<u64> {
 /// Parses an integer, or a decimal with digits on both sides of the point.
 pub(super) fn decimal(text: &str) -> Option<f64> {
     let (before, after) = text.split_once('.').unwrap_or((text, "0"));
-    whole(before).and(whole(after))?;
+    integer(before).and(integer(after))?;
     text.parse().ok()
 }
 
@@ -27,7 +27,7 @@ pub(super) fn list<T: Copy + Default, const N: usize>(
 }
 
 /// Returns `value * by / of`, rounded to the nearest integer.
-pub(super) fn share(value: u64, by: u64, of: u64) -> u64 {
+pub(super) fn mul_div(value: u64, by: u64, of: u64) -> u64 {
     let (value, by, of) = (u128::from(value), u128::from(by), u128::from(of).max(1));
     u64::try_from((value * by + of / 2) / of).unwrap_or(u64::MAX)
 }
@@ -44,13 +44,13 @@ mod tests {
         for text in ["", ".", ".5", "5.", "-1", "+1", "1e3", "inf", "nan", "1.2.3", "1,2", " 1", "١", "0x1"] {
             assert_eq!(decimal(text), None, "{text}");
         }
-        assert_eq!(whole("99999999999999999999999"), Some(u64::MAX));
+        assert_eq!(integer("99999999999999999999999"), Some(u64::MAX));
         assert_eq!(decimal(&"9".repeat(400)), Some(f64::INFINITY));
-        assert_eq!((whole("1.0"), whole("")), (None, None));
-        assert_eq!(list("1,2,3", whole), Some([1, 2, 3]));
+        assert_eq!((integer("1.0"), integer("")), (None, None));
+        assert_eq!(list("1,2,3", integer), Some([1, 2, 3]));
         for text in ["1,2", "1,2,3,", "1,2,3,4", ",2,3", "1 ,2,3"] {
-            assert_eq!(list::<u64, 3>(text, whole), None, "{text}");
+            assert_eq!(list::<u64, 3>(text, integer), None, "{text}");
         }
-        assert_eq!((share(3, 1, 2), share(u64::MAX, u64::MAX, 1), share(1, 1, 0)), (2, u64::MAX, 1));
+        assert_eq!((mul_div(3, 1, 2), mul_div(u64::MAX, u64::MAX, 1), mul_div(1, 1, 0)), (2, u64::MAX, 1));
     }
 }

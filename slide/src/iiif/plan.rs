@@ -1,6 +1,6 @@
 //! Resolves a request against a slide and detects requests for exactly one stored tile.
 
-use super::{Format, Quality, Refused, Request, Turn, Version, region::Rectangle, size::largest};
+use super::{Format, Quality, Refused, Request, Rotation, Version, region::Rectangle, size::largest};
 use crate::{Slide, deep_zoom::DeepZoom};
 
 /// A resolved request. Equivalent requests have equal plans.
@@ -10,7 +10,7 @@ pub struct Plan {
     /// Output size before rotation.
     pub(super) width: u32,
     pub(super) height: u32,
-    pub(super) turn: Turn,
+    pub(super) turn: Rotation,
     pub(super) quality: Quality,
     pub(super) format: Format,
 }
@@ -22,8 +22,8 @@ impl Plan {
     /// `Bad` if the region is empty or outside the slide, or the size is zero or over a limit. `NotImplemented` if the
     /// request needs upscaling.
     pub fn new(slide: &Slide, request: &Request) -> Result<Self, Refused> {
-        let (width, height) = sides(slide);
-        let region = request.region.within(width, height)?;
+        let (width, height) = slide_size(slide);
+        let region = request.region.resolve(width, height)?;
         let (width, height) = request.size.of(request.version, region)?;
         let (turn, quality, format) = (request.turn, request.quality, request.format);
         Ok(Self { region, width, height, turn, quality, format })
@@ -31,7 +31,7 @@ impl Plan {
 
     /// Returns the output width and height.
     pub fn size(&self) -> (u32, u32) {
-        self.turn.turned((self.width, self.height))
+        self.turn.rotated_size((self.width, self.height))
     }
 
     /// Returns the output format.
@@ -42,8 +42,9 @@ impl Plan {
     /// Returns the slide level, column and row of the identical stored tile, or `None` if the image must be rendered.
     /// Uses the same rule as Deep Zoom.
     pub fn native(&self, slide: &Slide) -> Option<(usize, u32, u32)> {
-        let as_it_is = self.turn == Turn::default() && self.quality == Quality::Color && self.format == Format::Jpeg;
-        if !as_it_is || self.width != self.height {
+        let unmodified =
+            self.turn == Rotation::default() && self.quality == Quality::Color && self.format == Format::Jpeg;
+        if !unmodified || self.width != self.height {
             return None;
         }
         let scale = self.region.width / self.width;
@@ -63,13 +64,14 @@ impl Plan {
     /// Returns the canonical URL path, starting at the region segment.
     pub fn canonical(&self, slide: &Slide, version: Version) -> String {
         let Rectangle { x, y, width, height } = self.region;
-        let region = match (x, y, width, height) == (0, 0, sides(slide).0, sides(slide).1) {
+        let region = match (x, y, width, height) == (0, 0, slide_size(slide).0, slide_size(slide).1) {
             true => "full".to_owned(),
             false => format!("{x},{y},{width},{height}"),
         };
-        let own = (u64::from(width), u64::from(height));
-        let largest = largest(own) == (self.width.into(), self.height.into());
-        let by_width = super::number::share(own.1, self.width.into(), own.0).max(1) == u64::from(self.height);
+        let region_size = (u64::from(width), u64::from(height));
+        let largest = largest(region_size) == (self.width.into(), self.height.into());
+        let by_width =
+            super::number::mul_div(region_size.1, self.width.into(), region_size.0).max(1) == u64::from(self.height);
         let size = match version {
             Version::V3 if largest => "max".to_owned(),
             Version::V2 if (width, height) == (self.width, self.height) => "full".to_owned(),
@@ -86,7 +88,7 @@ impl Plan {
 }
 
 /// Returns the width and height of level 0.
-pub(super) fn sides(slide: &Slide) -> (u32, u32) {
+pub(super) fn slide_size(slide: &Slide) -> (u32, u32) {
     let side = |side: u64| u32::try_from(side).unwrap_or(u32::MAX);
     slide.levels().first().map_or((1, 1), |top| (side(top.width), side(top.height)))
 }

@@ -1,12 +1,12 @@
 //! The `region` parameter.
 
 use super::{
-    Refused, bad,
-    number::{decimal, list, whole},
+    Refused, bad_request,
+    number::{decimal, integer, list},
 };
 
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub(super) enum Region {
+pub(super) enum RegionParameter {
     Full,
     /// The largest centred square.
     Square,
@@ -25,21 +25,22 @@ pub(super) struct Rectangle {
     pub(super) height: u32,
 }
 
-impl Region {
+impl RegionParameter {
     pub(super) fn parse(text: &str) -> Result<Self, Refused> {
         let region = match text {
             "full" => Some(Self::Full),
             "square" => Some(Self::Square),
             _ => match text.strip_prefix("pct:") {
                 Some(percent) => list(percent, decimal).map(Self::Percent),
-                None => list(text, whole).map(Self::Pixels),
+                None => list(text, integer).map(Self::Pixels),
             },
         };
-        region.map_or_else(|| bad(format!("the region '{text}' is not full, square, x,y,w,h or pct:x,y,w,h")), Ok)
+        region
+            .map_or_else(|| bad_request(format!("the region '{text}' is not full, square, x,y,w,h or pct:x,y,w,h")), Ok)
     }
 
     /// Resolves the region for a slide of the given size and clips it.
-    pub(super) fn within(self, width: u32, height: u32) -> Result<Rectangle, Refused> {
+    pub(super) fn resolve(self, width: u32, height: u32) -> Result<Rectangle, Refused> {
         let [x, y, w, h] = match self {
             Self::Full => [0, 0, width.into(), height.into()],
             Self::Square => {
@@ -54,7 +55,7 @@ impl Region {
             }
         };
         if w == 0 || h == 0 {
-            return bad("the region is empty");
+            return bad_request("the region is empty");
         }
         let inside = |start: u64, len: u64, side: u32| {
             let start = u32::try_from(start).ok().filter(|start| *start < side)?;
@@ -62,7 +63,7 @@ impl Region {
         };
         match (inside(x, w, width), inside(y, h, height)) {
             (Some((x, width)), Some((y, height))) => Ok(Rectangle { x, y, width, height }),
-            _ => bad(format!("the region at {x}, {y} is outside the slide's {width} × {height} pixels")),
+            _ => bad_request(format!("the region at {x}, {y} is outside the slide's {width} × {height} pixels")),
         }
     }
 }
@@ -72,7 +73,7 @@ mod tests {
     use super::*;
 
     fn rectangle(text: &str, width: u32, height: u32) -> Option<[u32; 4]> {
-        let Rectangle { x, y, width, height } = Region::parse(text).unwrap().within(width, height).ok()?;
+        let Rectangle { x, y, width, height } = RegionParameter::parse(text).unwrap().resolve(width, height).ok()?;
         Some([x, y, width, height])
     }
 
@@ -137,7 +138,7 @@ mod tests {
             "square,",
             "1;2;3;4",
         ] {
-            assert!(matches!(Region::parse(text), Err(Refused::Bad(_))), "{text}");
+            assert!(matches!(RegionParameter::parse(text), Err(Refused::Bad(_))), "{text}");
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Parses the last four segments of an image URL.
 
-use super::{Refused, Turn, Version, bad, region::Region, size::Size};
+use super::{Refused, Rotation, Version, bad_request, region::RegionParameter, size::SizeParameter};
 
 /// The colour mode of the output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -36,9 +36,9 @@ impl Format {
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Request {
     pub(super) version: Version,
-    pub(super) region: Region,
-    pub(super) size: Size,
-    pub(super) turn: Turn,
+    pub(super) region: RegionParameter,
+    pub(super) size: SizeParameter,
+    pub(super) turn: Rotation,
     pub(super) quality: Quality,
     pub(super) format: Format,
 }
@@ -48,23 +48,23 @@ impl Request {
     ///
     /// # Errors
     /// `Bad`, naming the invalid or unsupported segment.
-    pub fn parse(version: Version, region: &str, size: &str, rotation: &str, picture: &str) -> Result<Self, Refused> {
-        let Some((quality, format)) = picture.rsplit_once('.') else {
-            return bad(format!("'{picture}' is not quality.format"));
+    pub fn parse(version: Version, region: &str, size: &str, rotation: &str, file_name: &str) -> Result<Self, Refused> {
+        let Some((quality, format)) = file_name.rsplit_once('.') else {
+            return bad_request(format!("'{file_name}' is not quality.format"));
         };
-        let region = Region::parse(region)?;
-        let size = Size::parse(version, size)?;
-        let turn = Turn::parse(rotation)?;
+        let region = RegionParameter::parse(region)?;
+        let size = SizeParameter::parse(version, size)?;
+        let turn = Rotation::parse(rotation)?;
         let quality = match quality {
             "default" | "color" => Quality::Color,
             "gray" => Quality::Gray,
             "bitonal" => Quality::Bitonal,
-            _ => return bad(format!("the quality '{quality}' is not default, color, gray or bitonal")),
+            _ => return bad_request(format!("the quality '{quality}' is not default, color, gray or bitonal")),
         };
         let format = match format {
             "jpg" => Format::Jpeg,
             "png" => Format::Png,
-            _ => return bad(format!("the format '{format}' is not jpg or png")),
+            _ => return bad_request(format!("the format '{format}' is not jpg or png")),
         };
         Ok(Self { version, region, size, turn, quality, format })
     }
@@ -76,17 +76,17 @@ mod tests {
 
     #[test]
     fn qualities_and_formats_are_those_of_level_2() {
-        let parse = |picture: &str| Request::parse(Version::V3, "full", "max", "0", picture);
-        for (picture, quality, format) in [
+        let parse = |file_name: &str| Request::parse(Version::V3, "full", "max", "0", file_name);
+        for (file_name, quality, format) in [
             ("default.jpg", Quality::Color, Format::Jpeg),
             ("color.png", Quality::Color, Format::Png),
             ("gray.jpg", Quality::Gray, Format::Jpeg),
             ("bitonal.png", Quality::Bitonal, Format::Png),
         ] {
-            let request = parse(picture).unwrap();
-            assert_eq!((request.quality, request.format), (quality, format), "{picture}");
+            let request = parse(file_name).unwrap();
+            assert_eq!((request.quality, request.format), (quality, format), "{file_name}");
         }
-        for picture in [
+        for file_name in [
             "",
             ".",
             "default",
@@ -104,7 +104,7 @@ mod tests {
             "default.jp2",
             "default.pdf",
         ] {
-            assert!(matches!(parse(picture), Err(Refused::Bad(_))), "{picture}");
+            assert!(matches!(parse(file_name), Err(Refused::Bad(_))), "{file_name}");
         }
     }
 
@@ -117,9 +117,9 @@ mod tests {
             (["full", "max", "0", "x.jpg"], "quality 'x'"),
             (["full", "max", "0", "default.x"], "format 'x'"),
         ] {
-            let [region, size, rotation, picture] = parts;
-            let refused = Request::parse(Version::V3, region, size, rotation, picture).unwrap_err().to_string();
-            assert!(refused.contains(word), "{refused}");
+            let [region, size, rotation, file_name] = parts;
+            let message = Request::parse(Version::V3, region, size, rotation, file_name).unwrap_err().to_string();
+            assert!(message.contains(word), "{message}");
         }
     }
 }

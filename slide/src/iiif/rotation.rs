@@ -1,58 +1,58 @@
 //! The `rotation` parameter: multiples of 90 degrees, with optional mirroring.
 
-use super::{Refused, bad, number::decimal};
+use super::{Refused, bad_request, number::decimal};
 use crate::Rgb;
 
 /// Mirroring and rotation of an image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
-pub struct Turn {
+pub struct Rotation {
     /// Whether the image is flipped horizontally before rotation.
     pub mirrored: bool,
     /// Number of clockwise quarter turns, 0 to 3.
     pub quarters: u8,
 }
 
-impl Turn {
+impl Rotation {
     pub(super) fn parse(text: &str) -> Result<Self, Refused> {
         let (mirrored, angle) = match text.strip_prefix('!') {
             Some(angle) => (true, angle),
             None => (false, text),
         };
         let Some(degrees) = decimal(angle).filter(|degrees| *degrees <= 360.0) else {
-            return bad(format!("the rotation '{text}' is not 0 to 360 degrees with an optional '!' prefix"));
+            return bad_request(format!("the rotation '{text}' is not 0 to 360 degrees with an optional '!' prefix"));
         };
         let quarters = degrees / 90.0;
         if quarters.fract() != 0.0 {
-            return bad(format!("a rotation by {degrees} degrees is not supported: use 0, 90, 180 or 270"));
+            return bad_request(format!("a rotation by {degrees} degrees is not supported: use 0, 90, 180 or 270"));
         }
         Ok(Self { mirrored, quarters: quarters as u8 % 4 })
     }
 
     /// Returns the width and height after rotation.
-    pub(super) fn turned(self, (width, height): (u32, u32)) -> (u32, u32) {
+    pub(super) fn rotated_size(self, (width, height): (u32, u32)) -> (u32, u32) {
         if self.quarters % 2 == 1 { (height, width) } else { (width, height) }
     }
 
     /// Mirrors and rotates an image.
-    pub(super) fn apply(self, picture: Rgb) -> Rgb {
+    pub(super) fn apply(self, image: Rgb) -> Rgb {
         if self == Self::default() {
-            return picture;
+            return image;
         }
-        let (width, height) = self.turned((picture.width, picture.height));
-        let (own_width, own_height) = (picture.width as usize, picture.height as usize);
-        let mut data = Vec::with_capacity(picture.data.len());
+        let (width, height) = self.rotated_size((image.width, image.height));
+        let (source_width, source_height) = (image.width as usize, image.height as usize);
+        let mut data = Vec::with_capacity(image.data.len());
         for row in 0..height as usize {
             // Source position of the row's first pixel, and the step to the next one.
             let (mut x, mut y, across, down) = match self.quarters {
                 0 => (0, row, 1, 0),
-                1 => (row, own_height - 1, 0, -1),
-                2 => (own_width - 1, own_height - 1 - row, -1, 0),
-                _ => (own_width - 1 - row, 0, 0, 1),
+                1 => (row, source_height - 1, 0, -1),
+                2 => (source_width - 1, source_height - 1 - row, -1, 0),
+                _ => (source_width - 1 - row, 0, 0, 1),
             };
             for _ in 0..width {
-                let column = if self.mirrored { own_width - 1 - x } else { x };
-                let at = (y * own_width + column) * 3;
-                data.extend_from_slice(&picture.data[at..at + 3]);
+                let column = if self.mirrored { source_width - 1 - x } else { x };
+                let at = (y * source_width + column) * 3;
+                data.extend_from_slice(&image.data[at..at + 3]);
                 (x, y) = (x.wrapping_add_signed(across), y.wrapping_add_signed(down));
             }
         }
@@ -81,11 +81,11 @@ mod tests {
             ("!0", true, 0),
             ("!270", true, 3),
         ] {
-            assert_eq!(Turn::parse(text), Ok(Turn { mirrored, quarters }), "{text}");
+            assert_eq!(Rotation::parse(text), Ok(Rotation { mirrored, quarters }), "{text}");
         }
         for text in ["", "!", "45", "22.5", "!12", "361", "450", "-90", "+90", "90!", "!!90", "9e1", "x", "90.", "nan"]
         {
-            assert!(matches!(Turn::parse(text), Err(Refused::Bad(_))), "{text}");
+            assert!(matches!(Rotation::parse(text), Err(Refused::Bad(_))), "{text}");
         }
     }
 
@@ -95,7 +95,7 @@ mod tests {
     /// ```
     #[test]
     fn an_image_is_mirrored_and_then_rotated_clockwise() {
-        let picture = |width: u32, pixels: &[u8]| Rgb {
+        let image = |width: u32, pixels: &[u8]| Rgb {
             width,
             height: pixels.len() as u32 / width,
             data: pixels.iter().flat_map(|&value| [value; 3]).collect(),
@@ -110,8 +110,8 @@ mod tests {
             ("!180", 3, [4, 5, 6, 1, 2, 3]),
             ("!270", 2, [1, 4, 2, 5, 3, 6]),
         ] {
-            let turn = Turn::parse(text).unwrap();
-            assert_eq!(turn.apply(picture(3, &[1, 2, 3, 4, 5, 6])), picture(width, &pixels), "{text}");
+            let turn = Rotation::parse(text).unwrap();
+            assert_eq!(turn.apply(image(3, &[1, 2, 3, 4, 5, 6])), image(width, &pixels), "{text}");
             assert_eq!(turn.text(), text);
         }
     }

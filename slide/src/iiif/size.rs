@@ -1,23 +1,23 @@
 //! The `size` parameter: the output size before rotation.
 
 use super::{
-    Refused, Version, bad,
-    number::{decimal, list, share, whole},
+    Refused, Version, bad_request,
+    number::{decimal, integer, list, mul_div},
     region::Rectangle,
 };
 use crate::limits::{IIIF_PIXELS_MAX, IIIF_SIDE_MAX};
 
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub(super) struct Size {
+pub(super) struct SizeParameter {
     /// Whether upscaling is allowed: the `^` prefix of version 3.
-    enlarged: bool,
+    upscale: bool,
     fit: Fit,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Fit {
     /// The size of the region: `full` in version 2.
-    Own,
+    Full,
     /// The size of the region, reduced to fit the limits.
     Max,
     Width(u64),
@@ -28,25 +28,25 @@ enum Fit {
     Within(u64, u64),
 }
 
-impl Size {
+impl SizeParameter {
     pub(super) fn parse(version: Version, text: &str) -> Result<Self, Refused> {
-        let (enlarged, fit) = match text.strip_prefix('^') {
+        let (upscale, fit) = match text.strip_prefix('^') {
             Some(fit) if version == Version::V3 => (true, fit),
             _ => (false, text),
         };
-        let sides = |text: &str| list(text, whole);
+        let sides = |text: &str| list(text, integer);
         let fit = match fit {
             "max" => Some(Fit::Max),
-            "full" if version == Version::V2 => Some(Fit::Own),
+            "full" if version == Version::V2 => Some(Fit::Full),
             _ => {
                 if let Some(percent) = fit.strip_prefix("pct:") {
                     decimal(percent).map(Fit::Percent)
                 } else if let Some(bounds) = fit.strip_prefix('!') {
                     sides(bounds).map(|[width, height]| Fit::Within(width, height))
                 } else if let Some(width) = fit.strip_suffix(',') {
-                    whole(width).map(Fit::Width)
+                    integer(width).map(Fit::Width)
                 } else if let Some(height) = fit.strip_prefix(',') {
-                    whole(height).map(Fit::Height)
+                    integer(height).map(Fit::Height)
                 } else {
                     sides(fit).map(|[width, height]| Fit::Exact(width, height))
                 }
@@ -56,53 +56,53 @@ impl Size {
             Version::V2 => "full, max, w, ,h pct:n w,h or !w,h",
             Version::V3 => "max, w, ,h pct:n w,h or !w,h, with an optional ^ prefix",
         };
-        fit.map_or_else(|| bad(format!("the size '{text}' is not {forms}")), |fit| Ok(Self { enlarged, fit }))
+        fit.map_or_else(|| bad_request(format!("the size '{text}' is not {forms}")), |fit| Ok(Self { upscale, fit }))
     }
 
     /// Returns the output size for `region`. Derived dimensions are rounded to the nearest pixel and are at least 1.
     pub(super) fn of(self, version: Version, region: Rectangle) -> Result<(u32, u32), Refused> {
-        let own = (u64::from(region.width), u64::from(region.height));
-        let tall = |width: u64| share(own.1, width, own.0).max(1);
-        let wide = |height: u64| share(own.0, height, own.1).max(1);
+        let region_size = (u64::from(region.width), u64::from(region.height));
+        let tall = |width: u64| mul_div(region_size.1, width, region_size.0).max(1);
+        let wide = |height: u64| mul_div(region_size.0, height, region_size.1).max(1);
         let boxed = |width: u64, height: u64| {
             // Compare the aspect ratios by cross-multiplying.
-            match u128::from(width) * u128::from(own.1) <= u128::from(height) * u128::from(own.0) {
+            match u128::from(width) * u128::from(region_size.1) <= u128::from(height) * u128::from(region_size.0) {
                 true => (width, tall(width).min(height)),
                 false => (wide(height).min(width), height),
             }
         };
         let (width, height) = match self.fit {
-            Fit::Own => own,
+            Fit::Full => region_size,
             Fit::Max => {
-                if self.enlarged && largest(own) == own {
-                    return Err(enlarging());
+                if self.upscale && largest(region_size) == region_size {
+                    return Err(upscaling_error());
                 }
-                largest(own)
+                largest(region_size)
             }
             Fit::Width(width) => (width, tall(width)),
             Fit::Height(height) => (wide(height), height),
             Fit::Percent(percent) => {
                 let of = |side: u64| (side as f64 * percent / 100.0).round() as u64;
-                (of(own.0), of(own.1))
+                (of(region_size.0), of(region_size.1))
             }
             Fit::Exact(width, height) => (width, height),
             Fit::Within(width, height) => match (boxed(width, height), version) {
                 // Version 2 specifies the best fit within the box, up to the region's size. Version 3 can be read the
                 // same way, but its validators and other servers treat a box larger than the region as upscaling.
-                ((wide, tall), Version::V2) if wide > own.0 || tall > own.1 => own,
+                ((wide, tall), Version::V2) if wide > region_size.0 || tall > region_size.1 => region_size,
                 (sides, _) => sides,
             },
         };
         if width == 0 || height == 0 {
-            return bad("the requested size is empty");
+            return bad_request("the requested size is empty");
         }
-        if width > own.0 || height > own.1 {
-            let asked = format!("{width} × {height} pixels requested from {} × {}", own.0, own.1);
+        if width > region_size.0 || height > region_size.1 {
+            let requested = format!("{width} × {height} pixels requested from {} × {}", region_size.0, region_size.1);
             return Err(match version {
-                Version::V3 if !self.enlarged => {
-                    Refused::Bad(format!("{asked}: a size larger than the region needs the '^' prefix"))
+                Version::V3 if !self.upscale => {
+                    Refused::Bad(format!("{requested}: a size larger than the region needs the '^' prefix"))
                 }
-                _ => enlarging(),
+                _ => upscaling_error(),
             });
         }
         let (width, height) = match self.fit {
@@ -112,7 +112,7 @@ impl Size {
         let within = width.saturating_mul(height) <= IIIF_PIXELS_MAX && width.max(height) <= u64::from(IIIF_SIDE_MAX);
         match (u32::try_from(width), u32::try_from(height)) {
             (Ok(width), Ok(height)) if within => Ok((width, height)),
-            _ => bad(format!(
+            _ => bad_request(format!(
                 "an image of {width} × {height} pixels exceeds the limits in info.json ({IIIF_PIXELS_MAX} pixels, \
                  {IIIF_SIDE_MAX} per side): request max or a smaller size"
             )),
@@ -133,7 +133,7 @@ pub(super) fn largest((width, height): (u64, u64)) -> (u64, u64) {
     (side(width), side(height))
 }
 
-fn enlarging() -> Refused {
+fn upscaling_error() -> Refused {
     Refused::NotImplemented("upscaling is not supported".into())
 }
 
@@ -142,7 +142,7 @@ mod tests {
     use super::*;
 
     fn size(version: Version, text: &str, width: u32, height: u32) -> Result<(u32, u32), Refused> {
-        Size::parse(version, text)?.of(version, Rectangle { x: 0, y: 0, width, height })
+        SizeParameter::parse(version, text)?.of(version, Rectangle { x: 0, y: 0, width, height })
     }
 
     /// The first cases are the specification's examples for a 300 × 200 image.
@@ -180,8 +180,8 @@ mod tests {
     fn upscaling_is_rejected_as_each_version_specifies() {
         for text in ["301,", ",201", "pct:101", "300,201", "!301,201", "!600,400"] {
             assert!(matches!(size(Version::V3, text, 300, 200), Err(Refused::Bad(_))), "{text}");
-            let enlarged = size(Version::V3, &format!("^{text}"), 300, 200);
-            assert!(matches!(enlarged, Err(Refused::NotImplemented(_))), "^{text}: {enlarged:?}");
+            let upscale = size(Version::V3, &format!("^{text}"), 300, 200);
+            assert!(matches!(upscale, Err(Refused::NotImplemented(_))), "^{text}: {upscale:?}");
         }
         assert!(matches!(size(Version::V3, "^max", 300, 200), Err(Refused::NotImplemented(_))));
         for text in ["301,", ",201", "pct:100.5", "300,201"] {

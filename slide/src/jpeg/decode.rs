@@ -1,7 +1,7 @@
 //! Decodes a complete JPEG, in full or cropped and downscaled.
 
-use super::{Frame, baseline, header::damaged, refuse};
-use crate::{Rgb, error::Result, grid::Part};
+use super::{FrameHeader, baseline, header::damaged, unsupported_variant};
+use crate::{Rgb, error::Result, grid::TilePart};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use zune_jpeg::{
     JpegDecoder,
@@ -15,13 +15,13 @@ pub(crate) const SCANS_MAX: usize = 32;
 
 /// Decodes `jpeg` to RGB. `frame` comes from [`assemble`](super::assemble). A truncated JPEG is an error, because
 /// missing data must not appear as grey tissue.
-pub(crate) fn decode(jpeg: &[u8], frame: &Frame) -> Result<Vec<u8>> {
+pub(crate) fn decode(jpeg: &[u8], frame: &FrameHeader) -> Result<Vec<u8>> {
     check(jpeg, frame)?;
     let (width, height) = (u32::from(frame.width), u32::from(frame.height));
-    let mut picture = Rgb::white(width, height);
-    match baseline::draw(jpeg, Part { x: 0, y: 0, width, height, shrink: 0 }, false, &mut picture, (0, 0))? {
-        true => Ok(picture.data),
-        false => foreign(jpeg, frame),
+    let mut image = Rgb::white(width, height);
+    match baseline::draw(jpeg, TilePart { x: 0, y: 0, width, height, shrink: 0 }, false, &mut image, (0, 0))? {
+        true => Ok(image.data),
+        false => decode_fallback(jpeg, frame),
     }
 }
 
@@ -31,38 +31,38 @@ pub(crate) fn decode(jpeg: &[u8], frame: &Frame) -> Result<Vec<u8>> {
 /// clamping, and slightly more with subsampled chroma, which is averaged without upsampling.
 pub(crate) fn draw(
     jpeg: &[u8],
-    frame: &Frame,
+    frame: &FrameHeader,
     inverted: bool,
-    part: Part,
-    picture: &mut Rgb,
+    part: TilePart,
+    image: &mut Rgb,
     at: (u32, u32),
 ) -> Result<()> {
     check(jpeg, frame)?;
-    if !baseline::draw(jpeg, part, inverted, picture, at)? {
-        let mut data = foreign(jpeg, frame)?;
+    if !baseline::draw(jpeg, part, inverted, image, at)? {
+        let mut data = decode_fallback(jpeg, frame)?;
         if inverted {
             data.iter_mut().for_each(|sample| *sample = 255 - *sample);
         }
         let whole = Rgb { width: u32::from(frame.width), height: u32::from(frame.height), data };
-        part.draw(&whole, picture, at);
+        part.draw(&whole, image, at);
     }
     Ok(())
 }
 
 /// Decodes the whole image downscaled by `1 << shrink`, averaging before colour conversion. Returns `None` if the
 /// factor does not divide the dimensions or [`baseline`] does not support the JPEG.
-pub(crate) fn shrunk(jpeg: &[u8], frame: &Frame, shrink: u32) -> Result<Option<Rgb>> {
+pub(crate) fn decode_downscaled(jpeg: &[u8], frame: &FrameHeader, shrink: u32) -> Result<Option<Rgb>> {
     check(jpeg, frame)?;
     let (width, height) = (u32::from(frame.width) >> shrink, u32::from(frame.height) >> shrink);
-    let mut picture = Rgb::white(width, height);
-    let drawn = baseline::draw(jpeg, Part { x: 0, y: 0, width, height, shrink }, false, &mut picture, (0, 0))?;
-    Ok(drawn.then_some(picture))
+    let mut image = Rgb::white(width, height);
+    let drawn = baseline::draw(jpeg, TilePart { x: 0, y: 0, width, height, shrink }, false, &mut image, (0, 0))?;
+    Ok(drawn.then_some(image))
 }
 
 /// Rejects unsupported variants and dimensions that are impossible for the data length.
-pub(crate) fn check(jpeg: &[u8], frame: &Frame) -> Result<()> {
-    if let Some(refusal) = refuse(frame) {
-        return Err(refusal);
+pub(crate) fn check(jpeg: &[u8], frame: &FrameHeader) -> Result<()> {
+    if let Some(error) = unsupported_variant(frame) {
+        return Err(error);
     }
     let (width, height) = (usize::from(frame.width), usize::from(frame.height));
     if width * height > jpeg.len() * PIXELS_PER_BYTE_MAX {
@@ -73,8 +73,8 @@ pub(crate) fn check(jpeg: &[u8], frame: &Frame) -> Result<()> {
 
 /// Uses zune-jpeg for JPEGs that [`baseline`] does not support: progressive, unusual sampling or several scans. Checks
 /// for truncation first, because zune-jpeg fills missing data with grey.
-pub(super) fn foreign(jpeg: &[u8], frame: &Frame) -> Result<Vec<u8>> {
-    baseline::check_whole(jpeg)?;
+pub(super) fn decode_fallback(jpeg: &[u8], frame: &FrameHeader) -> Result<Vec<u8>> {
+    baseline::check_complete(jpeg)?;
     let (width, height) = (usize::from(frame.width), usize::from(frame.height));
     let options = DecoderOptions::default()
         .set_max_width(width)

@@ -7,7 +7,7 @@ const EOI: u8 = 0xd9;
 const SOS: u8 = 0xda;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Frame {
+pub(crate) struct FrameHeader {
     /// The marker's second byte, 0xc0 for baseline.
     pub(crate) marker: u8,
     /// Bits per sample.
@@ -22,24 +22,24 @@ pub(crate) struct Frame {
     pub(crate) subsampled: bool,
 }
 
-impl Frame {
+impl FrameHeader {
     /// Returns true for sequential, Huffman-coded 8-bit JPEG, which all browsers display.
-    pub(crate) fn is_plain(&self) -> bool {
+    pub(crate) fn is_browser_compatible(&self) -> bool {
         matches!(self.marker, 0xc0 | 0xc1) && self.precision == 8 && matches!(self.components, 1 | 3)
     }
 }
 
 /// The markers before the first scan. A tables-only stream ends with EOI and has no frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct Header {
-    pub(crate) frame: Option<Frame>,
+pub(crate) struct JpegHeader {
+    pub(crate) frame: Option<FrameHeader>,
     /// Whether there is a JFIF marker, which implies YCbCr or grey.
     pub(crate) jfif: bool,
     /// The colour transform in Adobe's marker: 0 none, 1 YCbCr, 2 YCCK.
     pub(crate) adobe: Option<u8>,
 }
 
-impl Header {
+impl JpegHeader {
     /// Parses the markers of a JPEG or a tables-only stream.
     pub(crate) fn parse(bytes: &[u8]) -> Result<Self> {
         let mut header = Self::default();
@@ -56,7 +56,7 @@ impl Header {
             }
             let len = after.first_chunk().map_or(0, |len| usize::from(u16::from_be_bytes(*len)));
             let segment = after.get(2..len).ok_or_else(|| damaged("it ends inside a marker"))?;
-            header.take(marker, segment)?;
+            header.read_segment(marker, segment)?;
             if marker == SOS {
                 return Ok(header);
             }
@@ -64,7 +64,7 @@ impl Header {
         }
     }
 
-    fn take(&mut self, marker: u8, segment: &[u8]) -> Result<()> {
+    fn read_segment(&mut self, marker: u8, segment: &[u8]) -> Result<()> {
         match marker {
             // DHT, JPG and DAC are inside the SOF marker range.
             0xc4 | 0xc8 | 0xcc => {}
@@ -88,7 +88,7 @@ fn next_marker(bytes: &[u8]) -> Result<(u8, &[u8])> {
     }
 }
 
-fn frame(marker: u8, segment: &[u8]) -> Result<Frame> {
+fn frame(marker: u8, segment: &[u8]) -> Result<FrameHeader> {
     let short = || damaged("its frame header is too short");
     let &[precision, h1, h0, w1, w0, components] = segment.first_chunk().ok_or_else(short)?;
     let listed = segment.get(6..6 + 3 * usize::from(components)).ok_or_else(short)?;
@@ -96,7 +96,7 @@ fn frame(marker: u8, segment: &[u8]) -> Result<Frame> {
     for (id, component) in ids.iter_mut().zip(listed.chunks_exact(3)) {
         *id = component[0];
     }
-    Ok(Frame {
+    Ok(FrameHeader {
         marker,
         precision,
         width: u16::from_be_bytes([w1, w0]),
@@ -126,28 +126,28 @@ mod tests {
 
     #[test]
     fn the_frame_and_colour_markers_are_parsed() {
-        let header = Header::parse(&joined(&[ADOBE, JFIF, &[0xff, 0xff], SOF0, SOS_SEGMENT, &[1, 2, 3]])).unwrap();
+        let header = JpegHeader::parse(&joined(&[ADOBE, JFIF, &[0xff, 0xff], SOF0, SOS_SEGMENT, &[1, 2, 3]])).unwrap();
         let frame = header.frame.unwrap();
         assert_eq!((frame.width, frame.height, frame.components, frame.precision), (260, 240, 3, 8));
-        assert_eq!((frame.ids, frame.subsampled, frame.is_plain()), ([0, 1, 2], true, true));
+        assert_eq!((frame.ids, frame.subsampled, frame.is_browser_compatible()), ([0, 1, 2], true, true));
         assert_eq!((header.jfif, header.adobe), (true, Some(1)));
     }
 
     #[test]
     fn tables_alone_have_no_frame() {
         let dri = [0xff, 0xdd, 0, 4, 0, 1];
-        assert_eq!(Header::parse(&joined(&[&dri, &[0xff, 0xd9]])).unwrap(), Header::default());
+        assert_eq!(JpegHeader::parse(&joined(&[&dri, &[0xff, 0xd9]])).unwrap(), JpegHeader::default());
     }
 
     #[test]
     fn a_truncated_or_corrupt_header_is_an_error() {
         let whole = joined(&[ADOBE, SOF0, SOS_SEGMENT]);
         for len in 0..whole.len() {
-            assert!(Header::parse(&whole[..len]).is_err(), "{len}");
+            assert!(JpegHeader::parse(&whole[..len]).is_err(), "{len}");
         }
         let wrong = [joined(&[SOF0, SOF0, SOS_SEGMENT]), joined(&[&[0], SOF0]), joined(&[&[0xff, 0xd8], SOF0])];
         for bytes in wrong {
-            assert!(Header::parse(&bytes).is_err(), "{bytes:?}");
+            assert!(JpegHeader::parse(&bytes).is_err(), "{bytes:?}");
         }
     }
 }

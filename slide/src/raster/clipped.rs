@@ -1,15 +1,15 @@
 //! Clips an image to less than its tagged size. Some writers include the padding of the edge tiles in that size.
 
-use super::{Raster, Tiles};
+use super::{Raster, TileSource};
 use crate::{
     Compression, ReadAt, Rgb,
     error::Result,
-    grid::{Grid, Part},
+    grid::{Grid, TilePart},
 };
 
 #[derive(Debug)]
 struct Clipped {
-    of: Raster,
+    inner: Raster,
 }
 
 impl Raster {
@@ -20,25 +20,25 @@ impl Raster {
         if (width, height) == (grid.width, grid.height) {
             return self;
         }
-        Self::new(Grid::new(width, height, grid.tile_width, grid.tile_height), Clipped { of: self })
+        Self::new(Grid::new(width, height, grid.tile_width, grid.tile_height), Clipped { inner: self })
     }
 }
 
-impl Tiles for Clipped {
+impl TileSource for Clipped {
     fn compression(&self) -> Compression {
-        self.of.compression()
+        self.inner.compression()
     }
 
     fn is_native(&self) -> bool {
-        self.of.is_native()
+        self.inner.is_native()
     }
 
     fn native(&self, _grid: &Grid, source: &dyn ReadAt, column: u32, row: u32, out: &mut Vec<u8>) -> Result<bool> {
-        self.of.native(source, column, row, out)
+        self.inner.native(source, column, row, out)
     }
 
     fn pixels(&self, _grid: &Grid, source: &dyn ReadAt, column: u32, row: u32) -> Result<Option<Rgb>> {
-        self.of.pixels(source, column, row)
+        self.inner.pixels(source, column, row)
     }
 
     fn draw(
@@ -46,10 +46,10 @@ impl Tiles for Clipped {
         _grid: &Grid,
         source: &dyn ReadAt,
         tile: (u32, u32),
-        part: Part,
-        picture: &mut Rgb,
+        part: TilePart,
+        image: &mut Rgb,
         at: (u32, u32),
     ) -> Result<bool> {
-        self.of.draw(source, tile, part, picture, at)
+        self.inner.draw(source, tile, part, image, at)
     }
 }

@@ -6,39 +6,39 @@
 
 mod blended;
 mod clipped;
-mod cut;
-mod form;
+mod flipped;
+mod format;
 mod halved;
-mod head;
+mod jpeg_prefix;
 mod mosaic;
-mod old;
-mod picture;
+mod old_jpeg;
 mod planes;
 mod restart;
+mod retiled;
+mod standalone;
 mod stored;
-mod turned;
 
-pub(crate) use cut::Pieces;
 pub(crate) use halved::{Halved, JpegPieces};
-pub(crate) use head::Head;
-pub(crate) use mosaic::Area;
-pub(crate) use picture::{Coding, Picture};
-pub(crate) use restart::Restarts;
+pub(crate) use jpeg_prefix::JpegPrefix;
+pub(crate) use mosaic::MosaicArea;
+pub(crate) use restart::RestartIndex;
+pub(crate) use retiled::PieceSource;
+pub(crate) use standalone::{StandaloneFormat, StandaloneImage};
 
 use crate::{
     Compression, ReadAt, Rgb, SlideError,
     error::Result,
-    grid::{Grid, Part},
+    grid::{Grid, TilePart},
     limits::REGION_PIXELS_MAX,
     resample::BoxMean,
     tiff::{Directory, Tiff, tags},
 };
+use flipped::FlippedTiles;
 use std::{fmt, ops::Range};
-use stored::Stored;
-use turned::Turned;
+use stored::StoredTiles;
 
 /// Supplies the tiles of an image. Callers guarantee that columns and rows are inside the grid.
-pub(crate) trait Tiles: fmt::Debug + Send + Sync {
+pub(crate) trait TileSource: fmt::Debug + Send + Sync {
     fn compression(&self) -> Compression;
 
     /// Returns true if tiles can be served as JPEG without decoding.
@@ -69,12 +69,12 @@ pub(crate) trait Tiles: fmt::Debug + Send + Sync {
         grid: &Grid,
         source: &dyn ReadAt,
         (column, row): (u32, u32),
-        part: Part,
-        picture: &mut Rgb,
+        part: TilePart,
+        image: &mut Rgb,
         at: (u32, u32),
     ) -> Result<bool> {
         let Some(tile) = self.pixels(grid, source, column, row)? else { return Ok(false) };
-        part.draw(&tile, picture, at);
+        part.draw(&tile, image, at);
         Ok(true)
     }
 }
@@ -85,11 +85,11 @@ pub(crate) struct Raster {
     pub(crate) grid: Grid,
     /// Tile size in the file. Differs from the grid's if the image is re-tiled.
     pub(crate) tile: (u32, u32),
-    tiles: Box<dyn Tiles>,
+    tiles: Box<dyn TileSource>,
 }
 
 impl Raster {
-    pub(crate) fn new(grid: Grid, tiles: impl Tiles + 'static) -> Self {
+    pub(crate) fn new(grid: Grid, tiles: impl TileSource + 'static) -> Self {
         Self { grid, tile: (grid.tile_width, grid.tile_height), tiles: Box::new(tiles) }
     }
 
@@ -100,10 +100,10 @@ impl Raster {
 
     /// Reads the image's tags, but not its tile tables or pixels.
     pub(crate) fn read(tiff: &Tiff<'_>, directory: &Directory) -> Result<Self> {
-        let (grid, stored) = Stored::read(tiff, directory)?;
-        Ok(match stored.form.turn(tiff, directory, !Self::is_tiled(directory))? {
+        let (grid, stored) = StoredTiles::read(tiff, directory)?;
+        Ok(match stored.format.flip(tiff, directory, !Self::is_tiled(directory))? {
             None => Self::new(grid, stored),
-            Some(turn) => Self::new(grid, Turned { stored, turn }),
+            Some(flip) => Self::new(grid, FlippedTiles { stored, flip }),
         })
     }
 
@@ -138,13 +138,13 @@ impl Raster {
         &self,
         source: &dyn ReadAt,
         (column, row): (u32, u32),
-        part: Part,
-        picture: &mut Rgb,
+        part: TilePart,
+        image: &mut Rgb,
         at: (u32, u32),
     ) -> Result<bool> {
         self.grid.check(column, row)?;
         let Some(edge) = self.grid.beyond_edge(column, row, part) else {
-            return self.tiles.draw(&self.grid, source, (column, row), part, picture, at);
+            return self.tiles.draw(&self.grid, source, (column, row), part, image, at);
         };
         let mut whole = Rgb::white(edge.width, edge.height);
         if !self.tiles.draw(&self.grid, source, (column, row), edge, &mut whole, (0, 0))? {
@@ -154,7 +154,7 @@ impl Raster {
         let mut mean = BoxMean::new(across.clone(), down.clone(), 1 << part.shrink);
         mean.add(&whole, 0, 0, &across, &down);
         let mean = mean.finish();
-        picture.paste(at, &mean, (0, 0), (part.width, part.height));
+        image.paste(at, &mean, (0, 0), (part.width, part.height));
         Ok(true)
     }
 

@@ -3,11 +3,11 @@
 //! Gaps are white. As in OpenSlide, pieces further right and down are on top, and earlier areas cover later ones.
 //! Positions are rounded to whole pixels, whereas OpenSlide interpolates.
 
-use super::{Raster, Tiles};
+use super::{Raster, TileSource};
 use crate::{
     Compression, ReadAt, Rgb, SlideError,
     error::Result,
-    grid::{Grid, Part},
+    grid::{Grid, TilePart},
     limits::{MOSAIC_PIXELS_MAX, TILE_PIXELS_MAX},
     resample::BoxMean,
 };
@@ -20,7 +20,7 @@ const PIECE_COST: u64 = 1 << 10;
 
 /// A grid of equally sized pieces from one source image, and its position in the mosaic.
 #[derive(Debug)]
-pub(crate) struct Area {
+pub(crate) struct MosaicArea {
     /// Index of the source image.
     pub(crate) image: usize,
     /// Columns and rows of pieces.
@@ -37,12 +37,12 @@ pub(crate) struct Area {
 #[derive(Debug)]
 struct Mosaic {
     images: Vec<Raster>,
-    areas: Vec<Area>,
+    areas: Vec<MosaicArea>,
 }
 
 impl Raster {
     /// Creates a mosaic. The dimensions must be non-zero and `images` must not be empty.
-    pub(crate) fn mosaic(width: u32, height: u32, images: Vec<Self>, areas: Vec<Area>) -> Self {
+    pub(crate) fn mosaic(width: u32, height: u32, images: Vec<Self>, areas: Vec<MosaicArea>) -> Self {
         let grid = Grid::new(width, height, SIDE.min(width), SIDE.min(height));
         Self::new(grid, Mosaic { images, areas })
     }
@@ -50,8 +50,8 @@ impl Raster {
 
 impl Mosaic {
     /// Renders the area `across` × `down` into an image of that size.
-    fn paint(&self, source: &dyn ReadAt, across: &Range<u32>, down: &Range<u32>, picture: &mut Rgb) -> Result<()> {
-        let mut decoder = Decoder { source, left: MOSAIC_PIXELS_MAX, kept: HashMap::new(), kept_pixels: 0 };
+    fn paint(&self, source: &dyn ReadAt, across: &Range<u32>, down: &Range<u32>, output: &mut Rgb) -> Result<()> {
+        let mut decoder = MosaicDecoder { source, budget: MOSAIC_PIXELS_MAX, cache: HashMap::new(), cached_pixels: 0 };
         for area in self.areas.iter().rev() {
             let Some(image) = self.images.get(area.image) else { continue };
             let near = |pixels: &Range<u32>, pieces: &Range<u32>, at: f64, advance: f64, piece: f64| {
@@ -66,7 +66,7 @@ impl Mosaic {
                     let (x, columns) = placed(column, area.at.0, area.advance.0, area.piece.0, image.grid.width);
                     decoder.spend(PIECE_COST)?;
                     let image = (area.image, image);
-                    decoder.copy(image, area.piece, (&columns, &rows), (x, y), (across, down), picture)?;
+                    decoder.copy(image, area.piece, (&columns, &rows), (x, y), (across, down), output)?;
                 }
             }
         }
@@ -81,19 +81,21 @@ fn placed(index: u32, at: f64, advance: f64, piece: f64, side: u32) -> (i64, Ran
 }
 
 /// Decodes source tiles for one output image within a budget. A crafted file can stack a thousand pieces.
-struct Decoder<'s> {
+struct MosaicDecoder<'s> {
     source: &'s dyn ReadAt,
     /// Pixels that may still be decoded.
-    left: u64,
+    budget: u64,
     /// Cache of tiles that contain several small pieces, by image, column and row. `None` marks a missing tile.
-    kept: HashMap<(usize, u32, u32), Option<Rgb>>,
-    kept_pixels: u64,
+    cache: HashMap<(usize, u32, u32), Option<Rgb>>,
+    cached_pixels: u64,
 }
 
-impl Decoder<'_> {
+impl MosaicDecoder<'_> {
     fn spend(&mut self, pixels: u64) -> Result<()> {
-        self.left = self.left.checked_sub(pixels).ok_or_else(|| {
-            SlideError::TooLarge(format!("overlapping areas need more than {MOSAIC_PIXELS_MAX} decoded pixels for one tile"))
+        self.budget = self.budget.checked_sub(pixels).ok_or_else(|| {
+            SlideError::TooLarge(format!(
+                "overlapping areas need more than {MOSAIC_PIXELS_MAX} decoded pixels for one tile"
+            ))
         })?;
         Ok(())
     }
@@ -105,17 +107,17 @@ impl Decoder<'_> {
         piece: (f64, f64),
         from: (&Range<u32>, &Range<u32>),
         at: (i64, i64),
-        seen: (&Range<u32>, &Range<u32>),
-        picture: &mut Rgb,
+        visible: (&Range<u32>, &Range<u32>),
+        output: &mut Rgb,
     ) -> Result<()> {
         // Visible source pixels, and the offset from source to output coordinates.
-        let common = |from: &Range<u32>, at: i64, seen: &Range<u32>| {
+        let common = |from: &Range<u32>, at: i64, visible: &Range<u32>| {
             let shift = at - i64::from(from.start);
-            let clamp = |place: u32| (i64::from(place) - shift).clamp(from.start.into(), from.end.into()) as u32;
-            (clamp(seen.start)..clamp(seen.end), shift - i64::from(seen.start))
+            let clamp = |position: u32| (i64::from(position) - shift).clamp(from.start.into(), from.end.into()) as u32;
+            (clamp(visible.start)..clamp(visible.end), shift - i64::from(visible.start))
         };
-        let (columns, right) = common(from.0, at.0, seen.0);
-        let (rows, below) = common(from.1, at.1, seen.1);
+        let (columns, right) = common(from.0, at.0, visible.0);
+        let (rows, below) = common(from.1, at.1, visible.1);
         if columns.is_empty() || rows.is_empty() {
             return Ok(());
         }
@@ -127,7 +129,7 @@ impl Decoder<'_> {
                 let (left, top) = grid.corner(column, row);
                 let x = columns.start.max(left)..columns.end.min(left.saturating_add(grid.tile_width));
                 let y = rows.start.max(top)..rows.end.min(top.saturating_add(grid.tile_height));
-                let part = Part {
+                let part = TilePart {
                     x: x.start - left,
                     y: y.start - top,
                     width: x.end - x.start,
@@ -138,9 +140,9 @@ impl Decoder<'_> {
                 // Missing tiles stay white.
                 if !small {
                     self.spend(u64::from(grid.tile_width) * u64::from(grid.tile_height))?;
-                    image.draw(self.source, (column, row), part, picture, into)?;
-                } else if let Some(tile) = self.whole((index, image), column, row)? {
-                    part.draw(tile, picture, into);
+                    image.draw(self.source, (column, row), part, output, into)?;
+                } else if let Some(tile) = self.cached_tile((index, image), column, row)? {
+                    part.draw(tile, output, into);
                 }
             }
         }
@@ -148,30 +150,30 @@ impl Decoder<'_> {
     }
 
     /// Returns a whole tile, decoding it on first use.
-    fn whole(&mut self, (index, image): (usize, &Raster), column: u32, row: u32) -> Result<Option<&Rgb>> {
+    fn cached_tile(&mut self, (index, image): (usize, &Raster), column: u32, row: u32) -> Result<Option<&Rgb>> {
         let key = (index, column, row);
-        if !self.kept.contains_key(&key) {
+        if !self.cache.contains_key(&key) {
             let pixels = u64::from(image.grid.tile_width) * u64::from(image.grid.tile_height);
             self.spend(pixels)?;
-            self.kept_pixels += pixels;
-            if self.kept_pixels > TILE_PIXELS_MAX {
-                self.kept.clear();
-                self.kept_pixels = pixels;
+            self.cached_pixels += pixels;
+            if self.cached_pixels > TILE_PIXELS_MAX {
+                self.cache.clear();
+                self.cached_pixels = pixels;
             }
-            self.kept.insert(key, image.pixels(self.source, column, row)?);
+            self.cache.insert(key, image.pixels(self.source, column, row)?);
         }
-        Ok(self.kept.get(&key).and_then(Option::as_ref))
+        Ok(self.cache.get(&key).and_then(Option::as_ref))
     }
 }
 
-impl Tiles for Mosaic {
+impl TileSource for Mosaic {
     fn compression(&self) -> Compression {
         self.images.first().map_or(Compression::None, Raster::compression)
     }
 
     fn pixels(&self, grid: &Grid, source: &dyn ReadAt, column: u32, row: u32) -> Result<Option<Rgb>> {
         let mut tile = Rgb::white(grid.tile_width, grid.tile_height);
-        Ok(self.draw(grid, source, (column, row), Part::whole(grid), &mut tile, (0, 0))?.then_some(tile))
+        Ok(self.draw(grid, source, (column, row), TilePart::whole(grid), &mut tile, (0, 0))?.then_some(tile))
     }
 
     fn draw(
@@ -179,19 +181,19 @@ impl Tiles for Mosaic {
         grid: &Grid,
         source: &dyn ReadAt,
         tile: (u32, u32),
-        part: Part,
-        picture: &mut Rgb,
+        part: TilePart,
+        output: &mut Rgb,
         at: (u32, u32),
     ) -> Result<bool> {
         let (across, down) = grid.covered(tile, part);
-        let mut seen = Rgb::white(across.len() as u32, down.len() as u32);
-        self.paint(source, &across, &down, &mut seen)?;
+        let mut visible = Rgb::white(across.len() as u32, down.len() as u32);
+        self.paint(source, &across, &down, &mut visible)?;
         if part.shrink > 0 {
             let mut mean = BoxMean::new(across.clone(), down.clone(), 1 << part.shrink);
-            mean.add(&seen, across.start, down.start, &across, &down);
-            seen = mean.finish();
+            mean.add(&visible, across.start, down.start, &across, &down);
+            visible = mean.finish();
         }
-        picture.paste(at, &seen, (0, 0), (part.width, part.height));
+        output.paste(at, &visible, (0, 0), (part.width, part.height));
         Ok(true)
     }
 }

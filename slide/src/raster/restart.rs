@@ -5,14 +5,14 @@
 //! file's offset table, and each entry is verified against the data. If the table is missing or wrong, the JPEG is
 //! scanned for markers.
 
-use super::{Head, JpegPieces, cut::Pieces};
+use super::{JpegPieces, JpegPrefix, retiled::PieceSource};
 use crate::{
     Compression, ReadAt, Rgb, SlideError,
     error::Result,
     grid::Grid,
     jpeg,
     limits::{RESTART_SCAN_LEN_MAX, TILE_PIXELS_MAX},
-    tiff::Table,
+    tiff::TagTable,
 };
 use std::{
     ops::Range,
@@ -24,67 +24,67 @@ const PIECE_HEIGHT: u32 = 512;
 /// Maximum pixels in a piece of several intervals.
 const PIECE_PIXELS: u32 = 2 << 20;
 /// A marker scan records the offset of every n-th interval.
-const MARKED: u64 = 256;
+const CHECKPOINT_STEP: u64 = 256;
 
 #[derive(Debug)]
-pub(crate) struct Restarts {
-    head: Head,
+pub(crate) struct RestartIndex {
+    prefix: JpegPrefix,
     /// The image size, with one grid tile per piece.
     grid: Grid,
-    deep: u32,
+    intervals_per_piece: u32,
     /// Number of interval columns and rows.
     across: u32,
     down: u32,
     /// Byte range of the JPEG in the file.
     bytes: Range<u64>,
     /// Interval offsets from the start of the JPEG: the low and the high 32 bits.
-    starts: Option<(Table, Option<Table>)>,
+    starts: Option<(TagTable, Option<TagTable>)>,
     /// File offset of every [`CHECKPOINT_STEP`]th interval, once the JPEG has been scanned.
-    marks: Mutex<Option<Arc<[u64]>>>,
+    checkpoints: Mutex<Option<Arc<[u64]>>>,
 }
 
-impl Restarts {
+impl RestartIndex {
     /// Indexes the JPEG at `bytes`. `width` and `height` are passed because they may not fit in its header. `starts` is
     /// untrusted. Returns `None` if restart intervals do not divide the MCU rows.
     pub(crate) fn new(
-        head: Head,
+        prefix: JpegPrefix,
         (width, height): (u32, u32),
         bytes: Range<u64>,
-        starts: Option<(Table, Option<Table>)>,
+        starts: Option<(TagTable, Option<TagTable>)>,
     ) -> Option<Self> {
-        let mcus = width.div_ceil(head.mcu.0);
-        let fits = head.plain && head.interval > 0 && mcus.checked_rem(head.interval) == Some(0);
-        let (interval_width, interval_height) = (head.interval.saturating_mul(head.mcu.0), head.mcu.1);
+        let mcus = width.div_ceil(prefix.mcu.0);
+        let fits = prefix.single_scan && prefix.interval > 0 && mcus.checked_rem(prefix.interval) == Some(0);
+        let (interval_width, interval_height) = (prefix.interval.saturating_mul(prefix.mcu.0), prefix.mcu.1);
         // The width of a piece must fit in a JPEG header.
         if !fits || interval_width > 0xffff || u64::from(interval_width * interval_height) > TILE_PIXELS_MAX {
             return None;
         }
-        let most = PIECE_PIXELS / (interval_width * interval_height);
-        let deep = (PIECE_HEIGHT / interval_height).min(most).max(1);
-        let grid = Grid::new(width, height, interval_width, interval_height * deep);
+        let max_intervals = PIECE_PIXELS / (interval_width * interval_height);
+        let intervals_per_piece = (PIECE_HEIGHT / interval_height).min(max_intervals).max(1);
+        let grid = Grid::new(width, height, interval_width, interval_height * intervals_per_piece);
         let (across, down) = (grid.columns, height.div_ceil(interval_height));
         let count = u64::from(across) * u64::from(down);
-        let usable = |table: &Table| table.count == count;
+        let usable = |table: &TagTable| table.count == count;
         let starts = starts.filter(|(low, high)| usable(low) && high.as_ref().is_none_or(usable));
-        Some(Self { head, grid, deep, across, down, bytes, starts, marks: Mutex::default() })
+        Some(Self { prefix, grid, intervals_per_piece, across, down, bytes, starts, checkpoints: Mutex::default() })
     }
 
     /// Returns an interval's entropy-coded data without the trailing marker.
     fn interval(&self, source: &dyn ReadAt, index: u64, len_max: u64) -> Result<Vec<u8>> {
-        if let Some(found) = self.listed(source, index)?
+        if let Some(found) = self.locate_in_table(source, index)?
             && let Some(codes) = self.codes(source, index, found, len_max)?
         {
             return Ok(codes);
         }
-        let found = self.found(source, index)?;
+        let found = self.locate_by_scan(source, index)?;
         let codes = self.codes(source, index, found, len_max)?;
         codes.ok_or_else(|| damaged(&format!("restart interval {index} is empty, too long or invalid")))
     }
 
     /// Locates an interval through the offset table. Returns `None` if the entry is out of range.
-    fn listed(&self, source: &dyn ReadAt, index: u64) -> Result<Option<Range<u64>>> {
+    fn locate_in_table(&self, source: &dyn ReadAt, index: u64) -> Result<Option<Range<u64>>> {
         let Some((low, high)) = &self.starts else { return Ok(None) };
-        let first = self.bytes.start + self.head.len();
+        let first = self.bytes.start + self.prefix.len();
         let start = |index: u64| -> Result<Option<u64>> {
             let upper = high.as_ref().map_or(Ok(0), |high| high.get(source, index))?;
             let start = low.get(source, index)? | (upper << 32);
@@ -100,15 +100,15 @@ impl Restarts {
     }
 
     /// Locates an interval by scanning from the preceding checkpoint.
-    fn found(&self, source: &dyn ReadAt, index: u64) -> Result<Range<u64>> {
+    fn locate_by_scan(&self, source: &dyn ReadAt, index: u64) -> Result<Range<u64>> {
         let missing = || damaged(&format!("restart interval {index} is not in the file"));
-        let marks = self.marks(source)?;
-        let mark = *marks.get((index / MARKED) as usize).ok_or_else(missing)?;
-        let mut markers = Markers::new(source, mark..self.bytes.end);
-        let (mut start, mut left) = (mark, index % MARKED);
+        let checkpoints = self.checkpoints(source)?;
+        let checkpoint = *checkpoints.get((index / CHECKPOINT_STEP) as usize).ok_or_else(missing)?;
+        let mut markers = MarkerScanner::new(source, checkpoint..self.bytes.end);
+        let (mut start, mut left) = (checkpoint, index % CHECKPOINT_STEP);
         while left > 0 {
             let (marker, after) = markers.next()?.ok_or_else(missing)?;
-            if marker != restart(index - left) {
+            if marker != restart_marker(index - left) {
                 return Err(damaged("its restart markers are out of order"));
             }
             (start, left) = (after, left - 1);
@@ -117,30 +117,28 @@ impl Restarts {
     }
 
     /// Returns the checkpoints, scanning the whole JPEG on first use.
-    fn marks(&self, source: &dyn ReadAt) -> Result<Arc<[u64]>> {
-        let mut marks = self.marks.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(marks) = marks.as_ref() {
-            return Ok(marks.clone());
+    fn checkpoints(&self, source: &dyn ReadAt) -> Result<Arc<[u64]>> {
+        let mut checkpoints = self.checkpoints.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(checkpoints) = checkpoints.as_ref() {
+            return Ok(checkpoints.clone());
         }
-        let first = self.bytes.start + self.head.len();
+        let first = self.bytes.start + self.prefix.len();
         if self.bytes.end - first > RESTART_SCAN_LEN_MAX {
-            return Err(damaged(
-                "its table of restart markers is missing or wrong, and it is too long to scan",
-            ));
+            return Err(damaged("its table of restart markers is missing or wrong, and it is too long to scan"));
         }
         let mut found = vec![first];
-        let mut markers = Markers::new(source, first..self.bytes.end);
+        let mut markers = MarkerScanner::new(source, first..self.bytes.end);
         for index in 1..u64::from(self.across) * u64::from(self.down) {
             match markers.next()? {
-                Some((marker, after)) if marker == restart(index - 1) => {
-                    if index.is_multiple_of(MARKED) {
+                Some((marker, after)) if marker == restart_marker(index - 1) => {
+                    if index.is_multiple_of(CHECKPOINT_STEP) {
                         found.push(after);
                     }
                 }
                 _ => break,
             }
         }
-        Ok(marks.insert(found.into()).clone())
+        Ok(checkpoints.insert(found.into()).clone())
     }
 
     /// Reads an interval. Returns `None` unless it has the expected markers before and after it, and none inside.
@@ -151,25 +149,25 @@ impl Restarts {
         let mut bytes = vec![0; (found.end - found.start) as usize + 2];
         source.read_exact_at(&mut bytes, found.start - 2)?;
         let mut codes = bytes.split_off(2);
-        if index > 0 && bytes != [0xff, restart(index - 1)] {
+        if index > 0 && bytes != [0xff, restart_marker(index - 1)] {
             return Ok(None);
         }
         let last = index + 1 == u64::from(self.across) * u64::from(self.down);
         let marker = codes.windows(2).position(|pair| pair[0] == 0xff && pair[1] != 0);
-        let right = match marker {
+        let valid = match marker {
             // The last interval is followed by EOI or fill bytes.
             Some(at) if last => codes[at + 1] == 0xd9 || codes[at + 1] == 0xff,
-            Some(at) => at + 2 == codes.len() && codes[at + 1] == restart(index),
+            Some(at) => at + 2 == codes.len() && codes[at + 1] == restart_marker(index),
             None => false,
         };
-        Ok(marker.filter(|&at| right && at > 0).map(|at| {
+        Ok(marker.filter(|&at| valid && at > 0).map(|at| {
             codes.truncate(at);
             codes
         }))
     }
 }
 
-impl Pieces for Restarts {
+impl PieceSource for RestartIndex {
     fn compression(&self) -> Compression {
         Compression::Jpeg
     }
@@ -180,7 +178,7 @@ impl Pieces for Restarts {
 
     /// Returns the size of one interval.
     fn tile(&self) -> (u32, u32) {
-        (self.grid.tile_width, self.head.mcu.1)
+        (self.grid.tile_width, self.prefix.mcu.1)
     }
 
     fn decode(&self, source: &dyn ReadAt, column: u32, row: u32) -> Result<Rgb> {
@@ -189,47 +187,47 @@ impl Pieces for Restarts {
     }
 }
 
-impl JpegPieces for Restarts {
-    fn jpeg(&self, source: &dyn ReadAt, column: u32, row: u32) -> Result<(Vec<u8>, jpeg::Frame)> {
+impl JpegPieces for RestartIndex {
+    fn jpeg(&self, source: &dyn ReadAt, column: u32, row: u32) -> Result<(Vec<u8>, jpeg::FrameHeader)> {
         let (x, y) = self.grid.corner(column, row);
         let width = self.grid.tile_width.min(self.grid.width - x);
         let height = self.grid.tile_height.min(self.grid.height - y);
-        let mut whole = self.head.sized(width as u16, height as u16);
+        let mut whole = self.prefix.with_size(width as u16, height as u16);
         // No interval takes more than twice the bytes of its samples.
-        let len_max = u64::from(self.grid.tile_width * self.head.mcu.1) * 6 + (4 << 10);
-        let first = row * self.deep;
-        let rows = first..(first + self.deep).min(self.down);
+        let len_max = u64::from(self.grid.tile_width * self.prefix.mcu.1) * 6 + (4 << 10);
+        let first = row * self.intervals_per_piece;
+        let rows = first..(first + self.intervals_per_piece).min(self.down);
         for (number, interval_row) in rows.clone().enumerate() {
             let index = u64::from(interval_row) * u64::from(self.across) + u64::from(column);
             whole.extend(self.interval(source, index, len_max)?);
             // Renumber the markers from the start of the piece.
             let last = number + 1 == rows.len();
-            whole.extend([0xff, if last { 0xd9 } else { restart(number as u64) }]);
+            whole.extend([0xff, if last { 0xd9 } else { restart_marker(number as u64) }]);
         }
         let mut assembled = Vec::new();
         let copy = |bytes: &mut [u8]| {
             bytes.copy_from_slice(&whole);
             Ok(())
         };
-        let frame = jpeg::assemble(None, jpeg::Tagged::YCbCr, whole.len(), copy, &mut assembled)?;
+        let frame = jpeg::assemble(None, jpeg::TaggedColor::YCbCr, whole.len(), copy, &mut assembled)?;
         Ok((assembled, frame))
     }
 }
 
 /// Returns the marker that follows an interval.
-fn restart(index: u64) -> u8 {
+fn restart_marker(index: u64) -> u8 {
     0xd0 + (index % 8) as u8
 }
 
 /// Buffered scanner for the markers in a byte range.
-struct Markers<'a> {
+struct MarkerScanner<'a> {
     source: &'a dyn ReadAt,
     rest: Range<u64>,
     read: Vec<u8>,
     at: usize,
 }
 
-impl<'a> Markers<'a> {
+impl<'a> MarkerScanner<'a> {
     fn new(source: &'a dyn ReadAt, rest: Range<u64>) -> Self {
         Self { source, rest, read: Vec::new(), at: 0 }
     }

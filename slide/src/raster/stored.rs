@@ -1,16 +1,16 @@
 //! Locates and decodes the tiles listed in a TIFF directory. Strips are treated as tiles as wide as the image.
 
 use super::{
-    Raster, Tiles,
-    form::{Form, unsupported},
+    Raster, TileSource,
+    format::{TileFormat, unsupported},
 };
 use crate::{
     Compression, ReadAt, Rgb, SlideError,
     error::Result,
-    grid::{Grid, Part},
+    grid::{Grid, TilePart},
     jpeg,
     limits::{NATIVE_LEN_MAX, TILE_PIXELS_MAX},
-    tiff::{Directory, Table, Tiff, tags},
+    tiff::{Directory, TagTable, Tiff, tags},
 };
 use std::{cell::Cell, ops::Range};
 
@@ -24,12 +24,12 @@ thread_local! {
 
 /// The tile tables and format of an image.
 #[derive(Debug)]
-pub(super) struct Stored {
+pub(super) struct StoredTiles {
     striped: bool,
-    offsets: Table,
+    offsets: TagTable,
     /// Some old writers omit this table for uncompressed data.
-    lengths: Option<Table>,
-    pub(super) form: Form,
+    lengths: Option<TagTable>,
+    pub(super) format: TileFormat,
 }
 
 /// The byte range of a tile.
@@ -39,7 +39,7 @@ pub(super) struct Extent {
     pub(super) len: usize,
 }
 
-impl Stored {
+impl StoredTiles {
     /// Reads the image's tags, but not its tile tables or pixels.
     pub(super) fn read(tiff: &Tiff<'_>, directory: &Directory) -> Result<(Grid, Self)> {
         let side = |tag, default: Option<u32>| match tiff.uint(directory, tag)? {
@@ -61,15 +61,15 @@ impl Stored {
                 if striped { "strips" } else { "tiles" }
             )));
         }
-        let form = Form::read(tiff, directory, tile_width)?;
+        let format = TileFormat::read(tiff, directory, tile_width)?;
         let grid = Grid::new(width, height, tile_width, tile_height);
-        let count = (u64::from(grid.columns) * u64::from(grid.rows)).saturating_mul(form.planes() as u64);
+        let count = (u64::from(grid.columns) * u64::from(grid.rows)).saturating_mul(format.planes() as u64);
         let table = |tile_tag, strip_tag| match tiff.table(directory, if striped { strip_tag } else { tile_tag })? {
             // Like libtiff, accept tile tables stored in the strip tags.
             None if !striped => tiff.table(directory, strip_tag),
             found => Ok(found),
         };
-        let enough = |table: Table| {
+        let enough = |table: TagTable| {
             (table.count >= count).then_some(table).ok_or_else(|| {
                 SlideError::Damaged(format!("an image of {count} tiles has only {} table entries", table.count))
             })
@@ -77,20 +77,20 @@ impl Stored {
         let offsets = table(tags::TILE_OFFSETS, tags::STRIP_OFFSETS)?
             .ok_or_else(|| SlideError::NotASlide("an image has neither tiles nor strips".into()))?;
         let lengths = table(tags::TILE_BYTE_COUNTS, tags::STRIP_BYTE_COUNTS)?;
-        if lengths.is_none() && form.compression() != Compression::None {
+        if lengths.is_none() && format.compression() != Compression::None {
             return Err(SlideError::Damaged("an image's tiles have no lengths".into()));
         }
         let (offsets, lengths) = (enough(offsets)?, lengths.map(enough).transpose()?);
-        Ok((grid, Self { striped, offsets, lengths, form }))
+        Ok((grid, Self { striped, offsets, lengths, format }))
     }
 
-    fn assembled(&self, source: &dyn ReadAt, extent: Extent, out: &mut Vec<u8>) -> Result<jpeg::Frame> {
-        let Form::Jpeg { tables, tagged, .. } = &self.form else {
+    fn assembled(&self, source: &dyn ReadAt, extent: Extent, out: &mut Vec<u8>) -> Result<jpeg::FrameHeader> {
+        let TileFormat::Jpeg { tables, tagged, .. } = &self.format else {
             return Err(SlideError::Damaged("a tile is not a JPEG".into()));
         };
         let read = |tile: &mut [u8]| Ok(source.read_exact_at(tile, extent.offset)?);
         let frame = jpeg::assemble(tables.as_ref(), *tagged, extent.len, read, out)?;
-        if (frame.components == 1) != (*tagged == jpeg::Tagged::Grey) {
+        if (frame.components == 1) != (*tagged == jpeg::TaggedColor::Grey) {
             return Err(SlideError::Damaged(format!("a tile's JPEG has {} components", frame.components)));
         }
         Ok(frame)
@@ -103,7 +103,7 @@ impl Stored {
         source: &dyn ReadAt,
         extent: Extent,
         row: u32,
-        take: impl FnOnce(&[u8], &jpeg::Frame) -> Result<T>,
+        take: impl FnOnce(&[u8], &jpeg::FrameHeader) -> Result<T>,
     ) -> Result<T> {
         let mut jpeg = JPEG.take();
         jpeg.clear();
@@ -138,15 +138,15 @@ impl Stored {
     ) -> Result<Option<Extent>> {
         let index = plane as u64 * u64::from(grid.columns) * u64::from(grid.rows) + grid.index(column, row);
         let offset = self.offsets.get(source, index)?;
-        let raw_len = self.form.raw_len(grid.tile_width, self.height_of(grid, row));
+        let raw_len = self.format.raw_len(grid.tile_width, self.height_of(grid, row));
         let len = self.lengths.map_or(Ok(raw_len), |lengths| lengths.get(source, index))?;
         if offset == 0 || len == 0 {
             return Ok(None);
         }
         // Compression can expand data, but only so far: LZW uses at most 12 bits per byte. The last strip may be padded
         // to full height.
-        let whole_len = self.form.raw_len(grid.tile_width, grid.tile_height);
-        if len > whole_len * 2 + self.form.head_len_max() {
+        let whole_len = self.format.raw_len(grid.tile_width, grid.tile_height);
+        if len > whole_len * 2 + self.format.overhead_max() {
             return Err(SlideError::Damaged(format!(
                 "tile {column}, {row} declares {len} bytes, but has only {whole_len} bytes of samples"
             )));
@@ -173,13 +173,13 @@ impl Stored {
     }
 }
 
-impl Tiles for Stored {
+impl TileSource for StoredTiles {
     fn compression(&self) -> Compression {
-        self.form.compression()
+        self.format.compression()
     }
 
     fn is_native(&self) -> bool {
-        matches!(self.form, Form::Jpeg { inverted: false, .. })
+        matches!(self.format, TileFormat::Jpeg { inverted: false, .. })
     }
 
     fn native(&self, grid: &Grid, source: &dyn ReadAt, column: u32, row: u32, out: &mut Vec<u8>) -> Result<bool> {
@@ -189,8 +189,10 @@ impl Tiles for Stored {
             Ok(_) => return Ok(false),
             Err(error) => Err(error),
         };
-        let fits = |frame: &jpeg::Frame| {
-            frame.is_plain() && u32::from(frame.width) == grid.tile_width && u32::from(frame.height) == grid.tile_height
+        let fits = |frame: &jpeg::FrameHeader| {
+            frame.is_browser_compatible()
+                && u32::from(frame.width) == grid.tile_width
+                && u32::from(frame.height) == grid.tile_height
         };
         let native = match native {
             Ok(frame) => Ok(fits(&frame)),
@@ -209,29 +211,29 @@ impl Tiles for Stored {
 
     fn pixels(&self, grid: &Grid, source: &dyn ReadAt, column: u32, row: u32) -> Result<Option<Rgb>> {
         let Some(extent) = self.extent(grid, source, column, row)? else { return Ok(None) };
-        let (mut data, height) = match &self.form {
-            Form::Jpeg { inverted, .. } => self.with_jpeg(grid, source, extent, row, |jpeg, frame| {
+        let (mut data, height) = match &self.format {
+            TileFormat::Jpeg { inverted, .. } => self.with_jpeg(grid, source, extent, row, |jpeg, frame| {
                 let mut pixels = jpeg::decode(jpeg, frame)?;
                 if *inverted {
                     pixels.iter_mut().for_each(|sample| *sample = 255 - *sample);
                 }
                 Ok((pixels, u32::from(frame.height)))
             })?,
-            Form::Samples(layout) => {
-                let mut packed = vec![0; extent.len];
-                source.read_exact_at(&mut packed, extent.offset)?;
+            TileFormat::Samples(layout) => {
+                let mut compressed = vec![0; extent.len];
+                source.read_exact_at(&mut compressed, extent.offset)?;
                 let height = self.height_of(grid, row);
-                (layout.rgb(packed, grid.tile_width as usize, height as usize)?, height)
+                (layout.rgb(compressed, grid.tile_width as usize, height as usize)?, height)
             }
-            Form::Old(old) => {
+            TileFormat::Old(old) => {
                 let mut scan = vec![0; extent.len];
                 source.read_exact_at(&mut scan, extent.offset)?;
                 let height = self.height_of(grid, row);
                 let data = old.rgb(&scan, grid.tile_width as usize, height as usize);
                 (data.map_err(|why| SlideError::Damaged(format!("a tile's old-style JPEG: {why}")))?, height)
             }
-            Form::Planes { layout, tables } => {
-                let Some(data) = self.joined((layout, tables.as_ref()), grid, source, (column, row))? else {
+            TileFormat::Planes { layout, tables } => {
+                let Some(data) = self.decode_planes((layout, tables.as_ref()), grid, source, (column, row))? else {
                     return Ok(None);
                 };
                 (data, self.height_of(grid, row))
@@ -248,22 +250,22 @@ impl Tiles for Stored {
         grid: &Grid,
         source: &dyn ReadAt,
         (column, row): (u32, u32),
-        part: Part,
-        picture: &mut Rgb,
+        part: TilePart,
+        image: &mut Rgb,
         at: (u32, u32),
     ) -> Result<bool> {
-        if let Form::Jpeg { inverted, .. } = &self.form {
+        if let TileFormat::Jpeg { inverted, .. } = &self.format {
             let Some(extent) = self.extent(grid, source, column, row)? else { return Ok(false) };
             let drawn = self.with_jpeg(grid, source, extent, row, |jpeg, frame| {
                 let whole = u32::from(frame.height) == grid.tile_height;
-                whole.then(|| jpeg::draw(jpeg, frame, *inverted, part, picture, at)).transpose()
+                whole.then(|| jpeg::draw(jpeg, frame, *inverted, part, image, at)).transpose()
             })?;
             if drawn.is_some() {
                 return Ok(true);
             }
         }
         let Some(tile) = self.pixels(grid, source, column, row)? else { return Ok(false) };
-        part.draw(&tile, picture, at);
+        part.draw(&tile, image, at);
         Ok(true)
     }
 }

@@ -3,10 +3,10 @@
 //! Guarantees the ground truth count: every nucleus is entirely on the slide and no two touch. A nucleus belongs to the
 //! window that contains its centre, so windows that tile the slide count it exactly once.
 
-use super::noise::{Dice, hash};
-use super::scatter::{self, Candidate};
-use super::scene::{Ground, Lattice, Scene};
+use super::noise::{SeededRng, hash};
+use super::scatter::{self, ShapeCandidate};
 use super::shape::{RingPoint, Shape};
+use super::tissue::{Lattice, TissueModel, TissuePoint};
 
 /// Minimum gap between nuclei, so that an analysis can separate them.
 const NUCLEUS_GAP: f64 = 3.5;
@@ -72,9 +72,9 @@ pub(super) struct Cells {
 
 impl Cells {
     /// Generates the contents of the square of `size` pixels at (x, y). `lattice` must cover it, including the margin.
-    pub(super) fn in_window(scene: &Scene, lattice: &Lattice, x: i64, y: i64, size: u32) -> Self {
-        let mut structures = structures(scene, x, y, size);
-        let mut nuclei = loose_nuclei(scene, lattice, &structures, x, y, size);
+    pub(super) fn in_window(model: &TissueModel, lattice: &Lattice, x: i64, y: i64, size: u32) -> Self {
+        let mut structures = structures(model, x, y, size);
+        let mut nuclei = loose_nuclei(model, lattice, &structures, x, y, size);
         for structure in &mut structures {
             nuclei.append(&mut structure.nuclei);
         }
@@ -93,114 +93,114 @@ impl Cells {
 }
 
 /// Returns true if the shape is at least one pixel inside the slide.
-fn on_slide(scene: &Scene, shape: &Shape) -> bool {
+fn on_slide(model: &TissueModel, shape: &Shape) -> bool {
     let reach = shape.reach() + 1.0;
-    shape.x > reach && shape.y > reach && shape.x < scene.width - reach && shape.y < scene.height - reach
+    shape.x > reach && shape.y > reach && shape.x < model.width - reach && shape.y < model.height - reach
 }
 
-fn structures(scene: &Scene, x: i64, y: i64, size: u32) -> Vec<Structure> {
+fn structures(model: &TissueModel, x: i64, y: i64, size: u32) -> Vec<Structure> {
     let conflict = 2.0 * STRUCTURE_REACH + STRUCTURE_GAP;
     let near = f64::from(LATTICE_MARGIN) + STRUCTURES_BEYOND;
     let around = scatter::margin(conflict) + near;
     let candidates = scatter::cells(x, y, size, around, STRUCTURE_CELL)
         .filter_map(|(column, row)| {
-            let mut dice = Dice::new(hash(scene.seed ^ 0x57A7, column, row));
-            let (x, y) = ((column as f64 + dice.unit()) * STRUCTURE_CELL, (row as f64 + dice.unit()) * STRUCTURE_CELL);
-            let (kind, shape) = structure_at(scene, x, y, &mut dice)?;
-            let fits = shape.reach() <= STRUCTURE_REACH && on_slide(scene, &shape);
-            fits.then(|| Candidate { column, row, rank: dice.bits(), shape, what: kind })
+            let mut rng = SeededRng::new(hash(model.seed ^ 0x57A7, column, row));
+            let (x, y) = ((column as f64 + rng.unit()) * STRUCTURE_CELL, (row as f64 + rng.unit()) * STRUCTURE_CELL);
+            let (kind, shape) = structure_at(model, x, y, &mut rng)?;
+            let fits = shape.reach() <= STRUCTURE_REACH && on_slide(model, &shape);
+            fits.then(|| ShapeCandidate { column, row, rank: rng.bits(), shape, payload: kind })
         })
         .collect();
     let near = |at: f64, from: i64| at > from as f64 - near && at < from as f64 + f64::from(size) + near;
     scatter::thin(candidates, STRUCTURE_CELL, STRUCTURE_GAP)
         .into_iter()
         .filter(|kept| near(kept.shape.x, x) && near(kept.shape.y, y))
-        .map(|kept| furnish(kept.what, kept.shape, kept.rank))
+        .map(|kept| populate(kept.payload, kept.shape, kept.rank))
         .collect()
 }
 
 /// Proposes a gland or vessel at this point, if one fits.
-fn structure_at(scene: &Scene, x: f64, y: f64, dice: &mut Dice) -> Option<(StructureKind, Shape)> {
-    let ground = scene.ground(x, y);
-    if ground.depth < 40.0 {
+fn structure_at(model: &TissueModel, x: f64, y: f64, rng: &mut SeededRng) -> Option<(StructureKind, Shape)> {
+    let tissue = model.tissue(x, y);
+    if tissue.depth < 40.0 {
         return None;
     }
-    if ground.mucosa > 0.8 {
-        let short = dice.between(45.0, 60.0);
-        let lengthwise = ground.cut > 0.0;
-        let long = if lengthwise { short * dice.between(1.6, 2.2) } else { short * dice.between(1.0, 1.3) };
+    if tissue.mucosa > 0.8 {
+        let short = rng.between(45.0, 60.0);
+        let lengthwise = tissue.cut > 0.0;
+        let long = if lengthwise { short * rng.between(1.6, 2.2) } else { short * rng.between(1.0, 1.3) };
         let step = 12.0;
-        let here = f64::from(ground.depth);
-        let right = f64::from(scene.ground(x + step, y).depth) - here;
-        let below = f64::from(scene.ground(x, y + step).depth) - here;
+        let here = f64::from(tissue.depth);
+        let right = f64::from(model.tissue(x + step, y).depth) - here;
+        let below = f64::from(model.tissue(x, y + step).depth) - here;
         let inward = super::noise::unit_vector(right, below);
-        let axis = if lengthwise { inward } else { dice.direction() };
+        let axis = if lengthwise { inward } else { rng.direction() };
         let half = if lengthwise { long } else { short };
-        let fits = here > half + 36.0 && here + half < f64::from(ground.mucosa_floor) + 12.0;
-        let shape = Shape::new(x, y, axis, long, short, 0.22, dice);
-        return (fits && ground.is_solid(short + 4.0)).then_some((StructureKind::Crypt, shape));
+        let fits = here > half + 36.0 && here + half < f64::from(tissue.mucosa_floor) + 12.0;
+        let shape = Shape::new(x, y, axis, long, short, 0.22, rng);
+        return (fits && tissue.is_solid(short + 4.0)).then_some((StructureKind::Crypt, shape));
     }
-    if ground.submucosa > 0.7 && dice.chance(0.05) {
-        let size = dice.unit();
+    if tissue.submucosa > 0.7 && rng.chance(0.05) {
+        let size = rng.unit();
         let short = 16.0 + 52.0 * size * size;
-        let axis = dice.direction();
-        let shape = Shape::new(x, y, axis, short * dice.between(1.1, 1.9), short, 0.3, dice);
-        return ground.is_solid(shape.reach() + 10.0).then_some((StructureKind::Vessel, shape));
+        let axis = rng.direction();
+        let shape = Shape::new(x, y, axis, short * rng.between(1.1, 1.9), short, 0.3, rng);
+        return tissue.is_solid(shape.reach() + 10.0).then_some((StructureKind::Vessel, shape));
     }
     None
 }
 
 /// Adds the cells of a gland or vessel.
-fn furnish(kind: StructureKind, shape: Shape, salt: u64) -> Structure {
-    let mut dice = Dice::new(salt);
+fn populate(kind: StructureKind, shape: Shape, salt: u64) -> Structure {
+    let mut rng = SeededRng::new(salt);
     let mut structure =
-        Structure { kind, shape, wall: 0.0, inclusions: Vec::new(), nuclei: Vec::new(), salt: dice.bits() };
+        Structure { kind, shape, wall: 0.0, inclusions: Vec::new(), nuclei: Vec::new(), salt: rng.bits() };
     match kind {
-        StructureKind::Crypt => furnish_crypt(&mut structure, &mut dice),
-        StructureKind::Vessel => furnish_vessel(&mut structure, &mut dice),
+        StructureKind::Crypt => populate_crypt(&mut structure, &mut rng),
+        StructureKind::Vessel => populate_vessel(&mut structure, &mut rng),
     }
     structure
 }
 
-fn furnish_crypt(crypt: &mut Structure, dice: &mut Dice) {
-    crypt.wall = crypt.shape.short * dice.between(0.70, 0.80);
-    let mucus = dice.between(0.35, 0.75);
-    for point in crypt.shape.ring(13.0, 14.0, dice) {
-        let (long, short) = (dice.between(6.6, 8.8), dice.between(4.2, 5.0));
-        let place = moved(&point, dice.between(-2.0, 1.0));
-        let nucleus = Shape::new(place.0, place.1, lean(point.normal, 0.15, dice), long, short, 0.12, dice);
-        add_apart(&mut crypt.nuclei, NucleusKind::Epithelial, nucleus, dice.bits());
-        if dice.chance(mucus) && crypt.wall > 34.0 {
-            let (long, short) = (dice.between(7.5, 10.5), dice.between(5.0, 6.6));
-            let place = moved(&point, -19.0);
-            crypt.inclusions.push(Shape::new(place.0, place.1, point.normal, long, short, 0.1, dice));
+fn populate_crypt(crypt: &mut Structure, rng: &mut SeededRng) {
+    crypt.wall = crypt.shape.short * rng.between(0.70, 0.80);
+    let mucus = rng.between(0.35, 0.75);
+    for point in crypt.shape.ring(13.0, 14.0, rng) {
+        let (long, short) = (rng.between(6.6, 8.8), rng.between(4.2, 5.0));
+        let position = moved(&point, rng.between(-2.0, 1.0));
+        let nucleus = Shape::new(position.0, position.1, jitter(point.normal, 0.15, rng), long, short, 0.12, rng);
+        add_if_clear(&mut crypt.nuclei, NucleusKind::Epithelial, nucleus, rng.bits());
+        if rng.chance(mucus) && crypt.wall > 34.0 {
+            let (long, short) = (rng.between(7.5, 10.5), rng.between(5.0, 6.6));
+            let position = moved(&point, -19.0);
+            crypt.inclusions.push(Shape::new(position.0, position.1, point.normal, long, short, 0.1, rng));
         }
     }
 }
 
-fn furnish_vessel(vessel: &mut Structure, dice: &mut Dice) {
+fn populate_vessel(vessel: &mut Structure, rng: &mut SeededRng) {
     let short = vessel.shape.short;
-    vessel.wall = (short * dice.between(0.14, 0.3)).clamp(5.0, 13.0);
+    vessel.wall = (short * rng.between(0.14, 0.3)).clamp(5.0, 13.0);
     let lining = vessel.wall + 3.5;
-    for point in vessel.shape.ring(lining, 42.0, dice) {
-        let (long, short) = (dice.between(7.0, 9.0), dice.between(3.1, 3.5));
+    for point in vessel.shape.ring(lining, 42.0, rng) {
+        let (long, short) = (rng.between(7.0, 9.0), rng.between(3.1, 3.5));
         let along = (-point.normal.1, point.normal.0);
-        let nucleus = Shape::new(point.x, point.y, along, long, short, 0.1, dice);
+        let nucleus = Shape::new(point.x, point.y, along, long, short, 0.1, rng);
         if vessel.shape.short > 14.0 {
-            add_apart(&mut vessel.nuclei, NucleusKind::Spindle, nucleus, dice.bits());
+            add_if_clear(&mut vessel.nuclei, NucleusKind::Spindle, nucleus, rng.bits());
         }
     }
-    if dice.chance(0.6) {
+    if rng.chance(0.6) {
         let (reach, cell) = (vessel.shape.reach(), 11.0);
         let steps = (reach / cell) as i32;
         for (column, row) in (-steps..=steps).flat_map(|row| (-steps..=steps).map(move |column| (column, row))) {
-            let x = vessel.shape.x + (f64::from(column) + dice.between(-0.3, 0.3)) * cell;
-            let y = vessel.shape.y + (f64::from(row) + dice.between(-0.3, 0.3)) * cell;
+            let x = vessel.shape.x + (f64::from(column) + rng.between(-0.3, 0.3)) * cell;
+            let y = vessel.shape.y + (f64::from(row) + rng.between(-0.3, 0.3)) * cell;
             let inside = 1.0 - (lining + 9.0) / short;
             let clear = vessel.nuclei.iter().all(|nucleus| nucleus.shape.level(x, y) > 2.2);
-            if vessel.shape.level(x, y) < inside && clear && dice.chance(0.86) {
-                let (long, short) = (dice.between(5.2, 6.4), dice.between(4.4, 5.6));
-                vessel.inclusions.push(Shape::new(x, y, dice.direction(), long, short, 0.2, dice));
+            if vessel.shape.level(x, y) < inside && clear && rng.chance(0.86) {
+                let (long, short) = (rng.between(5.2, 6.4), rng.between(4.4, 5.6));
+                vessel.inclusions.push(Shape::new(x, y, rng.direction(), long, short, 0.2, rng));
             }
         }
     }
@@ -211,35 +211,42 @@ fn moved(point: &RingPoint, outwards: f64) -> (f64, f64) {
 }
 
 /// Rotates a unit vector randomly by up to about `by` radians.
-fn lean(direction: (f64, f64), by: f64, dice: &mut Dice) -> (f64, f64) {
-    let t = dice.between(-by, by);
+fn jitter(direction: (f64, f64), by: f64, rng: &mut SeededRng) -> (f64, f64) {
+    let t = rng.between(-by, by);
     super::noise::unit_vector(direction.0 - direction.1 * t, direction.1 + direction.0 * t)
 }
 
-fn add_apart(nuclei: &mut Vec<Nucleus>, kind: NucleusKind, shape: Shape, salt: u64) {
-    if nuclei.iter().all(|other| other.shape.keeps_apart(&shape, NUCLEUS_GAP)) {
+fn add_if_clear(nuclei: &mut Vec<Nucleus>, kind: NucleusKind, shape: Shape, salt: u64) {
+    if nuclei.iter().all(|other| other.shape.is_separated_from(&shape, NUCLEUS_GAP)) {
         nuclei.push(Nucleus { kind, shape, salt });
     }
 }
 
 /// The nuclei outside glands and vessels.
-fn loose_nuclei(scene: &Scene, lattice: &Lattice, built: &[Structure], x: i64, y: i64, size: u32) -> Vec<Nucleus> {
+fn loose_nuclei(
+    model: &TissueModel,
+    lattice: &Lattice,
+    built: &[Structure],
+    x: i64,
+    y: i64,
+    size: u32,
+) -> Vec<Nucleus> {
     let around = scatter::margin(2.0 * NUCLEUS_REACH + NUCLEUS_GAP) + NUCLEUS_REACH;
     let candidates = scatter::cells(x, y, size, around, NUCLEUS_CELL)
         .filter_map(|(column, row)| {
-            let mut dice = Dice::new(hash(scene.seed ^ 0xCE11, column, row));
-            let (x, y) = ((column as f64 + dice.unit()) * NUCLEUS_CELL, (row as f64 + dice.unit()) * NUCLEUS_CELL);
-            let ground = lattice.at(x, y);
-            let (kind, shape) = nucleus_at(&ground, lattice, x, y, &mut dice)?;
-            let fits = ground.is_solid(shape.reach() * 0.8 + 2.0)
-                && on_slide(scene, &shape)
+            let mut rng = SeededRng::new(hash(model.seed ^ 0xCE11, column, row));
+            let (x, y) = ((column as f64 + rng.unit()) * NUCLEUS_CELL, (row as f64 + rng.unit()) * NUCLEUS_CELL);
+            let tissue = lattice.at(x, y);
+            let (kind, shape) = nucleus_at(&tissue, lattice, x, y, &mut rng)?;
+            let fits = tissue.is_solid(shape.reach() * 0.8 + 2.0)
+                && on_slide(model, &shape)
                 && built.iter().all(|structure| clear_of(structure, &shape));
-            fits.then(|| Candidate { column, row, rank: dice.bits(), shape, what: kind })
+            fits.then(|| ShapeCandidate { column, row, rank: rng.bits(), shape, payload: kind })
         })
         .collect();
     scatter::thin(candidates, NUCLEUS_CELL, NUCLEUS_GAP)
         .into_iter()
-        .map(|kept| Nucleus { kind: kept.what, shape: kept.shape, salt: kept.rank })
+        .map(|kept| Nucleus { kind: kept.payload, shape: kept.shape, salt: kept.rank })
         .collect()
 }
 
@@ -253,46 +260,52 @@ fn clear_of(structure: &Structure, nucleus: &Shape) -> bool {
         return true;
     }
     outline.level(nucleus.x, nucleus.y) > 1.0 + room / outline.short
-        && structure.nuclei.iter().all(|inner| inner.shape.keeps_apart(nucleus, NUCLEUS_GAP))
+        && structure.nuclei.iter().all(|inner| inner.shape.is_separated_from(nucleus, NUCLEUS_GAP))
 }
 
 /// Proposes a nucleus at this point, depending on the tissue layer.
-fn nucleus_at(ground: &Ground, lattice: &Lattice, x: f64, y: f64, dice: &mut Dice) -> Option<(NucleusKind, Shape)> {
-    if ground.depth < 6.0 {
+fn nucleus_at(
+    tissue: &TissuePoint,
+    lattice: &Lattice,
+    x: f64,
+    y: f64,
+    rng: &mut SeededRng,
+) -> Option<(NucleusKind, Shape)> {
+    if tissue.depth < 6.0 {
         return None;
     }
-    let roll = dice.unit();
-    let round = |dice: &mut Dice| {
-        let radius = dice.between(5.0, 6.6);
-        Shape::new(x, y, dice.direction(), radius * dice.between(1.0, 1.15), radius, 0.16, dice)
+    let roll = rng.unit();
+    let round = |rng: &mut SeededRng| {
+        let radius = rng.between(5.0, 6.6);
+        Shape::new(x, y, rng.direction(), radius * rng.between(1.0, 1.15), radius, 0.16, rng)
     };
-    let spindle = |dice: &mut Dice| {
-        let axis = lean(lattice.fibre(x, y), 0.25, dice);
-        Shape::new(x, y, axis, dice.between(9.0, 13.5), dice.between(3.2, 3.9), 0.12, dice)
+    let spindle = |rng: &mut SeededRng| {
+        let axis = jitter(lattice.fibre(x, y), 0.25, rng);
+        Shape::new(x, y, axis, rng.between(9.0, 13.5), rng.between(3.2, 3.9), 0.12, rng)
     };
-    if ground.surface > 0.5 {
-        let row = (ground.depth - 16.0).abs() < 6.0;
-        let axis = lean(lattice.inward(x, y), 0.15, dice);
-        let shape = Shape::new(x, y, axis, dice.between(7.5, 9.5), dice.between(4.2, 5.0), 0.14, dice);
+    if tissue.surface > 0.5 {
+        let row = (tissue.depth - 16.0).abs() < 6.0;
+        let axis = jitter(lattice.inward(x, y), 0.15, rng);
+        let shape = Shape::new(x, y, axis, rng.between(7.5, 9.5), rng.between(4.2, 5.0), 0.14, rng);
         return row.then_some((NucleusKind::Epithelial, shape));
     }
-    if ground.lymphoid > 0.5 {
-        return (roll < 0.9).then(|| (NucleusKind::Lymphocyte, round(dice)));
+    if tissue.lymphoid > 0.5 {
+        return (roll < 0.9).then(|| (NucleusKind::Lymphocyte, round(rng)));
     }
-    if ground.mucosa > 0.5 {
+    if tissue.mucosa > 0.5 {
         return match roll {
-            r if r < 0.15 => Some((NucleusKind::Lymphocyte, round(dice))),
-            r if r < 0.30 => Some((NucleusKind::Plasma, round(dice))),
-            r if r < 0.34 => Some((NucleusKind::Eosinophil, round(dice))),
-            r if r < 0.44 => Some((NucleusKind::Spindle, spindle(dice))),
+            r if r < 0.15 => Some((NucleusKind::Lymphocyte, round(rng))),
+            r if r < 0.30 => Some((NucleusKind::Plasma, round(rng))),
+            r if r < 0.34 => Some((NucleusKind::Eosinophil, round(rng))),
+            r if r < 0.44 => Some((NucleusKind::Spindle, spindle(rng))),
             _ => None,
         };
     }
-    let density = 0.07 * ground.muscle + 0.035 * ground.submucosa;
+    let density = 0.07 * tissue.muscle + 0.035 * tissue.submucosa;
     if roll < f64::from(density) {
-        return Some((NucleusKind::Spindle, spindle(dice)));
+        return Some((NucleusKind::Spindle, spindle(rng)));
     }
-    (ground.submucosa > 0.5 && roll > 0.99).then(|| (NucleusKind::Lymphocyte, round(dice)))
+    (tissue.submucosa > 0.5 && roll > 0.99).then(|| (NucleusKind::Lymphocyte, round(rng)))
 }
 
 #[cfg(test)]
@@ -302,26 +315,26 @@ mod tests {
 
     const SIZE: u32 = 960;
 
-    fn window(scene: &Scene, x: i64, y: i64, size: u32) -> Cells {
+    fn window(model: &TissueModel, x: i64, y: i64, size: u32) -> Cells {
         let margin = i64::from(LATTICE_MARGIN);
-        let lattice = Lattice::over(scene, x - margin, y - margin, size + 2 * LATTICE_MARGIN);
-        Cells::in_window(scene, &lattice, x, y, size)
+        let lattice = Lattice::over(model, x - margin, y - margin, size + 2 * LATTICE_MARGIN);
+        Cells::in_window(model, &lattice, x, y, size)
     }
 
     #[test]
     fn windows_that_tile_the_slide_agree_with_one_that_covers_it() {
-        let scene = Scene::new(&Options { width: 2 * SIZE, height: SIZE, seed: 11 });
+        let model = TissueModel::new(&Options { width: 2 * SIZE, height: SIZE, seed: 11 });
         let key = |n: &Nucleus| (n.shape.x.to_bits(), n.shape.y.to_bits());
         let mut parts: Vec<_> = [0, i64::from(SIZE)]
             .into_iter()
             .flat_map(|x| {
                 let end = x as f64 + f64::from(SIZE);
-                let cells = window(&scene, x, 0, SIZE);
+                let cells = window(&model, x, 0, SIZE);
                 cells.nuclei.into_iter().filter(move |n| n.shape.x >= x as f64 && n.shape.x < end)
             })
             .map(|nucleus| key(&nucleus))
             .collect();
-        let mut whole: Vec<_> = window(&scene, 0, 0, 2 * SIZE).nuclei.iter().map(key).collect();
+        let mut whole: Vec<_> = window(&model, 0, 0, 2 * SIZE).nuclei.iter().map(key).collect();
         parts.sort_unstable();
         whole.sort_unstable();
         assert!(whole.len() > 300, "{} nuclei", whole.len());
@@ -330,22 +343,22 @@ mod tests {
 
     #[test]
     fn no_two_nuclei_touch_and_none_leaves_the_slide() {
-        let scene = Scene::new(&Options { width: 2 * SIZE, height: 2 * SIZE, seed: 5 });
-        let cells = window(&scene, 0, 0, 2 * SIZE);
+        let model = TissueModel::new(&Options { width: 2 * SIZE, height: 2 * SIZE, seed: 5 });
+        let cells = window(&model, 0, 0, 2 * SIZE);
         assert_eq!(cells.owned, cells.nuclei.len() as u64);
         for (index, one) in cells.nuclei.iter().enumerate() {
             assert!(one.shape.reach() <= NUCLEUS_REACH);
-            assert!(on_slide(&scene, &one.shape));
+            assert!(on_slide(&model, &one.shape));
             for other in &cells.nuclei[..index] {
-                assert!(one.shape.keeps_apart(&other.shape, NUCLEUS_GAP - 1e-9));
+                assert!(one.shape.is_separated_from(&other.shape, NUCLEUS_GAP - 1e-9));
             }
         }
     }
 
     #[test]
     fn no_structure_exceeds_the_maximum_radius() {
-        let scene = Scene::new(&Options { width: 6000, height: 6000, seed: 2 });
-        let structures = structures(&scene, 0, 0, 6000);
+        let model = TissueModel::new(&Options { width: 6000, height: 6000, seed: 2 });
+        let structures = structures(&model, 0, 0, 6000);
         assert!(structures.len() > 50, "{} structures", structures.len());
         assert!(structures.iter().all(|structure| structure.shape.reach() <= STRUCTURE_REACH));
     }

@@ -17,19 +17,19 @@ const LUMINANCE: [u16; 64] = [
 ];
 
 /// Encodes images that share one set of tables.
-pub(super) struct Coder {
+pub(super) struct TileEncoder {
     quantization: Box<[u16; 64]>,
     tables: Vec<u8>,
 }
 
-impl Coder {
+impl TileEncoder {
     /// `quality` is on libjpeg's scale, from 50 to 100.
     pub(super) fn new(quality: u16) -> io::Result<Self> {
         let scale = 200 - 2 * quality.clamp(50, 100);
         let quantization = Box::new(LUMINANCE.map(|value| ((value * scale + 50) / 100).max(1)));
-        let mut coder = Coder { quantization, tables: Vec::new() };
-        coder.tables = split(&coder.whole(&Planes::new(8, 8))?)?.0;
-        Ok(coder)
+        let mut tile_encoder = TileEncoder { quantization, tables: Vec::new() };
+        tile_encoder.tables = split(&tile_encoder.whole(&Planes::new(8, 8))?)?.0;
+        Ok(tile_encoder)
     }
 
     /// Returns the tables-only stream, from SOI to EOI.
@@ -39,11 +39,11 @@ impl Coder {
 
     /// Encodes an image without its tables, from SOI to EOI.
     pub(super) fn encode(&self, planes: &Planes) -> io::Result<Vec<u8>> {
-        let (tables, picture) = split(&self.whole(planes)?)?;
+        let (tables, image) = split(&self.whole(planes)?)?;
         if tables != self.tables {
             return Err(io::Error::other("the JPEG encoder changed its tables"));
         }
-        Ok(picture)
+        Ok(image)
     }
 
     fn whole(&self, planes: &Planes) -> io::Result<Vec<u8>> {
@@ -90,26 +90,26 @@ const SOS: u8 = 0xDA;
 
 /// Splits a whole stream into its tables and the rest; APPn markers are dropped.
 fn split(whole: &[u8]) -> io::Result<(Vec<u8>, Vec<u8>)> {
-    let odd = || io::Error::other("the JPEG encoder wrote an unexpected stream structure");
-    let (mut tables, mut picture) = (SOI.to_vec(), SOI.to_vec());
-    let mut rest = whole.strip_prefix(&SOI).ok_or_else(odd)?;
+    let malformed = || io::Error::other("the JPEG encoder wrote an unexpected stream structure");
+    let (mut tables, mut image) = (SOI.to_vec(), SOI.to_vec());
+    let mut rest = whole.strip_prefix(&SOI).ok_or_else(malformed)?;
     loop {
-        let &[0xFF, marker, high, low, ..] = rest else { return Err(odd()) };
+        let &[0xFF, marker, high, low, ..] = rest else { return Err(malformed()) };
         let end = 2 + usize::from(u16::from_be_bytes([high, low]));
-        let segment = rest.get(..end).ok_or_else(odd)?;
+        let segment = rest.get(..end).ok_or_else(malformed)?;
         match marker {
             DQT | DHT => tables.extend_from_slice(segment),
             0xE0..=0xEF => {}
             SOS => {
-                picture.extend_from_slice(rest);
+                image.extend_from_slice(rest);
                 break;
             }
-            _ => picture.extend_from_slice(segment),
+            _ => image.extend_from_slice(segment),
         }
         rest = &rest[end..];
     }
     tables.extend_from_slice(&EOI);
-    Ok((tables, picture))
+    Ok((tables, image))
 }
 
 #[cfg(test)]
@@ -118,20 +118,20 @@ mod tests {
 
     #[test]
     fn tiles_have_aperios_structure() {
-        let coder = Coder::new(70).unwrap();
-        let tile = coder.encode(&Planes::filled(240, 240, [200, 100, 150])).unwrap();
+        let tile_encoder = TileEncoder::new(70).unwrap();
+        let tile = tile_encoder.encode(&Planes::filled(240, 240, [200, 100, 150])).unwrap();
         // SOI, then SOF0 with 240×240, components 0, 1, 2 unsampled, then SOS.
         assert_eq!(&tile[..11], [0xFF, 0xD8, 0xFF, 0xC0, 0, 17, 8, 0, 240, 0, 240]);
         assert_eq!(&tile[11..21], [3, 0, 0x11, 0, 1, 0x11, 1, 2, 0x11, 1]);
         assert_eq!(&tile[21..23], [0xFF, SOS]);
         assert_eq!(tile[tile.len() - 2..], EOI);
-        assert_eq!(coder.tables()[..4], [0xFF, 0xD8, 0xFF, DQT]);
-        assert_eq!(coder.tables()[coder.tables().len() - 2..], EOI);
+        assert_eq!(tile_encoder.tables()[..4], [0xFF, 0xD8, 0xFF, DQT]);
+        assert_eq!(tile_encoder.tables()[tile_encoder.tables().len() - 2..], EOI);
     }
 
     #[test]
     fn a_truncated_stream_is_rejected() {
-        let whole = Coder::new(70).unwrap().whole(&Planes::new(16, 16)).unwrap();
+        let whole = TileEncoder::new(70).unwrap().whole(&Planes::new(16, 16)).unwrap();
         assert!(split(&whole[..40]).is_err());
         assert!(split(&whole[2..]).is_err());
     }

@@ -1,6 +1,6 @@
 //! Generates the label and macro images.
 
-use super::noise::{Dice, hash};
+use super::noise::{SeededRng, hash};
 use super::planes::Planes;
 
 /// A 5×7 dot matrix font with five bits per row.
@@ -38,7 +38,7 @@ const PAPER: [u8; 3] = [247, 246, 241];
 /// Writes a line whose dots are `dot` pixels wide; characters without a glyph stay empty.
 fn write(onto: &mut Planes, text: &str, x: u32, y: u32, dot: u32) {
     for (index, letter) in text.chars().enumerate() {
-        let Some((_, rows)) = LETTERS.iter().find(|(known, _)| *known == letter) else { continue };
+        let Some((_, rows)) = LETTERS.iter().find(|(glyph, _)| *glyph == letter) else { continue };
         let left = x + index as u32 * 6 * dot;
         for (row, bits) in rows.iter().enumerate() {
             for column in (0..5).filter(|column| bits & (0x10 >> column) != 0) {
@@ -49,12 +49,12 @@ fn write(onto: &mut Planes, text: &str, x: u32, y: u32, dot: u32) {
 }
 
 /// Draws an imitation Data Matrix code: two solid sides, two alternating sides and random content.
-fn code(onto: &mut Planes, seed: u64, x: u32, y: u32, dot: u32) {
+fn barcode(onto: &mut Planes, seed: u64, x: u32, y: u32, dot: u32) {
     const SIDE: u32 = 18;
-    let mut dice = Dice::new(hash(seed, 21, 21));
+    let mut rng = SeededRng::new(hash(seed, 21, 21));
     for row in 0..SIDE {
         for column in 0..SIDE {
-            let inner = dice.chance(0.5);
+            let inner = rng.chance(0.5);
             let ink = match (column, row) {
                 (0, _) | (_, 17) => true,
                 (_, 0) => column % 2 == 0,
@@ -78,7 +78,7 @@ pub(super) fn label(seed: u64) -> Planes {
     label.fill(36, 148, 315, 2, INK);
     write(&mut label, "SEED", 36, 166, 3);
     write(&mut label, &seed.to_string(), 36, 194, if seed < 1_000_000_000 { 5 } else { 2 });
-    code(&mut label, seed, 36, 262, 9);
+    barcode(&mut label, seed, 36, 262, 9);
     write(&mut label, "20", 260, 386, 8);
     label
 }
@@ -87,27 +87,27 @@ pub(super) fn label(seed: u64) -> Planes {
 pub(super) fn macro_image(label: &Planes, thumbnail: &Planes, seed: u64) -> Planes {
     const WIDTH: u32 = 1280;
     const HEIGHT: u32 = 431;
-    let mut picture = Planes::filled(WIDTH, HEIGHT, [96, 98, 104]);
-    picture.fill(14, 10, WIDTH - 28, HEIGHT - 20, [206, 210, 208]);
-    picture.fill(18, 14, WIDTH - 36, HEIGHT - 28, [228, 230, 229]);
-    place(&mut picture, label, (18, 14), (330, HEIGHT - 28));
-    let (room_width, room_height) = (850, HEIGHT - 60);
-    let fit = (thumbnail.width * room_height).min(thumbnail.height * room_width);
+    let mut image = Planes::filled(WIDTH, HEIGHT, [96, 98, 104]);
+    image.fill(14, 10, WIDTH - 28, HEIGHT - 20, [206, 210, 208]);
+    image.fill(18, 14, WIDTH - 36, HEIGHT - 28, [228, 230, 229]);
+    paste_scaled(&mut image, label, (18, 14), (330, HEIGHT - 28));
+    let (max_width, max_height) = (850, HEIGHT - 60);
+    let fit = (thumbnail.width * max_height).min(thumbnail.height * max_width);
     let (width, height) = ((fit / thumbnail.height).max(1), (fit / thumbnail.width).max(1));
-    let (x, y) = (380 + (room_width - width) / 2, 30 + (room_height - height) / 2);
-    picture.fill(x - 3, y - 3, width + 6, height + 6, [70, 150, 110]);
-    place(&mut picture, thumbnail, (x, y), (width, height));
-    let mut dice = Dice::new(hash(seed, 22, 22));
-    for plane in &mut picture.channels {
+    let (x, y) = (380 + (max_width - width) / 2, 30 + (max_height - height) / 2);
+    image.fill(x - 3, y - 3, width + 6, height + 6, [70, 150, 110]);
+    paste_scaled(&mut image, thumbnail, (x, y), (width, height));
+    let mut rng = SeededRng::new(hash(seed, 22, 22));
+    for plane in &mut image.channels {
         for value in plane.iter_mut() {
-            *value = value.saturating_sub((dice.bits() >> 62) as u8);
+            *value = value.saturating_sub((rng.bits() >> 62) as u8);
         }
     }
-    picture
+    image
 }
 
 /// Pastes an image scaled to `size` by area averaging.
-fn place(onto: &mut Planes, from: &Planes, at: (u32, u32), size: (u32, u32)) {
+fn paste_scaled(onto: &mut Planes, from: &Planes, at: (u32, u32), size: (u32, u32)) {
     let span = |index: u32, of: u32, count: u32| {
         let start = index * of / count;
         start..((index + 1) * of / count).max(start + 1)

@@ -6,30 +6,30 @@
 //! rendered independently, which limits memory use for any slide size.
 
 mod cells;
-mod ground;
 mod jpeg;
 mod label;
 mod noise;
 mod paint;
 mod planes;
 mod scatter;
-mod scene;
 mod shape;
 mod stain;
+mod stroma;
 mod svs;
 #[cfg(test)]
 mod tests;
+mod tissue;
 
 use std::io;
 use std::path::Path;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 
 use cells::{Cells, LATTICE_MARGIN};
-use jpeg::Coder;
+use jpeg::TileEncoder;
 use paint::{Painter, TILE};
-use planes::{Gather, Planes};
-use scene::{Lattice, Scene};
-use svs::{Place, Writer};
+use planes::{Planes, ThumbnailBuilder};
+use svs::{FileExtent, SvsWriter};
+use tissue::{Lattice, TissueModel};
 
 /// Longest side of a synthetic slide, in pixels.
 pub const SIDE_MAX: u32 = 200_000;
@@ -79,9 +79,9 @@ pub fn write(path: &Path, options: &Options, progress: &mut dyn FnMut(f64)) -> i
             return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
         }
     }
-    let scene = Scene::new(options);
-    let artist = Artist::new(scene)?;
-    let mut pyramid = Pyramid::new(Writer::create(path)?, options);
+    let model = TissueModel::new(options);
+    let renderer = SquareRenderer::new(model)?;
+    let mut pyramid = PyramidBuilder::new(SvsWriter::create(path)?, options);
     let (columns, rows) = (options.width.div_ceil(SQUARE), options.height.div_ceil(SQUARE));
     let count = u64::from(columns) * u64::from(rows);
     let threads = std::thread::available_parallelism().map_or(1, usize::from).min(THREADS_MAX);
@@ -92,20 +92,20 @@ pub fn write(path: &Path, options: &Options, progress: &mut dyn FnMut(f64)) -> i
         let drawn: Vec<Receiver<io::Result<Square>>> = (0..threads as u64)
             .map(|first| {
                 let (sender, receiver) = sync_channel(4);
-                let artist = &artist;
-                scope.spawn(move || artist.draw_every(first, threads, count, columns, options, &sender));
+                let renderer = &renderer;
+                scope.spawn(move || renderer.draw_every(first, threads, count, columns, options, &sender));
                 receiver
             })
             .collect();
         for index in 0..count {
             let receiver = &drawn[(index % threads as u64) as usize];
-            let gone = |_| io::Error::other("a rendering thread exited early");
-            pyramid.take(&receiver.recv().map_err(gone)??, &artist.coder)?;
+            let disconnected = |_| io::Error::other("a rendering thread exited early");
+            pyramid.add_square(&receiver.recv().map_err(disconnected)??, &renderer.encoder)?;
             progress((index + 1) as f64 / count as f64);
         }
         Ok::<(), io::Error>(())
     })?;
-    pyramid.finish(&artist.coder)
+    pyramid.finish(&renderer.encoder)
 }
 
 /// A rendered square of 4×4 level 0 tiles.
@@ -121,25 +121,25 @@ struct Square {
 }
 
 /// Renders squares. Shared by all threads.
-struct Artist {
-    scene: Scene,
+struct SquareRenderer {
+    model: TissueModel,
     painter: Painter,
-    coder: Coder,
+    encoder: TileEncoder,
     /// A few prerendered background tiles, raw and encoded. Most of a slide is bare glass.
     glass: Vec<(Planes, Vec<u8>)>,
 }
 
-impl Artist {
-    fn new(scene: Scene) -> io::Result<Self> {
+impl SquareRenderer {
+    fn new(model: TissueModel) -> io::Result<Self> {
         const VARIANTS: u32 = 8;
-        let (painter, coder) = (Painter::new(&scene), Coder::new(JPEG_QUALITY)?);
+        let (painter, encoder) = (Painter::new(&model), TileEncoder::new(JPEG_QUALITY)?);
         let mut glass = Vec::new();
         for variant in 0..VARIANTS {
             let planes = painter.glass(variant);
-            let data = coder.encode(&planes)?;
+            let data = encoder.encode(&planes)?;
             glass.push((planes, data));
         }
-        Ok(Artist { scene, painter, coder, glass })
+        Ok(SquareRenderer { model, painter, encoder, glass })
     }
 
     fn draw_every(
@@ -163,71 +163,71 @@ impl Artist {
         let (x, y) = (i64::from(column * SQUARE), i64::from(row * SQUARE));
         let margin = i64::from(LATTICE_MARGIN);
         let from = (x - margin, y - margin);
-        let lattice = Lattice::over(&self.scene, from.0, from.1, SQUARE + 2 * LATTICE_MARGIN);
-        let cells = Cells::in_window(&self.scene, &lattice, x, y, SQUARE);
+        let lattice = Lattice::over(&self.model, from.0, from.1, SQUARE + 2 * LATTICE_MARGIN);
+        let cells = Cells::in_window(&self.model, &lattice, x, y, SQUARE);
         let mut tiles = Vec::with_capacity(16);
         let mut quarter = Planes::new(TILE, TILE);
         for (down, across) in (0..4).flat_map(|down| (0..4).map(move |across| (down, across))) {
             let (left, top) = (x + i64::from(across * TILE), y + i64::from(down * TILE));
             let painted = self.painter.tile(&lattice, from, &cells, left, top);
-            let (glass, glass_data) = &self.glass[noise::hash(self.scene.seed, left, top) as usize % self.glass.len()];
+            let (glass, glass_data) = &self.glass[noise::hash(self.model.seed, left, top) as usize % self.glass.len()];
             let tile = painted.as_ref().unwrap_or(glass);
             tile.quarter_onto(&mut quarter, across * TILE / 4, down * TILE / 4);
             if left < i64::from(options.width) && top < i64::from(options.height) {
-                let data = painted.as_ref().map_or_else(|| Ok(glass_data.clone()), |tile| self.coder.encode(tile))?;
+                let data = painted.as_ref().map_or_else(|| Ok(glass_data.clone()), |tile| self.encoder.encode(tile))?;
                 tiles.push((column * 4 + across, row * 4 + down, data));
             }
         }
-        let quarter_data = self.coder.encode(&quarter)?;
+        let quarter_data = self.encoder.encode(&quarter)?;
         Ok(Square { column, row, tiles, quarter, quarter_data, nuclei: cells.owned })
     }
 }
 
 /// A level's size and its tile locations in row-major order.
-struct Level {
+struct LevelTiles {
     width: u64,
     height: u64,
     columns: u32,
     rows: u32,
-    places: Vec<Place>,
+    extents: Vec<FileExtent>,
 }
 
-impl Level {
+impl LevelTiles {
     fn new(options: &Options, downsample: u32) -> Self {
         let (width, height) = (options.width / downsample, options.height / downsample);
         let (columns, rows) = (width.div_ceil(TILE), height.div_ceil(TILE));
-        let places = vec![Place::default(); columns as usize * rows as usize];
-        Level { width: width.into(), height: height.into(), columns, rows, places }
+        let extents = vec![FileExtent::default(); columns as usize * rows as usize];
+        LevelTiles { width: width.into(), height: height.into(), columns, rows, extents }
     }
 
-    fn add(&mut self, column: u32, row: u32, data: &[u8], writer: &mut Writer) -> io::Result<()> {
+    fn add(&mut self, column: u32, row: u32, data: &[u8], writer: &mut SvsWriter) -> io::Result<()> {
         if column < self.columns && row < self.rows {
-            self.places[row as usize * self.columns as usize + column as usize] = writer.append(data)?;
+            self.extents[row as usize * self.columns as usize + column as usize] = writer.append(data)?;
         }
         Ok(())
     }
 }
 
-struct Pyramid {
+struct PyramidBuilder {
     options: Options,
-    writer: Writer,
-    levels: [Level; 3],
+    writer: SvsWriter,
+    levels: [LevelTiles; 3],
     /// The row of level 2's tiles that is being filled.
     strip: Planes,
-    thumbnail: Gather,
+    thumbnail: ThumbnailBuilder,
     nuclei: u64,
     stained: u64,
 }
 
-impl Pyramid {
-    fn new(writer: Writer, options: &Options) -> Self {
-        let levels = [1, 4, 16].map(|downsample| Level::new(options, downsample));
+impl PyramidBuilder {
+    fn new(writer: SvsWriter, options: &Options) -> Self {
+        let levels = [1, 4, 16].map(|downsample| LevelTiles::new(options, downsample));
         let strip = Planes::new(options.width.div_ceil(4 * SQUARE) * TILE, TILE);
-        let thumbnail = Gather::new((levels[1].width.max(1), levels[1].height.max(1)), THUMBNAIL);
-        Pyramid { options: *options, writer, levels, strip, thumbnail, nuclei: 0, stained: 0 }
+        let thumbnail = ThumbnailBuilder::new((levels[1].width.max(1), levels[1].height.max(1)), THUMBNAIL);
+        PyramidBuilder { options: *options, writer, levels, strip, thumbnail, nuclei: 0, stained: 0 }
     }
 
-    fn take(&mut self, square: &Square, coder: &Coder) -> io::Result<()> {
+    fn add_square(&mut self, square: &Square, encoder: &TileEncoder) -> io::Result<()> {
         let (column, row) = (square.column, square.row);
         for (column, row, data) in &square.tiles {
             self.levels[0].add(*column, *row, data, &mut self.writer)?;
@@ -243,7 +243,7 @@ impl Pyramid {
         let last_row = row == self.options.height.div_ceil(SQUARE) - 1;
         if last_column && (row % 4 == 3 || last_row) {
             for column in 0..self.levels[2].columns {
-                let data = coder.encode(&self.strip.cut(column * TILE, 0, TILE))?;
+                let data = encoder.encode(&self.strip.crop(column * TILE, 0, TILE))?;
                 self.levels[2].add(column, row / 4, &data, &mut self.writer)?;
             }
         }
@@ -264,7 +264,7 @@ impl Pyramid {
         (0..rows).map(row).sum::<usize>() as u64
     }
 
-    fn finish(mut self, coder: &Coder) -> io::Result<Truth> {
+    fn finish(mut self, encoder: &TileEncoder) -> io::Result<Truth> {
         const LIBRARY: &str = "Aperio Image Library v12.0.0";
         let Options { width, height, seed } = self.options;
         let whole = format!("{LIBRARY} \r\n{width}x{height} [0,0 {width}x{height}] ({TILE}x{TILE})");
@@ -285,16 +285,16 @@ impl Pyramid {
             } else {
                 format!("{whole} -> {}x{} JPEG/RGB Q={JPEG_QUALITY}", size.0, size.1)
             };
-            self.writer.add_level(size, TILE, &level.places, coder, description);
+            self.writer.add_level(size, TILE, &level.extents, encoder, description);
             if index == 0 {
                 let size = (thumbnail.width, thumbnail.height);
                 let description = format!("{LIBRARY} \r\n{width}x{height} -> {}x{} - |AppMag = 20", size.0, size.1);
-                self.writer.add_strips(&thumbnail, 0, coder, description)?;
+                self.writer.add_strips(&thumbnail, 0, encoder, description)?;
             }
         }
         let description = |name: &str, of: &Planes| format!("{LIBRARY} \r\n{name} {}x{}", of.width, of.height);
         self.writer.add_lossless(&label, 1, description("label", &label))?;
-        self.writer.add_strips(&photograph, 9, coder, description("macro", &photograph))?;
+        self.writer.add_strips(&photograph, 9, encoder, description("macro", &photograph))?;
         let counted = (self.levels[1].width * self.levels[1].height).max(1);
         let tissue_fraction = self.stained as f64 / counted as f64;
         Ok(Truth { nuclei: self.nuclei, tissue_fraction, bytes: self.writer.finish()? })

@@ -17,11 +17,11 @@ fn mix(value: u64) -> u64 {
 }
 
 /// A SplitMix64 generator, seeded per object, for example per grid cell.
-pub(super) struct Dice(u64);
+pub(super) struct SeededRng(u64);
 
-impl Dice {
+impl SeededRng {
     pub(super) fn new(seed: u64) -> Self {
-        Dice(seed)
+        SeededRng(seed)
     }
 
     pub(super) fn bits(&mut self) -> u64 {
@@ -149,8 +149,8 @@ impl Texture {
 
     /// White noise.
     pub(super) fn white(seed: u64) -> Self {
-        let mut dice = Dice::new(seed);
-        Texture((0..TEXTURE * TEXTURE).map(|_| (dice.bits() >> 56) as i8).collect())
+        let mut rng = SeededRng::new(seed);
+        Texture((0..TEXTURE * TEXTURE).map(|_| (rng.bits() >> 56) as i8).collect())
     }
 
     /// Returns up to `count` texels to the right of (x, y), stopping at the texture's edge.
@@ -205,12 +205,12 @@ mod tests {
 
     #[test]
     fn the_same_seed_gives_the_same_sequence() {
-        let throws = |seed| {
-            let mut dice = Dice::new(seed);
-            (0..4).map(|_| dice.bits()).collect::<Vec<_>>()
+        let sequence = |seed| {
+            let mut rng = SeededRng::new(seed);
+            (0..4).map(|_| rng.bits()).collect::<Vec<_>>()
         };
-        assert_eq!(throws(1), throws(1));
-        assert_ne!(throws(1), throws(2));
+        assert_eq!(sequence(1), sequence(1));
+        assert_ne!(sequence(1), sequence(2));
         assert_eq!(hash(1, -5, 7), hash(1, -5, 7));
         assert_ne!(hash(1, -5, 7), hash(1, 7, -5));
     }

@@ -3,12 +3,12 @@
 //! This module defines the appearance of objects. `cells` decides their positions.
 
 use super::cells::{Cells, Nucleus, NucleusKind, Structure, StructureKind};
-use super::ground::Grounding;
-use super::noise::{Dice, Texture, hash};
+use super::noise::{SeededRng, Texture, hash};
 use super::planes::Planes;
-use super::scene::{LATTICE_STEP, Lattice, Scene};
 use super::shape::Shape;
-use super::stain::Light;
+use super::stain::Transmittance;
+use super::stroma::StromaPainter;
+use super::tissue::{LATTICE_STEP, Lattice, TissueModel};
 
 /// Tile size of first-generation Aperio scanners.
 pub(super) const TILE: u32 = 240;
@@ -69,8 +69,8 @@ impl Canvas {
 }
 
 /// Interpolates `stain` towards `amount` by `weight`.
-fn blend(stain: &mut i16, amount: f32, share: f32) {
-    *stain = (f32::from(*stain) * (1.0 - share) + amount * share) as i16;
+fn blend(stain: &mut i16, amount: f32, weight: f32) {
+    *stain = (f32::from(*stain) * (1.0 - weight) + amount * weight) as i16;
 }
 
 /// Returns a pixel's coverage, given its distance from the edge (positive inside).
@@ -80,20 +80,20 @@ fn cover(distance: f32) -> f32 {
 
 /// Textures and tables shared by all tiles of a slide.
 pub(super) struct Painter {
-    grounding: Grounding,
+    stroma: StromaPainter,
     grain: Texture,
-    light: Light,
+    light: Transmittance,
 }
 
 impl Painter {
-    pub(super) fn new(scene: &Scene) -> Self {
-        let grain = Texture::white(hash(scene.seed, 9, 9));
-        Painter { grounding: Grounding::new(scene), grain, light: Light::new() }
+    pub(super) fn new(model: &TissueModel) -> Self {
+        let grain = Texture::white(hash(model.seed, 9, 9));
+        Painter { stroma: StromaPainter::new(model), grain, light: Transmittance::new() }
     }
 
     /// Paints one variant of a bare glass tile.
     pub(super) fn glass(&self, variant: u32) -> Planes {
-        self.shine(&Canvas::new(i64::from(variant * TILE), i64::from(variant * TILE)))
+        self.to_rgb(&Canvas::new(i64::from(variant * TILE), i64::from(variant * TILE)))
     }
 
     /// Paints the tile at (x, y), or returns `None` if it is only glass. `lattice_from` is the lattice's origin.
@@ -108,7 +108,7 @@ impl Painter {
         let mut canvas = Canvas::new(x, y);
         let step = i64::from(LATTICE_STEP);
         let node = (((x - lattice_from.0) / step) as usize, ((y - lattice_from.1) / step) as usize);
-        if !self.grounding.paint(&mut canvas, lattice, node) {
+        if !self.stroma.paint(&mut canvas, lattice, node) {
             return None;
         }
         for structure in &cells.structures {
@@ -120,10 +120,10 @@ impl Painter {
         // Paint cell bodies first so that they cannot cover a neighbouring nucleus.
         touched.iter().for_each(|nucleus| self.body(&mut canvas, nucleus));
         touched.iter().for_each(|nucleus| self.nucleus(&mut canvas, nucleus));
-        Some(self.shine(&canvas))
+        Some(self.to_rgb(&canvas))
     }
 
-    fn shine(&self, canvas: &Canvas) -> Planes {
+    fn to_rgb(&self, canvas: &Canvas) -> Planes {
         let mut planes = Planes::new(TILE, TILE);
         for y in 0..SIDE {
             // Vary the offset per tile, keeping the run inside the texture.
@@ -146,9 +146,9 @@ impl Painter {
     }
 
     fn crypt(&self, canvas: &mut Canvas, crypt: &Structure) {
-        let mottle = self.grounding.mottle();
+        let mottle = self.stroma.mottle();
         let (short, wall) = (crypt.shape.short as f32, crypt.wall as f32);
-        let warm = Dice::new(crypt.salt).between(0.85, 1.15) as f32;
+        let warm = SeededRng::new(crypt.salt).between(0.85, 1.15) as f32;
         canvas.stamp(&crypt.shape, 1.1, |x, y, level, eosin, haematoxylin| {
             let inside = (1.0 - level) * short;
             let grain = mottle.texel(x, y);
@@ -170,16 +170,16 @@ impl Painter {
         for drop in &crypt.inclusions {
             let short = drop.short as f32;
             canvas.stamp(drop, 1.2, |x, y, level, eosin, haematoxylin| {
-                let share = 0.88 * cover((1.0 - level) * short);
+                let weight = 0.88 * cover((1.0 - level) * short);
                 let grain = mottle.texel(x * 2, y * 2);
-                blend(eosin, 16.0 + 10.0 * grain, share);
-                blend(haematoxylin, 34.0 + 16.0 * grain, share);
+                blend(eosin, 16.0 + 10.0 * grain, weight);
+                blend(haematoxylin, 34.0 + 16.0 * grain, weight);
             });
         }
     }
 
     fn vessel(&self, canvas: &mut Canvas, vessel: &Structure) {
-        let mottle = self.grounding.mottle();
+        let mottle = self.stroma.mottle();
         let (short, wall) = (vessel.shape.short as f32, vessel.wall as f32);
         canvas.stamp(&vessel.shape, 1.15, |x, y, level, eosin, haematoxylin| {
             let inside = (1.0 - level) * short;
@@ -194,9 +194,9 @@ impl Painter {
         for cell in &vessel.inclusions {
             let short = cell.short as f32;
             canvas.stamp(cell, 1.3, |_, _, level, eosin, haematoxylin| {
-                let share = 0.95 * cover((1.0 - level) * short);
-                blend(eosin, 205.0 + 60.0 * level * level, share);
-                blend(haematoxylin, 0.0, share);
+                let weight = 0.95 * cover((1.0 - level) * short);
+                blend(eosin, 205.0 + 60.0 * level * level, weight);
+                blend(haematoxylin, 0.0, weight);
             });
         }
     }
@@ -208,18 +208,18 @@ impl Painter {
             NucleusKind::Eosinophil => (1.75, 250.0, 8.0, 0.9),
             _ => return,
         };
-        let mottle = self.grounding.mottle();
-        let mut dice = Dice::new(nucleus.salt);
-        let (dx, dy) = dice.direction();
+        let mottle = self.stroma.mottle();
+        let mut rng = SeededRng::new(nucleus.salt);
+        let (dx, dy) = rng.direction();
         let mut body = nucleus.shape;
         body.x += dx * 2.6;
         body.y += dy * 2.6;
         let short = body.short as f32;
         canvas.stamp(&body, size, |x, y, level, eosin, haematoxylin| {
-            let share = strength * ((size as f32 - level) * short * 0.5).clamp(0.0, 1.0);
+            let weight = strength * ((size as f32 - level) * short * 0.5).clamp(0.0, 1.0);
             let grain = mottle.texel(x * 3, y * 3);
-            blend(eosin, red + 50.0 * grain, share);
-            blend(haematoxylin, blue, share);
+            blend(eosin, red + 50.0 * grain, weight);
+            blend(haematoxylin, blue, weight);
         });
     }
 
@@ -231,18 +231,18 @@ impl Painter {
             NucleusKind::Epithelial => (262.0, 100.0, 80.0),
             NucleusKind::Spindle => (290.0, 90.0, 40.0),
         };
-        let mottle = self.grounding.mottle();
-        let mut dice = Dice::new(nucleus.salt ^ 0xD1CE);
-        let dark = dark * dice.between(0.88, 1.15) as f32;
-        let (shift_x, shift_y) = (dice.bits() as i32 >> 8, dice.bits() as i32 >> 8);
-        let spot = (nucleus.kind == NucleusKind::Epithelial && dice.chance(0.6)).then(|| {
-            let (dx, dy) = dice.direction();
+        let mottle = self.stroma.mottle();
+        let mut rng = SeededRng::new(nucleus.salt ^ 0xD1CE);
+        let dark = dark * rng.between(0.88, 1.15) as f32;
+        let (shift_x, shift_y) = (rng.bits() as i32 >> 8, rng.bits() as i32 >> 8);
+        let spot = (nucleus.kind == NucleusKind::Epithelial && rng.chance(0.6)).then(|| {
+            let (dx, dy) = rng.direction();
             (nucleus.shape.x + 1.8 * dx, nucleus.shape.y + 1.8 * dy)
         });
         let short = nucleus.shape.short as f32;
         canvas.stamp(&nucleus.shape, 1.35, |x, y, level, eosin, haematoxylin| {
-            let share = cover((1.0 - level) * short * 0.7);
-            if share <= 0.0 {
+            let weight = cover((1.0 - level) * short * 0.7);
+            if weight <= 0.0 {
                 return;
             }
             let grain = mottle.texel(x * 2 + shift_x, y * 2 + shift_y);
@@ -254,8 +254,8 @@ impl Painter {
                 let square = (dx * dx + dy * dy) as f32;
                 amount += 130.0 * (1.0 - square * 0.22).max(0.0);
             }
-            blend(eosin, 74.0 + 16.0 * grain, share);
-            blend(haematoxylin, amount, share);
+            blend(eosin, 74.0 + 16.0 * grain, weight);
+            blend(haematoxylin, amount, weight);
         });
     }
 }

@@ -57,7 +57,7 @@ impl Planes {
     }
 
     /// Copies the square of `side` pixels at (x, y).
-    pub(super) fn cut(&self, x: u32, y: u32, side: u32) -> Planes {
+    pub(super) fn crop(&self, x: u32, y: u32, side: u32) -> Planes {
         let mut part = Planes::new(side, side);
         for (plane, target) in self.channels.iter().zip(&mut part.channels) {
             for (row, line) in target.chunks_exact_mut(side as usize).enumerate() {
@@ -77,14 +77,14 @@ impl Planes {
 }
 
 /// Builds a thumbnail incrementally from parts of a large image, by area averaging.
-pub(super) struct Gather {
+pub(super) struct ThumbnailBuilder {
     from: (u64, u64),
     width: u32,
     height: u32,
     sums: Vec<[u32; 4]>,
 }
 
-impl Gather {
+impl ThumbnailBuilder {
     /// `from` is the source size. The thumbnail fits in `limit` and is never upscaled.
     pub(super) fn new(from: (u64, u64), limit: (u32, u32)) -> Self {
         let fitting = |width: u64, height: u64| -> (u64, u64) {
@@ -100,7 +100,7 @@ impl Gather {
             fitting(u64::from(limit.0), u64::from(limit.1))
         };
         let (width, height) = (width.max(1) as u32, height.max(1) as u32);
-        Gather { from, width, height, sums: vec![[0; 4]; width as usize * height as usize] }
+        ThumbnailBuilder { from, width, height, sums: vec![[0; 4]; width as usize * height as usize] }
     }
 
     /// Adds a part whose corner is at (x, y), clipped to the source size.
@@ -148,12 +148,12 @@ mod tests {
 
     #[test]
     fn a_thumbnail_keeps_the_aspect_ratio_and_the_mean() {
-        let mut gather = Gather::new((500, 250), (100, 100));
-        gather.add(&Planes::filled(480, 480, [8, 8, 8]), 0, 0);
-        gather.add(&Planes::filled(480, 480, [8, 8, 8]), 480, 0);
-        let small = gather.finish();
+        let mut builder = ThumbnailBuilder::new((500, 250), (100, 100));
+        builder.add(&Planes::filled(480, 480, [8, 8, 8]), 0, 0);
+        builder.add(&Planes::filled(480, 480, [8, 8, 8]), 480, 0);
+        let small = builder.finish();
         assert_eq!((small.width, small.height), (100, 50));
         assert!(small.channels.iter().flatten().all(|&value| value == 8));
-        assert_eq!(Gather::new((30, 20), (100, 100)).finish().width, 30);
+        assert_eq!(ThumbnailBuilder::new((30, 20), (100, 100)).finish().width, 30);
     }
 }

@@ -15,12 +15,12 @@ pub(super) fn margin(conflict: f64) -> f64 {
 }
 
 /// A shape proposed by a grid cell.
-pub(super) struct Candidate<T> {
+pub(super) struct ShapeCandidate<T> {
     pub(super) column: i64,
     pub(super) row: i64,
     pub(super) rank: u64,
     pub(super) shape: Shape,
-    pub(super) what: T,
+    pub(super) payload: T,
 }
 
 /// The columns and rows of cells with side `cell` that touch the square of `size` pixels from (x, y), grown by `margin`.
@@ -31,42 +31,47 @@ pub(super) fn cells(x: i64, y: i64, size: u32, margin: f64, cell: f64) -> impl I
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum State {
-    Open,
+enum CandidateState {
+    Undecided,
     Kept,
-    Gone,
+    Rejected,
 }
 
 /// Keeps a subset of candidates that are at least `gap` apart. The input must be in row-major order, as from [`cells`].
-pub(super) fn thin<T>(candidates: Vec<Candidate<T>>, cell: f64, gap: f64) -> Vec<Candidate<T>> {
+pub(super) fn thin<T>(candidates: Vec<ShapeCandidate<T>>, cell: f64, gap: f64) -> Vec<ShapeCandidate<T>> {
     let conflicts = conflicts(&candidates, cell, gap);
-    let mut states = vec![State::Open; candidates.len()];
+    let mut states = vec![CandidateState::Undecided; candidates.len()];
     for _ in 0..ROUNDS {
         let mut first = vec![true; candidates.len()];
         for &(one, other) in &conflicts {
-            if states[one] == State::Open && states[other] == State::Open {
+            if states[one] == CandidateState::Undecided && states[other] == CandidateState::Undecided {
                 let key = |index: usize| (candidates[index].rank, candidates[index].column, candidates[index].row);
                 first[if key(one) < key(other) { one } else { other }] = false;
             }
         }
         for (state, first) in states.iter_mut().zip(first) {
-            if first && *state == State::Open {
-                *state = State::Kept;
+            if first && *state == CandidateState::Undecided {
+                *state = CandidateState::Kept;
             }
         }
         for &(one, other) in &conflicts {
             for (one, other) in [(one, other), (other, one)] {
-                if states[one] == State::Kept && states[other] == State::Open {
-                    states[other] = State::Gone;
+                if states[one] == CandidateState::Kept && states[other] == CandidateState::Undecided {
+                    states[other] = CandidateState::Rejected;
                 }
             }
         }
     }
-    candidates.into_iter().zip(states).filter(|(_, state)| *state == State::Kept).map(|(kept, _)| kept).collect()
+    candidates
+        .into_iter()
+        .zip(states)
+        .filter(|(_, state)| *state == CandidateState::Kept)
+        .map(|(kept, _)| kept)
+        .collect()
 }
 
 /// Returns the index pairs of candidates that are too close.
-fn conflicts<T>(candidates: &[Candidate<T>], cell: f64, gap: f64) -> Vec<(usize, usize)> {
+fn conflicts<T>(candidates: &[ShapeCandidate<T>], cell: f64, gap: f64) -> Vec<(usize, usize)> {
     let widest = candidates.iter().map(|candidate| candidate.shape.reach()).fold(0.0, f64::max);
     let cells_apart = ((2.0 * widest + gap) / cell).ceil() as i64 + 1;
     let mut pairs = Vec::new();
@@ -83,7 +88,7 @@ fn conflicts<T>(candidates: &[Candidate<T>], cell: f64, gap: f64) -> Vec<(usize,
                     break;
                 }
                 let other_index = range.start + from + offset;
-                if other_index > index && !candidate.shape.keeps_apart(&other.shape, gap) {
+                if other_index > index && !candidate.shape.is_separated_from(&other.shape, gap) {
                     pairs.push((index, other_index));
                 }
             }
@@ -94,18 +99,18 @@ fn conflicts<T>(candidates: &[Candidate<T>], cell: f64, gap: f64) -> Vec<(usize,
 
 #[cfg(test)]
 mod tests {
-    use super::super::noise::{Dice, hash};
+    use super::super::noise::{SeededRng, hash};
     use super::*;
 
-    fn window(x: i64, y: i64, size: u32) -> Vec<Candidate<()>> {
+    fn window(x: i64, y: i64, size: u32) -> Vec<ShapeCandidate<()>> {
         let cell = 10.0;
         let candidates = cells(x, y, size, margin(36.0) + 15.0, cell)
             .map(|(column, row)| {
-                let mut dice = Dice::new(hash(4, column, row));
-                let (x, y) = ((column as f64 + dice.unit()) * cell, (row as f64 + dice.unit()) * cell);
-                let axis = dice.direction();
-                let shape = Shape::new(x, y, axis, dice.between(4.0, 15.0), 4.0, 0.1, &mut dice);
-                Candidate { column, row, rank: dice.bits(), shape, what: () }
+                let mut rng = SeededRng::new(hash(4, column, row));
+                let (x, y) = ((column as f64 + rng.unit()) * cell, (row as f64 + rng.unit()) * cell);
+                let axis = rng.direction();
+                let shape = Shape::new(x, y, axis, rng.between(4.0, 15.0), 4.0, 0.1, &mut rng);
+                ShapeCandidate { column, row, rank: rng.bits(), shape, payload: () }
             })
             .collect();
         thin(candidates, cell, 3.0)
@@ -113,8 +118,9 @@ mod tests {
 
     #[test]
     fn windows_agree_where_they_overlap() {
-        let inside = |kept: &[Candidate<()>]| {
-            let here = |c: &&Candidate<()>| (480.0..720.0).contains(&c.shape.x) && (480.0..720.0).contains(&c.shape.y);
+        let inside = |kept: &[ShapeCandidate<()>]| {
+            let here =
+                |c: &&ShapeCandidate<()>| (480.0..720.0).contains(&c.shape.x) && (480.0..720.0).contains(&c.shape.y);
             kept.iter().filter(here).map(|c| (c.column, c.row)).collect::<Vec<_>>()
         };
         let whole = inside(&window(240, 240, 960));
@@ -126,7 +132,7 @@ mod tests {
     fn kept_shapes_are_separated_and_dense() {
         let kept = window(0, 0, 480);
         for (index, one) in kept.iter().enumerate() {
-            assert!(kept[..index].iter().all(|other| one.shape.keeps_apart(&other.shape, 3.0)));
+            assert!(kept[..index].iter().all(|other| one.shape.is_separated_from(&other.shape, 3.0)));
         }
         let cells = cells(0, 0, 480, margin(36.0) + 15.0, 10.0).count();
         assert!(kept.len() * 12 > cells, "{} of {cells}", kept.len());

@@ -1,7 +1,7 @@
 //! Outlines of cells and glands as slightly perturbed ellipses, with containment and separation tests and points along
 //! the outline. Lengths are level 0 pixels.
 
-use super::noise::{Dice, unit_vector};
+use super::noise::{SeededRng, unit_vector};
 
 /// An ellipse whose radius is perturbed by second and third harmonics.
 #[derive(Clone, Copy)]
@@ -26,8 +26,16 @@ pub(super) struct RingPoint {
 
 impl Shape {
     /// Creates an ellipse whose radius varies by up to the fraction `wobble`.
-    pub(super) fn new(x: f64, y: f64, axis: (f64, f64), long: f64, short: f64, wobble: f64, dice: &mut Dice) -> Self {
-        let mut part = || dice.between(-wobble, wobble) * 0.25;
+    pub(super) fn new(
+        x: f64,
+        y: f64,
+        axis: (f64, f64),
+        long: f64,
+        short: f64,
+        wobble: f64,
+        rng: &mut SeededRng,
+    ) -> Self {
+        let mut part = || rng.between(-wobble, wobble) * 0.25;
         Shape { x, y, axis, long, short, wobble: [part(), part(), part(), part()] }
     }
 
@@ -66,7 +74,7 @@ impl Shape {
 
     /// Returns true if the shapes are at least `gap` apart along the line between their centres. The test is
     /// conservative and exactly symmetric, so all windows agree.
-    pub(super) fn keeps_apart(&self, other: &Shape, gap: f64) -> bool {
+    pub(super) fn is_separated_from(&self, other: &Shape, gap: f64) -> bool {
         let (dx, dy) = (other.x - self.x, other.y - self.y);
         let distance = (dx * dx + dy * dy).sqrt();
         if distance >= self.reach() + other.reach() + gap {
@@ -80,7 +88,7 @@ impl Shape {
     }
 
     /// Returns points about `spacing` apart on the outline inset by `inset`, starting at a random phase.
-    pub(super) fn ring(&self, inset: f64, spacing: f64, dice: &mut Dice) -> Vec<RingPoint> {
+    pub(super) fn ring(&self, inset: f64, spacing: f64, rng: &mut SeededRng) -> Vec<RingPoint> {
         type Pair = (f64, f64);
         const STEPS: usize = 256;
         const TURN: Pair = (0.999_698_818_696_204, 0.024_541_228_522_912_3);
@@ -94,16 +102,16 @@ impl Shape {
         let mut length = 0.0;
         for _ in 0..=STEPS {
             let radius = self.radius(u, v);
-            let place = (long * radius * u, short * radius * v);
+            let position = (long * radius * u, short * radius * v);
             if let Some((_, last, _)) = walk.last() {
-                let (dx, dy) = (place.0 - last.0, place.1 - last.1);
+                let (dx, dy) = (position.0 - last.0, position.1 - last.1);
                 length += (dx * dx + dy * dy).sqrt();
             }
-            walk.push((length, place, unit_vector(u / long, v / short)));
+            walk.push((length, position, unit_vector(u / long, v / short)));
             (u, v) = (u * TURN.0 - v * TURN.1, u * TURN.1 + v * TURN.0);
         }
         let count = (length / spacing).floor();
-        let phase = dice.unit();
+        let phase = rng.unit();
         let mut ring = Vec::with_capacity(count as usize);
         let turn = |(u, v): (f64, f64)| (u * self.axis.0 - v * self.axis.1, u * self.axis.1 + v * self.axis.0);
         let mut step = 0;
@@ -112,8 +120,8 @@ impl Shape {
             while step < STEPS && walk[step].0 < target {
                 step += 1;
             }
-            let (_, place, normal) = walk[step];
-            let (dx, dy) = turn(place);
+            let (_, position, normal) = walk[step];
+            let (dx, dy) = turn(position);
             ring.push(RingPoint { x: self.x + dx, y: self.y + dy, normal: turn(normal) });
         }
         ring
@@ -126,17 +134,17 @@ mod tests {
 
     #[test]
     fn separated_shapes_do_not_overlap() {
-        let mut dice = Dice::new(3);
+        let mut rng = SeededRng::new(3);
         let mut checked = 0;
         while checked < 300 {
             let mut draw = |range: f64| {
-                let (x, y) = (dice.between(0.0, range), dice.between(0.0, range));
-                let axis = dice.direction();
-                Shape::new(x, y, axis, dice.between(4.0, 14.0), dice.between(3.0, 6.0), 0.2, &mut dice)
+                let (x, y) = (rng.between(0.0, range), rng.between(0.0, range));
+                let axis = rng.direction();
+                Shape::new(x, y, axis, rng.between(4.0, 14.0), rng.between(3.0, 6.0), 0.2, &mut rng)
             };
             let (one, other) = (draw(30.0), draw(30.0));
-            assert_eq!(one.keeps_apart(&other, 2.0), other.keeps_apart(&one, 2.0));
-            if !one.keeps_apart(&other, 2.0) {
+            assert_eq!(one.is_separated_from(&other, 2.0), other.is_separated_from(&one, 2.0));
+            if !one.is_separated_from(&other, 2.0) {
                 continue;
             }
             checked += 1;
@@ -149,9 +157,9 @@ mod tests {
 
     #[test]
     fn ring_points_are_inside_and_evenly_spaced() {
-        let mut dice = Dice::new(8);
-        let shape = Shape::new(100.0, 100.0, (0.8, 0.6), 90.0, 50.0, 0.1, &mut dice);
-        let ring = shape.ring(12.0, 15.0, &mut dice);
+        let mut rng = SeededRng::new(8);
+        let shape = Shape::new(100.0, 100.0, (0.8, 0.6), 90.0, 50.0, 0.1, &mut rng);
+        let ring = shape.ring(12.0, 15.0, &mut rng);
         assert!(ring.len() > 15);
         for (index, point) in ring.iter().enumerate() {
             assert!(shape.level(point.x, point.y) < 1.0);

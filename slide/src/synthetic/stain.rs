@@ -12,12 +12,12 @@ const EOSIN: [f64; 3] = [0.090, 0.930, 0.400];
 const GLASS: [f64; 3] = [243.0, 242.0, 243.0];
 
 /// Transmitted light for each amount of each stain.
-pub(super) struct Light {
+pub(super) struct Transmittance {
     eosin: Vec<[u32; 3]>,
     haematoxylin: Vec<[u32; 3]>,
 }
 
-impl Light {
+impl Transmittance {
     pub(super) fn new() -> Self {
         let table = |absorbance: [f64; 3], full: [f64; 3]| {
             (0..LEVELS)
@@ -28,7 +28,10 @@ impl Light {
                 })
                 .collect()
         };
-        Light { eosin: table(EOSIN, GLASS.map(|white| white * 256.0)), haematoxylin: table(HAEMATOXYLIN, [65536.0; 3]) }
+        Transmittance {
+            eosin: table(EOSIN, GLASS.map(|white| white * 256.0)),
+            haematoxylin: table(HAEMATOXYLIN, [65536.0; 3]),
+        }
     }
 
     /// Returns the transmitted colour. `grain` is camera noise in 1/256 of a grey level.
@@ -66,7 +69,7 @@ mod tests {
 
     #[test]
     fn glass_is_nearly_white_eosin_pink_and_haematoxylin_purple() {
-        let light = Light::new();
+        let light = Transmittance::new();
         assert!(light.colour(0, 0, 0).iter().all(|&channel| channel > 238));
         let [red, green, blue] = light.colour(110, 10, 0);
         assert!(red > 215 && blue > green + 20 && red > blue, "{red} {green} {blue}");

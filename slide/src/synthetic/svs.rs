@@ -8,7 +8,7 @@ use std::path::Path;
 
 use weezl::{BitOrder, encode::Encoder};
 
-use super::jpeg::Coder;
+use super::jpeg::TileEncoder;
 use super::planes::Planes;
 
 const HEADER_BYTES: u64 = 16;
@@ -17,18 +17,18 @@ const STRIP_ROWS: u32 = 16;
 
 /// The byte range of a tile or strip.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Place {
+pub(super) struct FileExtent {
     offset: u64,
     length: u32,
 }
 
-pub(super) struct Writer {
+pub(super) struct SvsWriter {
     file: BufWriter<File>,
     end: u64,
-    directories: Vec<Directory>,
+    directories: Vec<DirectoryEntries>,
 }
 
-enum Value {
+enum TagValue {
     Short(Vec<u16>),
     Long(Vec<u32>),
     /// 32 bits each in classic TIFF, 64 in BigTIFF.
@@ -37,40 +37,40 @@ enum Value {
     Bytes(Vec<u8>),
 }
 
-struct Directory(Vec<(u16, Value)>);
+struct DirectoryEntries(Vec<(u16, TagValue)>);
 
 /// Returns the entries common to all images. Tag numbers are from TIFF 6.0, and 347 from TIFF Technical Note 2.
-fn picture(size: (u64, u64), subfile: u32, compression: u16, description: String) -> Vec<(u16, Value)> {
+fn common_entries(size: (u64, u64), subfile: u32, compression: u16, description: String) -> Vec<(u16, TagValue)> {
     vec![
-        (254, Value::Long(vec![subfile])),
-        (256, Value::Long(vec![size.0 as u32])),
-        (257, Value::Long(vec![size.1 as u32])),
-        (258, Value::Short(vec![8, 8, 8])),
-        (259, Value::Short(vec![compression])),
-        (262, Value::Short(vec![2])),
-        (270, Value::Text(description)),
-        (277, Value::Short(vec![3])),
-        (284, Value::Short(vec![1])),
-        (32997, Value::Long(vec![1])),
+        (254, TagValue::Long(vec![subfile])),
+        (256, TagValue::Long(vec![size.0 as u32])),
+        (257, TagValue::Long(vec![size.1 as u32])),
+        (258, TagValue::Short(vec![8, 8, 8])),
+        (259, TagValue::Short(vec![compression])),
+        (262, TagValue::Short(vec![2])),
+        (270, TagValue::Text(description)),
+        (277, TagValue::Short(vec![3])),
+        (284, TagValue::Short(vec![1])),
+        (32997, TagValue::Long(vec![1])),
     ]
 }
 
 const JPEG: u16 = 7;
 const LZW: u16 = 5;
 
-impl Writer {
+impl SvsWriter {
     pub(super) fn create(path: &Path) -> io::Result<Self> {
         let mut file = BufWriter::with_capacity(1 << 20, File::create(path)?);
         file.write_all(&[0; HEADER_BYTES as usize])?;
-        Ok(Writer { file, end: HEADER_BYTES, directories: Vec::new() })
+        Ok(SvsWriter { file, end: HEADER_BYTES, directories: Vec::new() })
     }
 
     /// Appends a tile's or a strip's data.
-    pub(super) fn append(&mut self, data: &[u8]) -> io::Result<Place> {
-        let place = Place { offset: self.end, length: data.len() as u32 };
+    pub(super) fn append(&mut self, data: &[u8]) -> io::Result<FileExtent> {
+        let extent = FileExtent { offset: self.end, length: data.len() as u32 };
         self.file.write_all(data)?;
         self.end += data.len() as u64;
-        Ok(place)
+        Ok(extent)
     }
 
     /// Adds the directory of a level. `extents` lists its appended tiles in row-major order.
@@ -78,16 +78,16 @@ impl Writer {
         &mut self,
         size: (u64, u64),
         tile: u32,
-        places: &[Place],
-        coder: &Coder,
+        extents: &[FileExtent],
+        encoder: &TileEncoder,
         description: String,
     ) {
-        let mut entries = picture(size, 0, JPEG, description);
-        entries.push((322, Value::Short(vec![tile as u16])));
-        entries.push((323, Value::Short(vec![tile as u16])));
-        entries.push((324, Value::Offsets(places.iter().map(|place| place.offset).collect())));
-        entries.push((325, Value::Long(places.iter().map(|place| place.length).collect())));
-        entries.push((347, Value::Bytes(coder.tables().to_vec())));
+        let mut entries = common_entries(size, 0, JPEG, description);
+        entries.push((322, TagValue::Short(vec![tile as u16])));
+        entries.push((323, TagValue::Short(vec![tile as u16])));
+        entries.push((324, TagValue::Offsets(extents.iter().map(|extent| extent.offset).collect())));
+        entries.push((325, TagValue::Long(extents.iter().map(|extent| extent.length).collect())));
+        entries.push((347, TagValue::Bytes(encoder.tables().to_vec())));
         self.add(entries);
     }
 
@@ -96,18 +96,18 @@ impl Writer {
         &mut self,
         planes: &Planes,
         subfile: u32,
-        coder: &Coder,
+        encoder: &TileEncoder,
         description: String,
     ) -> io::Result<()> {
-        let mut entries = picture((planes.width.into(), planes.height.into()), subfile, JPEG, description);
-        entries.push((347, Value::Bytes(coder.tables().to_vec())));
-        self.append_strips(planes, entries, |strip| coder.encode(strip))
+        let mut entries = common_entries((planes.width.into(), planes.height.into()), subfile, JPEG, description);
+        entries.push((347, TagValue::Bytes(encoder.tables().to_vec())));
+        self.append_strips(planes, entries, |strip| encoder.encode(strip))
     }
 
     /// Adds an image as LZW strips with horizontal prediction, as Aperio stores labels.
     pub(super) fn add_lossless(&mut self, planes: &Planes, subfile: u32, description: String) -> io::Result<()> {
-        let mut entries = picture((planes.width.into(), planes.height.into()), subfile, LZW, description);
-        entries.push((317, Value::Short(vec![2])));
+        let mut entries = common_entries((planes.width.into(), planes.height.into()), subfile, LZW, description);
+        entries.push((317, TagValue::Short(vec![2])));
         self.append_strips(planes, entries, |strip| {
             let mut data = Vec::with_capacity(strip.channels[0].len() * 3);
             for y in 0..strip.height {
@@ -125,34 +125,34 @@ impl Writer {
     fn append_strips(
         &mut self,
         planes: &Planes,
-        mut entries: Vec<(u16, Value)>,
+        mut entries: Vec<(u16, TagValue)>,
         encode: impl Fn(&Planes) -> io::Result<Vec<u8>>,
     ) -> io::Result<()> {
-        let mut places = Vec::new();
+        let mut extents = Vec::new();
         for from in (0..planes.height).step_by(STRIP_ROWS as usize) {
             let strip = planes.rows(from, (from + STRIP_ROWS).min(planes.height));
-            places.push(self.append(&encode(&strip)?)?);
+            extents.push(self.append(&encode(&strip)?)?);
         }
-        entries.push((273, Value::Offsets(places.iter().map(|place| place.offset).collect())));
-        entries.push((278, Value::Long(vec![STRIP_ROWS])));
-        entries.push((279, Value::Long(places.iter().map(|place| place.length).collect())));
+        entries.push((273, TagValue::Offsets(extents.iter().map(|extent| extent.offset).collect())));
+        entries.push((278, TagValue::Long(vec![STRIP_ROWS])));
+        entries.push((279, TagValue::Long(extents.iter().map(|extent| extent.length).collect())));
         self.add(entries);
         Ok(())
     }
 
-    fn add(&mut self, mut entries: Vec<(u16, Value)>) {
+    fn add(&mut self, mut entries: Vec<(u16, TagValue)>) {
         entries.sort_by_key(|(tag, _)| *tag);
-        self.directories.push(Directory(entries));
+        self.directories.push(DirectoryEntries(entries));
     }
 
     /// Writes the directories and the header, and returns the file's length in bytes.
     pub(super) fn finish(mut self) -> io::Result<u64> {
         let start = self.end.next_multiple_of(8);
-        let classic = Form { big: false };
+        let classic = TiffVariant { big: false };
         let (bytes, first) = match classic.lay_out(&self.directories, start) {
             (bytes, first) if start + bytes.len() as u64 <= u64::from(u32::MAX) => (bytes, classic.header(first)),
             _ => {
-                let big = Form { big: true };
+                let big = TiffVariant { big: true };
                 let (bytes, first) = big.lay_out(&self.directories, start);
                 (bytes, big.header(first))
             }
@@ -167,11 +167,11 @@ impl Writer {
 }
 
 /// Classic TIFF or BigTIFF, little-endian.
-struct Form {
+struct TiffVariant {
     big: bool,
 }
 
-impl Form {
+impl TiffVariant {
     fn header(&self, first: u64) -> Vec<u8> {
         let mut header = b"II".to_vec();
         if self.big {
@@ -192,11 +192,11 @@ impl Form {
 
     /// Serialises the directories for file offset `start`, each after its out-of-line values. Also returns the offset
     /// of the first directory.
-    fn lay_out(&self, directories: &[Directory], start: u64) -> (Vec<u8>, u64) {
+    fn lay_out(&self, directories: &[DirectoryEntries], start: u64) -> (Vec<u8>, u64) {
         let mut out = Vec::new();
         let mut first = 0;
         let mut link: Option<usize> = None;
-        for Directory(entries) in directories {
+        for DirectoryEntries(entries) in directories {
             let mut table = Vec::new();
             for (tag, value) in entries {
                 self.put_entry(&mut table, &mut out, start, *tag, value);
@@ -220,27 +220,27 @@ impl Form {
         (out, first)
     }
 
-    fn put_entry(&self, table: &mut Vec<u8>, out: &mut Vec<u8>, start: u64, tag: u16, value: &Value) {
+    fn put_entry(&self, table: &mut Vec<u8>, out: &mut Vec<u8>, start: u64, tag: u16, value: &TagValue) {
         let mut data = Vec::new();
         let (kind, count): (u16, usize) = match value {
-            Value::Short(values) => {
+            TagValue::Short(values) => {
                 values.iter().for_each(|value| data.extend(value.to_le_bytes()));
                 (3, values.len())
             }
-            Value::Long(values) => {
+            TagValue::Long(values) => {
                 values.iter().for_each(|value| data.extend(value.to_le_bytes()));
                 (4, values.len())
             }
-            Value::Offsets(values) => {
+            TagValue::Offsets(values) => {
                 values.iter().for_each(|&value| self.put_offset(&mut data, value));
                 (if self.big { 16 } else { 4 }, values.len())
             }
-            Value::Text(text) => {
+            TagValue::Text(text) => {
                 data.extend(text.bytes());
                 data.push(0);
                 (2, data.len())
             }
-            Value::Bytes(bytes) => {
+            TagValue::Bytes(bytes) => {
                 data.extend(bytes);
                 (7, bytes.len())
             }
@@ -248,9 +248,9 @@ impl Form {
         table.extend(tag.to_le_bytes());
         table.extend(kind.to_le_bytes());
         self.put_offset(table, count as u64);
-        let room = if self.big { 8 } else { 4 };
-        if data.len() <= room {
-            data.resize(room, 0);
+        let inline_len = if self.big { 8 } else { 4 };
+        if data.len() <= inline_len {
+            data.resize(inline_len, 0);
             table.extend(data);
         } else {
             out.resize(out.len().next_multiple_of(8), 0);
@@ -264,10 +264,10 @@ impl Form {
 mod tests {
     use super::*;
 
-    fn directories() -> Vec<Directory> {
+    fn directories() -> Vec<DirectoryEntries> {
         vec![
-            Directory(vec![(256, Value::Long(vec![7])), (270, Value::Text("longer than eight".into()))]),
-            Directory(vec![(324, Value::Offsets(vec![1 << 33, 5]))]),
+            DirectoryEntries(vec![(256, TagValue::Long(vec![7])), (270, TagValue::Text("longer than eight".into()))]),
+            DirectoryEntries(vec![(324, TagValue::Offsets(vec![1 << 33, 5]))]),
         ]
     }
 
@@ -279,13 +279,13 @@ mod tests {
 
     /// Parses the serialised directories and returns each tag with the first eight bytes of its value.
     fn walk(big: bool) -> Vec<(u64, u64)> {
-        let form = Form { big };
+        let variant = TiffVariant { big };
         let start = 4096;
-        let (laid, first) = form.lay_out(&directories(), start);
-        let mut bytes = form.header(first);
+        let (serialised, first) = variant.lay_out(&directories(), start);
+        let mut bytes = variant.header(first);
         assert_eq!(bytes.len(), if big { 16 } else { 8 });
         bytes.resize(start as usize, 0);
-        bytes.extend(laid);
+        bytes.extend(serialised);
         bytes.extend([0; 8]);
         let (word, count_width, entry) = if big { (8, 8, 20) } else { (4, 2, 12) };
         let mut found = Vec::new();
@@ -297,8 +297,8 @@ mod tests {
                 let tag = number(&bytes, at, 2);
                 let size = number(&bytes, at + 4, word) * if number(&bytes, at + 2, 2) == 2 { 1 } else { word as u64 };
                 let value = at + 4 + word as u64;
-                let place = if size > word as u64 { number(&bytes, value, word) } else { value };
-                found.push((tag, number(&bytes, place, 8)));
+                let offset = if size > word as u64 { number(&bytes, value, word) } else { value };
+                found.push((tag, number(&bytes, offset, 8)));
                 at += entry;
             }
             at = number(&bytes, at, word);

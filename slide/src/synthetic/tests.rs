@@ -90,10 +90,10 @@ fn the_tissue_fraction_matches_the_thumbnail() {
     let (_folder, truth, slide) = draw(4000, 3000, 6);
     let thumbnail = slide.associated_image("thumbnail").unwrap();
     let stained = |pixel: &[u8]| pixel.iter().max().unwrap() - pixel.iter().min().unwrap() > 12;
-    let share = thumbnail.data.chunks_exact(3).filter(|pixel| stained(pixel)).count() as f64
+    let fraction = thumbnail.data.chunks_exact(3).filter(|pixel| stained(pixel)).count() as f64
         / f64::from(thumbnail.width * thumbnail.height);
     assert!((0.15..0.7).contains(&truth.tissue_fraction), "{truth:?}");
-    assert!((share - truth.tissue_fraction).abs() < 0.04, "{share} versus {truth:?}");
+    assert!((fraction - truth.tissue_fraction).abs() < 0.04, "{fraction} versus {truth:?}");
 }
 
 #[test]
@@ -101,9 +101,9 @@ fn the_seed_determines_the_file() {
     let folder = tempfile::tempdir().unwrap();
     let draw = |name: &str, seed| {
         let path = folder.path().join(name);
-        let mut heard = Vec::new();
-        write(&path, &Options { width: 1300, height: 1100, seed }, &mut |share| heard.push(share)).unwrap();
-        assert!(heard.is_sorted() && heard.first() == Some(&0.0) && heard.last() == Some(&1.0));
+        let mut reported = Vec::new();
+        write(&path, &Options { width: 1300, height: 1100, seed }, &mut |fraction| reported.push(fraction)).unwrap();
+        assert!(reported.is_sorted() && reported.first() == Some(&0.0) && reported.last() == Some(&1.0));
         std::fs::read(path).unwrap()
     };
     let first = draw("first", 1);

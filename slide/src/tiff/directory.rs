@@ -1,7 +1,7 @@
 //! A TIFF directory (IFD): the fields that describe one image. Only inline values are loaded. Others are read on
 //! demand.
 
-use super::header::{ByteOrder, Layout, Width};
+use super::header::{ByteOrder, OffsetWidth, TiffLayout};
 use crate::{ReadAt, SlideError, error::Result, limits::FIELDS_MAX};
 
 const ASCII: u16 = 2;
@@ -21,7 +21,7 @@ pub(crate) struct Field {
     /// File offset of the values.
     pub(crate) at: u64,
     /// The values, if they fit in the entry.
-    pub(crate) inside: Option<[u8; 8]>,
+    pub(crate) inline: Option<[u8; 8]>,
 }
 
 impl Field {
@@ -58,7 +58,7 @@ impl Directory {
     }
 
     /// Reads the directory at `offset`. Also returns the offset of the next one, or 0 if it is the last.
-    pub(crate) fn read(source: &dyn ReadAt, layout: Layout, offset: u64) -> Result<(Self, u64)> {
+    pub(crate) fn read(source: &dyn ReadAt, layout: TiffLayout, offset: u64) -> Result<(Self, u64)> {
         let outside = || SlideError::Damaged(format!("the TIFF directory at byte {offset} is outside the file"));
         let mut count = [0; 8];
         let count = &mut count[..layout.directory_count_len()];
@@ -95,31 +95,31 @@ impl Directory {
 }
 
 /// Parses the entry at file offset `at`. `upper` holds the high 32 bits of its value in NDPI.
-fn field(layout: Layout, bytes: &[u8], at: u64, upper: &[u8]) -> Field {
+fn field(layout: TiffLayout, bytes: &[u8], at: u64, upper: &[u8]) -> Field {
     let (head, value) = bytes.split_at(bytes.len() - layout.value_len());
     let mut field = Field {
         tag: layout.order.uint(&head[..2]) as u16,
         kind: layout.order.uint(&head[2..4]) as u16,
         count: layout.order.uint(&head[4..]),
         at: at + head.len() as u64,
-        inside: None,
+        inline: None,
     };
     let upper = layout.order.uint(upper);
     let fits =
         field.value_len().and_then(|len| len.checked_mul(field.count)).is_some_and(|len| len <= value.len() as u64);
     // NDPI stores even short text out of line.
-    if fits && !(layout.width == Width::Ndpi && field.kind == ASCII) {
-        let mut inside = [0; 8];
-        inside[..value.len()].copy_from_slice(value);
+    if fits && !(layout.width == OffsetWidth::Ndpi && field.kind == ASCII) {
+        let mut inline = [0; 8];
+        inline[..value.len()].copy_from_slice(value);
         if upper != 0 && matches!(field.kind, LONG | SLONG) {
             field.kind = if field.kind == LONG { LONG8 } else { SLONG8 };
             let whole = (upper << 32) | layout.order.uint(value);
-            inside = match layout.order {
+            inline = match layout.order {
                 ByteOrder::Little => whole.to_le_bytes(),
                 ByteOrder::Big => whole.to_be_bytes(),
             };
         }
-        field.inside = Some(inside);
+        field.inline = Some(inline);
     } else {
         field.at = (upper << 32) | layout.order.uint(value);
     }

@@ -22,7 +22,7 @@ impl ByteOrder {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Width {
+pub(crate) enum OffsetWidth {
     /// TIFF 6.0: 32 bits.
     Classic,
     /// Hamamatsu NDPI: classic directories with a 64-bit next offset, followed by the high 32 bits of each field's
@@ -33,68 +33,68 @@ pub(crate) enum Width {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Layout {
+pub(crate) struct TiffLayout {
     pub(crate) order: ByteOrder,
-    pub(crate) width: Width,
+    pub(crate) width: OffsetWidth,
 }
 
-impl Layout {
+impl TiffLayout {
     /// Size in bytes of an entry's value or offset.
     pub(crate) fn value_len(self) -> usize {
-        if self.width == Width::Big { 8 } else { 4 }
+        if self.width == OffsetWidth::Big { 8 } else { 4 }
     }
 
     /// Size in bytes of a directory's entry count.
     pub(crate) fn directory_count_len(self) -> usize {
-        if self.width == Width::Big { 8 } else { 2 }
+        if self.width == OffsetWidth::Big { 8 } else { 2 }
     }
 
     /// Size in bytes of an entry.
     pub(crate) fn field_len(self) -> usize {
-        if self.width == Width::Big { 20 } else { 12 }
+        if self.width == OffsetWidth::Big { 20 } else { 12 }
     }
 
     /// Size in bytes of the next directory's offset.
     pub(crate) fn next_len(self) -> usize {
-        if self.width == Width::Classic { 4 } else { 8 }
+        if self.width == OffsetWidth::Classic { 4 } else { 8 }
     }
 
     /// Extra bytes per entry at the end of a directory.
     pub(crate) fn upper_len(self) -> usize {
-        if self.width == Width::Ndpi { 4 } else { 0 }
+        if self.width == OffsetWidth::Ndpi { 4 } else { 0 }
     }
 }
 
 /// Reads the header: the layout and the offset of the first directory.
-pub(crate) fn read(source: &dyn ReadAt) -> Result<(Layout, u64)> {
+pub(crate) fn read(source: &dyn ReadAt) -> Result<(TiffLayout, u64)> {
     let mut head = [0; 16];
     let have = source.len().min(16) as usize;
     source.read_exact_at(&mut head[..have], 0)?;
     let order = match &head[..2] {
         b"II" => ByteOrder::Little,
         b"MM" => ByteOrder::Big,
-        _ => return Err(no_tiff(&head[..have])),
+        _ => return Err(not_a_tiff(&head[..have])),
     };
     match (order.uint(&head[2..4]), have) {
-        (42, 8..) => Ok((Layout { order, width: Width::Classic }, order.uint(&head[4..8]))),
+        (42, 8..) => Ok((TiffLayout { order, width: OffsetWidth::Classic }, order.uint(&head[4..8]))),
         (43, 16) if order.uint(&head[4..6]) == 8 && order.uint(&head[6..8]) == 0 => {
-            Ok((Layout { order, width: Width::Big }, order.uint(&head[8..16])))
+            Ok((TiffLayout { order, width: OffsetWidth::Big }, order.uint(&head[8..16])))
         }
-        _ => Err(no_tiff(&head[..have])),
+        _ => Err(not_a_tiff(&head[..have])),
     }
 }
 
 /// Builds the error for a non-TIFF file, naming its format if the signature is known.
-fn no_tiff(head: &[u8]) -> SlideError {
-    const BEGINNINGS: &[(&[u8], &str)] = &[
+fn not_a_tiff(head: &[u8]) -> SlideError {
+    const SIGNATURES: &[(&[u8], &str)] = &[
         (b"\x89PNG", "a PNG image"),
         (b"\xff\xd8\xff", "a JPEG image"),
         (b"\0\0\0\x0cjP  ", "a JPEG 2000 image"),
         (b"PK\x03\x04", "a ZIP archive"),
         (b"%PDF", "a PDF document"),
     ];
-    let like = BEGINNINGS.iter().find(|(beginning, _)| head.starts_with(beginning));
-    SlideError::NotASlide(match like {
+    let detected = SIGNATURES.iter().find(|(signature, _)| head.starts_with(signature));
+    SlideError::NotASlide(match detected {
         Some((_, what)) => format!("it looks like {what}, not a TIFF"),
         None if head.is_empty() => "the file is empty".into(),
         None => "it has no TIFF header".into(),
@@ -107,11 +107,11 @@ mod tests {
 
     #[test]
     fn byte_order_and_offset_width_are_detected() {
-        let cases: [(&[u8], ByteOrder, Width, u64); 4] = [
-            (b"II*\0\x10\0\0\0", ByteOrder::Little, Width::Classic, 16),
-            (b"MM\0*\0\0\0\x10", ByteOrder::Big, Width::Classic, 16),
-            (b"II+\0\x08\0\0\0\x10\0\0\0\0\0\0\0", ByteOrder::Little, Width::Big, 16),
-            (b"MM\0+\0\x08\0\0\0\0\0\0\0\0\0\x10", ByteOrder::Big, Width::Big, 16),
+        let cases: [(&[u8], ByteOrder, OffsetWidth, u64); 4] = [
+            (b"II*\0\x10\0\0\0", ByteOrder::Little, OffsetWidth::Classic, 16),
+            (b"MM\0*\0\0\0\x10", ByteOrder::Big, OffsetWidth::Classic, 16),
+            (b"II+\0\x08\0\0\0\x10\0\0\0\0\0\0\0", ByteOrder::Little, OffsetWidth::Big, 16),
+            (b"MM\0+\0\x08\0\0\0\0\0\0\0\0\0\x10", ByteOrder::Big, OffsetWidth::Big, 16),
         ];
         for (bytes, order, width, first) in cases {
             let (layout, offset) = read(&bytes.to_vec()).unwrap();

@@ -8,7 +8,7 @@ pub(crate) mod tags;
 
 pub(crate) use directory::Directory;
 pub(crate) use header::ByteOrder;
-pub(crate) use table::Table;
+pub(crate) use table::TagTable;
 
 use crate::{
     ReadAt, SlideError,
@@ -16,13 +16,13 @@ use crate::{
     limits::{DIRECTORIES_MAX, LEVELS_MAX, TEXT_LEN_MAX},
 };
 use directory::Field;
-use header::{Layout, Width};
+use header::{OffsetWidth, TiffLayout};
 use std::collections::HashSet;
 
 /// A parsed TIFF, used while a slide is opened.
 pub(crate) struct Tiff<'a> {
     source: &'a dyn ReadAt,
-    layout: Layout,
+    layout: TiffLayout,
     /// The images of the main chain, in the file's order; there is at least one.
     pub(crate) directories: Vec<Directory>,
 }
@@ -31,10 +31,10 @@ impl<'a> Tiff<'a> {
     /// Reads the header and all directories, but no out-of-line values.
     pub(crate) fn open(source: &'a dyn ReadAt) -> Result<Self> {
         let (layout, offset) = header::read(source)?;
-        let (layout, mut offset) = ndpi(source, layout)?.unwrap_or((layout, offset));
-        let (mut directories, mut seen) = (Vec::new(), HashSet::new());
+        let (layout, mut offset) = detect_ndpi(source, layout)?.unwrap_or((layout, offset));
+        let (mut directories, mut visited) = (Vec::new(), HashSet::new());
         while offset != 0 {
-            if !seen.insert(offset) {
+            if !visited.insert(offset) {
                 return Err(SlideError::Damaged(format!("the TIFF directories form a loop at byte {offset}")));
             }
             if directories.len() == DIRECTORIES_MAX {
@@ -66,7 +66,7 @@ impl<'a> Tiff<'a> {
     /// Reads the first value of a field as an unsigned integer.
     pub(crate) fn uint(&self, directory: &Directory, tag: u16) -> Result<Option<u64>> {
         let Some(field) = directory.field(tag).filter(|field| field.count > 0) else { return Ok(None) };
-        let len = field.value_len().filter(|_| field.is_uint()).ok_or_else(|| strange(field))?;
+        let len = field.value_len().filter(|_| field.is_uint()).ok_or_else(|| invalid_field(field))?;
         let bytes = self.bytes_of(field, len)?;
         Ok(Some(self.layout.order.uint(&bytes)))
     }
@@ -90,7 +90,7 @@ impl<'a> Tiff<'a> {
     pub(crate) fn uints(&self, directory: &Directory, tag: u16, count_max: u64) -> Result<Vec<u64>> {
         let Some(field) = directory.field(tag) else { return Ok(Vec::new()) };
         let usable = field.is_uint() && field.count <= count_max;
-        let len = field.value_len().filter(|_| usable).ok_or_else(|| strange(field))?;
+        let len = field.value_len().filter(|_| usable).ok_or_else(|| invalid_field(field))?;
         let bytes = self.bytes_of(field, len * count_max)?;
         Ok(bytes.chunks_exact(len as usize).map(|value| self.layout.order.uint(value)).collect())
     }
@@ -98,7 +98,7 @@ impl<'a> Tiff<'a> {
     /// Reads a text field, truncated at the first NUL or at [`TEXT_LEN_MAX`] bytes.
     pub(crate) fn text(&self, directory: &Directory, tag: u16) -> Result<Option<String>> {
         let Some(field) = directory.field(tag).filter(|field| is_text(field)) else { return Ok(None) };
-        Ok(Some(decoded(self.bytes_of(field, TEXT_LEN_MAX)?)))
+        Ok(Some(decode_text(self.bytes_of(field, TEXT_LEN_MAX)?)))
     }
 
     /// Reads a text field up to its first NUL, with its file offset. Fails if it exceeds `len_max` bytes.
@@ -107,20 +107,20 @@ impl<'a> Tiff<'a> {
         if field.count > len_max {
             return Err(SlideError::Unsupported(format!("a text of {} bytes in tag {tag}", field.count)));
         }
-        Ok(Some((decoded(self.bytes_of(field, len_max)?), field.at)))
+        Ok(Some((decode_text(self.bytes_of(field, len_max)?), field.at)))
     }
 
     /// Reads a byte field. Fails if it exceeds `len_max` bytes.
     pub(crate) fn bytes(&self, directory: &Directory, tag: u16, len_max: u64) -> Result<Option<Vec<u8>>> {
         let Some(field) = directory.field(tag) else { return Ok(None) };
         if !matches!(field.kind, 1 | 7) || field.count > len_max {
-            return Err(strange(field));
+            return Err(invalid_field(field));
         }
         self.bytes_of(field, len_max).map(Some)
     }
 
     /// Reads a short byte range that is not a field value.
-    pub(crate) fn piece(&self, at: u64, len: u64) -> Result<Vec<u8>> {
+    pub(crate) fn read_range(&self, at: u64, len: u64) -> Result<Vec<u8>> {
         match at.checked_add(len) {
             Some(end) if end <= self.source.len() && len <= TEXT_LEN_MAX => {
                 let mut bytes = vec![0; len as usize];
@@ -162,24 +162,24 @@ impl<'a> Tiff<'a> {
     }
 
     /// Returns a handle for reading a field's values on demand.
-    pub(crate) fn table(&self, directory: &Directory, tag: u16) -> Result<Option<Table>> {
+    pub(crate) fn table(&self, directory: &Directory, tag: u16) -> Result<Option<TagTable>> {
         directory.field(tag).map_or(Ok(None), |field| self.table_of(field))
     }
 
-    fn table_of(&self, field: &Field) -> Result<Option<Table>> {
+    fn table_of(&self, field: &Field) -> Result<Option<TagTable>> {
         if field.count == 0 {
             return Ok(None);
         }
-        let len = field.value_len().filter(|_| field.is_uint()).ok_or_else(|| strange(field))?;
+        let len = field.value_len().filter(|_| field.is_uint()).ok_or_else(|| invalid_field(field))?;
         self.check_inside(field)?;
-        Ok(Some(Table { at: field.at, count: field.count, value_len: len as u8, order: self.layout.order }))
+        Ok(Some(TagTable { at: field.at, count: field.count, value_len: len as u8, order: self.layout.order }))
     }
 
     /// Reads the first `len_max` bytes of a field's values, or all if there are fewer.
     fn bytes_of(&self, field: &Field, len_max: u64) -> Result<Vec<u8>> {
         let len = self.check_inside(field)?.min(len_max) as usize;
-        if let Some(inside) = field.inside {
-            return Ok(inside[..len.min(8)].to_vec());
+        if let Some(inline) = field.inline {
+            return Ok(inline[..len.min(8)].to_vec());
         }
         let mut bytes = vec![0; len];
         self.source.read_exact_at(&mut bytes, field.at)?;
@@ -188,7 +188,7 @@ impl<'a> Tiff<'a> {
 
     /// Checks that a field's values are inside the file and returns their length in bytes.
     fn check_inside(&self, field: &Field) -> Result<u64> {
-        let len = field.value_len().ok_or_else(|| strange(field))?.checked_mul(field.count);
+        let len = field.value_len().ok_or_else(|| invalid_field(field))?.checked_mul(field.count);
         let fits = |len: u64| field.at.checked_add(len).is_some_and(|end| end <= self.source.len());
         len.filter(|&len| fits(len)).ok_or_else(|| {
             SlideError::Damaged(format!(
@@ -200,13 +200,13 @@ impl<'a> Tiff<'a> {
 }
 
 /// Detects NDPI: read as 64 bits, the first offset of a classic TIFF points to a directory with Hamamatsu's format tag.
-fn ndpi(source: &dyn ReadAt, layout: Layout) -> Result<Option<(Layout, u64)>> {
-    if layout.width != Width::Classic || source.len() < 12 {
+fn detect_ndpi(source: &dyn ReadAt, layout: TiffLayout) -> Result<Option<(TiffLayout, u64)>> {
+    if layout.width != OffsetWidth::Classic || source.len() < 12 {
         return Ok(None);
     }
     let mut offset = [0; 8];
     source.read_exact_at(&mut offset, 4)?;
-    let (layout, offset) = (Layout { width: Width::Ndpi, ..layout }, layout.order.uint(&offset));
+    let (layout, offset) = (TiffLayout { width: OffsetWidth::Ndpi, ..layout }, layout.order.uint(&offset));
     match Directory::read(source, layout, offset) {
         Ok((first, _)) if first.has(tags::NDPI_FORMAT) => Ok(Some((layout, offset))),
         Err(SlideError::Io(error)) => Err(error.into()),
@@ -219,7 +219,7 @@ fn is_text(field: &Field) -> bool {
 }
 
 /// Decodes text up to the first NUL.
-fn decoded(mut bytes: Vec<u8>) -> String {
+fn decode_text(mut bytes: Vec<u8>) -> String {
     bytes.truncate(bytes.iter().position(|&byte| byte == 0).unwrap_or(bytes.len()));
     match String::from_utf8(bytes) {
         Ok(text) => text,
@@ -231,6 +231,6 @@ fn decoded(mut bytes: Vec<u8>) -> String {
     }
 }
 
-fn strange(field: &Field) -> SlideError {
+fn invalid_field(field: &Field) -> SlideError {
     SlideError::Damaged(format!("tag {} has {} values of type {}", field.tag, field.count, field.kind))
 }

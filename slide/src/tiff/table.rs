@@ -10,7 +10,7 @@ use std::ops::Range;
 
 /// An array of unsigned integers, verified to be inside the file.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Table {
+pub(crate) struct TagTable {
     pub(crate) at: u64,
     pub(crate) count: u64,
     /// Bytes per entry.
@@ -18,7 +18,7 @@ pub(crate) struct Table {
     pub(crate) order: ByteOrder,
 }
 
-impl Table {
+impl TagTable {
     pub(crate) fn get(&self, source: &dyn ReadAt, index: u64) -> Result<u64> {
         if index >= self.count {
             return Err(SlideError::Outside(format!("entry {index} of a table of {}", self.count)));

@@ -8,8 +8,8 @@ use jpeg_encoder::SamplingFactor;
 fn made_files_are_there_for_openslide() {
     let Some(folder) = std::env::var_os("MICROTOME_MADE_FILES") else { return };
     let files = [
-        ("ndpi-444.ndpi", ndpi::made(SamplingFactor::F_1_1)),
-        ("ndpi-422.ndpi", ndpi::made(SamplingFactor::F_2_1)),
+        ("ndpi-444.ndpi", ndpi::fixture(SamplingFactor::F_1_1)),
+        ("ndpi-422.ndpi", ndpi::fixture(SamplingFactor::F_2_1)),
         ("philips.tiff", philips::file().0),
         ("leica.scn", scn::file().0),
         ("ventana.bif", bif::file()),

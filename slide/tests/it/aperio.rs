@@ -1,51 +1,51 @@
 //! Aperio slides: metadata, native tiles, regions at all levels and missing tiles.
 
 use crate::common::{
-    DEFLATE, FILES, Form, Image, JPEG, LZW, NONE, Value, image,
-    pixels::{alike, at, decode_jpeg, difference, farthest, picture, read_jpeg, smaller},
+    DEFLATE, FILES, JPEG, LZW, NONE, TiffImage, TileLayout, Value, image,
+    pixels::{at, decode_jpeg, difference, downscaled, max_difference, nearly_equal, picture, read_jpeg},
 };
 use microtome_slide::{Compression, Rgb, Slide, SlideError};
 use std::sync::Arc;
 
 const DESCRIPTION: &str = "Aperio Image Library v11.2.1 \r\n1000x700 [0,0 1000x700] (240x240) JPEG/RGB Q=30\
     |AppMag = 20|MPP = 0.4990|ScanScope ID = CPAPERIOCS|Empty = |OriginalWidth = 1|OriginalWidth = 2";
-const FILE: crate::common::File = FILES[0];
+const FILE: crate::common::TiffKind = FILES[0];
 
-struct Made {
+struct AperioFixture {
     levels: Vec<Rgb>,
-    images: Vec<Image>,
+    images: Vec<TiffImage>,
 }
 
 /// Builds level 0, thumbnail, two more levels, label and macro, in the scanner's order.
-fn made(compression: u16, ycbcr: bool) -> Made {
+fn fixture(compression: u16, ycbcr: bool) -> AperioFixture {
     let top = picture(1000, 700);
-    let levels = vec![top.clone(), smaller(&top, 4), smaller(&top, 16)];
-    let form = Form { ycbcr, ..Form::tiles(compression, 64) };
+    let levels = vec![top.clone(), downscaled(&top, 4), downscaled(&top, 16)];
+    let form = TileLayout { ycbcr, ..TileLayout::tiles(compression, 64) };
     let level = |index: usize| image(FILE, &levels[index], form).described(DESCRIPTION);
     let images = vec![
         level(0),
-        image(FILE, &smaller(&top, 10), Form::strips(JPEG, 16))
+        image(FILE, &downscaled(&top, 10), TileLayout::strips(JPEG, 16))
             .described("Aperio Image Library \r\n1000x700 -> 100x70 - "),
         level(1),
         level(2),
-        image(FILE, &picture(40, 50), Form { predictor: true, ..Form::strips(LZW, 7) })
+        image(FILE, &picture(40, 50), TileLayout { predictor: true, ..TileLayout::strips(LZW, 7) })
             .described("Aperio Image Library v11.2.1 \r\nlabel 40x50")
             .with(254, Value::Long(vec![1])),
-        image(FILE, &picture(130, 45), Form::strips(JPEG, 16))
+        image(FILE, &picture(130, 45), TileLayout::strips(JPEG, 16))
             .described("Aperio Image Library v11.2.1 \nmacro 130x45")
             .with(254, Value::Long(vec![9])),
     ];
-    Made { levels, images }
+    AperioFixture { levels, images }
 }
 
-fn open(images: &[Image]) -> Slide {
+fn open(images: &[TiffImage]) -> Slide {
     Slide::open(Arc::new(FILE.write(images))).unwrap()
 }
 
 #[test]
 fn levels_associated_images_and_properties_are_found() {
-    let made = made(JPEG, false);
-    let slide = open(&made.images);
+    let fixture = fixture(JPEG, false);
+    let slide = open(&fixture.images);
     assert_eq!((slide.vendor(), slide.mpp(), slide.objective_power()), ("aperio", Some((0.499, 0.499)), Some(20.0)));
     let sizes: Vec<_> = slide.levels().iter().map(|l| (l.width, l.height, l.columns, l.rows)).collect();
     assert_eq!(sizes, [(1000, 700, 16, 11), (250, 175, 4, 3), (62, 43, 1, 1)]);
@@ -70,12 +70,12 @@ fn levels_associated_images_and_properties_are_found() {
 #[test]
 fn native_tiles_contain_the_stored_bytes_and_decode_to_the_same_pixels() {
     for ycbcr in [false, true] {
-        let made = made(JPEG, ycbcr);
-        let bytes = FILE.write(&made.images);
+        let fixture = fixture(JPEG, ycbcr);
+        let bytes = FILE.write(&fixture.images);
         let slide = Slide::open(Arc::new(bytes.clone())).unwrap();
         let before = b"what was there before".to_vec();
         for (level, image) in [0, 2, 3].into_iter().enumerate() {
-            for (index, tile) in made.images[image].tiles.iter().enumerate() {
+            for (index, tile) in fixture.images[image].tiles.iter().enumerate() {
                 let columns = slide.levels()[level].columns;
                 let (column, row) = (index as u32 % columns, index as u32 / columns);
                 let mut out = before.clone();
@@ -85,8 +85,8 @@ fn native_tiles_contain_the_stored_bytes_and_decode_to_the_same_pixels() {
                 assert_eq!(native.windows(5).any(|part| part == b"Adobe"), !ycbcr);
                 let own = slide.tile(level, column, row).unwrap();
                 assert_eq!(read_jpeg(native), own);
-                let shown = decode_jpeg(native);
-                assert!(alike(&shown, &own) && (ycbcr || farthest(&shown, &own) <= 1));
+                let reference = decode_jpeg(native);
+                assert!(nearly_equal(&reference, &own) && (ycbcr || max_difference(&reference, &own) <= 1));
                 assert_eq!((own.width, own.height), (64, 64), "edge tiles come padded");
             }
         }
@@ -97,7 +97,7 @@ fn native_tiles_contain_the_stored_bytes_and_decode_to_the_same_pixels() {
 fn tiles_that_a_browser_cannot_display_are_not_native() {
     let small = picture(64, 64);
     let slide = |tile: Vec<u8>| {
-        let mut image = image(FILE, &small, Form::tiles(JPEG, 64)).described("Aperio");
+        let mut image = image(FILE, &small, TileLayout::tiles(JPEG, 64)).described("Aperio");
         image.tiles = vec![tile];
         let bytes = FILE.write(&[image]);
         (Slide::open(Arc::new(bytes.clone())).unwrap(), bytes)
@@ -135,8 +135,8 @@ fn tiles_that_a_browser_cannot_display_are_not_native() {
 
 #[test]
 fn regions_are_cut_from_all_levels_and_white_outside() {
-    let made = made(DEFLATE, false);
-    let slide = open(&made.images);
+    let fixture = fixture(DEFLATE, false);
+    let slide = open(&fixture.images);
     let levels = slide.levels();
     for (x, y, level, width, height) in [
         (0, 0, 0, 1000, 700),
@@ -155,9 +155,9 @@ fn regions_are_cut_from_all_levels_and_white_outside() {
     ] {
         let region = slide.region(x, y, level, width, height).unwrap();
         assert_eq!((region.width, region.height), (width, height));
-        let place = |at: i64| (at as f64 / levels[level].downsample).trunc() as i64;
-        let (left, top) = (place(x), place(y));
-        let whole = &made.levels[level];
+        let position = |at: i64| (at as f64 / levels[level].downsample).trunc() as i64;
+        let (left, top) = (position(x), position(y));
+        let whole = &fixture.levels[level];
         for row in 0..height {
             for column in 0..width {
                 let (from_x, from_y) = (left.saturating_add(column.into()), top.saturating_add(row.into()));
@@ -177,49 +177,49 @@ fn regions_are_cut_from_all_levels_and_white_outside() {
 /// Aperio's encoder occasionally writes tiles of length 0. Rendered black, they looked like tissue artefacts.
 #[test]
 fn a_missing_tile_is_rendered_from_the_finer_level_or_white_at_level_0() {
-    let mut made = made(DEFLATE, false);
-    made.images[0].tiles[0].clear();
-    made.images[0].tiles[10 * 16 + 15].clear();
-    made.images[2].tiles[4 + 2].clear();
-    made.images[3].tiles[0].clear();
-    let slide = open(&made.images);
+    let mut fixture = fixture(DEFLATE, false);
+    fixture.images[0].tiles[0].clear();
+    fixture.images[0].tiles[10 * 16 + 15].clear();
+    fixture.images[2].tiles[4 + 2].clear();
+    fixture.images[3].tiles[0].clear();
+    let slide = open(&fixture.images);
     assert_eq!(slide.tile(0, 0, 0).unwrap(), Rgb::white(64, 64));
     assert_eq!(slide.tile(0, 15, 10).unwrap(), Rgb::white(64, 64));
     assert_eq!(at(&slide.region(0, 0, 0, 70, 70).unwrap(), 63, 63), [255; 3]);
     assert_ne!(at(&slide.region(0, 0, 0, 70, 70).unwrap(), 64, 64), [255; 3]);
     // The tile at column 2 and row 1 of level 1.
     let filled = slide.tile(1, 2, 1).unwrap();
-    assert_eq!(filled, made.levels[1].crop(128, 64, 64, 64), "the mean of 4 × 4 pixels each");
+    assert_eq!(filled, fixture.levels[1].crop(128, 64, 64, 64), "the mean of 4 × 4 pixels each");
     // Level 2 has one tile, and its source level also has holes.
     let filled = slide.tile(2, 0, 0).unwrap();
     assert_eq!((filled.width, filled.height), (64, 64));
     assert_eq!(at(&filled, 63, 63), [255; 3], "padding");
     assert_eq!(at(&filled, 2, 2), [255; 3], "a hole of level 0");
-    let far = difference(&filled.crop(5, 5, 50, 30), &below_whole_levels(DEFLATE).crop(5, 5, 50, 30));
+    let far = difference(&filled.crop(5, 5, 50, 30), &filled_from_complete_level(DEFLATE).crop(5, 5, 50, 30));
     assert!(far < 1.0, "as if level 1 had no holes: {far}");
-    let bytes = FILE.write(&made.images);
+    let bytes = FILE.write(&fixture.images);
     assert!(!slide.native_tile(&bytes, 0, 0, 0, &mut Vec::new()).unwrap());
 }
 
 /// Returns the only tile of level 2, rendered from a level 1 without holes.
-fn below_whole_levels(compression: u16) -> Rgb {
-    let mut made = made(compression, false);
-    made.images[3].tiles[0].clear();
-    open(&made.images).tile(2, 0, 0).unwrap()
+fn filled_from_complete_level(compression: u16) -> Rgb {
+    let mut fixture = fixture(compression, false);
+    fixture.images[3].tiles[0].clear();
+    open(&fixture.images).tile(2, 0, 0).unwrap()
 }
 
 /// Regression test: tiles that cover a hole were served as stored, and are sometimes black or show another area.
 #[test]
 fn a_tile_over_a_hole_is_not_trusted_and_drawn_from_the_level_above() {
     for compression in [DEFLATE, JPEG] {
-        let mut made = made(compression, false);
-        made.images[0].tiles[6 * 16 + 5].clear();
-        let (over, wrong) = (made.images[2].tiles[0].clone(), made.images[2].tiles[11].clone());
-        made.images[2].tiles[4 + 1] = wrong;
-        made.images[3].tiles[0] = over;
-        let (slide, bytes) = (open(&made.images), FILE.write(&made.images));
+        let mut fixture = fixture(compression, false);
+        fixture.images[0].tiles[6 * 16 + 5].clear();
+        let (over, wrong) = (fixture.images[2].tiles[0].clone(), fixture.images[2].tiles[11].clone());
+        fixture.images[2].tiles[4 + 1] = wrong;
+        fixture.images[3].tiles[0] = over;
+        let (slide, bytes) = (open(&fixture.images), FILE.write(&fixture.images));
         let off = |tile: &Rgb, (x, y): (u32, u32), (width, height): (u32, u32)| {
-            difference(&tile.crop(x, y, width, height), &made.levels[1].crop(64 + x, 64 + y, width, height))
+            difference(&tile.crop(x, y, width, height), &fixture.levels[1].crop(64 + x, 64 + y, width, height))
         };
         // The tile at column 1 and row 1 of level 1, a sixteenth of which is the hole.
         let tile = slide.tile(1, 1, 1).unwrap();
@@ -228,7 +228,7 @@ fn a_tile_over_a_hole_is_not_trusted_and_drawn_from_the_level_above() {
         assert_eq!(slide.region(256, 256, 1, 64, 64).unwrap(), tile);
         let tile = slide.tile(2, 0, 0).unwrap();
         assert_eq!(at(&tile, 22, 26), [255; 3]);
-        let far = difference(&tile.crop(0, 0, 62, 22), &below_whole_levels(compression).crop(0, 0, 62, 22));
+        let far = difference(&tile.crop(0, 0, 62, 22), &filled_from_complete_level(compression).crop(0, 0, 62, 22));
         assert!(far < 2.0, "{far}");
         for (level, column, row, native) in
             [(0, 5, 5, true), (1, 0, 0, true), (1, 2, 1, true), (1, 1, 1, false), (2, 0, 0, false)]
@@ -243,19 +243,19 @@ fn a_tile_over_a_hole_is_not_trusted_and_drawn_from_the_level_above() {
 /// Recursive filling must have a limited cost.
 #[test]
 fn recursive_hole_filling_is_limited() {
-    let mut made = made(DEFLATE, false);
-    made.images[2].tiles.iter_mut().for_each(Vec::clear);
-    let tile = open(&made.images).tile(2, 0, 0).unwrap();
+    let mut fixture = fixture(DEFLATE, false);
+    fixture.images[2].tiles.iter_mut().for_each(Vec::clear);
+    let tile = open(&fixture.images).tile(2, 0, 0).unwrap();
     assert_ne!(at(&tile, 40, 8), [255; 3]);
     assert_eq!((at(&tile, 56, 8), at(&tile, 10, 30)), ([255; 3], [255; 3]));
 }
 
 #[test]
 fn a_damaged_tile_does_not_affect_other_tiles() {
-    let mut made = made(JPEG, false);
-    let tile = &mut made.images[0].tiles[17];
+    let mut fixture = fixture(JPEG, false);
+    let tile = &mut fixture.images[0].tiles[17];
     tile.truncate(tile.len() / 2);
-    let slide = open(&made.images);
+    let slide = open(&fixture.images);
     assert!(matches!(slide.tile(0, 1, 1), Err(SlideError::Damaged(_))));
     assert!(matches!(slide.region(100, 100, 0, 10, 10), Err(SlideError::Damaged(_))));
     assert!(slide.tile(0, 0, 0).is_ok() && slide.region(500, 500, 0, 100, 100).is_ok());
@@ -263,10 +263,10 @@ fn a_damaged_tile_does_not_affect_other_tiles() {
 
 #[test]
 fn extra_focal_planes_and_an_unreadable_label_are_ignored() {
-    let mut made = made(NONE, false);
-    made.images.insert(3, made.images[2].clone());
-    made.images[5] = made.images[5].clone().with(259, Value::Short(vec![34925]));
-    let slide = open(&made.images);
+    let mut fixture = fixture(NONE, false);
+    fixture.images.insert(3, fixture.images[2].clone());
+    fixture.images[5] = fixture.images[5].clone().with(259, Value::Short(vec![34925]));
+    let slide = open(&fixture.images);
     assert_eq!(slide.levels().len(), 3);
     let names: Vec<_> = slide.associated().iter().map(|a| a.name.as_str()).collect();
     assert_eq!(names, ["thumbnail", "macro"]);
@@ -275,7 +275,7 @@ fn extra_focal_planes_and_an_unreadable_label_are_ignored() {
 #[test]
 fn the_icc_profile_is_returned_unchanged() {
     let profile = vec![7; 3000];
-    let image = image(FILE, &picture(64, 64), Form::tiles(NONE, 64));
+    let image = image(FILE, &picture(64, 64), TileLayout::tiles(NONE, 64));
     let slide = open(&[image.clone().with(34675, Value::Bytes(profile.clone()))]);
     assert_eq!(slide.icc_profile().unwrap(), Some(profile));
     assert_eq!(open(&[image]).icc_profile().unwrap(), None);

@@ -1,18 +1,18 @@
 //! Overlapping tiles in Ventana BIF and Trestle, following OpenSlide's readers. Uses generated files only.
 
 use crate::common::{
-    DEFLATE, FILES, Form, Image, Value, image,
-    pixels::{picture, smaller},
+    DEFLATE, FILES, TiffImage, TileLayout, Value, image,
+    pixels::{downscaled, picture},
 };
 use microtome_slide::{Rgb, Slide, SlideError};
 use std::sync::Arc;
 
-const FILE: crate::common::File = FILES[0];
+const FILE: crate::common::TiffKind = FILES[0];
 /// Columns and rows of 64 × 64 camera frames, which overlap by 4 × 6 pixels.
 const ACROSS: u32 = 3;
 const DOWN: u32 = 2;
 
-fn scene() -> Rgb {
+fn stitched() -> Rgb {
     picture(60 * ACROSS + 4, 58 * DOWN + 6)
 }
 
@@ -22,8 +22,8 @@ fn side_by_side(by: u32) -> Rgb {
     let mut whole = Rgb::white(side * ACROSS, side * DOWN);
     for row in 0..DOWN {
         for column in 0..ACROSS {
-            let seen = smaller(&scene().crop(column * 60, row * 58, 64, 64), by);
-            whole.paste((column * side, row * side), &seen, (0, 0), (side, side));
+            let frame = downscaled(&stitched().crop(column * 60, row * 58, 64, 64), by);
+            whole.paste((column * side, row * side), &frame, (0, 0), (side, side));
         }
     }
     whole
@@ -49,12 +49,12 @@ fn stitching(joints: &str) -> String {
     )
 }
 
-fn images(stitching: &str) -> Vec<Image> {
+fn images(stitching: &str) -> Vec<TiffImage> {
     let scan = "<iScan Magnification=\"20\" ScanRes=\"0.46\" UnitNumber=\"7\" Empty=\"\"/>";
-    let form = Form::tiles(DEFLATE, 64);
+    let form = TileLayout::tiles(DEFLATE, 64);
     let level = |by: u32, name: &str| image(FILE, &side_by_side(by), form).described(name);
     vec![
-        image(FILE, &picture(40, 90), Form::strips(DEFLATE, 90))
+        image(FILE, &picture(40, 90), TileLayout::strips(DEFLATE, 90))
             .described("Label Image")
             .with(700, Value::Bytes(scan.into())),
         level(1, "level=0 mag=20 quality=90")
@@ -74,9 +74,9 @@ fn camera_frames_are_stitched_by_their_overlap() {
     assert_eq!((slide.vendor(), slide.mpp(), slide.objective_power()), ("ventana", Some((0.46, 0.46)), Some(20.0)));
     let levels: Vec<_> = slide.levels().iter().map(|level| (level.width, level.height, level.downsample)).collect();
     assert_eq!(levels, [(184, 122, 1.0), (92, 61, 2.0)]);
-    assert_eq!(slide.region(0, 0, 0, 184, 122).unwrap(), scene());
-    assert_eq!(slide.region(0, 0, 1, 92, 61).unwrap(), smaller(&scene(), 2));
-    assert_eq!(slide.region(55, 50, 0, 20, 30).unwrap(), scene().crop(55, 50, 20, 30));
+    assert_eq!(slide.region(0, 0, 0, 184, 122).unwrap(), stitched());
+    assert_eq!(slide.region(0, 0, 1, 92, 61).unwrap(), downscaled(&stitched(), 2));
+    assert_eq!(slide.region(55, 50, 0, 20, 30).unwrap(), stitched().crop(55, 50, 20, 30));
     assert_eq!(slide.associated_image("macro").unwrap(), picture(40, 90));
     assert_eq!(slide.icc_profile().unwrap().as_deref(), Some(&b"profile"[..]), "that of level 0, not of the label");
     let property = |key: &str| slide.properties().get(key).map(String::as_str);
@@ -117,7 +117,7 @@ fn without_joints_tiles_do_not_overlap() {
 }
 
 pub(crate) fn trestle() -> Vec<u8> {
-    let form = Form::tiles(DEFLATE, 64);
+    let form = TileLayout::tiles(DEFLATE, 64);
     let description = "Objective Power=20;OverlapsXY=4 6 0 0; Background Color=ffffff";
     let images = [
         image(FILE, &side_by_side(1), form)
@@ -125,7 +125,7 @@ pub(crate) fn trestle() -> Vec<u8> {
             .with(305, Value::Text("MedScan 1".into()))
             .with(282, Value::Ratio(1, 2))
             .with(283, Value::Ratio(1, 2)),
-        image(FILE, &smaller(&scene(), 2), form).described("").with(305, Value::Text("MedScan 1".into())),
+        image(FILE, &downscaled(&stitched(), 2), form).described("").with(305, Value::Text("MedScan 1".into())),
     ];
     FILE.write(&images)
 }
@@ -134,7 +134,7 @@ pub(crate) fn trestle() -> Vec<u8> {
 fn trestle_overlaps_are_read_per_level() {
     let slide = Slide::open(Arc::new(trestle())).unwrap();
     assert_eq!((slide.vendor(), slide.mpp(), slide.objective_power()), ("trestle", Some((0.5, 0.5)), Some(20.0)));
-    assert_eq!(slide.region(0, 0, 0, 184, 122).unwrap(), scene());
-    assert_eq!(slide.region(0, 0, 1, 92, 61).unwrap(), smaller(&scene(), 2));
+    assert_eq!(slide.region(0, 0, 0, 184, 122).unwrap(), stitched());
+    assert_eq!(slide.region(0, 0, 1, 92, 61).unwrap(), downscaled(&stitched(), 2));
     assert_eq!(slide.properties().get("trestle.OverlapsXY").map(String::as_str), Some("4 6 0 0"));
 }

@@ -1,17 +1,18 @@
 //! Deep Zoom tiles must match the slide at every level.
 
 use crate::common::{
-    DEFLATE, FILES, Form, JPEG, image,
-    pixels::{decode_jpeg, decode_png, difference, picture, smaller},
+    DEFLATE, FILES, JPEG, TileLayout, image,
+    pixels::{decode_jpeg, decode_png, difference, downscaled, picture},
 };
 use microtome_slide::{Rgb, Slide, SlideError, deep_zoom::DeepZoom, encode};
 use std::sync::Arc;
 
-const FILE: crate::common::File = FILES[0];
+const FILE: crate::common::TiffKind = FILES[0];
 
 fn slide(compression: u16, tile: u32, steps: &[u32]) -> Slide {
     let top = picture(1000, 700);
-    let level = |by: &u32| image(FILE, &smaller(&top, *by), Form::tiles(compression, tile)).described("Aperio");
+    let level =
+        |by: &u32| image(FILE, &downscaled(&top, *by), TileLayout::tiles(compression, tile)).described("Aperio");
     Slide::open(Arc::new(FILE.write(&steps.iter().map(level).collect::<Vec<_>>()))).unwrap()
 }
 
@@ -59,13 +60,13 @@ fn every_level_is_the_mean_of_the_slide() {
             assert_eq!(zoom.levels(), 11);
             assert_eq!(whole(&zoom, &slide, 10, overlap), top);
             let half = whole(&zoom, &slide, 9, overlap);
-            assert_eq!(half, smaller(&top, 2), "{steps:?} {tile_size:?}");
+            assert_eq!(half, downscaled(&top, 2), "{steps:?} {tile_size:?}");
             let quarter = whole(&zoom, &slide, 8, overlap);
-            assert!(difference(&quarter, &smaller(&top, 4)) < 0.6, "{steps:?} {tile_size:?}");
+            assert!(difference(&quarter, &downscaled(&top, 4)) < 0.6, "{steps:?} {tile_size:?}");
             // 125 × 88 does not divide 1000 × 700, so only an approximate match is expected.
             let eighth = whole(&zoom, &slide, 7, overlap);
             assert_eq!((eighth.width, eighth.height), (125, 88));
-            let off = difference(&eighth.crop(0, 0, 125, 44), &smaller(&top, 8).crop(0, 0, 125, 44));
+            let off = difference(&eighth.crop(0, 0, 125, 44), &downscaled(&top, 8).crop(0, 0, 125, 44));
             assert!(off < 12.0, "{steps:?} {tile_size:?}: {off}");
             let one = zoom.tile(&slide, 0, 0, 0).unwrap();
             assert_eq!((one.width, one.height), (1, 1));
@@ -101,7 +102,7 @@ fn whole_tiles_of_the_file_pass_through_and_the_others_are_drawn() {
 #[test]
 fn levels_that_the_file_rounded_down_are_used() {
     let top = picture(2049, 1025);
-    let level = |by: u32| image(FILE, &smaller(&top, by), Form::tiles(JPEG, 256)).described("Aperio");
+    let level = |by: u32| image(FILE, &downscaled(&top, by), TileLayout::tiles(JPEG, 256)).described("Aperio");
     let slide = Slide::open(Arc::new(FILE.write(&[level(1), level(4)]))).unwrap();
     let zoom = DeepZoom::new(&slide, None, 0);
     assert_eq!((slide.levels()[1].width, slide.levels()[1].height), (512, 256));
@@ -116,9 +117,9 @@ fn levels_that_the_file_rounded_down_are_used() {
 /// With one huge level, a low-resolution tile would require reading the whole slide.
 #[test]
 fn a_tile_that_costs_too_much_is_rejected() {
-    let file = crate::common::File { big_endian: false, big: true };
+    let file = crate::common::TiffKind { big_endian: false, big: true };
     let side = 1 << 16;
-    let mut image = image(file, &picture(256, 256), Form::tiles(JPEG, 256));
+    let mut image = image(file, &picture(256, 256), TileLayout::tiles(JPEG, 256));
     image.tiles = vec![vec![]; 1 << 16];
     let image =
         image.with(256, crate::common::Value::Long(vec![side])).with(257, crate::common::Value::Long(vec![side]));

@@ -1,26 +1,26 @@
 //! Level detection in generic pyramidal TIFF.
 
 use crate::common::{
-    FILES, Form, Image, NONE, Value, image,
-    pixels::{picture, smaller},
+    FILES, NONE, TiffImage, TileLayout, Value, image,
+    pixels::{downscaled, picture},
 };
 use microtome_slide::Slide;
 use std::sync::Arc;
 
-const FILE: crate::common::File = FILES[0];
+const FILE: crate::common::TiffKind = FILES[0];
 
-fn level(width: u32, height: u32) -> Image {
-    image(FILE, &picture(width, height), Form::tiles(NONE, 64))
+fn level(width: u32, height: u32) -> TiffImage {
+    image(FILE, &picture(width, height), TileLayout::tiles(NONE, 64))
 }
 
-fn sizes(images: &[Image]) -> Vec<(u64, u64)> {
+fn sizes(images: &[TiffImage]) -> Vec<(u64, u64)> {
     let slide = Slide::open(Arc::new(FILE.write(images))).unwrap();
     slide.levels().iter().map(|level| (level.width, level.height)).collect()
 }
 
 #[test]
 fn smaller_images_of_the_same_shape_are_levels_and_others_are_not() {
-    let reduced = |image: Image| image.with(254, Value::Long(vec![1]));
+    let reduced = |image: TiffImage| image.with(254, Value::Long(vec![1]));
     let top = || level(601, 401);
     assert_eq!(sizes(&[top(), level(300, 200), level(150, 100)]), [(601, 401), (300, 200), (150, 100)]);
     assert_eq!(
@@ -32,7 +32,7 @@ fn smaller_images_of_the_same_shape_are_levels_and_others_are_not() {
     assert_eq!(sizes(&[top(), reduced(level(500, 333))]), [(601, 401), (500, 333)]);
     assert_eq!(sizes(&[top(), reduced(level(300, 300))]), [(601, 401)], "another shape");
     assert_eq!(sizes(&[top(), level(300, 200).with(254, Value::Long(vec![5]))]), [(601, 401)], "a mask");
-    let stripped = image(FILE, &picture(300, 200), Form::strips(NONE, 50));
+    let stripped = image(FILE, &picture(300, 200), TileLayout::strips(NONE, 50));
     assert_eq!(sizes(&[top(), stripped.clone()]), [(601, 401)], "strips below tiles");
     assert_eq!(sizes(&[stripped]), [(300, 200)], "strips alone");
 }
@@ -40,11 +40,11 @@ fn smaller_images_of_the_same_shape_are_levels_and_others_are_not() {
 #[test]
 fn levels_in_sub_ifds_are_found() {
     let top = picture(600, 400);
-    let below = smaller(&top, 4);
+    let below = downscaled(&top, 4);
     // Move the second image from the main chain to SubIFDs.
     let write = |at: u32| {
-        let first = image(FILE, &top, Form::tiles(NONE, 64)).with(330, Value::Long(vec![at]));
-        FILE.write(&[first, image(FILE, &below, Form::tiles(NONE, 64))])
+        let first = image(FILE, &top, TileLayout::tiles(NONE, 64)).with(330, Value::Long(vec![at]));
+        FILE.write(&[first, image(FILE, &below, TileLayout::tiles(NONE, 64))])
     };
     let bytes = write(0);
     let first = u32::from_le_bytes(bytes[4..8].try_into().unwrap()) as usize;

@@ -2,9 +2,10 @@
 //! error, without allocating the declared sizes.
 
 use crate::common::{
-    DEFLATE, FILES, Form, Image, JPEG, LZW, NONE, PACKBITS, Value, WEBP, ZSTD, compress, field_at, image, jpeg2000,
+    DEFLATE, FILES, JPEG, LZW, NONE, PACKBITS, TiffImage, TileLayout, Value, WEBP, ZSTD, compress, field_at, image,
+    jpeg2000,
     memory::{Cost, cost},
-    pixels::{picture, smaller, webp},
+    pixels::{downscaled, picture, webp},
     shared,
 };
 use microtome_slide::{
@@ -14,10 +15,10 @@ use microtome_slide::{
 };
 use std::{sync::Arc, time::Duration};
 
-const FILE: crate::common::File = FILES[0];
+const FILE: crate::common::TiffKind = FILES[0];
 
 /// Exercises every read operation and returns the first error.
-fn use_all(bytes: &[u8]) -> Result<(), SlideError> {
+fn read_everything(bytes: &[u8]) -> Result<(), SlideError> {
     let source: Arc<Vec<u8>> = Arc::new(bytes.to_vec());
     let slide = Slide::open(source.clone())?;
     let mut result = Ok(());
@@ -51,29 +52,29 @@ const MEMORY_MAX: u64 = 400 << 20;
 /// Time limit for all operations on a small file.
 const TIME_MAX: Duration = Duration::from_secs(2);
 
-pub(crate) fn bounded<T>(what: &str, work: impl FnOnce() -> T) -> T {
+pub(crate) fn within_limits<T>(what: &str, work: impl FnOnce() -> T) -> T {
     let (done, Cost { peak, time, .. }) = cost(work);
     assert!(peak < MEMORY_MAX && time < TIME_MAX, "{what}: {} MiB, {} ms", peak >> 20, time.as_millis());
     done
 }
 
-fn level(compression: u16) -> Image {
-    image(FILE, &picture(150, 100), Form::tiles(compression, 64)).described("Aperio Library |MPP = 0.5")
+fn level(compression: u16) -> TiffImage {
+    image(FILE, &picture(150, 100), TileLayout::tiles(compression, 64)).described("Aperio Library |MPP = 0.5")
 }
 
 /// Builds a file with levels and associated images that is small enough to mutate at every byte.
-fn rich(compression: u16) -> Vec<u8> {
+fn full_featured_file(compression: u16) -> Vec<u8> {
     let top = picture(40, 30);
     let level = |picture: &Rgb| match compression {
         33005 => {
-            let image = image(FILE, picture, Form { tile_height: 12, ..Form::tiles(compression, 16) });
-            Image { tiles: vec![jpeg2000::bytes(jpeg2000::RGB); image.tiles.len()], ..image }
+            let image = image(FILE, picture, TileLayout { tile_height: 12, ..TileLayout::tiles(compression, 16) });
+            TiffImage { tiles: vec![jpeg2000::bytes(jpeg2000::RGB); image.tiles.len()], ..image }
         }
-        _ => image(FILE, picture, Form::tiles(compression, 16)),
+        _ => image(FILE, picture, TileLayout::tiles(compression, 16)),
     };
-    let small = level(&smaller(&top, 2));
+    let small = level(&downscaled(&top, 2));
     let associated =
-        |name: &str| image(FILE, &picture(12, 9), Form::strips(LZW, 4)).described(&format!("Aperio\n{name}"));
+        |name: &str| image(FILE, &picture(12, 9), TileLayout::strips(LZW, 4)).described(&format!("Aperio\n{name}"));
     FILE.write(&[
         level(&top).described("Aperio Library |MPP = 0.5"),
         associated("1x1 -> 1x1"),
@@ -87,11 +88,15 @@ fn rich(compression: u16) -> Vec<u8> {
 fn truncation_at_any_byte_is_an_error() {
     for file in FILES {
         for compression in [NONE, LZW, DEFLATE, JPEG, PACKBITS, ZSTD, WEBP] {
-            let images = [image(file, &picture(40, 30), Form::tiles(compression, 16))];
+            let images = [image(file, &picture(40, 30), TileLayout::tiles(compression, 16))];
             let bytes = file.write(&images);
-            use_all(&bytes).unwrap();
+            read_everything(&bytes).unwrap();
             for len in 0..bytes.len() {
-                assert!(use_all(&bytes[..len]).is_err(), "{len} of {} bytes of {file:?} {compression}", bytes.len());
+                assert!(
+                    read_everything(&bytes[..len]).is_err(),
+                    "{len} of {} bytes of {file:?} {compression}",
+                    bytes.len()
+                );
             }
         }
     }
@@ -106,8 +111,8 @@ fn random_damage_causes_no_panic_hang_or_large_allocation() {
     };
     let jpeg_2000 = 33005;
     for compression in [NONE, LZW, DEFLATE, JPEG, PACKBITS, ZSTD, WEBP, jpeg_2000] {
-        let whole = rich(compression);
-        use_all(&whole).unwrap();
+        let whole = full_featured_file(compression);
+        read_everything(&whole).unwrap();
         for round in 0..1500 {
             let mut bytes = whole.clone();
             // Change one byte systematically and up to two more at random.
@@ -115,13 +120,13 @@ fn random_damage_causes_no_panic_hang_or_large_allocation() {
                 let at = if change == 0 { round * 7 % bytes.len() } else { random(bytes.len()) };
                 bytes[at] = [0, 1, 0x7f, 0x80, 0xff, random(256) as u8][random(6)];
             }
-            let _any_answer_will_do = bounded(&format!("{compression} round {round}"), || use_all(&bytes));
+            let _result = within_limits(&format!("{compression} round {round}"), || read_everything(&bytes));
         }
     }
 }
 
-fn refused(bytes: &[u8], part: &str) {
-    match bounded(part, || use_all(bytes)) {
+fn assert_rejected(bytes: &[u8], part: &str) {
+    match within_limits(part, || read_everything(bytes)) {
         Err(error) => assert!(error.to_string().contains(part), "{part}: {error}"),
         Ok(()) => panic!("{part}: accepted"),
     }
@@ -142,55 +147,58 @@ fn directory_loops_are_rejected() {
     let last = next(&bytes, second);
     for to in [first, second] {
         put(&mut bytes, last, to);
-        refused(&bytes, "loop");
+        assert_rejected(&bytes, "loop");
     }
     put(&mut bytes, last, 0xffff_fff0);
-    refused(&bytes, "outside the file");
+    assert_rejected(&bytes, "outside the file");
 }
 
 #[test]
 fn too_many_directories_or_fields_are_rejected() {
-    let one = Image::default().with(256, Value::Long(vec![1]));
-    refused(&FILE.write(&vec![one; 1001]), "more than 1000 images");
-    let fields = (1..=1001).fold(Image::default(), |image, tag| image.with(tag, Value::Long(vec![1])));
-    refused(&FILE.write(&[fields]), "declares 1001 fields");
+    let one = TiffImage::default().with(256, Value::Long(vec![1]));
+    assert_rejected(&FILE.write(&vec![one; 1001]), "more than 1000 images");
+    let fields = (1..=1001).fold(TiffImage::default(), |image, tag| image.with(tag, Value::Long(vec![1])));
+    assert_rejected(&FILE.write(&[fields]), "declares 1001 fields");
 }
 
 #[test]
 fn sizes_and_counts_beyond_the_file_are_rejected() {
     let with = |tag: u16, value: u32| FILE.write(&[level(NONE).with(tag, Value::Long(vec![value]))]);
-    refused(&with(256, 0), "a size in pixels, is 0");
-    refused(&with(322, 0), "a size in pixels, is 0");
-    refused(&with(256, u32::MAX), "table entries");
-    refused(&with(322, 65520), "cannot hold");
+    assert_rejected(&with(256, 0), "a size in pixels, is 0");
+    assert_rejected(&with(322, 0), "a size in pixels, is 0");
+    assert_rejected(&with(256, u32::MAX), "table entries");
+    assert_rejected(&with(322, 65520), "cannot hold");
     let huge = level(NONE).with(322, Value::Long(vec![65520])).with(323, Value::Long(vec![65520]));
-    refused(&FILE.write(&[huge]), "tiles of 65520 × 65520");
-    let strips = image(FILE, &picture(50, 50), Form::strips(NONE, 50));
+    assert_rejected(&FILE.write(&[huge]), "tiles of 65520 × 65520");
+    let strips = image(FILE, &picture(50, 50), TileLayout::strips(NONE, 50));
     let strips = strips.with(256, Value::Long(vec![1 << 16])).with(257, Value::Long(vec![1 << 16]));
-    refused(&FILE.write(&[strips.with(278, Value::Long(vec![u32::MAX]))]), "strips of 65536 × 65536");
+    assert_rejected(&FILE.write(&[strips.with(278, Value::Long(vec![u32::MAX]))]), "strips of 65536 × 65536");
 
     // A field that declares more values than the file has bytes.
-    for (tag, part) in [(324, "tag 324 declares"), (325, "tag 325 declares"), (270, "tag 270 declares"), (258, "tag 258")] {
+    for (tag, part) in
+        [(324, "tag 324 declares"), (325, "tag 325 declares"), (270, "tag 270 declares"), (258, "tag 258")]
+    {
         let mut bytes = FILE.write(&[level(NONE)]);
         let at = field_at(&bytes, 0, tag);
         put(&mut bytes, at - 4, 0x7fff_ffff);
-        refused(&bytes, part);
+        assert_rejected(&bytes, part);
     }
     let mut bytes = FILE.write(&[level(JPEG)]);
     let at = field_at(&bytes, 0, 347);
     put(&mut bytes, at - 4, 0x7fff_ffff);
-    refused(&bytes, "tag 347 has");
+    assert_rejected(&bytes, "tag 347 has");
 }
 
 #[test]
 fn implausible_tile_offsets_and_sizes_are_rejected() {
     // An offset past the end, and a length that no codec could produce.
-    for (tag, value, part) in [(324, 0x7fff_0000, "outside the file"), (325, 0x7fff_0000, "declares 2147418112 bytes")] {
+    for (tag, value, part) in [(324, 0x7fff_0000, "outside the file"), (325, 0x7fff_0000, "declares 2147418112 bytes")]
+    {
         let image = level(NONE);
         let count = image.tiles.len();
         let other = if tag == 324 { (325, 12288) } else { (324, 8) };
         let image = image.with(tag, Value::Long(vec![value; count])).with(other.0, Value::Long(vec![other.1; count]));
-        refused(&FILE.write(&[image]), part);
+        assert_rejected(&FILE.write(&[image]), part);
     }
     // A few bytes that declare a large tile.
     for compression in [NONE, LZW, DEFLATE, JPEG, PACKBITS, ZSTD, WEBP] {
@@ -210,7 +218,7 @@ fn implausible_tile_offsets_and_sizes_are_rejected() {
             let sof = tile.windows(2).position(|marker| marker == [0xff, 0xc0]).unwrap();
             tile[sof + 5..sof + 9].copy_from_slice(&[16, 0, 16, 0]);
         }
-        refused(&FILE.write(&[image]), "cannot hold");
+        assert_rejected(&FILE.write(&[image]), "cannot hold");
     }
 }
 
@@ -223,7 +231,7 @@ fn tiles_expanded_by_compression_are_read() {
         (state >> 24) as u8
     };
     let noise = Rgb { width: 512, height: 512, data: (0..512 * 512 * 3).map(|_| sample()).collect() };
-    let image = image(FILE, &noise, Form::tiles(LZW, 512));
+    let image = image(FILE, &noise, TileLayout::tiles(LZW, 512));
     assert!(image.tiles[0].len() > noise.data.len() * 5 / 4, "{}", image.tiles[0].len());
     let slide = Slide::open(Arc::new(FILE.write(&[image]))).unwrap();
     assert_eq!(slide.tile(0, 0, 0).unwrap(), noise);
@@ -234,7 +242,7 @@ fn tiles_expanded_by_compression_are_read() {
 #[test]
 fn disproportionately_expensive_shapes_are_rejected() {
     let shaped = |width: u32, height: u32, tile: (u32, u32)| {
-        let mut image = image(FILE, &picture(64, 64), Form::tiles(DEFLATE, 64));
+        let mut image = image(FILE, &picture(64, 64), TileLayout::tiles(DEFLATE, 64));
         image.tiles = vec![vec![1, 2, 3]; (width.div_ceil(tile.0) * height.div_ceil(tile.1)) as usize];
         for (tag, value) in [(256, width), (257, height), (322, tile.0), (323, tile.1)] {
             image = image.with(tag, Value::Long(vec![value]));
@@ -248,23 +256,23 @@ fn disproportionately_expensive_shapes_are_rejected() {
     let long = shaped(1 << 28, 16, (1 << 20, 16));
     let pyramid = DeepZoom::new(&long, None, 0);
     for level in 0..9 {
-        let answer = bounded("long", || pyramid.tile(&long, level, 0, 0));
-        assert!(matches!(answer, Err(SlideError::TooLarge(_))), "level {level}");
+        let outcome = within_limits("long", || pyramid.tile(&long, level, 0, 0));
+        assert!(matches!(outcome, Err(SlideError::TooLarge(_))), "level {level}");
     }
     let thin = shaped(1 << 28, 1, (1 << 24, 1));
-    too_large(bounded("thin", || DeepZoom::new(&thin, None, 0).tile(&thin, 8, 0, 0)), "too long and thin");
+    too_large(within_limits("thin", || DeepZoom::new(&thin, None, 0).tile(&thin, 8, 0, 0)), "too long and thin");
     let tall = shaped(1 << 16, 1, (16, 1 << 20));
-    too_large(bounded("tall", || tall.region(0, 0, 0, 1 << 16, 1)), "would decode");
+    too_large(within_limits("tall", || tall.region(0, 0, 0, 1 << 16, 1)), "would decode");
     // Tiny tiles have a fixed cost too.
     let tiny = shaped(1100, 1000, (1, 1));
-    too_large(bounded("tiny", || tiny.region(0, 0, 0, 1100, 1000)), "would decode");
+    too_large(within_limits("tiny", || tiny.region(0, 0, 0, 1100, 1000)), "would decode");
 }
 
 /// Regression test: an image rendered in 64 bands decoded each tall tile 16 times. That was 4 Gi pixels here and up to
 /// 64 Gi in general, with a limit of 1 Gi per request.
 #[test]
 fn all_bands_share_one_decoding_budget() {
-    let mut image = image(FILE, &picture(64, 64), Form::tiles(DEFLATE, 64));
+    let mut image = image(FILE, &picture(64, 64), TileLayout::tiles(DEFLATE, 64));
     image.tiles = vec![compress(&[0; 4096 * 4096 * 3], DEFLATE)];
     let (len, side) = (image.tiles[0].len() as u32, 1 << 14);
     for (tag, value) in [(256, side), (257, side), (322, 4096), (323, 4096)] {
@@ -274,7 +282,7 @@ fn all_bands_share_one_decoding_budget() {
     let slide = Slide::open(Arc::new(FILE.write(&[image]))).unwrap();
     let request = Request::parse(Version::V3, "full", "16384,1024", "0", "default.png").unwrap();
     let plan = Plan::new(&slide, &request).unwrap();
-    match bounded("bands", || plan.draw(&slide)) {
+    match within_limits("bands", || plan.draw(&slide)) {
         Err(SlideError::TooLarge(reason)) => assert!(reason.contains("would decode"), "{reason}"),
         other => panic!("{:?}", other.map(|picture| (picture.width, picture.height))),
     }
@@ -283,16 +291,16 @@ fn all_bands_share_one_decoding_budget() {
 /// Regression test: every small tile could declare 64 KiB at the same offset, so one request read gigabytes.
 #[test]
 fn small_tiles_with_excessive_lengths_are_rejected() {
-    let mut image = image(FILE, &picture(16, 16), Form::tiles(DEFLATE, 16));
+    let mut image = image(FILE, &picture(16, 16), TileLayout::tiles(DEFLATE, 16));
     image.tiles[0].resize(40 << 10, 0);
-    refused(&FILE.write(&[image]), "declares 40960 bytes");
+    assert_rejected(&FILE.write(&[image]), "declares 40960 bytes");
 }
 
 /// Some writers pad the last strip to full height.
 #[test]
 fn a_last_strip_that_is_as_long_as_the_others_is_read() {
     let whole = picture(400, 102);
-    let mut image = image(FILE, &whole, Form::strips(NONE, 100));
+    let mut image = image(FILE, &whole, TileLayout::strips(NONE, 100));
     let full = image.tiles[0].len();
     image.tiles[1].resize(full, 0);
     let slide = Slide::open(Arc::new(FILE.write(&[image]))).unwrap();
@@ -302,25 +310,25 @@ fn a_last_strip_that_is_as_long_as_the_others_is_read() {
 /// If every tile is missing, filling one must not recurse through all levels in full.
 #[test]
 fn a_pyramid_of_holes_is_drawn_in_bounded_time() {
-    let file = crate::common::File { big_endian: false, big: true };
+    let file = crate::common::TiffKind { big_endian: false, big: true };
     let level = |shift: u32| {
         let side = 1 << (16 - 2 * shift);
-        let mut image = image(file, &picture(64, 64), Form::tiles(DEFLATE, 64)).described("Aperio");
+        let mut image = image(file, &picture(64, 64), TileLayout::tiles(DEFLATE, 64)).described("Aperio");
         image.tiles = vec![vec![]; ((side / 64) * (side / 64)) as usize];
         image.with(256, Value::Long(vec![side])).with(257, Value::Long(vec![side]))
     };
     let slide = Slide::open(Arc::new(file.write(&[level(0), level(1), level(2), level(3), level(4)]))).unwrap();
-    assert_eq!(bounded("tile", || slide.tile(4, 0, 0)).unwrap(), Rgb::white(64, 64));
-    assert_eq!(bounded("region", || slide.region(0, 0, 3, 1024, 1024)).unwrap(), Rgb::white(1024, 1024));
+    assert_eq!(within_limits("tile", || slide.tile(4, 0, 0)).unwrap(), Rgb::white(64, 64));
+    assert_eq!(within_limits("region", || slide.region(0, 0, 3, 1024, 1024)).unwrap(), Rgb::white(1024, 1024));
 }
 
 /// Filling a hole from a level with a hundred times the pixels would cost as much as a small slide.
 #[test]
 fn a_hole_too_far_below_the_next_level_is_an_error() {
     let top = picture(1200, 900);
-    let mut small = image(FILE, &smaller(&top, 10), Form::tiles(NONE, 64)).described("Aperio");
+    let mut small = image(FILE, &downscaled(&top, 10), TileLayout::tiles(NONE, 64)).described("Aperio");
     small.tiles[0].clear();
-    let top = image(FILE, &top, Form::tiles(NONE, 64)).described("Aperio");
+    let top = image(FILE, &top, TileLayout::tiles(NONE, 64)).described("Aperio");
     let slide = Slide::open(Arc::new(FILE.write(&[top, small]))).unwrap();
     assert!(matches!(slide.tile(1, 0, 0), Err(SlideError::Damaged(_))));
     assert!(slide.tile(1, 1, 0).is_ok());
@@ -336,10 +344,10 @@ fn an_overlong_zstd_frame_is_rejected_cheaply() {
         frame.extend(&head.to_le_bytes()[..3]);
         frame.push(7);
     }
-    let image = image(FILE, &picture(16, 16), Form::tiles(ZSTD, 16));
-    let slide = Slide::open(Arc::new(FILE.write(&[Image { tiles: vec![frame], ..image }]))).unwrap();
-    let (answer, Cost { peak, time, .. }) = cost(|| slide.tile(0, 0, 0));
-    assert!(answer.unwrap_err().to_string().contains("longer than the expected"));
+    let image = image(FILE, &picture(16, 16), TileLayout::tiles(ZSTD, 16));
+    let slide = Slide::open(Arc::new(FILE.write(&[TiffImage { tiles: vec![frame], ..image }]))).unwrap();
+    let (outcome, Cost { peak, time, .. }) = cost(|| slide.tile(0, 0, 0));
+    assert!(outcome.unwrap_err().to_string().contains("longer than the expected"));
     assert!(peak < 16 << 20 && time < Duration::from_millis(100), "{} MiB, {time:?}", peak >> 20);
 }
 
@@ -351,7 +359,7 @@ fn a_planar_tile_count_that_overflows_is_rejected() {
     for (tag, value) in [(256, u32::MAX), (257, u32::MAX), (322, 1), (323, 1)] {
         image = image.with(tag, Value::Long(vec![value]));
     }
-    refused(&FILE.write(&[image]), "table entries");
+    assert_rejected(&FILE.write(&[image]), "table entries");
 }
 
 /// Found by fuzzing: YCbCr reference black can be any rational, and subtracting a huge one overflowed while opening the
@@ -359,21 +367,21 @@ fn a_planar_tile_count_that_overflows_is_rejected() {
 #[test]
 fn an_out_of_range_reference_black_does_not_overflow() {
     let black_and_white: Vec<u8> = [u32::MAX, 1].repeat(6).iter().flat_map(|number| number.to_le_bytes()).collect();
-    let image = image(FILE, &picture(16, 16), Form::tiles(DEFLATE, 16));
+    let image = image(FILE, &picture(16, 16), TileLayout::tiles(DEFLATE, 16));
     let image = image.with(262, Value::Short(vec![6])).with(530, Value::Short(vec![1, 1]));
     let mut bytes = FILE.write(&[image.with(532, Value::Bytes(black_and_white))]);
     // Change the field type from bytes to six rationals.
     let at = field_at(&bytes, 0, 532);
     bytes[at - 6] = 5;
     put(&mut bytes, at - 4, 6);
-    bounded("black", || use_all(&bytes)).unwrap();
+    within_limits("black", || read_everything(&bytes)).unwrap();
 }
 
 /// Regression test: a row of 60 pixels crossed 60 tiles of 16 Mi pixels that share one offset, so a 50 KB file decoded
 /// a billion pixels.
 #[test]
 fn a_small_region_across_many_huge_tiles_is_rejected() {
-    let mut image = image(FILE, &picture(16, 16), Form::tiles(DEFLATE, 16));
+    let mut image = image(FILE, &picture(16, 16), TileLayout::tiles(DEFLATE, 16));
     image.tiles = vec![compress(&vec![9; 48 << 20], DEFLATE)];
     let (count, len) = (100, image.tiles[0].len() as u32);
     for (tag, value) in [(256, count), (257, 16 << 20), (322, 1), (323, 16 << 20)] {
@@ -381,16 +389,16 @@ fn a_small_region_across_many_huge_tiles_is_rejected() {
     }
     let image = image.with(324, Value::Long(vec![8; count as usize])).with(325, Value::Long(vec![len; count as usize]));
     let slide = Slide::open(Arc::new(FILE.write(&[image]))).unwrap();
-    assert_eq!(bounded("two tiles", || slide.region(0, 0, 0, 2, 1)).unwrap().data, [9; 6]);
-    let refusal = bounded("sixty tiles", || slide.region(0, 0, 0, 60, 1)).unwrap_err();
-    assert!(matches!(refusal, SlideError::TooLarge(_)), "{refusal}");
+    assert_eq!(within_limits("two tiles", || slide.region(0, 0, 0, 2, 1)).unwrap().data, [9; 6]);
+    let error = within_limits("sixty tiles", || slide.region(0, 0, 0, 60, 1)).unwrap_err();
+    assert!(matches!(error, SlideError::TooLarge(_)), "{error}");
 }
 
 /// Regression test: each band of an IIIF image had a separate budget. Tiles that span many bands were decoded for each,
 /// four billion pixels in one request.
 #[test]
 fn a_flattened_image_of_large_tiles_is_rejected() {
-    let mut image = image(FILE, &picture(16, 16), Form::tiles(DEFLATE, 16));
+    let mut image = image(FILE, &picture(16, 16), TileLayout::tiles(DEFLATE, 16));
     image.tiles = vec![compress(&vec![9; 48 << 20], DEFLATE)];
     let len = image.tiles[0].len() as u32;
     for (tag, value) in [(256, 4 * 4096), (257, 4 * 4096), (322, 4096), (323, 4096)] {
@@ -400,8 +408,8 @@ fn a_flattened_image_of_large_tiles_is_rejected() {
     let slide = Slide::open(Arc::new(FILE.write(&[image]))).unwrap();
     let request = Request::parse(Version::V3, "full", "16384,1024", "0", "default.png").unwrap();
     let plan = Plan::new(&slide, &request).unwrap();
-    let refusal = bounded("flat", || plan.draw(&slide)).unwrap_err();
-    assert!(matches!(refusal, SlideError::TooLarge(_)), "{refusal}");
+    let error = within_limits("flat", || plan.draw(&slide)).unwrap_err();
+    assert!(matches!(error, SlideError::TooLarge(_)), "{error}");
 }
 
 /// Malformed files from fuzzers and from real use.
@@ -412,14 +420,14 @@ fn files_known_for_crashing_readers_do_not_crash_this_one() {
     let names = |dir: &str| std::fs::read_dir(folder.join(dir)).unwrap().map(|entry| entry.unwrap().path());
     for path in names("fuzz").chain(names(".")).filter(|path| path.is_file()) {
         let bytes = std::fs::read(&path).unwrap();
-        let _any_answer_will_do = bounded(&path.display().to_string(), || use_all(&bytes));
+        let _result = within_limits(&path.display().to_string(), || read_everything(&bytes));
         count += 1;
     }
     assert!(count > 70, "{count}");
     for entry in names("truth").filter(|path| path.extension().is_some_and(|extension| extension == "json")) {
         let name = entry.file_stem().unwrap().to_string_lossy().into_owned();
         if shared::truth(&folder, &name)["expect"] == "error" {
-            let error = use_all(&std::fs::read(folder.join(&name)).unwrap()).unwrap_err();
+            let error = read_everything(&std::fs::read(folder.join(&name)).unwrap()).unwrap_err();
             eprintln!("{name}: {error}");
         }
     }

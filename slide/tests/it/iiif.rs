@@ -1,8 +1,8 @@
 //! IIIF images must match the slide, and no URL may cause a panic.
 
 use crate::common::{
-    DEFLATE, FILES, Form, JPEG, image,
-    pixels::{at, decode_jpeg, decode_png, difference, picture, smaller},
+    DEFLATE, FILES, JPEG, TileLayout, image,
+    pixels::{at, decode_jpeg, decode_png, difference, downscaled, picture},
 };
 use microtome_slide::{
     ReadAt, Rgb, Slide,
@@ -15,13 +15,14 @@ use std::sync::{
     atomic::{AtomicU32, Ordering},
 };
 
-const FILE: crate::common::File = FILES[0];
+const FILE: crate::common::TiffKind = FILES[0];
 const WIDTH: u32 = 1000;
 const HEIGHT: u32 = 700;
 
 fn slide(compression: u16, tile: u32, steps: &[u32]) -> Slide {
     let top = picture(WIDTH, HEIGHT);
-    let level = |by: &u32| image(FILE, &smaller(&top, *by), Form::tiles(compression, tile)).described("Aperio");
+    let level =
+        |by: &u32| image(FILE, &downscaled(&top, *by), TileLayout::tiles(compression, tile)).described("Aperio");
     Slide::open(Arc::new(FILE.write(&steps.iter().map(level).collect::<Vec<_>>()))).unwrap()
 }
 
@@ -48,9 +49,9 @@ fn unscaled_regions_match_the_slide() {
     ] {
         assert_eq!(drawn(&slide, address), top.crop(x, y, width, height), "{address}");
     }
-    let turned = drawn(&slide, "100,50,300,200/max/90/default.png");
-    assert_eq!((turned.width, turned.height), (200, 300));
-    assert_eq!(at(&turned, 199, 0), at(&top, 100, 50));
+    let rotated = drawn(&slide, "100,50,300,200/max/90/default.png");
+    assert_eq!((rotated.width, rotated.height), (200, 300));
+    assert_eq!(at(&rotated, 199, 0), at(&top, 100, 50));
     assert_eq!(at(&drawn(&slide, "100,50,300,200/max/!180/default.png"), 0, 0), at(&top, 100, 249));
 }
 
@@ -60,9 +61,9 @@ fn downscaled_images_are_area_averages() {
     for steps in [&[1][..], &[1, 4], &[1, 2, 4, 16]] {
         let slide = slide(DEFLATE, 64, steps);
         let half = drawn(&slide, "0,0,1000,700/500,350/0/default.png");
-        assert_eq!(half, smaller(&top, 2).crop(0, 0, 500, 350), "{steps:?}");
+        assert_eq!(half, downscaled(&top, 2).crop(0, 0, 500, 350), "{steps:?}");
         let quarter = drawn(&slide, "0,0,1000,700/250,/0/default.png");
-        assert!(difference(&quarter, &smaller(&top, 4)) < 0.6, "{steps:?}");
+        assert!(difference(&quarter, &downscaled(&top, 4)) < 0.6, "{steps:?}");
         // Full width at a fifth of the height: the less reduced axis selects the level.
         let flat = drawn(&slide, "full/1000,140/0/default.png");
         let mean = |x: u32, y: u32| (0..5).map(|row| u32::from(at(&top, x, 5 * y + row)[0])).sum::<u32>() / 5;
@@ -257,16 +258,16 @@ fn info_json_lists_sizes_tiles_and_limits() {
 /// With one huge level, a small image would require reading the whole slide.
 #[test]
 fn expensive_sizes_are_rejected_and_not_advertised() {
-    let file = crate::common::File { big_endian: false, big: true };
-    let mut image = image(file, &picture(256, 256), Form::tiles(JPEG, 256));
+    let file = crate::common::TiffKind { big_endian: false, big: true };
+    let mut image = image(file, &picture(256, 256), TileLayout::tiles(JPEG, 256));
     image.tiles = vec![vec![]; 1 << 16];
     let side = crate::common::Value::Long(vec![1 << 16]);
     let slide = Slide::open(Arc::new(file.write(&[image.with(256, side.clone()).with(257, side)]))).unwrap();
     let info: Value = serde_json::from_str(&info(Version::V3, &slide, "http://h/iiif/3/m-1")).unwrap();
     assert_eq!(info["tiles"][0]["scaleFactors"], json!([1, 2, 4, 8, 16, 32, 64]));
     assert_eq!(info["sizes"], json!([]));
-    let refused = plan(&slide, Version::V3, "full/500,/0/default.jpg").unwrap().draw(&slide);
-    assert!(matches!(refused, Err(microtome_slide::SlideError::TooLarge(_))), "{refused:?}");
+    let result = plan(&slide, Version::V3, "full/500,/0/default.jpg").unwrap().draw(&slide);
+    assert!(matches!(result, Err(microtome_slide::SlideError::TooLarge(_))), "{result:?}");
     assert!(plan(&slide, Version::V3, "0,0,16384,16384/256,256/0/default.jpg").unwrap().draw(&slide).is_ok());
 }
 
@@ -274,7 +275,7 @@ fn expensive_sizes_are_rejected_and_not_advertised() {
 fn large_images_are_rendered_in_bands_without_seams() {
     let (width, height) = (3000, 2000);
     let top = picture(width, height);
-    let image = image(FILE, &top, Form::tiles(crate::common::NONE, 512));
+    let image = image(FILE, &top, TileLayout::tiles(crate::common::NONE, 512));
     let slide = Slide::open(Arc::new(FILE.write(&[image]))).unwrap();
     // This needs 6 Mi intermediate pixels, and a band holds at most 4 Mi.
     let drawn = drawn(&slide, "full/1600,/0/default.png");
@@ -288,12 +289,12 @@ fn large_images_are_rendered_in_bands_without_seams() {
 }
 
 /// Counts large reads, which are the tile reads.
-struct Counted {
+struct TileReadCounter {
     bytes: Vec<u8>,
     reads: AtomicU32,
 }
 
-impl ReadAt for Counted {
+impl ReadAt for TileReadCounter {
     fn len(&self) -> u64 {
         self.bytes.len() as u64
     }
@@ -308,8 +309,8 @@ impl ReadAt for Counted {
 #[test]
 fn bands_end_at_tile_boundaries_so_each_tile_is_read_once() {
     let top = picture(3000, 2000);
-    let bytes = FILE.write(&[image(FILE, &top, Form::tiles(crate::common::NONE, 512))]);
-    let source = Arc::new(Counted { bytes, reads: AtomicU32::new(0) });
+    let bytes = FILE.write(&[image(FILE, &top, TileLayout::tiles(crate::common::NONE, 512))]);
+    let source = Arc::new(TileReadCounter { bytes, reads: AtomicU32::new(0) });
     let slide = Slide::open(source.clone()).unwrap();
     source.reads.store(0, Ordering::Relaxed);
     assert_eq!(drawn(&slide, "full/max/0/default.png"), top);

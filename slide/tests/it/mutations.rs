@@ -6,9 +6,9 @@ use microtome_slide::Slide;
 use std::{sync::Arc, time::Instant};
 
 /// A deterministic pseudo-random generator.
-struct Numbers(u64);
+struct MutationRng(u64);
 
-impl Numbers {
+impl MutationRng {
     fn next(&mut self, below: usize) -> usize {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 33) as usize % below.max(1)
@@ -16,14 +16,14 @@ impl Numbers {
 }
 
 /// Opens the file and reads a sample of its regions, tiles and associated images.
-fn look(bytes: Vec<u8>) {
+fn exercise(bytes: Vec<u8>) {
     let Ok(slide) = Slide::open(Arc::new(bytes)) else { return };
     for level in 0..slide.levels().len().min(8) {
         let (width, height) = (slide.levels()[level].width as i64, slide.levels()[level].height as i64);
         let downsample = slide.levels()[level].downsample;
         for (x, y) in [(0, 0), (width - 20, height - 20)] {
-            let place = |at: i64| (at as f64 * downsample) as i64;
-            let _pixels_or_an_error = slide.region(place(x), place(y), level, 40, 40);
+            let position = |at: i64| (at as f64 * downsample) as i64;
+            let _pixels_or_an_error = slide.region(position(x), position(y), level, 40, 40);
         }
         let _pixels_or_an_error = slide.tile(level, 0, 0);
     }
@@ -35,7 +35,7 @@ fn look(bytes: Vec<u8>) {
 #[test]
 fn overwritten_bytes_give_errors_or_pixels() {
     let files = [
-        ("ndpi", ndpi::made(SamplingFactor::F_1_1)),
+        ("ndpi", ndpi::fixture(SamplingFactor::F_1_1)),
         ("philips", philips::file().0),
         ("leica", scn::file().0),
         ("ventana", bif::file()),
@@ -43,29 +43,29 @@ fn overwritten_bytes_give_errors_or_pixels() {
         ("qptiff", qptiff::file()),
         ("jpeg", pixels::jpeg(&pixels::picture(100, 80), true)),
     ];
-    let mut numbers = Numbers(7);
+    let mut rng = MutationRng(7);
     for (name, file) in files {
         // The generated files have their metadata at the start and the end.
         let from_end = file.len().min(6000);
         for round in 0..150 {
             let mut bytes = file.clone();
-            for _ in 0..=numbers.next(4) {
-                let at = match numbers.next(4) {
-                    0 => numbers.next(bytes.len()),
-                    1 => numbers.next(bytes.len().min(400)),
-                    _ => bytes.len() - 1 - numbers.next(from_end),
+            for _ in 0..=rng.next(4) {
+                let at = match rng.next(4) {
+                    0 => rng.next(bytes.len()),
+                    1 => rng.next(bytes.len().min(400)),
+                    _ => bytes.len() - 1 - rng.next(from_end),
                 };
-                bytes[at] = match numbers.next(3) {
+                bytes[at] = match rng.next(3) {
                     0 => 0xff,
-                    1 => b'0' + numbers.next(10) as u8,
-                    _ => numbers.next(256) as u8,
+                    1 => b'0' + rng.next(10) as u8,
+                    _ => rng.next(256) as u8,
                 };
             }
-            if numbers.next(10) == 0 {
-                bytes.truncate(numbers.next(bytes.len()));
+            if rng.next(10) == 0 {
+                bytes.truncate(rng.next(bytes.len()));
             }
             let start = Instant::now();
-            look(bytes);
+            exercise(bytes);
             let took = start.elapsed();
             assert!(took.as_secs() < 20, "{name}, round {round}: {took:?}");
         }

@@ -1,8 +1,8 @@
 //! Hamamatsu NDPI: single-JPEG levels with restart markers, 64-bit offsets in a classic TIFF, and wrong marker tables.
 
 use crate::common::{
-    File, Value,
-    pixels::{difference, jpeg, picture, read_jpeg, smaller},
+    TiffKind, Value,
+    pixels::{difference, downscaled, jpeg, picture, read_jpeg},
 };
 use jpeg_encoder::{ColorType, Encoder, SamplingFactor};
 use microtome_slide::{Rgb, Slide, SlideError};
@@ -32,7 +32,7 @@ fn sampled(picture: &Rgb, chroma: SamplingFactor, interval: u16) -> (Vec<u8>, Ve
 }
 
 /// One image of the file: its JPEG and its variable fields.
-struct Image {
+struct NdpiImage {
     jpeg: Vec<u8>,
     size: (u32, u32),
     lens: f32,
@@ -40,7 +40,7 @@ struct Image {
     starts: Vec<u32>,
 }
 
-impl Image {
+impl NdpiImage {
     fn level(picture: &Rgb, interval: u16, lens: f32) -> Self {
         let (jpeg, starts) = restarting(picture, interval);
         Self { jpeg, size: (picture.width, picture.height), lens, plane: 0, starts }
@@ -48,8 +48,8 @@ impl Image {
 }
 
 /// Builds the file. Also returns the offsets of each image's JPEG and marker table.
-fn file(images: &[Image]) -> (Vec<u8>, Vec<(usize, usize)>) {
-    let (mut out, mut places) = (b"II*\0\0\0\0\0\0\0\0\0".to_vec(), Vec::new());
+fn file(images: &[NdpiImage]) -> (Vec<u8>, Vec<(usize, usize)>) {
+    let (mut out, mut offsets) = (b"II*\0\0\0\0\0\0\0\0\0".to_vec(), Vec::new());
     let mut next_at = 4;
     for image in images {
         let jpeg_at = out.len();
@@ -95,38 +95,38 @@ fn file(images: &[Image]) -> (Vec<u8>, Vec<(usize, usize)>) {
         out.extend([0; 8]);
         // The high 32 bits of each field.
         out.extend(vec![0; 4 * fields.len()]);
-        places.push((jpeg_at, starts_at));
+        offsets.push((jpeg_at, starts_at));
     }
-    (out, places)
+    (out, offsets)
 }
 
 fn open(bytes: Vec<u8>) -> Result<Slide, SlideError> {
     Slide::open(Arc::new(bytes))
 }
 
-fn images() -> Vec<Image> {
+fn images() -> Vec<NdpiImage> {
     let top = picture(640, 328);
     let macro_image =
-        Image { jpeg: jpeg(&picture(60, 20), true), size: (60, 20), lens: -1.0, plane: 0, starts: Vec::new() };
+        NdpiImage { jpeg: jpeg(&picture(60, 20), true), size: (60, 20), lens: -1.0, plane: 0, starts: Vec::new() };
     vec![
         // Two intervals in a row of MCUs.
-        Image::level(&top, 40, 20.0),
-        Image { plane: 500, ..Image::level(&picture(640, 328), 80, 20.0) },
-        Image::level(&smaller(&top, 4), 20, 5.0),
+        NdpiImage::level(&top, 40, 20.0),
+        NdpiImage { plane: 500, ..NdpiImage::level(&picture(640, 328), 80, 20.0) },
+        NdpiImage::level(&downscaled(&top, 4), 20, 5.0),
         macro_image,
     ]
 }
 
 /// Builds a file whose level sizes are multiples of the MCU size, because OpenSlide does not render others completely.
 /// Level 0 has two intervals per row.
-pub(crate) fn made(chroma: SamplingFactor) -> Vec<u8> {
+pub(crate) fn fixture(chroma: SamplingFactor) -> Vec<u8> {
     let across = if chroma == SamplingFactor::F_1_1 { 8 } else { 16 };
     let level = |picture: &Rgb, interval: u32, lens: f32| {
         let (jpeg, starts) = sampled(picture, chroma, (interval / across) as u16);
-        Image { jpeg, size: (picture.width, picture.height), lens, plane: 0, starts }
+        NdpiImage { jpeg, size: (picture.width, picture.height), lens, plane: 0, starts }
     };
     let top = picture(640, 320);
-    file(&[level(&top, 320, 20.0), level(&smaller(&top, 4), 160, 5.0)]).0
+    file(&[level(&top, 320, 20.0), level(&downscaled(&top, 4), 160, 5.0)]).0
 }
 
 #[test]
@@ -158,8 +158,8 @@ fn regions_match_the_fully_decoded_jpeg() {
     assert_eq!(slide.region(311, 97, 0, 33, 41).unwrap(), whole.crop(311, 97, 33, 41));
     assert_eq!(slide.region(0, 0, 2, 160, 82).unwrap(), read_jpeg(&images[2].jpeg));
     // Derived levels are box means, apart from rounding.
-    assert!(difference(&slide.region(0, 0, 1, 320, 164).unwrap(), &smaller(&whole, 2)) < 0.7);
-    assert!(difference(&slide.region(0, 0, 5, 20, 10).unwrap(), &smaller(&read_jpeg(&images[2].jpeg), 8)) < 0.7);
+    assert!(difference(&slide.region(0, 0, 1, 320, 164).unwrap(), &downscaled(&whole, 2)) < 0.7);
+    assert!(difference(&slide.region(0, 0, 5, 20, 10).unwrap(), &downscaled(&read_jpeg(&images[2].jpeg), 8)) < 0.7);
 }
 
 #[test]
@@ -194,11 +194,11 @@ fn a_wrong_restart_table_still_gives_correct_pixels() {
 #[test]
 fn missing_or_reordered_markers_never_give_wrong_pixels() {
     let images = images();
-    let (bytes, places) = file(&images);
+    let (bytes, offsets) = file(&images);
     let whole = read_jpeg(&images[0].jpeg);
     for (interval, marker) in [(20, [0xff, 0xd5]), (20, [0x11, 0x11]), (33, [0xff, 0xd9])] {
         let mut bytes = bytes.clone();
-        let at = places[0].0 + images[0].starts[interval] as usize - 2;
+        let at = offsets[0].0 + images[0].starts[interval] as usize - 2;
         assert_ne!(bytes[at..at + 2], marker);
         bytes[at..at + 2].copy_from_slice(&marker);
         let slide = open(bytes).unwrap();
@@ -214,27 +214,27 @@ fn a_level_without_restart_markers_is_decoded_as_a_whole_and_has_the_size_of_its
     let top = picture(96, 64);
     let bytes = jpeg(&top, true);
     // Wrong tags, as sometimes found in small levels.
-    let image = Image { jpeg: bytes.clone(), size: (97, 63), lens: 10.0, plane: 0, starts: Vec::new() };
+    let image = NdpiImage { jpeg: bytes.clone(), size: (97, 63), lens: 10.0, plane: 0, starts: Vec::new() };
     let slide = open(file(&[image]).0).unwrap();
     assert_eq!(slide.levels().len(), 4);
     assert_eq!(slide.region(0, 0, 0, 96, 64).unwrap(), read_jpeg(&bytes));
 
     let (bytes, starts) = restarting(&top, 12);
-    let image = Image { jpeg: bytes, size: (97, 63), lens: 10.0, plane: 0, starts };
+    let image = NdpiImage { jpeg: bytes, size: (97, 63), lens: 10.0, plane: 0, starts };
     assert!(matches!(open(file(&[image]).0), Err(SlideError::Damaged(_))));
     // If intervals do not align with rows, the JPEG is decoded whole.
     let (bytes, starts) = restarting(&top, 5);
-    let image = Image { jpeg: bytes.clone(), size: (96, 64), lens: 10.0, plane: 0, starts };
+    let image = NdpiImage { jpeg: bytes.clone(), size: (96, 64), lens: 10.0, plane: 0, starts };
     assert_eq!(open(file(&[image]).0).unwrap().region(0, 0, 0, 96, 64).unwrap(), read_jpeg(&bytes));
 }
 
 /// A long file of zeros with `parts` in it.
-struct Sparse {
+struct SparseNdpi {
     len: u64,
     parts: Vec<(u64, Vec<u8>)>,
 }
 
-impl microtome_slide::ReadAt for Sparse {
+impl microtome_slide::ReadAt for SparseNdpi {
     fn len(&self) -> u64 {
         self.len
     }
@@ -284,7 +284,7 @@ fn offsets_beyond_4_gb_use_the_high_bits_after_the_directory() {
     let want = read_jpeg(&jpeg);
     let len = directory_at + directory.len() as u64;
     let parts = vec![(0, head), (far, jpeg), (far - 2, b"R\0".to_vec()), (list_at, list), (directory_at, directory)];
-    let slide = Slide::open(Arc::new(Sparse { len, parts })).unwrap();
+    let slide = Slide::open(Arc::new(SparseNdpi { len, parts })).unwrap();
     assert_eq!(slide.properties().get("hamamatsu.Reference").map(String::as_str), Some("R"));
     assert_eq!(slide.region(3, 5, 0, 600, 300).unwrap(), want.crop(3, 5, 600, 300));
 }
@@ -292,8 +292,8 @@ fn offsets_beyond_4_gb_use_the_high_bits_after_the_directory() {
 #[test]
 fn a_classic_tiff_with_a_plausible_64_bit_offset_is_not_ndpi() {
     // In a classic TIFF, arbitrary bytes follow the first offset.
-    let file = File { big_endian: false, big: false };
-    let image = crate::common::image(file, &picture(64, 64), crate::common::Form::tiles(crate::common::NONE, 64));
+    let file = TiffKind { big_endian: false, big: false };
+    let image = crate::common::image(file, &picture(64, 64), crate::common::TileLayout::tiles(crate::common::NONE, 64));
     let mut bytes = file.write(&[image.with(65000, Value::Short(vec![1]))]);
     bytes[8..12].copy_from_slice(&[0; 4]);
     assert_eq!(open(bytes).unwrap().vendor(), "generic-tiff");

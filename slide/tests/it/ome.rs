@@ -1,48 +1,48 @@
 //! OME-TIFF: selecting the main image, finding its levels and blending channels.
 
 use crate::common::{
-    DEFLATE, FILES, Form, Image, NONE, Value, field_at, image,
-    pixels::{at, picture, smaller},
+    DEFLATE, FILES, NONE, TiffImage, TileLayout, Value, field_at, image,
+    pixels::{at, downscaled, picture},
 };
 use microtome_slide::{Rgb, Slide, SlideError};
 use std::sync::Arc;
 
-const FILE: crate::common::File = FILES[0];
+const FILE: crate::common::TiffKind = FILES[0];
 
 /// Builds a file with the first `chained` images in the main chain. The rest become their SubIFDs, one each.
-fn write(images: &[Image], chained: usize) -> Vec<u8> {
-    let with_place = |index: usize| match index + chained < images.len() && index < chained {
+fn write(images: &[TiffImage], chained: usize) -> Vec<u8> {
+    let with_sub_ifd = |index: usize| match index + chained < images.len() && index < chained {
         true => images[index].clone().with(330, Value::Long(vec![0])),
         false => images[index].clone(),
     };
-    let images: Vec<Image> = (0..images.len()).map(with_place).collect();
+    let images: Vec<TiffImage> = (0..images.len()).map(with_sub_ifd).collect();
     let mut bytes = FILE.write(&images);
     let u32_at = |bytes: &[u8], at: usize| u32::from_le_bytes(bytes[at..at + 4].try_into().unwrap());
-    let mut places = vec![u32_at(&bytes, 4)];
+    let mut offsets = vec![u32_at(&bytes, 4)];
     let mut nexts = vec![4];
     for index in 0..images.len() {
-        let at = places[index] as usize;
+        let at = offsets[index] as usize;
         nexts.push(at + 2 + 12 * usize::from(bytes[at]));
-        places.push(u32_at(&bytes, nexts[index + 1]));
+        offsets.push(u32_at(&bytes, nexts[index + 1]));
     }
     for index in 0..chained.min(images.len() - chained) {
         let at = field_at(&bytes, index, 330);
-        bytes[at..at + 4].copy_from_slice(&places[chained + index].to_le_bytes());
+        bytes[at..at + 4].copy_from_slice(&offsets[chained + index].to_le_bytes());
     }
     bytes[nexts[chained]..nexts[chained] + 4].fill(0);
     bytes
 }
 
 /// Keeps only the first sample of each pixel.
-fn grey(mut image: Image) -> Image {
+fn grey(mut image: TiffImage) -> TiffImage {
     for tile in &mut image.tiles {
         *tile = tile.iter().copied().step_by(3).collect();
     }
     image.with(258, Value::Short(vec![8])).with(262, Value::Short(vec![1])).with(277, Value::Short(vec![1]))
 }
 
-fn tiled(picture: &Rgb) -> Image {
-    image(FILE, picture, Form::tiles(NONE, 64))
+fn tiled(picture: &Rgb) -> TiffImage {
+    image(FILE, picture, TileLayout::tiles(NONE, 64))
 }
 
 fn ome(images: &str) -> String {
@@ -68,12 +68,13 @@ fn the_main_image_levels_and_associated_images_are_identified() {
          SizeC=\"3\" PhysicalSizeX=\"500\" PhysicalSizeXUnit=\"nm\" PhysicalSizeY=\"0.25\"><Channel \
          SamplesPerPixel=\"3\"/><TiffData IFD=\"1\"/></Pixels></Image>\
          <Image Name=\"Another scan\"><Pixels SizeX=\"10\"><TiffData IFD=\"0\"/></Pixels></Image>");
-    let images = [tiled(&label).described(&xml), tiled(&top), tiled(&smaller(&label, 2)), tiled(&smaller(&top, 2))];
+    let images =
+        [tiled(&label).described(&xml), tiled(&top), tiled(&downscaled(&label, 2)), tiled(&downscaled(&top, 2))];
     let slide = open(write(&images, 2)).unwrap();
     assert_eq!((slide.vendor(), slide.mpp(), slide.objective_power()), ("ome-tiff", Some((0.5, 0.25)), Some(20.0)));
     let sizes: Vec<_> = slide.levels().iter().map(|level| (level.width, level.height)).collect();
     assert_eq!(sizes, [(300, 200), (150, 100)]);
-    assert_eq!(slide.region(0, 0, 1, 150, 100).unwrap(), smaller(&top, 2));
+    assert_eq!(slide.region(0, 0, 1, 150, 100).unwrap(), downscaled(&top, 2));
     assert_eq!(slide.associated().len(), 1);
     assert_eq!(slide.associated_image("label").unwrap(), label);
     assert_eq!(slide.properties().get("ome.Image.Name").map(String::as_str), Some("Scan 1"));
@@ -93,9 +94,9 @@ fn channels_of_the_first_z_plane_are_blended_in_their_colours() {
     ));
     // Planes 0, 1, 2 are in directories 3, 4, 5 and the others in 0, 1, 2.
     let order = [3, 4, 5, 0, 1, 2];
-    let mut images: Vec<Image> = order.iter().map(|&plane| grey(tiled(&pictures[plane]))).collect();
+    let mut images: Vec<TiffImage> = order.iter().map(|&plane| grey(tiled(&pictures[plane]))).collect();
     images[0] = images[0].clone().described(&xml);
-    images.extend(order.iter().map(|&plane| grey(tiled(&smaller(&pictures[plane], 2)))));
+    images.extend(order.iter().map(|&plane| grey(tiled(&downscaled(&pictures[plane], 2)))));
     let slide = open(write(&images, 6)).unwrap();
     assert_eq!(slide.levels().len(), 2);
     // White is ignored, so the third channel gets the third default colour.
@@ -103,7 +104,7 @@ fn channels_of_the_first_z_plane_are_blended_in_their_colours() {
     let sum = |level: usize, x: u32, y: u32| {
         let mut sum = [0u32; 3];
         for (plane, color) in [0, 2, 4].into_iter().zip(colors) {
-            let light = if level == 0 { pictures[plane].clone() } else { smaller(&pictures[plane], 2) };
+            let light = if level == 0 { pictures[plane].clone() } else { downscaled(&pictures[plane], 2) };
             for (sum, color) in sum.iter_mut().zip(color) {
                 *sum += (u32::from(at(&light, x, y)[0]) * color + 127) / 255;
             }
@@ -121,22 +122,25 @@ fn channels_of_the_first_z_plane_are_blended_in_their_colours() {
 
 #[test]
 fn the_xml_is_validated_against_the_file() {
-    let top = || image(FILE, &picture(100, 80), Form::tiles(DEFLATE, 64));
+    let top = || image(FILE, &picture(100, 80), TileLayout::tiles(DEFLATE, 64));
     let opened = |images: &str| open(FILE.write(&[top().described(&ome(images))]));
-    let refused = |images: &str, part: &str| {
+    let assert_rejected = |images: &str, part: &str| {
         let error = opened(images).unwrap_err().to_string();
         assert!(error.contains(part), "{part}: {error}");
     };
     let one = |inside: &str| format!("<Image Name=\"a\"><Pixels SizeC=\"3\">{inside}</Pixels></Image>");
-    refused(&one("<Channel SamplesPerPixel=\"3\"/><TiffData IFD=\"7\"/>"), "the file lacks");
-    refused(
+    assert_rejected(&one("<Channel SamplesPerPixel=\"3\"/><TiffData IFD=\"7\"/>"), "the file lacks");
+    assert_rejected(
         &one("<Channel SamplesPerPixel=\"3\"/><TiffData IFD=\"0\"><UUID>urn:uuid:2</UUID></TiffData>"),
         "several files",
     );
-    refused(&one("<Channel SamplesPerPixel=\"1\"/><TiffData IFD=\"0\" FirstC=\"1\"/>"), "no directory has channel 0");
-    refused("<Image><Pixels SizeC=\"4000000000\"/></Image>", "channels");
+    assert_rejected(
+        &one("<Channel SamplesPerPixel=\"1\"/><TiffData IFD=\"0\" FirstC=\"1\"/>"),
+        "no directory has channel 0",
+    );
+    assert_rejected("<Image><Pixels SizeC=\"4000000000\"/></Image>", "channels");
     let big = u64::MAX;
-    refused(
+    assert_rejected(
         &format!(
             "<Image><Pixels SizeC=\"3\" SizeZ=\"{big}\" SizeT=\"{big}\" DimensionOrder=\"XYZTC\"><Channel SamplesPerPixel=\"1\"/></Pixels></Image>"
         ),

@@ -1,6 +1,6 @@
 //! Opening a slide of any size reads kilobytes, and fetching a tile reads little more than the tile.
 
-use crate::common::{FILES, File, Form, Image, JPEG, LZW, Value, image, memory::cost, pixels, shared};
+use crate::common::{FILES, JPEG, LZW, TiffImage, TiffKind, TileLayout, Value, image, memory::cost, pixels, shared};
 use microtome_slide::{FileSource, ReadAt, Slide};
 use std::{
     collections::BTreeMap,
@@ -12,13 +12,13 @@ use std::{
 };
 
 /// Counts the reads and bytes of a source.
-struct Counting<S> {
+struct CountingSource<S> {
     source: S,
     bytes: AtomicU64,
     reads: AtomicU64,
 }
 
-impl<S> Counting<S> {
+impl<S> CountingSource<S> {
     fn new(source: S) -> Arc<Self> {
         Arc::new(Self { source, bytes: AtomicU64::new(0), reads: AtomicU64::new(0) })
     }
@@ -28,7 +28,7 @@ impl<S> Counting<S> {
     }
 }
 
-impl<S: ReadAt> ReadAt for Counting<S> {
+impl<S: ReadAt> ReadAt for CountingSource<S> {
     fn len(&self) -> u64 {
         self.source.len()
     }
@@ -41,12 +41,12 @@ impl<S: ReadAt> ReadAt for Counting<S> {
 }
 
 /// A large file that is zero except for `parts`.
-struct Sparse {
+struct SparseSource {
     len: u64,
     parts: BTreeMap<u64, Vec<u8>>,
 }
 
-impl ReadAt for Sparse {
+impl ReadAt for SparseSource {
     fn len(&self) -> u64 {
         self.len
     }
@@ -72,8 +72,8 @@ const COLUMNS: u64 = 1200;
 const ROWS: u64 = 1000;
 
 /// Builds a BigTIFF with 1.2 million tiles: 24 GB of tile data followed by 19 MB of tables.
-fn huge() -> Sparse {
-    let file = File { big_endian: false, big: true };
+fn huge() -> SparseSource {
+    let file = TiffKind { big_endian: false, big: true };
     let (tables, tile) = pixels::jpeg_tile(&pixels::picture(SIDE as u32, SIDE as u32), false);
     let stride = 20_000;
     let mut parts = BTreeMap::new();
@@ -88,7 +88,7 @@ fn huge() -> Sparse {
     parts.insert(0, file.header(directory_at));
 
     let short = |value| Value::Short(vec![value]);
-    let image = Image::default()
+    let image = TiffImage::default()
         .with(256, Value::Long(vec![(SIDE * COLUMNS) as u32]))
         .with(257, Value::Long(vec![(SIDE * ROWS) as u32]))
         .with(258, Value::Short(vec![8; 3]))
@@ -110,12 +110,12 @@ fn huge() -> Sparse {
     }
     let len = directory_at + directory.len() as u64;
     parts.insert(directory_at, directory);
-    Sparse { len, parts }
+    SparseSource { len, parts }
 }
 
 #[test]
 fn a_slide_of_24_gb_opens_with_a_few_small_reads() {
-    let source = Counting::new(huge());
+    let source = CountingSource::new(huge());
     assert!(source.len() > 24_000_000_000);
     let slide = Slide::open(source.clone()).unwrap();
     let (bytes, reads) = source.take();
@@ -135,7 +135,7 @@ fn a_slide_of_24_gb_opens_with_a_few_small_reads() {
 #[test]
 fn a_real_slide_opens_with_kilobytes() {
     let Some(folder) = shared::folder() else { return };
-    let source = Counting::new(FileSource::open(folder.join("CMU-1-Small-Region.svs")).unwrap());
+    let source = CountingSource::new(FileSource::open(folder.join("CMU-1-Small-Region.svs")).unwrap());
     let slide = Slide::open(source.clone()).unwrap();
     let (bytes, reads) = source.take();
     eprintln!("opened with {reads} reads of {bytes} bytes");
@@ -153,14 +153,14 @@ fn a_sparse_file_of_24_gb_opens_and_serves_a_tile_quickly() {
         file.seek(io::SeekFrom::Start(at)).unwrap();
         file.write_all(part).unwrap();
     }
-    let source = Counting::new(FileSource::open(file.path()).unwrap());
+    let source = CountingSource::new(FileSource::open(file.path()).unwrap());
     let mut out = Vec::new();
     let (slide, opened) = cost(|| Slide::open(source.clone()).unwrap());
     let (_, first) = cost(|| slide.native_tile(&*source, 0, COLUMNS as u32 - 1, ROWS as u32 - 1, &mut out).unwrap());
     let ((bytes, reads), time) = (source.take(), opened.time + first.time);
     eprintln!(
         "opened and a tile cut in {time:?} with {reads} reads of {bytes} bytes; the slide holds {} bytes",
-        opened.kept
+        opened.retained
     );
     assert!(bytes < out.len() as u64 + (4 << 10) && reads < 60, "{reads} reads of {bytes} bytes for {}", out.len());
     assert!(time.as_millis() < 20, "{time:?}");
@@ -170,9 +170,9 @@ fn a_sparse_file_of_24_gb_opens_and_serves_a_tile_quickly() {
 #[test]
 fn ten_thousand_slides_stay_open_in_less_than_150_mb() {
     const EACH_MAX: u64 = 15_000;
-    let strips = |name: &str| image(FILES[0], &pixels::picture(12, 9), Form::strips(LZW, 4)).described(name);
+    let strips = |name: &str| image(FILES[0], &pixels::picture(12, 9), TileLayout::strips(LZW, 4)).described(name);
     let level = |side: u32| {
-        let image = image(FILES[0], &pixels::picture(side, side), Form::tiles(JPEG, 16));
+        let image = image(FILES[0], &pixels::picture(side, side), TileLayout::tiles(JPEG, 16));
         image.described(&format!("Aperio Image Library v12.0.15\r\n{}", "|Key of some length = a value".repeat(30)))
     };
     let pyramid = [
@@ -184,18 +184,18 @@ fn ten_thousand_slides_stay_open_in_less_than_150_mb() {
         strips("Aperio\nmacro"),
     ];
     let source = Arc::new(FILES[0].write(&pyramid));
-    let (slides, made) = cost(|| (0..10_000).map(|_| Slide::open(source.clone()).unwrap()).collect::<Vec<_>>());
-    eprintln!("an open slide holds {} bytes", made.kept / 10_000);
+    let (slides, usage) = cost(|| (0..10_000).map(|_| Slide::open(source.clone()).unwrap()).collect::<Vec<_>>());
+    eprintln!("an open slide holds {} bytes", usage.retained / 10_000);
     assert_eq!((slides.len(), slides[9_999].levels().len(), slides[0].associated().len()), (10_000, 3, 3));
-    assert!(made.kept < 10_000 * EACH_MAX, "{} bytes each", made.kept / 10_000);
+    assert!(usage.retained < 10_000 * EACH_MAX, "{} bytes each", usage.retained / 10_000);
 
     // The huge slide uses no more, because its tables stay in the file.
     let source = Arc::new(huge());
     let (_slide, huge) = cost(|| Slide::open(source.clone()).unwrap());
-    eprintln!("the 24 GB slide holds {} bytes", huge.kept);
-    assert!(huge.kept < EACH_MAX, "{} bytes", huge.kept);
+    eprintln!("the 24 GB slide holds {} bytes", huge.retained);
+    assert!(huge.retained < EACH_MAX, "{} bytes", huge.retained);
     let Some(folder) = shared::folder() else { return };
     let (_slide, real) = cost(|| Slide::open(shared::source(&folder.join("CMU-1-Small-Region.svs"))).unwrap());
-    eprintln!("a real slide holds {} bytes", real.kept);
-    assert!(real.kept < EACH_MAX, "{} bytes", real.kept);
+    eprintln!("a real slide holds {} bytes", real.retained);
+    assert!(real.retained < EACH_MAX, "{} bytes", real.retained);
 }

@@ -1,13 +1,13 @@
 //! Philips TIFF, following OpenSlide's reader. Uses generated files only.
 
 use crate::common::{
-    DEFLATE, FILES, Form, Image, Value, image,
-    pixels::{jpeg, picture, read_jpeg, smaller},
+    DEFLATE, FILES, TiffImage, TileLayout, Value, image,
+    pixels::{downscaled, jpeg, picture, read_jpeg},
 };
 use microtome_slide::{Rgb, Slide, SlideError};
 use std::sync::Arc;
 
-const FILE: crate::common::File = FILES[0];
+const FILE: crate::common::TiffKind = FILES[0];
 
 fn base64(bytes: &[u8]) -> String {
     const DIGITS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
@@ -55,14 +55,14 @@ fn padded(picture: &Rgb) -> Rgb {
     padded
 }
 
-fn images(top: &Rgb, xml: &str) -> Vec<Image> {
-    let form = Form::tiles(DEFLATE, 64);
-    let reduced = |by: u32| image(FILE, &padded(&smaller(top, by)), form).with(254, Value::Long(vec![1]));
+fn images(top: &Rgb, xml: &str) -> Vec<TiffImage> {
+    let form = TileLayout::tiles(DEFLATE, 64);
+    let reduced = |by: u32| image(FILE, &padded(&downscaled(top, by)), form).with(254, Value::Long(vec![1]));
     vec![
         image(FILE, top, form).described(xml).with(305, Value::Text("Philips DP v1.0".into())),
         reduced(2),
         reduced(4),
-        image(FILE, &picture(60, 20), Form::strips(DEFLATE, 20))
+        image(FILE, &picture(60, 20), TileLayout::strips(DEFLATE, 20))
             .described("Macro -offset=(0,0)-pixelsize=(0.0315,0.0315)"),
     ]
 }
@@ -89,7 +89,7 @@ fn level_sizes_are_derived_from_pixel_spacings() {
     assert_eq!(levels, [(600, 420, 1.0), (300, 210, 2.0), (150, 105, 4.0)]);
     assert_eq!((slide.levels()[1].columns, slide.levels()[2].rows), (5, 2), "tiles that are only padding are excluded");
     for (level, by) in [(1, 2), (2, 4)] {
-        let want = smaller(&top, by);
+        let want = downscaled(&top, by);
         assert_eq!(slide.region(0, 0, level, want.width, want.height).unwrap(), want);
     }
     assert_eq!(slide.region(3 * 64, 64, 0, 64, 64).unwrap(), Rgb::white(64, 64), "an unscanned area");

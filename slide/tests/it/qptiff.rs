@@ -1,13 +1,13 @@
 //! QPTIFF, following the vendor's description. Uses generated files only.
 
 use crate::common::{
-    FILES, Form, Image, NONE, Value, image,
-    pixels::{at, picture, smaller},
+    FILES, NONE, TiffImage, TileLayout, Value, image,
+    pixels::{at, downscaled, picture},
 };
 use microtome_slide::{Rgb, Slide, SlideError};
 use std::sync::Arc;
 
-const FILE: crate::common::File = FILES[0];
+const FILE: crate::common::TiffKind = FILES[0];
 
 fn described(kind: &str, more: &str) -> String {
     format!(
@@ -16,8 +16,8 @@ fn described(kind: &str, more: &str) -> String {
     )
 }
 
-fn channel(picture: &Rgb, kind: &str, name: &str, color: &str) -> Image {
-    let mut image = image(FILE, picture, Form::tiles(NONE, 64));
+fn channel(picture: &Rgb, kind: &str, name: &str, color: &str) -> TiffImage {
+    let mut image = image(FILE, picture, TileLayout::tiles(NONE, 64));
     for tile in &mut image.tiles {
         *tile = tile.iter().copied().step_by(3).collect();
     }
@@ -29,18 +29,19 @@ fn channel(picture: &Rgb, kind: &str, name: &str, color: &str) -> Image {
         .described(&described(kind, &more))
 }
 
-fn images() -> Vec<Image> {
+fn images() -> Vec<TiffImage> {
     let (one, two) = (picture(200, 130), picture(210, 130).crop(10, 0, 200, 130));
-    let resolution = |image: Image| {
+    let resolution = |image: TiffImage| {
         image.with(282, Value::Ratio(20000, 1)).with(283, Value::Ratio(20000, 1)).with(296, Value::Short(vec![3]))
     };
-    let strips = |picture: &Rgb, kind| image(FILE, picture, Form::strips(NONE, 20)).described(&described(kind, ""));
+    let strips =
+        |picture: &Rgb, kind| image(FILE, picture, TileLayout::strips(NONE, 20)).described(&described(kind, ""));
     vec![
         resolution(channel(&one, "FullResolution", "DAPI", "0,0,255")),
         channel(&two, "FullResolution", "Opal 520", "0,255,100"),
         strips(&picture(50, 32), "Thumbnail"),
-        channel(&smaller(&one, 2), "ReducedResolution", "DAPI", "0,0,255"),
-        channel(&smaller(&two, 2), "ReducedResolution", "Opal 520", "0,255,100"),
+        channel(&downscaled(&one, 2), "ReducedResolution", "DAPI", "0,0,255"),
+        channel(&downscaled(&two, 2), "ReducedResolution", "Opal 520", "0,255,100"),
         strips(&picture(30, 40), "Label"),
         strips(&picture(60, 40), "Overview"),
     ]

@@ -1,13 +1,13 @@
 //! Leica SCN, following OpenSlide's reader. Uses generated files only.
 
 use crate::common::{
-    DEFLATE, FILES, Form, image,
-    pixels::{picture, smaller},
+    DEFLATE, FILES, TileLayout, image,
+    pixels::{downscaled, picture},
 };
 use microtome_slide::{Rgb, Slide, SlideError};
 use std::sync::Arc;
 
-const FILE: crate::common::File = FILES[0];
+const FILE: crate::common::TiffKind = FILES[0];
 
 /// Returns the XML of one image, in pixels of 500 nm. `levels` holds each level's directory and downsample.
 fn xml_image(x: u32, y: u32, width: u32, height: u32, levels: &[(u32, u32)]) -> String {
@@ -48,32 +48,32 @@ pub(crate) fn file() -> (Vec<u8>, [Rgb; 2], Rgb) {
         // Overlaps the first image, which stays on top.
         xml_image(240, 110, 180, 90, &[(3, 1), (4, 2)])
     ));
-    let tiled = |picture: &Rgb| image(FILE, picture, Form::tiles(DEFLATE, 64));
+    let tiled = |picture: &Rgb| image(FILE, picture, TileLayout::tiles(DEFLATE, 64));
     let images = [
         tiled(&macro_image).described(&xml),
         tiled(&one),
-        tiled(&smaller(&one, 2)),
+        tiled(&downscaled(&one, 2)),
         tiled(&two),
-        tiled(&smaller(&two, 2)),
+        tiled(&downscaled(&two, 2)),
     ];
-    let mut seen = [Rgb::white(600, 400), Rgb::white(300, 200)];
-    for (whole, by) in seen.iter_mut().zip([1, 2]) {
-        whole.paste((240 / by, 110 / by), &smaller(&two, by), (0, 0), (180, 90));
-        whole.paste((50 / by, 20 / by), &smaller(&one, by), (0, 0), (200, 100));
+    let mut expected = [Rgb::white(600, 400), Rgb::white(300, 200)];
+    for (whole, by) in expected.iter_mut().zip([1, 2]) {
+        whole.paste((240 / by, 110 / by), &downscaled(&two, by), (0, 0), (180, 90));
+        whole.paste((50 / by, 20 / by), &downscaled(&one, by), (0, 0), (200, 100));
     }
-    (FILE.write(&images), seen, macro_image)
+    (FILE.write(&images), expected, macro_image)
 }
 
 #[test]
 fn images_are_positioned_as_the_xml_specifies() {
-    let (bytes, seen, macro_image) = file();
+    let (bytes, expected, macro_image) = file();
     let slide = Slide::open(Arc::new(bytes)).unwrap();
     assert_eq!((slide.vendor(), slide.objective_power()), ("leica", Some(20.0)));
     let levels: Vec<_> = slide.levels().iter().map(|level| (level.width, level.height)).collect();
     assert_eq!(levels, [(600, 400), (300, 200)]);
-    assert_eq!(slide.region(0, 0, 0, 600, 400).unwrap(), seen[0]);
-    assert_eq!(slide.region(0, 0, 1, 300, 200).unwrap(), seen[1]);
-    assert_eq!(slide.region(200, 90, 0, 77, 50).unwrap(), seen[0].crop(200, 90, 77, 50));
+    assert_eq!(slide.region(0, 0, 0, 600, 400).unwrap(), expected[0]);
+    assert_eq!(slide.region(0, 0, 1, 300, 200).unwrap(), expected[1]);
+    assert_eq!(slide.region(200, 90, 0, 77, 50).unwrap(), expected[0].crop(200, 90, 77, 50));
     assert_eq!(slide.associated_image("macro").unwrap(), macro_image);
     let property = |key: &str| slide.properties().get(key).map(String::as_str);
     assert_eq!(property("leica.barcode"), Some("S17"));
@@ -87,7 +87,7 @@ fn images_are_positioned_as_the_xml_specifies() {
 #[test]
 fn invalid_or_unsupported_collections_are_rejected() {
     let opened = |images: &str| {
-        let picture = image(FILE, &picture(100, 80), Form::tiles(DEFLATE, 64)).described(&xml(images));
+        let picture = image(FILE, &picture(100, 80), TileLayout::tiles(DEFLATE, 64)).described(&xml(images));
         Slide::open(Arc::new(FILE.write(&[picture])))
     };
     assert!(matches!(opened(""), Err(SlideError::Unsupported(why)) if why.contains("brightfield")));

@@ -1,7 +1,7 @@
 //! Compares real slides with reference output from OpenSlide and other readers. Skipped without the test data folder.
 
 use crate::common::{
-    pixels::{alike, at, decode_jpeg, decode_png, difference, farthest, read_jpeg},
+    pixels::{at, decode_jpeg, decode_png, difference, max_difference, nearly_equal, read_jpeg},
     shared::{folder, mean, sha256, source, truth},
 };
 use microtome_slide::{Compression, Rgb, Slide};
@@ -45,15 +45,14 @@ const FILES: &[&str] = &[
 ];
 
 /// Files that must be rejected, with part of the expected error.
-const REFUSED: &[(&str, &str)] =
-    &[("openslide-unopenable.tiff", "52479"), ("histolab-broken.svs", "no TIFF header")];
+const REJECTED: &[(&str, &str)] = &[("openslide-unopenable.tiff", "52479"), ("histolab-broken.svs", "no TIFF header")];
 
 /// Returns the first column at which OpenSlide is wrong. libtiff uses the wrong stride for 16-bit grey edge tiles.
 fn wrong_from(name: &str) -> u32 {
     if name == "gray.tiled.u2.tif" { 96 } else { u32::MAX }
 }
 
-fn check_picture(name: &str, what: &str, picture: &Rgb, truth: &Value, folder: &Path, lossless: bool) {
+fn check_image(name: &str, what: &str, picture: &Rgb, truth: &Value, folder: &Path, lossless: bool) {
     let what = format!("{name} {what}");
     let number = |key: &str, all: u32| truth[key].as_u64().map_or(all, |number| number as u32);
     let inside = picture.crop(0, 0, number("inside_w", picture.width), number("inside_h", picture.height));
@@ -131,7 +130,7 @@ fn real_files_agree_with_other_readers() {
             // The reference reader treats 12-bit samples as 16-bit, which is one or two levels darker.
             let darker = *name == "12bit.cropped.rgb.tiff";
             let lossless = !lossy.contains(&slide.levels()[level].compression) && !darker;
-            check_picture(name, &region["kind"].to_string(), &picture, region, &folder, lossless);
+            check_image(name, &region["kind"].to_string(), &picture, region, &folder, lossless);
         }
         let associated = truth["associated"].as_object().into_iter().flatten();
         let mut names = Vec::new();
@@ -141,7 +140,7 @@ fn real_files_agree_with_other_readers() {
                 (Some(picture.width.into()), Some(picture.height.into())),
                 (want["width"].as_u64(), want["height"].as_u64())
             );
-            check_picture(name, image, &picture, want, &folder, image == "label");
+            check_image(name, image, &picture, want, &folder, image == "label");
             names.push(image.clone());
         }
         assert_eq!(slide.associated().len(), names.len(), "{name}");
@@ -169,7 +168,7 @@ fn check_properties(name: &str, slide: &Slide, truth: &Value) {
 #[test]
 fn unreadable_real_files_are_rejected_with_a_reason() {
     let Some(folder) = folder() else { return };
-    for (name, part) in REFUSED {
+    for (name, part) in REJECTED {
         let error = Slide::open(source(&folder.join(name))).unwrap_err().to_string();
         assert!(error.contains(part), "{name}: {error}");
     }
@@ -201,7 +200,7 @@ fn native_tiles_of_a_real_slide_keep_their_bytes_and_colours() {
         assert_eq!(out.len(), 18 + 285 + len - 2, "SOI, marker, tables, tile without its SOI");
         let tile = slide.tile(0, column, row).unwrap();
         assert_eq!(read_jpeg(&out), tile, "{column}, {row}");
-        assert!(farthest(&decode_jpeg(&out), &tile) <= 1, "another decoder: {column}, {row}");
+        assert!(max_difference(&decode_jpeg(&out), &tile) <= 1, "another decoder: {column}, {row}");
     }
 }
 
@@ -215,5 +214,5 @@ fn a_jfif_tile_tagged_as_rgb_gets_no_adobe_marker() {
     assert!(!out.windows(5).any(|part| part == b"Adobe"));
     let tile = slide.tile(0, 0, 0).unwrap();
     assert_eq!(read_jpeg(&out), tile);
-    assert!(alike(&decode_jpeg(&out), &tile), "another decoder");
+    assert!(nearly_equal(&decode_jpeg(&out), &tile), "another decoder");
 }

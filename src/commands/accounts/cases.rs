@@ -1,7 +1,7 @@
 //! `cases`: manages a team's cases.
 
 use crate::{
-    commands::{Context, every, materials},
+    commands::{Context, fetch_all_pages, materials},
     config::parse_duration,
     terminal::{note, time},
 };
@@ -15,7 +15,7 @@ use std::time::Duration;
 
 /// Lists, creates, updates and deletes cases.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Cases {
+pub(crate) enum CasesCommand {
     /// List the cases of your teams
     List {
         /// List only this team's cases
@@ -23,7 +23,7 @@ pub(crate) enum Cases {
         team: Option<TeamId>,
     },
     /// Create a case; upload to it with 'microtome put --case'
-    Add(Add),
+    Add(AddCaseArgs),
     /// Show a case
     Show {
         /// Case ID
@@ -54,7 +54,7 @@ pub(crate) enum Cases {
 
 /// See [`CasesCommand::Add`].
 #[derive(Debug, Args)]
-pub(crate) struct Add {
+pub(crate) struct AddCaseArgs {
     /// ID of the team that owns the case
     team: TeamId,
     /// Case name
@@ -70,31 +70,31 @@ pub(crate) struct Add {
     idle_expires_in: Option<Duration>,
 }
 
-pub(crate) async fn run(context: &Context, command: Cases) -> anyhow::Result<()> {
-    let cluster = &context.cluster;
+pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Result<()> {
+    let client = &context.client;
     match command {
-        Cases::List { team } => list(context, team).await,
-        Cases::Add(Add { team, name, description, expires_in, idle_expires_in }) => {
-            let wanted = CreateCase {
+        CasesCommand::List { team } => list(context, team).await,
+        CasesCommand::Add(AddCaseArgs { team, name, description, expires_in, idle_expires_in }) => {
+            let request = CreateCase {
                 team,
                 name,
                 description,
                 expires_in_s: expires_in.map(|time| time.as_secs()),
                 idle_expires_in_s: idle_expires_in.map(|time| time.as_secs()),
             };
-            shown(context, &cluster.create_case(&wanted).await?)
+            print_case(context, &client.create_case(&request).await?)
         }
-        Cases::Show { case } => shown(context, &cluster.case(&case).await?),
-        Cases::Ls { case } => {
-            let all = every(async |query| cluster.materials_of_case(&case, &query).await).await?;
+        CasesCommand::Show { case } => print_case(context, &client.case(&case).await?),
+        CasesCommand::Ls { case } => {
+            let all = fetch_all_pages(async |query| client.materials_of_case(&case, &query).await).await?;
             materials::show_list(context, &all)
         }
-        Cases::Set { case, name, description } => {
+        CasesCommand::Set { case, name, description } => {
             let patch = PatchCase { name, description, ..PatchCase::default() };
-            shown(context, &cluster.patch_case(&case, &patch).await?)
+            print_case(context, &client.patch_case(&case, &patch).await?)
         }
-        Cases::Rm { case } => {
-            cluster.delete_case(&case).await?;
+        CasesCommand::Rm { case } => {
+            client.delete_case(&case).await?;
             note(&format!("deleted {case}; its materials are being removed"));
             Ok(())
         }
@@ -102,7 +102,7 @@ pub(crate) async fn run(context: &Context, command: Cases) -> anyhow::Result<()>
 }
 
 async fn list(context: &Context, team: Option<TeamId>) -> anyhow::Result<()> {
-    let cases = every(async |query| context.cluster.cases(team.as_ref(), &query).await).await?;
+    let cases = fetch_all_pages(async |query| context.client.cases(team.as_ref(), &query).await).await?;
     if context.terminal.json {
         return context.terminal.document(&cases);
     }
@@ -112,7 +112,7 @@ async fn list(context: &Context, team: Option<TeamId>) -> anyhow::Result<()> {
     context.terminal.table(&["ID", "TEAM", "NAME", "SINCE"], rows.collect(), &[])
 }
 
-fn shown(context: &Context, case: &Case) -> anyhow::Result<()> {
+fn print_case(context: &Context, case: &Case) -> anyhow::Result<()> {
     if context.terminal.json {
         return context.terminal.document(case);
     }

@@ -1,6 +1,6 @@
 //! `login`, `register`, `logout`, `whoami` and `passwd`: the user's own account.
 
-use super::teams::token_in;
+use super::teams::extract_token;
 use crate::{
     commands::{Context, password},
     terminal::note,
@@ -16,7 +16,7 @@ use std::{
 
 /// Logs in.
 #[derive(Debug, Args)]
-pub(crate) struct Login {
+pub(crate) struct LoginArgs {
     /// User name; prompts if omitted
     name: Option<String>,
     /// Read the password from this file instead of prompting
@@ -26,7 +26,7 @@ pub(crate) struct Login {
 
 /// Changes the user's password.
 #[derive(Debug, Args)]
-pub(crate) struct Passwd {
+pub(crate) struct PasswdArgs {
     /// Read the current password from this file instead of prompting
     #[arg(long, value_name = "FILE")]
     old_file: Option<PathBuf>,
@@ -46,7 +46,7 @@ pub(crate) struct Passwd {
 
 /// Registers an account.
 #[derive(Debug, Args)]
-pub(crate) struct Register {
+pub(crate) struct RegisterArgs {
     /// User name
     #[arg(required_unless_present = "email")]
     name: Option<String>,
@@ -65,7 +65,7 @@ pub(crate) struct Register {
 }
 
 /// `login`.
-pub(crate) async fn log_in(context: &Context, login: Login) -> anyhow::Result<()> {
+pub(crate) async fn log_in(context: &Context, login: LoginArgs) -> anyhow::Result<()> {
     let credentials = Credentials::of_user()
         .context("there is no home folder to save the login in: set HOME, or use MICROTOME_TOKEN instead")?;
     let name = match login.name {
@@ -81,9 +81,9 @@ pub(crate) async fn log_in(context: &Context, login: Login) -> anyhow::Result<()
         }
     };
     let password = password::get(login.password_file.as_deref(), "password: ")?;
-    let answer = context.cluster.log_in(&name, &password).await?;
-    let user = answer.user.clone();
-    credentials.remember(&Credential::new(&context.servers, answer))?;
+    let response = context.client.log_in(&name, &password).await?;
+    let user = response.user.clone();
+    credentials.remember(&Credential::new(&context.servers, response))?;
     if context.terminal.json {
         return context.terminal.document(&user);
     }
@@ -91,26 +91,26 @@ pub(crate) async fn log_in(context: &Context, login: Login) -> anyhow::Result<()
 }
 
 /// `register`.
-pub(crate) async fn register(context: &Context, options: Register) -> anyhow::Result<()> {
-    let cluster = &context.cluster;
+pub(crate) async fn register(context: &Context, options: RegisterArgs) -> anyhow::Result<()> {
+    let client = &context.client;
     let (name, email) = (options.name, options.email);
     let Some(name) = name else {
         let email = email.unwrap_or_default();
-        cluster.register_by_mail(&email).await?;
+        client.register_by_mail(&email).await?;
         note(&format!("sending a registration link to {email}"));
         return Ok(());
     };
     let password = password::get_new(options.password_file.as_deref(), "your password: ")?;
-    let wanted = NewAccount {
+    let request = NewAccount {
         name: name.clone(),
         password: Confidential(password.clone()),
         display_name: options.display_name,
         email: None,
-        token: options.with.as_deref().map(|token| Confidential(token_in(token).to_owned())),
+        token: options.with.as_deref().map(|token| Confidential(extract_token(token).to_owned())),
     };
-    cluster.register_account(&wanted).await?;
+    client.register_account(&request).await?;
     // With open registration, the response does not reveal whether the name was available.
-    let login = cluster.log_in(&name, &password).await.context("the name may be taken: choose another one")?;
+    let login = client.log_in(&name, &password).await.context("the name may be taken: choose another one")?;
     let user = login.user.clone();
     if let Some(credentials) = Credentials::of_user() {
         credentials.remember(&Credential::new(&context.servers, login))?;
@@ -123,16 +123,16 @@ pub(crate) async fn register(context: &Context, options: Register) -> anyhow::Re
 
 /// `logout`.
 pub(crate) async fn log_out(context: &Context) -> anyhow::Result<()> {
-    let told = context.cluster.log_out().await;
+    let result = context.client.log_out().await;
     if let Some(credentials) = Credentials::of_user() {
         credentials.forget(&context.servers)?;
     }
-    told.context("the saved login was removed, but the session may still be active on the cluster")
+    result.context("the saved login was removed, but the session may still be active on the cluster")
 }
 
 /// `whoami`.
-pub(crate) async fn who(context: &Context) -> anyhow::Result<()> {
-    let me = context.cluster.me().await?;
+pub(crate) async fn whoami(context: &Context) -> anyhow::Result<()> {
+    let me = context.client.me().await?;
     if context.terminal.json {
         return context.terminal.document(&me);
     }
@@ -146,28 +146,28 @@ pub(crate) async fn who(context: &Context) -> anyhow::Result<()> {
 }
 
 /// `passwd`.
-pub(crate) async fn passwd(context: &Context, options: Passwd) -> anyhow::Result<()> {
+pub(crate) async fn passwd(context: &Context, options: PasswdArgs) -> anyhow::Result<()> {
     if let Some(user) = options.forgotten {
-        context.cluster.forgot_password(&user).await?;
+        context.client.forgot_password(&user).await?;
         note("if this user exists and has an e-mail address, a reset link will be sent to it");
         return Ok(());
     }
     if let Some(token) = options.reset {
         let new = password::get_new(options.new_file.as_deref(), "new password: ")?;
-        context.cluster.reset_password(token_in(&token), &new).await?;
+        context.client.reset_password(extract_token(&token), &new).await?;
         note("password reset; all sessions were logged out");
         return Ok(());
     }
     if let Some(email) = options.email {
         let password = Some(Confidential(password::get(options.old_file.as_deref(), "current password: ")?));
         let email = Some(Some(email).filter(|email| !email.is_empty()));
-        context.cluster.patch_me(&PatchMe { email, password, display_name: None }).await?;
+        context.client.patch_me(&PatchMe { email, password, display_name: None }).await?;
         note("e-mail address changed");
         return Ok(());
     }
     let old = password::get(options.old_file.as_deref(), "current password: ")?;
     let new = password::get_new(options.new_file.as_deref(), "new password: ")?;
-    context.cluster.change_password(&old, &new).await?;
+    context.client.change_password(&old, &new).await?;
     note("password changed; all other sessions were logged out");
     Ok(())
 }

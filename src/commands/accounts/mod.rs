@@ -6,8 +6,8 @@ mod login;
 mod teams;
 mod users;
 
-pub(crate) use audit::{Audit, audit};
-pub(crate) use cases::{Cases, run as cases};
-pub(crate) use login::{Login, Passwd, Register, log_in, log_out, passwd, register, who};
-pub(crate) use teams::{Teams, run as teams};
-pub(crate) use users::{Users, run as users};
+pub(crate) use audit::{AuditArgs, audit};
+pub(crate) use cases::{CasesCommand, run as cases};
+pub(crate) use login::{LoginArgs, PasswdArgs, RegisterArgs, log_in, log_out, passwd, register, whoami};
+pub(crate) use teams::{TeamsCommand, run as teams};
+pub(crate) use users::{UsersCommand, run as users};

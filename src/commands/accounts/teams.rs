@@ -1,7 +1,7 @@
 //! `teams`: manages teams, members and invitations.
 
 use crate::{
-    commands::{Context, every},
+    commands::{Context, fetch_all_pages},
     config::parse_duration,
     terminal::{note, time},
 };
@@ -15,7 +15,7 @@ use std::time::Duration;
 
 /// Manages teams and their members. USER is a user name or ID.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Teams {
+pub(crate) enum TeamsCommand {
     /// List your teams, or all teams if you are a cluster administrator
     List,
     /// Create a team with you as its administrator
@@ -92,37 +92,37 @@ pub(crate) enum Teams {
     },
 }
 
-pub(crate) async fn run(context: &Context, command: Teams) -> anyhow::Result<()> {
-    let cluster = &context.cluster;
+pub(crate) async fn run(context: &Context, command: TeamsCommand) -> anyhow::Result<()> {
+    let client = &context.client;
     match command {
-        Teams::List => list(context).await,
-        Teams::Add { name, administrator } => {
-            shown(context, &cluster.create_team(&CreateTeam { name, administrator }).await?)
+        TeamsCommand::List => list(context).await,
+        TeamsCommand::Add { name, administrator } => {
+            print_team(context, &client.create_team(&CreateTeam { name, administrator }).await?)
         }
-        Teams::Show { team } => shown(context, &cluster.team(&team).await?),
-        Teams::Rename { team, name } => {
-            shown(context, &cluster.patch_team(&team, &PatchTeam { name: Some(name) }).await?)
+        TeamsCommand::Show { team } => print_team(context, &client.team(&team).await?),
+        TeamsCommand::Rename { team, name } => {
+            print_team(context, &client.patch_team(&team, &PatchTeam { name: Some(name) }).await?)
         }
-        Teams::Rm { team } => {
-            cluster.delete_team(&team).await?;
+        TeamsCommand::Rm { team } => {
+            client.delete_team(&team).await?;
             note(&format!("deleted {team}"));
             Ok(())
         }
-        Teams::Put { team, user, role } => shown(context, &cluster.put_member(&team, &user, role).await?),
-        Teams::Invite { team, email, role, expires_in } => {
+        TeamsCommand::Put { team, user, role } => print_team(context, &client.put_member(&team, &user, role).await?),
+        TeamsCommand::Invite { team, email, role, expires_in } => {
             let expires_in_s = expires_in.map(|time| time.as_secs());
-            let wanted = CreateInvitation { team: Some(team), role: Some(role), email, expires_in_s };
-            show_invited(context, &cluster.invite(&wanted).await?)
+            let request = CreateInvitation { team: Some(team), role: Some(role), email, expires_in_s };
+            print_invitation(context, &client.invite(&request).await?)
         }
-        Teams::Invitations { team } => invitations(context, team).await,
-        Teams::Uninvite { invitation } => {
-            cluster.take_back_invitation(&invitation).await?;
+        TeamsCommand::Invitations { team } => invitations(context, team).await,
+        TeamsCommand::Uninvite { invitation } => {
+            client.revoke_invitation(&invitation).await?;
             note(&format!("revoked {invitation}"));
             Ok(())
         }
-        Teams::Accept { token } => shown(context, &cluster.accept_invitation(token_in(&token)).await?),
-        Teams::Out { team, user } => {
-            cluster.remove_member(&team, &user).await?;
+        TeamsCommand::Accept { token } => print_team(context, &client.accept_invitation(extract_token(&token)).await?),
+        TeamsCommand::Out { team, user } => {
+            client.remove_member(&team, &user).await?;
             note(&format!("removed {user} from {team}"));
             Ok(())
         }
@@ -130,7 +130,7 @@ pub(crate) async fn run(context: &Context, command: Teams) -> anyhow::Result<()>
 }
 
 async fn list(context: &Context) -> anyhow::Result<()> {
-    let teams = every(async |query| context.cluster.teams(&query).await).await?;
+    let teams = fetch_all_pages(async |query| context.client.teams(&query).await).await?;
     if context.terminal.json {
         return context.terminal.document(&teams);
     }
@@ -145,7 +145,7 @@ async fn list(context: &Context) -> anyhow::Result<()> {
     context.terminal.table(&["ID", "NAME", "MEMBERS", "SINCE"], rows.collect(), &[2])
 }
 
-fn shown(context: &Context, team: &Team) -> anyhow::Result<()> {
+fn print_team(context: &Context, team: &Team) -> anyhow::Result<()> {
     if context.terminal.json {
         return context.terminal.document(team);
     }
@@ -155,7 +155,7 @@ fn shown(context: &Context, team: &Team) -> anyhow::Result<()> {
 }
 
 async fn invitations(context: &Context, team: Option<TeamId>) -> anyhow::Result<()> {
-    let all = every(async |query| context.cluster.invitations(team.as_ref(), &query).await).await?;
+    let all = fetch_all_pages(async |query| context.client.invitations(team.as_ref(), &query).await).await?;
     if context.terminal.json {
         return context.terminal.document(&all);
     }
@@ -172,12 +172,12 @@ async fn invitations(context: &Context, team: Option<TeamId>) -> anyhow::Result<
 }
 
 /// Prints a new invitation's link, or its recipient if it is sent by e-mail.
-pub(super) fn show_invited(context: &Context, made: &CreatedInvitation) -> anyhow::Result<()> {
+pub(super) fn print_invitation(context: &Context, created: &CreatedInvitation) -> anyhow::Result<()> {
     if context.terminal.json {
-        return context.terminal.document(made);
+        return context.terminal.document(created);
     }
-    let invitation = &made.invitation;
-    match (&made.url, &invitation.email) {
+    let invitation = &created.invitation;
+    match (&created.url, &invitation.email) {
         (Some(url), _) => context.terminal.line(&url.0),
         (None, email) => {
             let to = email.as_deref().unwrap_or_default();
@@ -187,7 +187,7 @@ pub(super) fn show_invited(context: &Context, made: &CreatedInvitation) -> anyho
 }
 
 /// Extracts the token from a link. Returns any other text unchanged.
-pub(super) fn token_in(text: &str) -> &str {
+pub(super) fn extract_token(text: &str) -> &str {
     text.split_once('#').and_then(|(_, rest)| rest.split_once('=')).map_or(text, |(_, token)| token)
 }
 
@@ -197,7 +197,7 @@ mod tests {
 
     #[test]
     fn the_token_is_extracted_from_a_link() {
-        assert_eq!(token_in("https://lab.example/#invitation=i-7.ab"), "i-7.ab");
-        assert_eq!(token_in("i-7.ab"), "i-7.ab");
+        assert_eq!(extract_token("https://lab.example/#invitation=i-7.ab"), "i-7.ab");
+        assert_eq!(extract_token("i-7.ab"), "i-7.ab");
     }
 }

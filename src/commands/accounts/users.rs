@@ -1,7 +1,7 @@
 //! `users`: user management for administrators.
 
 use crate::{
-    commands::{Context, accounts::teams::show_invited, every, password},
+    commands::{Context, accounts::teams::print_invitation, fetch_all_pages, password},
     config::parse_duration,
     failure::NotFound,
     terminal::{note, time},
@@ -17,7 +17,7 @@ use std::{path::PathBuf, time::Duration};
 
 /// Lists, creates, updates and deletes users. USER is a user name or ID.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Users {
+pub(crate) enum UsersCommand {
     /// List users
     List {
         /// List only users who have been inactive for this long, such as 12h or 90d
@@ -39,9 +39,9 @@ pub(crate) enum Users {
         expires_in: Option<Duration>,
     },
     /// Create a user
-    Add(Add),
+    Add(AddUserArgs),
     /// Change a user's name, password or permissions, or disable the user
-    Set(Set),
+    Set(SetUserArgs),
     /// Delete a user, with their sessions and team memberships
     Rm {
         /// User name or ID
@@ -51,7 +51,7 @@ pub(crate) enum Users {
         with_materials: bool,
     },
     /// Create a token for a service account; it is shown only once
-    Token(Token),
+    Token(ServiceTokenArgs),
     /// List a user's sessions or a service account's tokens
     Sessions {
         /// User name or ID
@@ -68,7 +68,7 @@ pub(crate) enum Users {
 
 /// See [`UsersCommand::Add`].
 #[derive(Debug, Args)]
-pub(crate) struct Add {
+pub(crate) struct AddUserArgs {
     /// User name for logging in
     name: String,
     /// Make the user a cluster administrator
@@ -90,7 +90,7 @@ pub(crate) struct Add {
 
 /// See [`UsersCommand::Set`].
 #[derive(Debug, Args)]
-pub(crate) struct Set {
+pub(crate) struct SetUserArgs {
     /// User name or ID
     user: String,
     /// New user name
@@ -118,7 +118,7 @@ pub(crate) struct Set {
 
 /// See [`UsersCommand::Token`].
 #[derive(Debug, Args)]
-pub(crate) struct Token {
+pub(crate) struct ServiceTokenArgs {
     /// Name or ID of the service account
     user: String,
     /// Description of the token's purpose
@@ -129,11 +129,11 @@ pub(crate) struct Token {
     expires_in: Duration,
 }
 
-pub(crate) async fn run(context: &Context, command: Users) -> anyhow::Result<()> {
+pub(crate) async fn run(context: &Context, command: UsersCommand) -> anyhow::Result<()> {
     match command {
-        Users::List { unused_for } => list(context, unused_for).await,
-        Users::Find { text } => {
-            let found = context.cluster.find_people(&text).await?.items;
+        UsersCommand::List { unused_for } => list(context, unused_for).await,
+        UsersCommand::Find { text } => {
+            let found = context.client.find_people(&text).await?.items;
             if context.terminal.json {
                 return context.terminal.document(&found);
             }
@@ -146,26 +146,30 @@ pub(crate) async fn run(context: &Context, command: Users) -> anyhow::Result<()>
             });
             context.terminal.table(&["ID", "NAME", "DISPLAY NAME"], rows.collect(), &[])
         }
-        Users::Invite { email, expires_in } => {
+        UsersCommand::Invite { email, expires_in } => {
             let expires_in_s = expires_in.map(|time| time.as_secs());
-            let wanted = CreateInvitation { email, expires_in_s, ..CreateInvitation::default() };
-            show_invited(context, &context.cluster.invite(&wanted).await?)
+            let request = CreateInvitation { email, expires_in_s, ..CreateInvitation::default() };
+            print_invitation(context, &context.client.invite(&request).await?)
         }
-        Users::Add(add) => {
+        UsersCommand::Add(add) => {
             let password = match add.service {
                 true => None,
-                false => Some(Confidential(password::get_new(add.password_file.as_deref(), "password for the new user: ")?)),
+                false => {
+                    Some(Confidential(password::get_new(add.password_file.as_deref(), "password for the new user: ")?))
+                }
             };
-            let Add { name, administrator, service, display_name, email, .. } = add;
-            let wanted = CreateUser { name, password, service, administrator, display_name, email };
-            shown(context, &context.cluster.create_user(&wanted).await?)
+            let AddUserArgs { name, administrator, service, display_name, email, .. } = add;
+            let request = CreateUser { name, password, service, administrator, display_name, email };
+            print_user(context, &context.client.create_user(&request).await?)
         }
-        Users::Set(set) => {
+        UsersCommand::Set(set) => {
             let password = match set.password || set.password_file.is_some() {
-                true => Some(Confidential(password::get_new(set.password_file.as_deref(), "new password for the user: ")?)),
+                true => {
+                    Some(Confidential(password::get_new(set.password_file.as_deref(), "new password for the user: ")?))
+                }
                 false => None,
             };
-            let id = find(context, &set.user).await?;
+            let id = resolve_user(context, &set.user).await?;
             let or_none = |text: Option<String>| text.map(|text| Some(text).filter(|text| !text.is_empty()));
             let patch = PatchUser {
                 name: set.name,
@@ -175,31 +179,31 @@ pub(crate) async fn run(context: &Context, command: Users) -> anyhow::Result<()>
                 display_name: or_none(set.display_name),
                 email: or_none(set.email),
             };
-            shown(context, &context.cluster.patch_user(&id, &patch).await?)
+            print_user(context, &context.client.patch_user(&id, &patch).await?)
         }
-        Users::Rm { user, with_materials } => {
-            let id = find(context, &user).await?;
+        UsersCommand::Rm { user, with_materials } => {
+            let id = resolve_user(context, &user).await?;
             if with_materials {
-                context.cluster.delete_user_with_materials(&id).await?;
+                context.client.delete_user_with_materials(&id).await?;
                 note(&format!("{user} is disabled and will be removed once all their files have been deleted"));
                 return Ok(());
             }
-            context.cluster.delete_user(&id).await?;
+            context.client.delete_user(&id).await?;
             note(&format!("deleted {user}"));
             Ok(())
         }
-        Users::Token(token) => {
-            let id = find(context, &token.user).await?;
-            let wanted = CreateAccessToken { label: token.label, expires_in_s: token.expires_in.as_secs() };
-            let made = context.cluster.create_access_token(&id, &wanted).await?;
+        UsersCommand::Token(token) => {
+            let id = resolve_user(context, &token.user).await?;
+            let request = CreateAccessToken { label: token.label, expires_in_s: token.expires_in.as_secs() };
+            let created = context.client.create_access_token(&id, &request).await?;
             match context.terminal.json {
-                true => context.terminal.document(&made),
-                false => context.terminal.line(&made.access_token.0),
+                true => context.terminal.document(&created),
+                false => context.terminal.line(&created.access_token.0),
             }
         }
-        Users::Sessions { user } => {
-            let id = find(context, &user).await?;
-            let sessions = every(async |query| context.cluster.sessions(&id, &query).await).await?;
+        UsersCommand::Sessions { user } => {
+            let id = resolve_user(context, &user).await?;
+            let sessions = fetch_all_pages(async |query| context.client.sessions(&id, &query).await).await?;
             if context.terminal.json {
                 return context.terminal.document(&sessions);
             }
@@ -214,9 +218,9 @@ pub(crate) async fn run(context: &Context, command: Users) -> anyhow::Result<()>
             });
             context.terminal.table(&["ID", "SINCE", "UNTIL", "LABEL"], rows.collect(), &[])
         }
-        Users::End { user, session } => {
-            let id = find(context, &user).await?;
-            context.cluster.end_session(&id, &session).await?;
+        UsersCommand::End { user, session } => {
+            let id = resolve_user(context, &user).await?;
+            context.client.end_session(&id, &session).await?;
             note(&format!("revoked {session}"));
             Ok(())
         }
@@ -225,8 +229,8 @@ pub(crate) async fn run(context: &Context, command: Users) -> anyhow::Result<()>
 
 async fn list(context: &Context, unused_for: Option<Duration>) -> anyhow::Result<()> {
     let users = match unused_for {
-        Some(time) => every(async |query| context.cluster.unused_users(time.as_secs(), &query).await).await?,
-        None => every(async |query| context.cluster.users(&query).await).await?,
+        Some(time) => fetch_all_pages(async |query| context.client.unused_users(time.as_secs(), &query).await).await?,
+        None => fetch_all_pages(async |query| context.client.users(&query).await).await?,
     };
     if context.terminal.json {
         return context.terminal.document(&users);
@@ -239,7 +243,7 @@ async fn list(context: &Context, unused_for: Option<Duration>) -> anyhow::Result
             (user.removing_since.is_some(), "being removed"),
             (user.disabled && user.removing_since.is_none(), "disabled"),
         ];
-        let kind: Vec<_> = kind.into_iter().filter(|(is_so, _)| *is_so).map(|(_, text)| text).collect();
+        let kind: Vec<_> = kind.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text).collect();
         let last_login = user.last_login_at.or(user.last_active_at).map(time).unwrap_or_default();
         vec![
             Cell::new(&user.id),
@@ -252,7 +256,7 @@ async fn list(context: &Context, unused_for: Option<Duration>) -> anyhow::Result
     context.terminal.table(&["ID", "NAME", "KIND", "SINCE", "LAST LOGIN"], rows.collect(), &[])
 }
 
-fn shown(context: &Context, user: &User) -> anyhow::Result<()> {
+fn print_user(context: &Context, user: &User) -> anyhow::Result<()> {
     match context.terminal.json {
         true => context.terminal.document(user),
         false => context.terminal.line(&format!("{}  {}", user.id, user.name)),
@@ -260,13 +264,14 @@ fn shown(context: &Context, user: &User) -> anyhow::Result<()> {
 }
 
 /// Resolves a user ID or a case-insensitive user name.
-async fn find(context: &Context, text: &str) -> anyhow::Result<UserId> {
+async fn resolve_user(context: &Context, text: &str) -> anyhow::Result<UserId> {
     if let Ok(id) = text.parse() {
         return Ok(id);
     }
-    let users = every(async |query| context.cluster.users(&query).await).await.context("cannot look up the user")?;
-    let wanted = text.to_lowercase();
-    match users.into_iter().find(|user| user.name.to_lowercase() == wanted) {
+    let users =
+        fetch_all_pages(async |query| context.client.users(&query).await).await.context("cannot look up the user")?;
+    let name = text.to_lowercase();
+    match users.into_iter().find(|user| user.name.to_lowercase() == name) {
         Some(user) => Ok(user.id),
         None => Err(NotFound(format!("there is no user '{text}': list them with 'microtome users list'")).into()),
     }

@@ -1,9 +1,9 @@
 //! `demo --check`: reads tiles like a viewer, kills the node that serves them, and verifies failover and repair.
 
-use super::{super::copies, Shown, fleet::Fleet};
+use super::{super::replication, DemoSlide, servers::DemoServers};
 use crate::progress::Progress;
 use anyhow::{Context as _, bail, ensure};
-use microtome_client::{Cluster, Tile};
+use microtome_client::{Client, Tile};
 use microtome_proto::{
     MaterialId,
     material::{Material, Replica, ReplicaState},
@@ -18,18 +18,18 @@ use std::{
 /// Maximum number of sampled tiles, spread over all levels.
 const TILES_MAX: usize = 96;
 /// Generous, because a loaded machine can stall for a long time. The report shows the slowest tile.
-const TILE_WITHIN: Duration = Duration::from_secs(60);
+const TILE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Timeout of a request to one replica.
-const REPLICA_WITHIN: Duration = Duration::from_secs(2);
+const REPLICA_TIMEOUT: Duration = Duration::from_secs(2);
 /// Time limit for the repair, in addition to the transfer time on a slow disk.
-const HEAL_WITHIN: Duration = Duration::from_secs(180);
+const REPAIR_TIMEOUT: Duration = Duration::from_secs(180);
 const HEAL_BYTES_PER_S_MIN: u64 = 10_000_000;
 
 /// Level, column and row.
-type Place = (usize, u32, u32);
+type SampledTile = (usize, u32, u32);
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Seen {
+pub(crate) struct FailoverReport {
     /// Number of tiles read before the kill.
     tiles: usize,
     /// Number of these that were served without re-encoding.
@@ -52,33 +52,33 @@ pub(crate) struct Seen {
 
 /// Behaves like OpenSeadragon with several sources: uses one replica until it fails, then the next.
 struct Viewer<'a> {
-    cluster: &'a Cluster,
+    client: &'a Client,
     id: &'a MaterialId,
     replicas: Vec<String>,
 }
 
 impl Viewer<'_> {
-    async fn tile(&mut self, (level, column, row): Place) -> anyhow::Result<Tile> {
-        let begin = Instant::now();
+    async fn tile(&mut self, (level, column, row): SampledTile) -> anyhow::Result<Tile> {
+        let start = Instant::now();
         // Fail over immediately instead of retrying a dead node.
-        let hasty = self.cluster.with_deadline(REPLICA_WITHIN).with_refused_max(Duration::ZERO);
+        let fail_fast = self.client.with_deadline(REPLICA_TIMEOUT).with_refused_max(Duration::ZERO);
         loop {
             let mut failure = None;
-            for turn in 0..self.replicas.len() {
-                match hasty.tile(Some(&self.replicas[turn]), self.id, level, column, row).await {
+            for index in 0..self.replicas.len() {
+                match fail_fast.tile(Some(&self.replicas[index]), self.id, level, column, row).await {
                     Ok(tile) => {
-                        self.replicas.rotate_left(turn);
+                        self.replicas.rotate_left(index);
                         return Ok(tile);
                     }
                     Err(error) => failure = Some(error),
                 }
             }
-            if begin.elapsed() > TILE_WITHIN {
-                let place = format!("tile {level}/{column}_{row}");
-                return Err(failure.map_or_else(|| anyhow::anyhow!("no live replica"), Into::into)).context(place);
+            if start.elapsed() > TILE_TIMEOUT {
+                let position = format!("tile {level}/{column}_{row}");
+                return Err(failure.map_or_else(|| anyhow::anyhow!("no live replica"), Into::into)).context(position);
             }
-            if let Ok(material) = hasty.material(self.id).await {
-                self.replicas = living(&material).map(|replica| replica.url.clone()).collect();
+            if let Ok(material) = fail_fast.material(self.id).await {
+                self.replicas = live_replicas(&material).map(|replica| replica.url.clone()).collect();
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
@@ -86,26 +86,26 @@ impl Viewer<'_> {
 }
 
 /// Returns the verified replicas on reachable nodes.
-pub(crate) fn living(material: &Material) -> impl Iterator<Item = &Replica> {
+pub(crate) fn live_replicas(material: &Material) -> impl Iterator<Item = &Replica> {
     material.replicas.iter().filter(|replica| replica.live && replica.state == ReplicaState::Verified)
 }
 
 /// Runs the check. An error names the expectation that failed.
-pub(crate) async fn run(cluster: &Cluster, fleet: &mut Fleet, shown: &Shown) -> anyhow::Result<Seen> {
-    let (id, slide) = (&shown.material.id, &shown.slide);
-    let places = places(slide);
-    let first = *places.first().context("the slide has no tiles")?;
-    let replicas = living(&shown.material).map(|replica| replica.url.clone()).collect();
-    let mut viewer = Viewer { cluster, id, replicas };
+pub(crate) async fn run(client: &Client, fleet: &mut DemoServers, demo: &DemoSlide) -> anyhow::Result<FailoverReport> {
+    let (id, slide) = (&demo.material.id, &demo.slide);
+    let positions = positions(slide);
+    let first = *positions.first().context("the slide has no tiles")?;
+    let replicas = live_replicas(&demo.material).map(|replica| replica.url.clone()).collect();
+    let mut viewer = Viewer { client, id, replicas };
 
     let mut before = BTreeMap::new();
     let mut native = 0;
     let served_first = viewer.tile(first).await?.server;
-    for place in &places {
-        let tile = viewer.tile(*place).await?;
-        ensure!(tile.jpeg.starts_with(&[0xff, 0xd8]), "the tile {place:?} is not a JPEG");
+    for position in &positions {
+        let tile = viewer.tile(*position).await?;
+        ensure!(tile.jpeg.starts_with(&[0xff, 0xd8]), "the tile {position:?} is not a JPEG");
         native += usize::from(tile.native);
-        before.insert(*place, tile.jpeg);
+        before.insert(*position, tile.jpeg);
     }
 
     let killed = fleet.kill(&served_first).await?;
@@ -113,25 +113,25 @@ pub(crate) async fn run(cluster: &Cluster, fleet: &mut Fleet, shown: &Shown) -> 
     let next = viewer.tile(first).await.with_context(|| format!("after {killed} was killed"))?;
     let gap_ms = millis(kill.elapsed());
     ensure!(next.server != served_first, "the killed node is still responding");
-    let heal_within = HEAL_WITHIN + Duration::from_secs(shown.material.size / HEAL_BYTES_PER_S_MIN);
+    let repair_timeout = REPAIR_TIMEOUT + Duration::from_secs(demo.material.size / HEAL_BYTES_PER_S_MIN);
     let (mut tiles_meanwhile, mut slowest) = (0, Duration::ZERO);
-    let mut looked = Instant::now();
+    let mut last_poll = Instant::now();
     let progress = Progress::of_fraction("healing");
     let healed = 'healed: loop {
-        for place in &places {
-            let begin = Instant::now();
-            same(&before, *place, &viewer.tile(*place).await?)?;
-            (tiles_meanwhile, slowest) = (tiles_meanwhile + 1, slowest.max(begin.elapsed()));
-            if looked.elapsed() < Duration::from_millis(100) {
+        for position in &positions {
+            let start = Instant::now();
+            ensure_unchanged(&before, *position, &viewer.tile(*position).await?)?;
+            (tiles_meanwhile, slowest) = (tiles_meanwhile + 1, slowest.max(start.elapsed()));
+            if last_poll.elapsed() < Duration::from_millis(100) {
                 continue;
             }
-            looked = Instant::now();
-            let material = cluster.material(id).await?;
-            let elsewhere = living(&material).filter(|replica| replica.url != served_first).count();
-            if elsewhere >= shown.material.population as usize {
+            last_poll = Instant::now();
+            let material = client.material(id).await?;
+            let elsewhere = live_replicas(&material).filter(|replica| replica.url != served_first).count();
+            if elsewhere >= demo.material.population as usize {
                 break 'healed material;
             }
-            if kill.elapsed() > heal_within {
+            if kill.elapsed() > repair_timeout {
                 bail!(
                     "{elsewhere} replicas {} s after {killed} was killed, expected {}",
                     kill.elapsed().as_secs(),
@@ -139,23 +139,23 @@ pub(crate) async fn run(cluster: &Cluster, fleet: &mut Fleet, shown: &Shown) -> 
                 );
             }
             fleet.check()?;
-            copies::show(cluster, &material, &progress).await?;
+            replication::show(client, &material, &progress).await?;
         }
     };
     drop(progress);
     let healed_ms = millis(kill.elapsed());
 
     // Every replica, including the new one, must serve the same bytes as the killed node.
-    let holders: Vec<_> = living(&healed).filter(|replica| replica.url != served_first).collect();
+    let holders: Vec<_> = live_replicas(&healed).filter(|replica| replica.url != served_first).collect();
     for replica in &holders {
-        for place in &places {
-            let tile = cluster.tile(Some(&replica.url), id, place.0, place.1, place.2).await?;
+        for position in &positions {
+            let tile = client.tile(Some(&replica.url), id, position.0, position.1, position.2).await?;
             ensure!(tile.server == replica.url, "{} redirected the request instead of serving it", replica.url);
-            same(&before, *place, &tile)?;
+            ensure_unchanged(&before, *position, &tile)?;
         }
     }
-    Ok(Seen {
-        tiles: places.len(),
+    Ok(FailoverReport {
+        tiles: positions.len(),
         native,
         killed,
         went_on: fleet.name_of(&next.server).to_owned(),
@@ -167,10 +167,14 @@ pub(crate) async fn run(cluster: &Cluster, fleet: &mut Fleet, shown: &Shown) -> 
     })
 }
 
-fn same(before: &BTreeMap<Place, bytes::Bytes>, place: Place, tile: &Tile) -> anyhow::Result<()> {
-    let (level, column, row) = place;
+fn ensure_unchanged(
+    before: &BTreeMap<SampledTile, bytes::Bytes>,
+    position: SampledTile,
+    tile: &Tile,
+) -> anyhow::Result<()> {
+    let (level, column, row) = position;
     ensure!(
-        before.get(&place) == Some(&tile.jpeg),
+        before.get(&position) == Some(&tile.jpeg),
         "the tile {level}/{column}_{row} from {} has changed",
         tile.server
     );
@@ -178,29 +182,29 @@ fn same(before: &BTreeMap<Place, bytes::Bytes>, place: Place, tile: &Tile) -> an
 }
 
 /// Samples tiles evenly across all levels, starting with the first tile.
-fn places(slide: &SlideInfo) -> Vec<Place> {
+fn positions(slide: &SlideInfo) -> Vec<SampledTile> {
     let count = |level: &microtome_proto::slide::Level| u64::from(level.columns) * u64::from(level.rows);
     let total: u64 = slide.levels.iter().map(count).sum();
     let step = total.div_ceil(TILES_MAX as u64).max(1);
-    let mut places = Vec::new();
+    let mut positions = Vec::new();
     let mut start = 0_u64;
     for (number, level) in slide.levels.iter().enumerate() {
         let in_level = count(level);
         let first = start.next_multiple_of(step) - start;
         for index in (first..in_level).step_by(usize::try_from(step).unwrap_or(usize::MAX)) {
             let (column, row) = (index % u64::from(level.columns), index / u64::from(level.columns));
-            places.push((number, u32::try_from(column).unwrap_or(0), u32::try_from(row).unwrap_or(0)));
+            positions.push((number, u32::try_from(column).unwrap_or(0), u32::try_from(row).unwrap_or(0)));
         }
         start += in_level;
     }
-    places
+    positions
 }
 
 fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
-impl Seen {
+impl FailoverReport {
     /// Returns the report as labelled lines.
     pub(crate) fn pairs(&self) -> Vec<(&'static str, String)> {
         let seconds = |millis: u64| format!("{:.1} s", millis as f64 / 1000.0);
@@ -255,15 +259,15 @@ mod tests {
 
     #[test]
     fn sampled_tiles_cover_the_slide_and_are_in_bounds() {
-        let places = places(&slide(&[(200, 100), (50, 25), (3, 2)]));
-        assert!(places.len() <= TILES_MAX && places.len() > TILES_MAX / 2);
-        assert_eq!(places[0], (0, 0, 0));
-        assert!(places.iter().any(|place| place.0 == 1));
-        assert!(places.iter().all(|&(level, column, row)| {
+        let positions = positions(&slide(&[(200, 100), (50, 25), (3, 2)]));
+        assert!(positions.len() <= TILES_MAX && positions.len() > TILES_MAX / 2);
+        assert_eq!(positions[0], (0, 0, 0));
+        assert!(positions.iter().any(|position| position.0 == 1));
+        assert!(positions.iter().all(|&(level, column, row)| {
             let (columns, rows) = [(200, 100), (50, 25), (3, 2)][level];
             column < columns && row < rows
         }));
-        assert_eq!(super::places(&slide(&[(2, 1), (1, 1)])), [(0, 0, 0), (0, 1, 0), (1, 0, 0)]);
-        assert!(super::places(&slide(&[])).is_empty());
+        assert_eq!(super::positions(&slide(&[(2, 1), (1, 1)])), [(0, 0, 0), (0, 1, 0), (1, 0, 0)]);
+        assert!(super::positions(&slide(&[])).is_empty());
     }
 }

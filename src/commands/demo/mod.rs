@@ -1,18 +1,17 @@
 //! `demo`: starts a local cluster of real processes, uploads and analyses a slide, and prints the viewer URL.
 
 mod check;
-mod fleet;
 mod ports;
+mod servers;
 
-use super::{copies, every, runs};
+use super::{fetch_all_pages, replication, runs};
 use crate::{
     progress::Progress,
-    terminal::{Closed, Terminal, note, size},
+    terminal::{OutputClosed, Terminal, note, size},
 };
 use anyhow::{Context as _, bail};
 use clap::Args;
-use fleet::Fleet;
-use microtome_client::{Cluster, FileSource, Source};
+use microtome_client::{Client, FileSource, Source};
 use microtome_proto::{
     material::{CreateMaterial, Material, MaterialState},
     run::{CreateRun, Run},
@@ -20,6 +19,7 @@ use microtome_proto::{
 };
 use microtome_slide::synthetic;
 use ports::Listeners;
+use servers::DemoServers;
 use std::{
     fs,
     path::{Path, PathBuf},
@@ -29,18 +29,18 @@ use std::{
 use tokio::signal::unix::{SignalKind, signal};
 
 /// Size of the synthetic slide, in pixels.
-const DRAWN: synthetic::Options = synthetic::Options { width: 12_000, height: 9_000, seed: 1 };
+const SYNTHETIC_SLIDE: synthetic::Options = synthetic::Options { width: 12_000, height: 9_000, seed: 1 };
 const POPULATION: u32 = 2;
 const NODES: u64 = 3;
 /// Time limit for the cluster to form.
-const START_WITHIN: Duration = Duration::from_secs(180);
+const START_TIMEOUT: Duration = Duration::from_secs(180);
 /// Timeout of one status request, after which the demo checks for exited servers.
-const QUESTION_WITHIN: Duration = Duration::from_secs(5);
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs a local demo cluster.
 #[derive(Debug, Args)]
-pub(crate) struct Demo {
+pub(crate) struct DemoArgs {
     /// Slide to upload; by default a synthetic slide is generated
     #[arg(long, value_name = "FILE")]
     slide: Option<PathBuf>,
@@ -53,7 +53,7 @@ pub(crate) struct Demo {
 }
 
 /// The uploaded slide and its analysis.
-pub(crate) struct Shown {
+pub(crate) struct DemoSlide {
     material: Material,
     slide: SlideInfo,
     run: Run,
@@ -61,13 +61,15 @@ pub(crate) struct Shown {
 }
 
 /// Runs the demo until it is interrupted or, with `--check`, until the check is done.
-pub(crate) async fn run(terminal: Terminal, options: Demo) -> anyhow::Result<()> {
+pub(crate) async fn run(terminal: Terminal, options: DemoArgs) -> anyhow::Result<()> {
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     // Sent when the terminal is closed.
     let mut hangup = signal(SignalKind::hangup())?;
     let mut temporary = match &options.data {
         Some(_) => None,
-        None => Some(tempfile::Builder::new().prefix("microtome-demo-").tempdir().context("cannot create a temporary folder")?),
+        None => Some(
+            tempfile::Builder::new().prefix("microtome-demo-").tempdir().context("cannot create a temporary folder")?,
+        ),
     };
     let folder = match (&options.data, &temporary) {
         (Some(folder), _) => folder.clone(),
@@ -75,12 +77,12 @@ pub(crate) async fn run(terminal: Terminal, options: Demo) -> anyhow::Result<()>
         (None, None) => bail!("no folder for the data"),
     };
     fs::create_dir_all(&folder).with_context(|| format!("cannot create the folder {}", folder.display()))?;
-    let mut fleet = Fleet::start(&folder, Listeners::bind(&folder)?)?;
+    let mut fleet = DemoServers::start(&folder, Listeners::bind(&folder)?)?;
     let outcome = tokio::select! {
-        outcome = Box::pin(all(terminal, &options, &folder, &mut fleet)) => {
+        outcome = Box::pin(run_steps(terminal, &options, &folder, &mut fleet)) => {
             // Errors refer to log files, so keep them.
             if let (Err(error), Some(temporary)) = (&outcome, &mut temporary)
-                && !error.is::<Closed>()
+                && !error.is::<OutputClosed>()
             {
                 temporary.disable_cleanup(true);
                 note(&format!("the servers' logs and data are kept in {}", folder.display()));
@@ -95,7 +97,7 @@ pub(crate) async fn run(terminal: Terminal, options: Demo) -> anyhow::Result<()>
     outcome
 }
 
-fn stopped(options: &Demo) -> anyhow::Result<()> {
+fn stopped(options: &DemoArgs) -> anyhow::Result<()> {
     if options.check {
         bail!("the check was interrupted");
     }
@@ -103,62 +105,67 @@ fn stopped(options: &Demo) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn all(terminal: Terminal, options: &Demo, folder: &Path, fleet: &mut Fleet) -> anyhow::Result<()> {
-    let cluster = Cluster::new(fleet.coordinators().to_vec(), None);
-    wait_for_servers(&cluster, fleet).await?;
+async fn run_steps(
+    terminal: Terminal,
+    options: &DemoArgs,
+    folder: &Path,
+    fleet: &mut DemoServers,
+) -> anyhow::Result<()> {
+    let client = Client::new(fleet.coordinators().to_vec(), None);
+    wait_for_servers(&client, fleet).await?;
     let (path, truth) = match &options.slide {
         Some(path) => (path.clone(), None),
-        None => draw(folder).await?,
+        None => generate_slide(folder).await?,
     };
-    let material = upload(&cluster, fleet, &path).await?;
-    let slide = cluster.slide_info(&material.id).await.context("the slide cannot be shown")?;
-    let run = analyse(&cluster, &material).await?;
-    let shown = Shown { material, slide, run, truth };
+    let material = upload(&client, fleet, &path).await?;
+    let slide = client.slide_info(&material.id).await.context("the slide cannot be shown")?;
+    let run = analyse(&client, &material).await?;
+    let demo = DemoSlide { material, slide, run, truth };
     if !options.check {
-        print(terminal, options, folder, fleet, &shown)?;
+        print(terminal, options, folder, fleet, &demo)?;
         return watch(fleet).await;
     }
-    let seen = check::run(&cluster, fleet, &shown).await?;
+    let report = check::run(&client, fleet, &demo).await?;
     if terminal.json {
-        return terminal.document(&serde_json::json!({ "passed": true, "seen": seen, "run": shown.run }));
+        return terminal.document(&serde_json::json!({ "passed": true, "seen": report, "run": demo.run }));
     }
-    let mut pairs = seen.pairs();
-    pairs.push(("analysis", analysis(fleet, &shown)));
+    let mut pairs = report.pairs();
+    pairs.push(("analysis", analysis(fleet, &demo)));
     terminal.pairs(&pairs)?;
     terminal.line("\nThe check has passed.")
 }
 
-async fn wait_for_servers(cluster: &Cluster, fleet: &mut Fleet) -> anyhow::Result<()> {
+async fn wait_for_servers(cluster: &Client, fleet: &mut DemoServers) -> anyhow::Result<()> {
     let progress = Progress::of_fraction("starting");
-    let begin = Instant::now();
+    let start = Instant::now();
     loop {
         fleet.check()?;
-        let up = match cluster.with_deadline(QUESTION_WITHIN).cluster().await {
+        let up = match cluster.with_deadline(REQUEST_TIMEOUT).cluster().await {
             Ok(cluster) => cluster.nodes_up,
             Err(_) => 0,
         };
         if up >= NODES {
             return Ok(());
         }
-        if begin.elapsed() > START_WITHIN {
-            bail!("only {up} of {NODES} nodes are up after {} s", START_WITHIN.as_secs());
+        if start.elapsed() > START_TIMEOUT {
+            bail!("only {up} of {NODES} nodes are up after {} s", START_TIMEOUT.as_secs());
         }
         progress.set_fraction(up as f64 / NODES as f64, &format!("{up} of {NODES} nodes"));
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Generates the synthetic slide, unless an earlier run left it in the folder.
-async fn draw(folder: &Path) -> anyhow::Result<(PathBuf, Option<synthetic::Truth>)> {
+async fn generate_slide(folder: &Path) -> anyhow::Result<(PathBuf, Option<synthetic::Truth>)> {
     let path = folder.join("synthetic.svs");
     if path.exists() {
         return Ok((path, None));
     }
-    let (half, whole) = (folder.join("synthetic.svs.part"), path.clone());
+    let (partial, complete) = (folder.join("synthetic.svs.part"), path.clone());
     let truth = tokio::task::spawn_blocking(move || -> std::io::Result<synthetic::Truth> {
         let progress = Progress::of_fraction("generating a slide");
-        let truth = synthetic::write(&half, &DRAWN, &mut |done| progress.set_fraction(done, ""))?;
-        fs::rename(&half, &whole)?;
+        let truth = synthetic::write(&partial, &SYNTHETIC_SLIDE, &mut |done| progress.set_fraction(done, ""))?;
+        fs::rename(&partial, &complete)?;
         Ok(truth)
     });
     let truth = truth.await?.context("cannot generate a slide")?;
@@ -166,60 +173,68 @@ async fn draw(folder: &Path) -> anyhow::Result<(PathBuf, Option<synthetic::Truth
 }
 
 /// Uploads the slide, unless an earlier run did, and waits for its replicas.
-async fn upload(cluster: &Cluster, fleet: &mut Fleet, path: &Path) -> anyhow::Result<Material> {
+async fn upload(client: &Client, fleet: &mut DemoServers, path: &Path) -> anyhow::Result<Material> {
     let source = Arc::new(FileSource::open(path)?);
     let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-    let there = every(async |query| cluster.materials(&query).await).await?.into_iter().find(|material| {
-        let whole = matches!(material.state, MaterialState::Ready | MaterialState::Degraded);
-        whole && material.name == name && material.size == source.size()
+    let existing = fetch_all_pages(async |query| client.materials(&query).await).await?.into_iter().find(|material| {
+        let complete = matches!(material.state, MaterialState::Ready | MaterialState::Degraded);
+        complete && material.name == name && material.size == source.size()
     });
-    let material = match there {
+    let material = match existing {
         Some(material) => material,
         None => {
-            let wanted = CreateMaterial {
+            let request = CreateMaterial {
                 name,
                 size: source.size(),
                 blake3: None,
                 population: Some(POPULATION),
                 ..CreateMaterial::default()
             };
-            let material = cluster.create_material(&wanted).await?;
+            let material = client.create_material(&request).await?;
             let progress = Progress::of_bytes("uploading", source.size());
-            cluster.upload(&material, source, &|now| progress.set(now.sent)).await?;
+            client.upload(&material, source, &|now| progress.set(now.sent)).await?;
             material
         }
     };
-    copies::made(cluster, &material, || fleet.check()).await
+    replication::wait_for_replicas(client, &material, || fleet.check()).await
 }
 
-async fn analyse(cluster: &Cluster, material: &Material) -> anyhow::Result<Run> {
-    let run = cluster.create_run(&CreateRun::of("tissue", vec![material.id.clone()])).await?;
-    let run = runs::follow(cluster, &run.id, "finding the tissue").await?;
-    runs::ended_well(&run)?;
+async fn analyse(client: &Client, material: &Material) -> anyhow::Result<Run> {
+    let run = client.create_run(&CreateRun::of("tissue", vec![material.id.clone()])).await?;
+    let run = runs::follow(client, &run.id, "finding the tissue").await?;
+    runs::ensure_not_failed(&run)?;
     Ok(run)
 }
 
 /// Summarises the run: its result, its node and the bytes moved.
-fn analysis(fleet: &Fleet, shown: &Shown) -> String {
-    let run = &shown.run;
+fn analysis(fleet: &DemoServers, demo: &DemoSlide) -> String {
+    let run = &demo.run;
     let fraction = run.result.as_ref().and_then(|result| result.get("fraction")).and_then(serde_json::Value::as_f64);
     let found = fraction.map_or_else(String::new, |found| format!("{:.1} % of the slide is tissue", found * 100.0));
-    let drawn = shown.truth.as_ref();
-    let drawn = drawn.map(|truth| format!(" (ground truth: {:.1} %)", truth.tissue_fraction * 100.0)).unwrap_or_default();
-    let node = shown.material.replicas.iter().find(|replica| Some(&replica.node) == run.node.as_ref());
+    let expected = demo.truth.as_ref();
+    let expected =
+        expected.map(|truth| format!(" (ground truth: {:.1} %)", truth.tissue_fraction * 100.0)).unwrap_or_default();
+    let node = demo.material.replicas.iter().find(|replica| Some(&replica.node) == run.node.as_ref());
     let node = node.map(|node| format!(", computed on {}", fleet.name_of(&node.url))).unwrap_or_default();
-    format!("{found}{drawn}{node}, {} bytes moved", run.bytes_moved)
+    format!("{found}{expected}{node}, {} bytes moved", run.bytes_moved)
 }
 
-fn print(terminal: Terminal, options: &Demo, folder: &Path, fleet: &Fleet, shown: &Shown) -> anyhow::Result<()> {
-    let (material, slide) = (&shown.material, &shown.slide);
+fn print(
+    terminal: Terminal,
+    options: &DemoArgs,
+    folder: &Path,
+    fleet: &DemoServers,
+    demo: &DemoSlide,
+) -> anyhow::Result<()> {
+    let (material, slide) = (&demo.material, &demo.slide);
     let base = fleet.coordinators().first().cloned().unwrap_or_default();
     let viewer = format!("{base}{}", material.view);
-    let holders: Vec<_> = check::living(material).map(|replica| fleet.name_of(&replica.url).to_owned()).collect();
+    let holders: Vec<_> =
+        check::live_replicas(material).map(|replica| fleet.name_of(&replica.url).to_owned()).collect();
     if terminal.json {
         return terminal.record(&serde_json::json!({
             "viewer": viewer, "server": base, "coordinators": fleet.coordinators(), "material": material,
-            "holders": holders, "run": shown.run, "data": folder,
+            "holders": holders, "run": demo.run, "data": folder,
         }));
     }
     let kept = if options.data.is_some() { "" } else { ", deleted at the end" };
@@ -229,7 +244,7 @@ fn print(terminal: Terminal, options: &Demo, folder: &Path, fleet: &Fleet, shown
         ("console", format!("{base}/")),
         ("slide", format!("{}, {} × {} pixels, {}", material.name, slide.width, slide.height, size(material.size))),
         ("copies", holders.join(" and ")),
-        ("analysis", analysis(fleet, shown)),
+        ("analysis", analysis(fleet, demo)),
         ("data", format!("{}{kept}", folder.display())),
     ])?;
     let server = if base == "http://127.0.0.1:7400" { String::new() } else { format!(" --server {base}") };
@@ -237,9 +252,9 @@ fn print(terminal: Terminal, options: &Demo, folder: &Path, fleet: &Fleet, shown
 }
 
 /// Runs forever and reports servers that exit. Users may kill one to watch the failover.
-async fn watch(fleet: &mut Fleet) -> anyhow::Result<()> {
+async fn watch(fleet: &mut DemoServers) -> anyhow::Result<()> {
     loop {
-        for ended in fleet.ended()? {
+        for ended in fleet.exited()? {
             note(&ended);
         }
         tokio::time::sleep(Duration::from_millis(500)).await;

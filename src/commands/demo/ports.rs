@@ -84,7 +84,7 @@ mod tests {
         let again = Listeners::bind(folder.path()).unwrap();
         assert_eq!(ports(&again.nodes).unwrap(), first);
         // The sockets stay bound as long as they are held.
-        let refused = Listeners::bind(folder.path()).err().unwrap().to_string();
-        assert!(refused.contains(&ports(&again.coordinators).unwrap()[0].to_string()), "{refused}");
+        let rejected = Listeners::bind(folder.path()).err().unwrap().to_string();
+        assert!(rejected.contains(&ports(&again.coordinators).unwrap()[0].to_string()), "{rejected}");
     }
 }

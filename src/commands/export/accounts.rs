@@ -4,22 +4,22 @@ use crate::failure::WrongUsage;
 use std::{fs, process::Command};
 
 /// Placeholder for the space name.
-const OF_SPACE: &str = "{space}";
+const SPACE_PLACEHOLDER: &str = "{space}";
 
 /// A system account database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Accounts {
+pub(super) enum AccountDatabase {
     Users,
     Groups,
 }
 
-impl Accounts {
+impl AccountDatabase {
     /// Returns the UID or GID for `name`, after substituting `{space}`.
     ///
     /// # Errors
     /// Fails if there is no such user or group.
     pub(super) fn find(self, name: &str, space: &str) -> Result<u32, WrongUsage> {
-        let name = name.replace(OF_SPACE, space);
+        let name = name.replace(SPACE_PLACEHOLDER, space);
         if let Ok(id) = name.parse() {
             return Ok(id);
         }
@@ -28,8 +28,8 @@ impl Accounts {
             Self::Groups => ("group", "group"),
         };
         // `getent` also covers directory services.
-        let asked = Command::new("getent").args([database, "--", &name]).output();
-        let text = match asked {
+        let result = Command::new("getent").args([database, "--", &name]).output();
+        let text = match result {
             Ok(output) => output.stdout,
             Err(_) => fs::read(format!("/etc/{database}")).unwrap_or_default(),
         };
@@ -48,9 +48,9 @@ mod tests {
 
     #[test]
     fn accounts_have_names_and_numbers() {
-        assert_eq!(Accounts::Users.find("root", "lab").unwrap(), 0);
-        assert_eq!(Accounts::Groups.find("{space}", "root").unwrap(), 0);
-        assert_eq!(Accounts::Users.find("12345", "lab").unwrap(), 12_345);
-        assert!(Accounts::Groups.find("no such group", "lab").unwrap_err().to_string().contains("getent group"));
+        assert_eq!(AccountDatabase::Users.find("root", "lab").unwrap(), 0);
+        assert_eq!(AccountDatabase::Groups.find("{space}", "root").unwrap(), 0);
+        assert_eq!(AccountDatabase::Users.find("12345", "lab").unwrap(), 12_345);
+        assert!(AccountDatabase::Groups.find("no such group", "lab").unwrap_err().to_string().contains("getent group"));
     }
 }

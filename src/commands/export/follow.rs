@@ -3,7 +3,7 @@
 //! After an initial full synchronisation, cluster events drive the updates. If events may have been missed, for example
 //! after a lost connection, everything is synchronised again.
 
-use super::{Export, space::SpaceTree};
+use super::{ExportArgs, space::SpaceTree};
 use crate::{
     commands::Context,
     failure::{ExitStatus, Interrupted, report},
@@ -13,7 +13,7 @@ use futures_util::{
     StreamExt as _,
     stream::{self, BoxStream},
 };
-use microtome_client::{ClientError, Cluster};
+use microtome_client::{Client, ClientError};
 use microtome_proto::{MaterialId, event::Event, material::Material};
 use std::{collections::BTreeMap, path::Path, time::Duration};
 use tokio::{
@@ -28,16 +28,16 @@ const RENEW_AFTER: Duration = Duration::from_secs(200);
 const OVERLAP: Duration = Duration::from_secs(5);
 const RETRY_AFTER: Duration = Duration::from_secs(2);
 /// Changes within this interval are applied together.
-const GATHER: Duration = Duration::from_millis(200);
-const EVENTS_AHEAD: usize = 1024;
+const DEBOUNCE: Duration = Duration::from_millis(200);
+const EVENT_BUFFER: usize = 1024;
 /// Delay of the full synchronisation that follows a failure.
-const AGAIN_AFTER: Duration = Duration::from_secs(60);
+const RESYNC_DELAY: Duration = Duration::from_secs(60);
 
 /// Follows the spaces until interrupted.
-pub(super) async fn run(context: &Context, options: &Export) -> anyhow::Result<()> {
+pub(super) async fn run(context: &Context, options: &ExportArgs) -> anyhow::Result<()> {
     let mut interrupt = signal(SignalKind::interrupt())?;
-    let (sender, events) = mpsc::channel(EVENTS_AHEAD);
-    let listening = tokio::spawn(listen(context.cluster.clone(), sender));
+    let (sender, events) = mpsc::channel(EVENT_BUFFER);
+    let listening = tokio::spawn(listen(context.client.clone(), sender));
     let ended = tokio::select! {
         ended = follow(context, options, events) => ended,
         _ = interrupt.recv() => {
@@ -50,11 +50,11 @@ pub(super) async fn run(context: &Context, options: &Export) -> anyhow::Result<(
 }
 
 /// Forwards cluster events. Sends [`Event::Missed`] whenever some may have been lost.
-async fn listen(cluster: Cluster, sender: mpsc::Sender<Result<Event, ClientError>>) {
+async fn listen(client: Client, sender: mpsc::Sender<Result<Event, ClientError>>) {
     let mut is_first = true;
     loop {
-        let mut heard = match Heard::open(&cluster).await {
-            Ok(heard) => heard,
+        let mut forwarder = match EventForwarder::open(&client).await {
+            Ok(forwarder) => forwarder,
             Err(ClientError::Unreachable { .. }) => {
                 sleep(RETRY_AFTER).await;
                 continue;
@@ -72,44 +72,44 @@ async fn listen(cluster: Cluster, sender: mpsc::Sender<Result<Event, ClientError
             tracing::debug!("event stream reconnected");
         }
         is_first = false;
-        while timeout(RENEW_AFTER, heard.pass_on(&sender)).await.is_err() {
-            let Ok(next) = Heard::open(&cluster).await else { break };
-            tokio::spawn(std::mem::replace(&mut heard, next).finish(sender.clone()));
+        while timeout(RENEW_AFTER, forwarder.forward(&sender)).await.is_err() {
+            let Ok(next) = EventForwarder::open(&client).await else { break };
+            tokio::spawn(std::mem::replace(&mut forwarder, next).finish(sender.clone()));
         }
         sleep(RETRY_AFTER).await;
     }
 }
 
-struct Heard {
+struct EventForwarder {
     events: BoxStream<'static, Event>,
     /// Set once the channel was full. Cancelling the blocked send loses that event and all unread ones.
-    is_late: bool,
+    was_blocked: bool,
 }
 
-impl Heard {
-    async fn open(cluster: &Cluster) -> Result<Self, ClientError> {
-        let events = stream::unfold(cluster.events().await?, |mut events| async move {
+impl EventForwarder {
+    async fn open(client: &Client) -> Result<Self, ClientError> {
+        let events = stream::unfold(client.events().await?, |mut events| async move {
             let event = events.next().await.ok()??;
             Some((event, events))
         });
-        Ok(Self { events: events.boxed(), is_late: false })
+        Ok(Self { events: events.boxed(), was_blocked: false })
     }
 
     /// Forwards events until the stream ends.
-    async fn pass_on(&mut self, sender: &mpsc::Sender<Result<Event, ClientError>>) {
+    async fn forward(&mut self, sender: &mpsc::Sender<Result<Event, ClientError>>) {
         while let Some(event) = self.events.next().await {
             if !matches!(event, Event::Material(_) | Event::MaterialDeleted(_) | Event::Missed) {
                 continue;
             }
-            let is_heard = match sender.try_send(Ok(event)) {
+            let is_sent = match sender.try_send(Ok(event)) {
                 Ok(()) => true,
                 Err(TrySendError::Full(event)) => {
-                    self.is_late = true;
+                    self.was_blocked = true;
                     sender.send(event).await.is_ok()
                 }
                 Err(TrySendError::Closed(_)) => false,
             };
-            if !is_heard {
+            if !is_sent {
                 return;
             }
         }
@@ -117,8 +117,8 @@ impl Heard {
 
     /// Drains this stream after its successor was opened.
     async fn finish(mut self, sender: mpsc::Sender<Result<Event, ClientError>>) {
-        let _ = timeout(OVERLAP, self.pass_on(&sender)).await;
-        if self.is_late {
+        let _ = timeout(OVERLAP, self.forward(&sender)).await;
+        if self.was_blocked {
             let _ = sender.send(Ok(Event::Missed)).await;
         }
     }
@@ -126,27 +126,27 @@ impl Heard {
 
 async fn follow(
     context: &Context,
-    options: &Export,
+    options: &ExportArgs,
     mut events: mpsc::Receiver<Result<Event, ClientError>>,
 ) -> anyhow::Result<()> {
     let mut trees = BTreeMap::new();
-    let mut compare_at: Option<Instant> = None;
+    let mut sync_at: Option<Instant> = None;
     loop {
-        let first = match compare_at {
+        let first = match sync_at {
             Some(at) => timeout_at(at, events.recv()).await.unwrap_or(Some(Ok(Event::Missed))),
             None => events.recv().await,
         };
         let Some(first) = first else { anyhow::bail!("the event stream has stopped") };
         let changes = gather(first?, &mut events).await?;
         if changes.iter().any(|change| matches!(change, Event::Missed)) {
-            let is_whole = compare(context, options, &mut trees).await?;
-            compare_at = (!is_whole).then(|| Instant::now() + AGAIN_AFTER);
+            let all_succeeded = sync_all(context, options, &mut trees).await?;
+            sync_at = (!all_succeeded).then(|| Instant::now() + RESYNC_DELAY);
             continue;
         }
         for change in latest(changes) {
             if let Err(error) = apply(context, options, &mut trees, change).await {
                 report(&error);
-                compare_at.get_or_insert(Instant::now() + AGAIN_AFTER);
+                sync_at.get_or_insert(Instant::now() + RESYNC_DELAY);
             }
         }
     }
@@ -159,8 +159,8 @@ async fn gather(
 ) -> Result<Vec<Event>, ClientError> {
     let mut changes = vec![first];
     // Check the length first, or a received event would be dropped.
-    while changes.len() < EVENTS_AHEAD
-        && let Ok(Some(more)) = timeout(GATHER, events.recv()).await
+    while changes.len() < EVENT_BUFFER
+        && let Ok(Some(more)) = timeout(DEBOUNCE, events.recv()).await
     {
         changes.push(more?);
     }
@@ -181,9 +181,9 @@ fn latest(changes: Vec<Event>) -> impl Iterator<Item = (MaterialId, Option<Box<M
 }
 
 /// Synchronises all spaces. Returns true if all succeeded.
-async fn compare<'a>(
+async fn sync_all<'a>(
     context: &'a Context,
-    options: &'a Export,
+    options: &'a ExportArgs,
     trees: &mut BTreeMap<String, SpaceTree<'a>>,
 ) -> anyhow::Result<bool> {
     let spaces = match options.spaces(context).await {
@@ -195,40 +195,40 @@ async fn compare<'a>(
         Err(error) => return Err(error),
     };
     trees.retain(|space, _| spaces.contains(space));
-    let mut is_whole = true;
+    let mut all_succeeded = true;
     for space in spaces {
         let tree = options.tree(context, &space);
-        let made = match tree {
-            Ok(mut tree) => tree.make().await.map(|made| (tree, made)),
+        let synced = match tree {
+            Ok(mut tree) => tree.sync().await.map(|synced| (tree, synced)),
             Err(error) => Err(error),
         };
-        match made {
-            Ok((tree, made)) => {
+        match synced {
+            Ok((tree, synced)) => {
                 let is_new = trees.insert(space.clone(), tree).is_none();
-                if made.linked + made.copied + made.removed > 0 || is_new {
-                    note(&format!("{space}: {}", made.describe()));
+                if synced.linked + synced.copied + synced.removed > 0 || is_new {
+                    note(&format!("{space}: {}", synced.describe()));
                 }
             }
             Err(error) => {
                 report(&error.context(space));
-                is_whole = false;
+                all_succeeded = false;
             }
         }
     }
-    Ok(is_whole)
+    Ok(all_succeeded)
 }
 
 /// Applies one change.
 async fn apply<'a>(
     context: &'a Context,
-    options: &'a Export,
+    options: &'a ExportArgs,
     trees: &mut BTreeMap<String, SpaceTree<'a>>,
     (id, material): (MaterialId, Option<Box<Material>>),
 ) -> anyhow::Result<()> {
     let Some(material) = material else {
         for tree in trees.values_mut() {
             if let Some(path) = tree.forget(&id)? {
-                told(context, "removed", &path)?;
+                print_change(context, "removed", &path)?;
             }
         }
         return Ok(());
@@ -236,23 +236,23 @@ async fn apply<'a>(
     let Some(space) = material.terms.space.clone() else { return Ok(()) };
     if let Some(tree) = trees.get_mut(&space) {
         return match tree.update(&material).await? {
-            Some(path) => told(context, "written", &path),
+            Some(path) => print_change(context, "written", &path),
             None => Ok(()),
         };
     }
-    if options.is_wanted(&space) && material.blake3.is_some() {
+    if options.is_selected(&space) && material.blake3.is_some() {
         let mut tree = options.tree(context, &space)?;
-        tree.make().await?;
-        told(context, "written", &options.dir_of(&space))?;
+        tree.sync().await?;
+        print_change(context, "written", &options.dir_of(&space))?;
         trees.insert(space, tree);
     }
     Ok(())
 }
 
-fn told(context: &Context, what: &str, path: &Path) -> anyhow::Result<()> {
+fn print_change(context: &Context, action: &str, path: &Path) -> anyhow::Result<()> {
     match context.terminal.json {
-        true => context.terminal.record(&serde_json::json!({ what: path })),
-        false => context.terminal.line(&format!("{what} {}", path.display())),
+        true => context.terminal.record(&serde_json::json!({ action: path })),
+        false => context.terminal.line(&format!("{action} {}", path.display())),
     }
 }
 
@@ -266,30 +266,31 @@ mod tests {
 
     #[tokio::test]
     async fn a_renewal_that_loses_events_triggers_a_full_sync() {
-        let heard = |events: Vec<Event>| Heard { events: stream::iter(events).boxed(), is_late: false };
+        let forwarder =
+            |events: Vec<Event>| EventForwarder { events: stream::iter(events).boxed(), was_blocked: false };
         let (sender, mut events) = mpsc::channel(1);
-        let mut before = heard(vec![gone(1), gone(2)]);
+        let mut before = forwarder(vec![gone(1), gone(2)]);
         // The second event is still blocked on the full channel at the timeout.
-        assert!(timeout(Duration::from_millis(20), before.pass_on(&sender)).await.is_err());
+        assert!(timeout(Duration::from_millis(20), before.forward(&sender)).await.is_err());
         tokio::spawn(before.finish(sender));
         assert_eq!(events.recv().await.unwrap().unwrap(), gone(1));
         assert_eq!(events.recv().await.unwrap().unwrap(), Event::Missed);
         assert!(events.recv().await.is_none());
 
         let (sender, mut events) = mpsc::channel(2);
-        heard(vec![gone(1)]).finish(sender).await;
+        forwarder(vec![gone(1)]).finish(sender).await;
         assert_eq!(events.recv().await.unwrap().unwrap(), gone(1));
         assert!(events.recv().await.is_none());
     }
 
     #[tokio::test]
     async fn no_event_is_lost_between_two_rounds() {
-        let (sender, mut events) = mpsc::channel(EVENTS_AHEAD);
-        for number in 1..=EVENTS_AHEAD {
+        let (sender, mut events) = mpsc::channel(EVENT_BUFFER);
+        for number in 1..=EVENT_BUFFER {
             sender.try_send(Ok(gone(number))).unwrap();
         }
         drop(sender);
-        assert_eq!(gather(gone(0), &mut events).await.unwrap().len(), EVENTS_AHEAD);
-        assert_eq!(events.recv().await.unwrap().unwrap(), gone(EVENTS_AHEAD));
+        assert_eq!(gather(gone(0), &mut events).await.unwrap().len(), EVENT_BUFFER);
+        assert_eq!(events.recv().await.unwrap().unwrap(), gone(EVENT_BUFFER));
     }
 }

@@ -3,20 +3,19 @@
 
 mod accounts;
 mod follow;
-mod place;
+mod paths;
 mod space;
-mod tree;
 mod tusd;
+mod writer;
 
-use super::{Context, every};
+use super::{Context, fetch_all_pages};
 use crate::{
-    failure::{Tally, WrongUsage},
+    failure::{OutcomeCounter, WrongUsage},
     terminal::note,
 };
-use accounts::Accounts;
+use accounts::AccountDatabase;
 use clap::{Args, ValueEnum};
 use microtome_proto::{MaterialId, Timestamp};
-use place::{Owned, Placing};
 use serde::{Deserialize, Serialize};
 use space::SpaceTree;
 use std::{
@@ -24,6 +23,7 @@ use std::{
     fs,
     path::{Path, PathBuf},
 };
+use writer::{ExportOwnership, ExportWriter};
 
 /// Exports spaces.
 #[derive(Debug, Args)]
@@ -31,7 +31,7 @@ use std::{
     override_usage = "microtome export [OPTIONS] <SPACE>... <DIR>\n       microtome export [OPTIONS] --all <DIR>\n       \
                             microtome export [OPTIONS] --follow <DIR>"
 )]
-pub(crate) struct Export {
+pub(crate) struct ExportArgs {
     /// Spaces to export, followed by the target folder; several spaces get one subfolder each
     #[arg(required = true, value_names = ["SPACE", "DIR"], num_args = 1..)]
     words: Vec<PathBuf>,
@@ -43,7 +43,7 @@ pub(crate) struct Export {
     follow: bool,
     /// Layout of the exported files
     #[arg(long, value_enum, default_value_t)]
-    layout: Layout,
+    layout: ExportLayout,
     /// Data folder of a local node; files stored there are hard-linked instead of copied
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
@@ -69,7 +69,7 @@ pub(crate) struct Export {
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
-enum Layout {
+enum ExportLayout {
     /// Files at their keys or names, each with a NAME.info file
     #[default]
     Names,
@@ -79,7 +79,7 @@ enum Layout {
 
 /// Contents of the `.info` file next to each exported file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Info {
+struct InfoFile {
     id: MaterialId,
     space: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -96,7 +96,7 @@ struct Info {
 
 /// File counts of one export.
 #[derive(Debug, Default, Serialize)]
-struct Report {
+struct ExportReport {
     linked: u64,
     copied: u64,
     unchanged: u64,
@@ -105,7 +105,7 @@ struct Report {
     gone: u64,
 }
 
-impl Report {
+impl ExportReport {
     fn describe(&self) -> String {
         let Self { linked, copied, unchanged, removed, .. } = self;
         format!("{linked} linked, {copied} copied, {unchanged} unchanged, {removed} removed")
@@ -116,9 +116,13 @@ fn parse_mode(text: &str) -> Result<u32, String> {
     match u32::from_str_radix(text, 8) {
         Ok(mode) if mode & !0o555 == 0 && mode & 0o400 != 0 => Ok(mode),
         Ok(mode) if mode & 0o222 != 0 => {
-            Err("write bits are not allowed: hard links share the node's file, which only the node may change".to_owned())
+            Err("write bits are not allowed: hard links share the node's file, which only the node may change"
+                .to_owned())
         }
-        _ => Err("expected an octal mode with only read and execute bits, readable by the owner, such as 0440".to_owned()),
+        _ => {
+            Err("expected an octal mode with only read and execute bits, readable by the owner, such as 0440"
+                .to_owned())
+        }
     }
 }
 
@@ -130,11 +134,13 @@ fn parse_folder_mode(text: &str) -> Result<u32, String> {
 }
 
 /// Synchronises the folders with the spaces.
-pub(crate) async fn run(context: &Context, options: Export) -> anyhow::Result<()> {
+pub(crate) async fn run(context: &Context, options: ExportArgs) -> anyhow::Result<()> {
     if let Some(data_dir) = &options.data_dir
         && !data_dir.join("materials").is_dir()
     {
-        return Err(WrongUsage("--data-dir is not a node's data folder: it has no 'materials' subfolder".to_owned()).into());
+        return Err(
+            WrongUsage("--data-dir is not a node's data folder: it has no 'materials' subfolder".to_owned()).into()
+        );
     }
     options.check()?;
     if options.follow {
@@ -142,25 +148,25 @@ pub(crate) async fn run(context: &Context, options: Export) -> anyhow::Result<()
     }
     if options.is_single() {
         let space = options.named().next().unwrap_or_default().to_owned();
-        let report = options.tree(context, &space)?.make().await?;
+        let report = options.tree(context, &space)?.sync().await?;
         if context.terminal.json {
             return context.terminal.document(&report);
         }
-        note_gone("", &report);
+        note_stale_files("", &report);
         return context.terminal.line(&report.describe());
     }
     let spaces = options.spaces(context).await?;
-    let (mut tally, mut reports) = (Tally::default(), BTreeMap::new());
+    let (mut tally, mut reports) = (OutcomeCounter::default(), BTreeMap::new());
     for space in &spaces {
-        let made = match options.tree(context, space) {
-            Ok(mut tree) => tree.make().await,
+        let result = match options.tree(context, space) {
+            Ok(mut tree) => tree.sync().await,
             Err(error) => Err(error),
         };
-        let made = made.map_err(|error| error.context(space.clone())).map(|report| {
+        let result = result.map_err(|error| error.context(space.clone())).map(|report| {
             reports.insert(space.clone(), report);
         });
-        tally.count(space, made)?;
-        if tally.is_cut_off() {
+        tally.count(space, result)?;
+        if tally.is_cluster_unreachable() {
             break;
         }
     }
@@ -168,23 +174,25 @@ pub(crate) async fn run(context: &Context, options: Export) -> anyhow::Result<()
         context.terminal.document(&reports)?;
     }
     for (space, report) in reports.iter().filter(|_| !context.terminal.json) {
-        note_gone(&format!("{space}: "), report);
+        note_stale_files(&format!("{space}: "), report);
         context.terminal.line(&format!("{space}: {}", report.describe()))?;
     }
     tally.finish(spaces.len(), "exported")
 }
 
-fn note_gone(of: &str, report: &Report) {
+fn note_stale_files(prefix: &str, report: &ExportReport) {
     if report.gone > 0 {
-        note(&format!("{of}{} files are no longer in the space; --delete removes them", report.gone));
+        note(&format!("{prefix}{} files are no longer in the space; --delete removes them", report.gone));
     }
 }
 
-impl Export {
+impl ExportArgs {
     fn check(&self) -> Result<(), WrongUsage> {
         let wrong = |what: &str| Err(WrongUsage(what.to_owned()));
         if self.words.len() == 1 && !self.all && !self.follow {
-            return wrong("specify a space and a folder ('microtome export SPACE DIR'), or use --all to export all spaces");
+            return wrong(
+                "specify a space and a folder ('microtome export SPACE DIR'), or use --all to export all spaces",
+            );
         }
         if self.words.len() > 1 && self.all {
             return wrong("--all exports all spaces: pass only the folder, or omit --all");
@@ -208,10 +216,10 @@ impl Export {
 
     /// Whether a single space is exported directly into the target folder.
     fn is_single(&self) -> bool {
-        self.named().count() == 1 && self.layout == Layout::Names
+        self.named().count() == 1 && self.layout == ExportLayout::Names
     }
 
-    fn is_wanted(&self, space: &str) -> bool {
+    fn is_selected(&self, space: &str) -> bool {
         self.named().next().is_none() || self.named().any(|named| named == space)
     }
 
@@ -220,12 +228,12 @@ impl Export {
         if self.named().next().is_some() {
             return Ok(self.named().map(str::to_owned).collect());
         }
-        let spaces = every(async |query| context.cluster.spaces(&query).await).await?;
+        let spaces = fetch_all_pages(async |query| context.client.spaces(&query).await).await?;
         let mut spaces: BTreeSet<String> = spaces.into_iter().map(|space| space.name).collect();
         if self.delete {
             // An implicit space disappears with its last file, but its folder still needs cleaning up.
             let folders = fs::read_dir(self.dir()).into_iter().flatten().flatten();
-            let written = folders.filter_map(|folder| place::find_space(&folder.path()));
+            let written = folders.filter_map(|folder| writer::find_space(&folder.path()));
             spaces.extend(written.filter(|space| self.dir_of(space).is_dir()));
         }
         Ok(spaces)
@@ -233,29 +241,29 @@ impl Export {
 
     /// The folder of a space.
     fn dir_of(&self, space: &str) -> PathBuf {
-        if self.is_single() { self.dir().to_owned() } else { self.dir().join(tree::folder_of(space, tusd::STORE)) }
+        if self.is_single() { self.dir().to_owned() } else { self.dir().join(paths::folder_of(space, tusd::STORE)) }
     }
 
     fn tree<'a>(&'a self, context: &'a Context, space: &str) -> anyhow::Result<SpaceTree<'a>> {
-        let find = |accounts: Accounts, name: &Option<String>| {
+        let find = |accounts: AccountDatabase, name: &Option<String>| {
             name.as_ref().map(|name| accounts.find(name, space)).transpose()
         };
-        let owned = Owned {
-            owner: find(Accounts::Users, &self.owner)?,
-            group: find(Accounts::Groups, &self.group)?,
+        let ownership = ExportOwnership {
+            owner: find(AccountDatabase::Users, &self.owner)?,
+            group: find(AccountDatabase::Groups, &self.group)?,
             mode: self.mode,
             folder_mode: self.folder_mode,
         };
-        let placing = Placing {
+        let writer = ExportWriter {
             dir: self.dir_of(space),
             data_dir: self.data_dir.clone(),
-            owned,
+            ownership,
             layout: self.layout,
-            is_part: !self.is_single(),
-            ..Placing::default()
+            is_subfolder: !self.is_single(),
+            ..ExportWriter::default()
         };
-        let store = (self.layout == Layout::Tusd).then(|| self.dir().join(tusd::STORE));
-        Ok(SpaceTree::new(context, self, space, placing, store))
+        let store = (self.layout == ExportLayout::Tusd).then(|| self.dir().join(tusd::STORE));
+        Ok(SpaceTree::new(context, self, space, writer, store))
     }
 }
 

@@ -1,6 +1,6 @@
 //! The layout of tusd and goup: `tusd/ID.bin` and `ID.info`, also hard-linked into one folder per space.
 
-use super::Info;
+use super::InfoFile;
 use crate::commands::import::tusd::TusInfo;
 use anyhow::Context as _;
 use microtome_proto::space::PUBLIC;
@@ -10,18 +10,18 @@ use std::{collections::BTreeMap, fs, io, os::unix::fs::MetadataExt as _, path::P
 /// The shared folder that contains all files.
 pub(super) const STORE: &str = "tusd";
 /// Extension of data files.
-pub(super) const ENDING: &str = "bin";
+pub(super) const EXTENSION: &str = "bin";
 
 /// tusd's `.info` format, extended with the export's own fields.
 #[derive(Serialize)]
-struct Document<'a> {
+struct TusdInfoFile<'a> {
     #[serde(flatten)]
     tusd: TusInfo,
-    microtome: &'a Info,
+    microtome: &'a InfoFile,
 }
 
 /// The content of the `.info` file beside the file `path`.
-pub(super) fn info(info: &Info, path: &Path) -> serde_json::Result<Vec<u8>> {
+pub(super) fn info(info: &InfoFile, path: &Path) -> serde_json::Result<Vec<u8>> {
     let mut meta_data = info.metadata.clone();
     meta_data.insert("filename".to_owned(), info.name.clone());
     meta_data.insert("filetype".to_owned(), info.media_type.clone());
@@ -38,7 +38,7 @@ pub(super) fn info(info: &Info, path: &Path) -> serde_json::Result<Vec<u8>> {
         storage: storage.map(|(key, value)| (key.to_owned(), value)).into_iter().collect::<BTreeMap<_, _>>(),
         ..TusInfo::default()
     };
-    serde_json::to_vec_pretty(&Document { tusd, microtome: info })
+    serde_json::to_vec_pretty(&TusdInfoFile { tusd, microtome: info })
 }
 
 /// Hard-links a file from a space's folder into the shared folder.

@@ -1,23 +1,23 @@
 //! `import`: copies files from other systems. Repeating the command resumes it and skips files already stored.
 
-mod addresses;
 mod remote;
 mod s3;
 mod swift;
 pub(in crate::commands) mod tusd;
+mod urls;
 
 use super::{
     Context,
     put::{
-        Folder, FolderOptions, StoreOptions, clean_key, store_folder,
-        transfer::{Content, Found, Item, Transfer},
+        FolderOptions, FolderUpload, StorageArgs, clean_key, store_folder,
+        transfer::{ItemContent, SourceEntry, Transfer, TransferItem},
     },
 };
 use crate::{failure::WrongUsage, terminal::note};
 use anyhow::Context as _;
 use clap::{Args, ValueEnum};
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
-use remote::{RemoteFile, Site};
+use remote::{RemoteFile, RemoteServer};
 use reqwest::Url;
 use std::{
     path::{Path, PathBuf},
@@ -28,7 +28,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 const MARKERS: &str = "folder markers";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum Kind {
+enum SourceKind {
     /// A folder of plain files
     Folder,
     /// A tusd or goup folder: ID or ID.bin next to ID.info
@@ -48,7 +48,7 @@ Sources:
   swift+https://HOST/v1/ACCOUNT/CONTAINER/PREFIX
   swift://CONTAINER/PREFIX      a Swift container, with OS_AUTH_URL, OS_USERNAME, OS_PASSWORD, OS_PROJECT_NAME and so on,
                                 ST_AUTH, ST_USER and ST_KEY, or OS_AUTH_TOKEN")]
-pub(crate) struct Import {
+pub(crate) struct ImportArgs {
     /// Folder, list file or URL to import from (see Sources below)
     source: PathBuf,
     /// Target space; files from goup default to their original space
@@ -62,36 +62,36 @@ pub(crate) struct Import {
     endpoint: Option<Url>,
     /// Type of the source; detected automatically by default
     #[arg(long = "as", value_name = "KIND", value_enum)]
-    kind: Option<Kind>,
+    kind: Option<SourceKind>,
     #[command(flatten)]
-    store: StoreOptions,
+    store: StorageArgs,
     #[command(flatten)]
     folder: FolderOptions,
 }
 
 /// Imports all files of the source.
-pub(crate) async fn run(context: &Context, options: Import) -> anyhow::Result<()> {
+pub(crate) async fn run(context: &Context, options: ImportArgs) -> anyhow::Result<()> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let report = match options.source.to_str() {
         Some(source) if source.starts_with("s3://") => {
             let bucket = s3::Bucket::open(source, options.endpoint.clone())?;
-            let (site, prefix) = (Arc::new(bucket.site), bucket.prefix);
-            let pages = || s3::list(Arc::clone(&site), prefix.clone());
-            Box::pin(import_store(context, &options, Arc::clone(&site) as _, pages, &prefix, &mut interrupt)).await?
+            let (server, prefix) = (Arc::new(bucket.server), bucket.prefix);
+            let pages = || s3::list(Arc::clone(&server), prefix.clone());
+            Box::pin(import_store(context, &options, Arc::clone(&server) as _, pages, &prefix, &mut interrupt)).await?
         }
         Some(source) if source.starts_with("swift") && source.contains("://") => {
             let container = swift::Container::open(source).await?;
-            let (site, prefix) = (Arc::new(container.site), container.prefix);
-            let pages = || swift::list(Arc::clone(&site), prefix.clone());
-            Box::pin(import_store(context, &options, Arc::clone(&site) as _, pages, &prefix, &mut interrupt)).await?
+            let (server, prefix) = (Arc::new(container.server), container.prefix);
+            let pages = || swift::list(Arc::clone(&server), prefix.clone());
+            Box::pin(import_store(context, &options, Arc::clone(&server) as _, pages, &prefix, &mut interrupt)).await?
         }
         Some(source) if source.starts_with("http://") || source.starts_with("https://") => {
-            let lines = vec![addresses::parse(source)];
-            Box::pin(addresses::import(context, &options, lines, &mut interrupt)).await?
+            let lines = vec![urls::parse(source)];
+            Box::pin(urls::import(context, &options, lines, &mut interrupt)).await?
         }
         Some(source) if source.contains("://") => {
-            let what = format!("unsupported source '{source}': see 'microtome help import'");
-            return Err(WrongUsage(what).into());
+            let message = format!("unsupported source '{source}': see 'microtome help import'");
+            return Err(WrongUsage(message).into());
         }
         _ => Box::pin(import_path(context, &options, &mut interrupt)).await?,
     };
@@ -100,33 +100,33 @@ pub(crate) async fn run(context: &Context, options: Import) -> anyhow::Result<()
 
 async fn import_path(
     context: &Context,
-    options: &Import,
+    options: &ImportArgs,
     interrupt: &mut Signal,
-) -> anyhow::Result<super::put::transfer::Report> {
+) -> anyhow::Result<super::put::transfer::TransferReport> {
     let path = options.source.as_path();
-    let shown = path.display().to_string();
-    let is_folder = path.metadata().with_context(|| shown.clone())?.is_dir();
+    let display_path = path.display().to_string();
+    let is_folder = path.metadata().with_context(|| display_path.clone())?.is_dir();
     let kind = match options.kind {
         Some(kind) => kind,
-        None if !is_folder => Kind::List,
-        None if tusd::is_tree(path) => Kind::Tusd,
-        None => Kind::Folder,
+        None if !is_folder => SourceKind::List,
+        None if tusd::is_tusd_folder(path) => SourceKind::Tusd,
+        None => SourceKind::Folder,
     };
-    if is_folder != (kind != Kind::List) {
-        let what = if is_folder { "a folder, but a list must be a file" } else { "a file, not a folder" };
-        return Err(WrongUsage(format!("{shown} is {what}")).into());
+    if is_folder != (kind != SourceKind::List) {
+        let message = if is_folder { "a folder, but a list must be a file" } else { "a file, not a folder" };
+        return Err(WrongUsage(format!("{display_path} is {message}")).into());
     }
     match kind {
-        Kind::List => {
-            let lines = addresses::read(path)?;
-            addresses::import(context, options, lines, interrupt).await
+        SourceKind::List => {
+            let lines = urls::read(path)?;
+            urls::import(context, options, lines, interrupt).await
         }
-        Kind::Tusd => {
-            note(&format!("importing {shown} as a tusd folder (use --as folder to import it as plain files)"));
+        SourceKind::Tusd => {
+            note(&format!("importing {display_path} as a tusd folder (use --as folder to import it as plain files)"));
             tusd::import(context, options, interrupt).await
         }
-        Kind::Folder => {
-            let folder = Folder {
+        SourceKind::Folder => {
+            let folder = FolderUpload {
                 path,
                 space: options.space.as_deref(),
                 key: options.key.as_deref(),
@@ -142,7 +142,7 @@ async fn import_path(
 
 /// An entry of an object store's listing.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Object {
+struct ListedObject {
     key: String,
     size: u64,
     /// The ETag without its quotes.
@@ -151,7 +151,7 @@ struct Object {
     is_marker: bool,
 }
 
-impl Import {
+impl ImportArgs {
     fn space(&self) -> Result<Arc<str>, WrongUsage> {
         let missing = || WrongUsage("specify the target space with --space NAME".to_owned());
         self.space.as_deref().map(Arc::from).ok_or_else(missing)
@@ -167,14 +167,14 @@ impl Import {
 
 /// Imports the objects of an object store, keeping their keys. The listing is read twice: once for the files and once
 /// for the progress totals.
-async fn import_store<S: Stream<Item = anyhow::Result<Vec<Object>>>>(
+async fn import_store<S: Stream<Item = anyhow::Result<Vec<ListedObject>>>>(
     context: &Context,
-    options: &Import,
-    site: Arc<dyn Site>,
+    options: &ImportArgs,
+    server: Arc<dyn RemoteServer>,
     pages: impl Fn() -> S,
     prefix: &str,
     interrupt: &mut Signal,
-) -> anyhow::Result<super::put::transfer::Report> {
+) -> anyhow::Result<super::put::transfer::TransferReport> {
     let space = options.space()?;
     let source = options.source.display().to_string();
     let mut transfer = Transfer::new(context, &options.store, &source, &source).with_options(&options.folder)?;
@@ -185,16 +185,23 @@ async fn import_store<S: Stream<Item = anyhow::Result<Vec<Object>>>>(
     let objects = pages().map_ok(|page| stream::iter(page.into_iter().map(anyhow::Ok))).try_flatten();
     let files = objects.map_ok(|object| {
         if object.is_marker {
-            return Found::LeftOut(MARKERS);
+            return SourceEntry::Skipped(MARKERS);
         }
         let label = object.key.clone();
         let found = options.key_of(&object.key).map_err(anyhow::Error::msg).and_then(|key| {
-            let file = RemoteFile::new(Arc::clone(&site), site.address(&object.key)?, Some(object.version));
-            let content = Content::Remote(Box::new(file));
+            let file = RemoteFile::new(Arc::clone(&server), server.address(&object.key)?, Some(object.version));
+            let content = ItemContent::Remote(Box::new(file));
             let space = Some(Arc::clone(&space));
-            Ok(Item { label: label.clone(), space, key: Some(key), size: object.size, content, about: None })
+            Ok(TransferItem {
+                label: label.clone(),
+                space,
+                key: Some(key),
+                size: object.size,
+                content,
+                attributes: None,
+            })
         });
-        found.map_or_else(|error| Found::Failed(label, error), Found::File)
+        found.map_or_else(|error| SourceEntry::Failed(label, error), SourceEntry::File)
     });
     let counting = async {
         let mut pages = std::pin::pin!(pages());

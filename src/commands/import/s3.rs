@@ -3,8 +3,8 @@
 //! The few calls are hand-written because libraries reject a whole listing if a key has an empty segment (`a//b`).
 
 use super::{
-    Object, encode, encode_path, join,
-    remote::{Site, client, get},
+    ListedObject, encode, encode_path, join,
+    remote::{RemoteServer, client, get},
     split_bucket,
 };
 use anyhow::Context as _;
@@ -19,12 +19,12 @@ use roxmltree::Document;
 use std::{env, sync::Arc};
 
 /// SHA-256 of the empty body of a GET request.
-const EMPTY: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
+const EMPTY_SHA256: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 const EXAMPLE: &str = "s3://BUCKET/PREFIX";
 
 /// A bucket and the key prefix to import.
 pub(super) struct Bucket {
-    pub(super) site: S3,
+    pub(super) server: S3,
     pub(super) prefix: String,
 }
 
@@ -35,10 +35,10 @@ pub(super) struct S3 {
     base: Url,
     region: String,
     /// `None` for anonymous access.
-    credentials: Option<Credentials>,
+    credentials: Option<S3Credentials>,
 }
 
-struct Credentials {
+struct S3Credentials {
     id: String,
     secret: String,
     session: Option<String>,
@@ -51,18 +51,18 @@ impl Bucket {
         let region = variable("AWS_REGION").or_else(|| variable("AWS_DEFAULT_REGION"));
         let region = region.unwrap_or_else(|| "us-east-1".to_owned());
         let credentials = match (variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY")) {
-            (Some(id), Some(secret)) => Some(Credentials { id, secret, session: variable("AWS_SESSION_TOKEN") }),
+            (Some(id), Some(secret)) => Some(S3Credentials { id, secret, session: variable("AWS_SESSION_TOKEN") }),
             _ => None,
         };
         let base = match endpoint {
             Some(endpoint) => join(&endpoint, &encode(bucket))?,
             None => Url::parse(&format!("https://s3.{region}.amazonaws.com/{}", encode(bucket)))?,
         };
-        Ok(Self { site: S3 { client: client()?, base, region, credentials }, prefix: prefix.to_owned() })
+        Ok(Self { server: S3 { client: client()?, base, region, credentials }, prefix: prefix.to_owned() })
     }
 }
 
-impl Site for S3 {
+impl RemoteServer for S3 {
     fn client(&self) -> &Client {
         &self.client
     }
@@ -91,14 +91,14 @@ impl Site for S3 {
     }
 }
 
-impl Credentials {
+impl S3Credentials {
     /// `now` as in 20130524T000000Z.
     fn sign(&self, request: &mut Request, region: &str, now: &str) -> anyhow::Result<()> {
         let url = request.url().clone();
         let host = url.host_str().context("the address has no host")?;
         let host = url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
         let headers = request.headers_mut();
-        headers.insert("x-amz-content-sha256", HeaderValue::from_static(EMPTY));
+        headers.insert("x-amz-content-sha256", HeaderValue::from_static(EMPTY_SHA256));
         headers.insert("x-amz-date", HeaderValue::from_str(now)?);
         if let Some(session) = &self.session {
             headers.insert("x-amz-security-token", HeaderValue::from_str(session)?);
@@ -112,7 +112,8 @@ impl Credentials {
         let names = signed.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(";");
         let lines: String = signed.iter().map(|(name, value)| format!("{name}:{value}\n")).collect();
         // The query is already sorted and encoded in canonical form.
-        let canonical = format!("GET\n{}\n{}\n{lines}\n{names}\n{EMPTY}", url.path(), url.query().unwrap_or_default());
+        let canonical =
+            format!("GET\n{}\n{}\n{lines}\n{names}\n{EMPTY_SHA256}", url.path(), url.query().unwrap_or_default());
         let day = now.get(..8).unwrap_or_default();
         let scope = format!("{day}/{region}/s3/aws4_request");
         let hash = hex(digest::digest(&digest::SHA256, canonical.as_bytes()).as_ref());
@@ -123,8 +124,9 @@ impl Credentials {
         }
         let signature = hex(&key);
         let id = &self.id;
-        let proof = format!("AWS4-HMAC-SHA256 Credential={id}/{scope}, SignedHeaders={names}, Signature={signature}");
-        headers.insert(AUTHORIZATION, HeaderValue::from_str(&proof)?);
+        let authorization =
+            format!("AWS4-HMAC-SHA256 Credential={id}/{scope}, SignedHeaders={names}, Signature={signature}");
+        headers.insert(AUTHORIZATION, HeaderValue::from_str(&authorization)?);
         Ok(())
     }
 }
@@ -134,25 +136,25 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 /// Streams the pages of objects whose keys start with `prefix`.
-pub(super) fn list(site: Arc<S3>, prefix: String) -> impl Stream<Item = anyhow::Result<Vec<Object>>> {
+pub(super) fn list(server: Arc<S3>, prefix: String) -> impl Stream<Item = anyhow::Result<Vec<ListedObject>>> {
     stream::try_unfold(Some(String::new()), move |token| {
-        let (site, prefix) = (Arc::clone(&site), prefix.clone());
+        let (server, prefix) = (Arc::clone(&server), prefix.clone());
         async move {
             let Some(token) = token else { return Ok(None) };
-            let mut url = site.base.clone();
+            let mut url = server.base.clone();
             let token = if token.is_empty() { token } else { format!("continuation-token={}&", encode(&token)) };
             // Parameters are in canonical order for signing.
             url.set_query(Some(&format!("{token}encoding-type=url&list-type=2&prefix={}", encode(&prefix))));
-            let page = get(&*site, &url, 0).await.with_context(|| format!("cannot list {}", site.base))?;
-            let (objects, next) =
-                parse_list(&page.text().await?).with_context(|| format!("cannot parse the listing of {}", site.base))?;
+            let page = get(&*server, &url, 0).await.with_context(|| format!("cannot list {}", server.base))?;
+            let (objects, next) = parse_list(&page.text().await?)
+                .with_context(|| format!("cannot parse the listing of {}", server.base))?;
             Ok(Some((objects, next)))
         }
     })
 }
 
 /// Returns a page's objects and its continuation token.
-fn parse_list(text: &str) -> anyhow::Result<(Vec<Object>, Option<String>)> {
+fn parse_list(text: &str) -> anyhow::Result<(Vec<ListedObject>, Option<String>)> {
     let document = Document::parse(text)?;
     let root = document.root_element();
     anyhow::ensure!(root.tag_name().name() == "ListBucketResult", "not an S3 bucket listing");
@@ -170,7 +172,7 @@ fn parse_list(text: &str) -> anyhow::Result<(Vec<Object>, Option<String>)> {
         };
         let size = child(node, "Size").and_then(|size| size.parse().ok()).unwrap_or(0);
         let version = child(node, "ETag").unwrap_or_default().trim_matches('"').to_owned();
-        Ok(Object { is_marker: key.ends_with('/') && size == 0, key, size, version })
+        Ok(ListedObject { is_marker: key.ends_with('/') && size == 0, key, size, version })
     });
     let objects = objects.collect::<anyhow::Result<_>>()?;
     if child(root, "IsTruncated").is_none_or(|truncated| truncated != "true") {
@@ -190,7 +192,7 @@ mod tests {
     /// Uses the examples from Amazon's signature documentation.
     #[test]
     fn requests_are_signed_as_amazon_does() {
-        let credentials = Credentials {
+        let credentials = S3Credentials {
             id: "AKIAIOSFODNN7EXAMPLE".to_owned(),
             secret: "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY".to_owned(),
             session: None,
@@ -201,8 +203,8 @@ mod tests {
                 request.headers_mut().insert("range", HeaderValue::from_static(range));
             }
             credentials.sign(&mut request, "us-east-1", "20130524T000000Z").unwrap();
-            let proof = request.headers()[AUTHORIZATION].to_str().unwrap().to_owned();
-            proof.rsplit('=').next().unwrap().to_owned()
+            let authorization = request.headers()[AUTHORIZATION].to_str().unwrap().to_owned();
+            authorization.rsplit('=').next().unwrap().to_owned()
         };
         let get = signature("https://examplebucket.s3.amazonaws.com/test.txt", Some("bytes=0-9"));
         assert_eq!(get, "f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41");

@@ -1,8 +1,8 @@
 //! Lists and reads containers of OpenStack Swift and compatible stores.
 
 use super::{
-    Object, encode, encode_path, join,
-    remote::{Site, client, get},
+    ListedObject, encode, encode_path, join,
+    remote::{RemoteServer, client, get},
     split_bucket,
 };
 use crate::failure::WrongUsage;
@@ -25,7 +25,7 @@ const FOLDER: &str = "application/directory";
 
 /// A container and the name prefix to import.
 pub(super) struct Container {
-    pub(super) site: Swift,
+    pub(super) server: Swift,
     pub(super) prefix: String,
 }
 
@@ -54,7 +54,7 @@ impl Container {
                 (join(&Url::parse(&storage).context("invalid storage URL")?, &encode(container))?, prefix.to_owned())
             }
         };
-        Ok(Self { site: Swift { client, base, token: RwLock::new(token) }, prefix })
+        Ok(Self { server: Swift { client, base, token: RwLock::new(token) }, prefix })
     }
 }
 
@@ -80,39 +80,40 @@ fn variable(name: &str) -> Option<String> {
     env::var(name).ok().filter(|value| !value.is_empty())
 }
 
-struct Login {
+struct SwiftLogin {
     token: String,
     /// URL of the account.
     storage: Option<String>,
 }
 
 /// Logs in with the credentials from the environment. Returns `None` if there are none.
-async fn log_in(client: &Client) -> anyhow::Result<Option<Login>> {
+async fn log_in(client: &Client) -> anyhow::Result<Option<SwiftLogin>> {
     if let Some(token) = variable("OS_AUTH_TOKEN") {
-        return Ok(Some(Login { token, storage: None }));
+        return Ok(Some(SwiftLogin { token, storage: None }));
     }
     if let (Some(auth), Some(user), Some(key)) = (variable("ST_AUTH"), variable("ST_USER"), variable("ST_KEY")) {
-        let asked = client.get(&auth).header("x-auth-user", user).header("x-auth-key", key).send().await;
-        let answer = asked.map_err(reqwest::Error::without_url).with_context(|| format!("cannot log in at {auth}"))?;
-        let header = |name: &str| answer.headers().get(name)?.to_str().ok().map(str::to_owned);
+        let result = client.get(&auth).header("x-auth-user", user).header("x-auth-key", key).send().await;
+        let response =
+            result.map_err(reqwest::Error::without_url).with_context(|| format!("cannot log in at {auth}"))?;
+        let header = |name: &str| response.headers().get(name)?.to_str().ok().map(str::to_owned);
         let Some(token) = header("x-auth-token") else {
-            bail!("cannot log in at {auth}: the server returned {} (check ST_USER and ST_KEY)", answer.status());
+            bail!("cannot log in at {auth}: the server returned {} (check ST_USER and ST_KEY)", response.status());
         };
-        return Ok(Some(Login { token, storage: header("x-storage-url") }));
+        return Ok(Some(SwiftLogin { token, storage: header("x-storage-url") }));
     }
     let Some(auth) = variable("OS_AUTH_URL") else { return Ok(None) };
     let base = auth.trim_end_matches('/');
     let url = if base.ends_with("/v3") { format!("{base}/auth/tokens") } else { format!("{base}/v3/auth/tokens") };
-    let asked = client.post(&url).json(&keystone_request()?).send().await;
-    let answer = asked.map_err(reqwest::Error::without_url).with_context(|| format!("cannot log in at {url}"))?;
-    let status = answer.status();
-    let token = answer.headers().get("x-subject-token").and_then(|token| token.to_str().ok()).map(str::to_owned);
-    let body: Value = answer.json().await.unwrap_or_default();
+    let result = client.post(&url).json(&keystone_request()?).send().await;
+    let response = result.map_err(reqwest::Error::without_url).with_context(|| format!("cannot log in at {url}"))?;
+    let status = response.status();
+    let token = response.headers().get("x-subject-token").and_then(|token| token.to_str().ok()).map(str::to_owned);
+    let body: Value = response.json().await.unwrap_or_default();
     let Some(token) = token.filter(|_| status.is_success()) else {
-        let why = body["error"]["message"].as_str().unwrap_or_default().to_owned();
-        bail!("cannot log in at {url}: the server returned {status} {why}");
+        let reason = body["error"]["message"].as_str().unwrap_or_default().to_owned();
+        bail!("cannot log in at {url}: the server returned {status} {reason}");
     };
-    Ok(Some(Login { token, storage: object_store(&body, variable("OS_REGION_NAME").as_deref()) }))
+    Ok(Some(SwiftLogin { token, storage: object_store(&body, variable("OS_REGION_NAME").as_deref()) }))
 }
 
 /// Builds a Keystone authentication request from the standard OpenStack variables.
@@ -147,16 +148,16 @@ fn keystone_request() -> Result<Value, WrongUsage> {
 }
 
 /// Returns the object store's public URL from Keystone's catalogue.
-fn object_store(answer: &Value, region: Option<&str>) -> Option<String> {
-    let catalog = answer["token"]["catalog"].as_array()?;
+fn object_store(response: &Value, region: Option<&str>) -> Option<String> {
+    let catalog = response["token"]["catalog"].as_array()?;
     let service = catalog.iter().find(|service| service["type"] == "object-store")?;
     let endpoints = service["endpoints"].as_array()?.iter().filter(|endpoint| endpoint["interface"] == "public");
-    let mut here = endpoints
+    let mut matching = endpoints
         .filter(|endpoint| region.is_none_or(|region| endpoint["region_id"] == region || endpoint["region"] == region));
-    here.next()?["url"].as_str().map(str::to_owned)
+    matching.next()?["url"].as_str().map(str::to_owned)
 }
 
-impl Site for Swift {
+impl RemoteServer for Swift {
     fn client(&self) -> &Client {
         &self.client
     }
@@ -194,7 +195,7 @@ impl Site for Swift {
 
 /// An entry of a container's list.
 #[derive(Debug, Deserialize)]
-struct Entry {
+struct SwiftEntry {
     name: String,
     #[serde(default)]
     bytes: u64,
@@ -205,18 +206,18 @@ struct Entry {
 }
 
 /// Streams the pages of objects whose names start with `prefix`.
-pub(super) fn list(site: Arc<Swift>, prefix: String) -> impl Stream<Item = anyhow::Result<Vec<Object>>> {
+pub(super) fn list(server: Arc<Swift>, prefix: String) -> impl Stream<Item = anyhow::Result<Vec<ListedObject>>> {
     stream::try_unfold(String::new(), move |marker| {
-        let (site, prefix) = (Arc::clone(&site), prefix.clone());
+        let (server, prefix) = (Arc::clone(&server), prefix.clone());
         async move {
-            let mut url = site.base.clone();
+            let mut url = server.base.clone();
             url.set_query(Some(&format!("format=json&marker={}&prefix={}", encode(&marker), encode(&prefix))));
-            let page = get(&*site, &url, 0).await.with_context(|| format!("cannot list {}", site.base))?;
+            let page = get(&*server, &url, 0).await.with_context(|| format!("cannot list {}", server.base))?;
             let text = page.text().await?;
             // An empty container may return an empty body.
-            let page: Vec<Entry> = if text.is_empty() { Vec::new() } else { serde_json::from_str(&text)? };
+            let page: Vec<SwiftEntry> = if text.is_empty() { Vec::new() } else { serde_json::from_str(&text)? };
             let Some(last) = page.last().map(|entry| entry.name.clone()) else { return Ok(None) };
-            let object = |entry: Entry| Object {
+            let object = |entry: SwiftEntry| ListedObject {
                 is_marker: entry.content_type == FOLDER || entry.name.ends_with('/') && entry.bytes == 0,
                 key: entry.name,
                 size: entry.bytes,
@@ -246,8 +247,8 @@ mod tests {
         let endpoint = |region: &str, interface: &str| json!({ "interface": interface, "region_id": region, "url": format!("https://{region}.{interface}") });
         let endpoints = [endpoint("GRA", "admin"), endpoint("GRA", "public"), endpoint("SBG", "public")];
         let service = json!({ "type": "object-store", "endpoints": endpoints });
-        let answer = json!({ "token": { "catalog": [{ "type": "image", "endpoints": [] }, service] } });
-        assert_eq!(object_store(&answer, None).unwrap(), "https://GRA.public");
-        assert_eq!(object_store(&answer, Some("SBG")).unwrap(), "https://SBG.public");
+        let response = json!({ "token": { "catalog": [{ "type": "image", "endpoints": [] }, service] } });
+        assert_eq!(object_store(&response, None).unwrap(), "https://GRA.public");
+        assert_eq!(object_store(&response, Some("SBG")).unwrap(), "https://SBG.public");
     }
 }

@@ -1,12 +1,12 @@
 //! Imports folders of tusd and of goup, which is built on it: data in `ID` or `ID.bin`, metadata in `ID.info`.
 
-use super::Import;
+use super::ImportArgs;
 use crate::{
     commands::{
         Context,
         put::{
-            cut_name,
-            transfer::{About, Content, Found, Item, Report, Transfer},
+            sanitise_name,
+            transfer::{FileAttributes, ItemContent, SourceEntry, Transfer, TransferItem, TransferReport},
         },
     },
     terminal::note,
@@ -27,7 +27,7 @@ use tokio::signal::unix::Signal;
 const INFO_LEN_MAX: u64 = 1 << 20;
 const UNFINISHED: &str = "unfinished uploads";
 const PARTS: &str = "parts of uploads that were put together";
-const UNTOLD: &str = "files without an .info file";
+const WITHOUT_INFO: &str = "files without an .info file";
 
 /// Contents of a tusd `.info` file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,9 +62,9 @@ impl TusInfo {
     /// Returns the space in which goup stored the file.
     fn space(&self) -> Result<&str, String> {
         let private = self.meta_data.get("private").map(String::as_str);
-        let own = self.meta_data.get("goup-path").map(String::as_str).filter(|path| !path.is_empty());
-        match (private, own) {
-            (Some("true"), Some(own)) => Ok(own),
+        let space = self.meta_data.get("goup-path").map(String::as_str).filter(|path| !path.is_empty());
+        match (private, space) {
+            (Some("true"), Some(space)) => Ok(space),
             (Some("true"), None) | (None, None) => {
                 Err("it has no 'goup-path' to derive its space from: pass --space".to_owned())
             }
@@ -75,15 +75,15 @@ impl TusInfo {
     fn name(&self) -> String {
         let given =
             ["filename", "name"].iter().find_map(|key| self.meta_data.get(*key).filter(|name| !name.is_empty()));
-        cut_name(given.unwrap_or(&self.id))
+        sanitise_name(given.unwrap_or(&self.id))
     }
 
-    fn about(&self) -> About {
+    fn attributes(&self) -> FileAttributes {
         let kind = ["filetype", "type"].iter().find_map(|key| self.meta_data.get(*key));
         let is_kind = |kind: &&String| kind.contains('/') && !kind.ends_with("octet-stream");
-        let is_own = |key: &str| matches!(key, "filename" | "filetype");
-        let others = self.meta_data.iter().filter(|(key, _)| !is_own(key));
-        About {
+        let is_reserved = |key: &str| matches!(key, "filename" | "filetype");
+        let others = self.meta_data.iter().filter(|(key, _)| !is_reserved(key));
+        FileAttributes {
             name: Some(self.name()),
             media_type: kind.filter(is_kind).cloned(),
             metadata: others.take(METADATA_ENTRIES_MAX).map(|(key, value)| (key.clone(), value.clone())).collect(),
@@ -93,19 +93,19 @@ impl TusInfo {
 
 /// Returns goup's `tusd` subfolder if there is one, otherwise the folder itself.
 fn store_of(folder: &Path) -> PathBuf {
-    let own = folder.join("tusd");
-    if own.is_dir() { own } else { folder.to_owned() }
+    let subfolder = folder.join("tusd");
+    if subfolder.is_dir() { subfolder } else { folder.to_owned() }
 }
 
 /// Whether a folder has tusd's layout.
-pub(super) fn is_tree(folder: &Path) -> bool {
-    let is_info = |path: &PathBuf| path.extension().is_some_and(|ending| ending == "info");
+pub(super) fn is_tusd_folder(folder: &Path) -> bool {
+    let is_info = |path: &PathBuf| path.extension().is_some_and(|extension| extension == "info");
     let entries = fs::read_dir(store_of(folder)).into_iter().flatten().flatten().map(|entry| entry.path());
     entries.filter(is_info).take(10).any(|path| TusInfo::read(&path).is_some())
 }
 
 /// A data file and its metadata.
-struct Upload {
+struct TusdUpload {
     info: TusInfo,
     data: PathBuf,
     /// Size on disk, in bytes.
@@ -114,17 +114,17 @@ struct Upload {
 
 /// Result of scanning a tusd folder.
 #[derive(Default)]
-struct Contents {
-    uploads: Vec<Upload>,
+struct TusdScan {
+    uploads: Vec<TusdUpload>,
     /// `.info` files that are invalid or have no data file.
-    unread: Vec<PathBuf>,
+    invalid: Vec<PathBuf>,
     /// Files without an `.info` file.
-    untold: BTreeSet<PathBuf>,
+    orphans: BTreeSet<PathBuf>,
 }
 
-fn find_uploads(folder: &Path) -> anyhow::Result<Contents> {
-    let Contents { mut uploads, mut unread, mut untold } = Contents::default();
-    let mut told = Vec::new();
+fn find_uploads(folder: &Path) -> anyhow::Result<TusdScan> {
+    let TusdScan { mut uploads, mut invalid, mut orphans } = TusdScan::default();
+    let mut described = Vec::new();
     let mut folders = vec![store_of(folder)];
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(&folder).with_context(|| format!("cannot read {}", folder.display()))? {
@@ -133,34 +133,38 @@ fn find_uploads(folder: &Path) -> anyhow::Result<Contents> {
                 folders.push(path);
                 continue;
             }
-            if path.extension().is_none_or(|ending| ending != "info") {
-                untold.insert(path);
+            if path.extension().is_none_or(|extension| extension != "info") {
+                orphans.insert(path);
                 continue;
             }
             let data = [path.with_extension("bin"), path.with_extension("")].into_iter().find(|data| data.is_file());
-            told.extend(data.clone());
+            described.extend(data.clone());
             // tusd's lock files for uploads in progress.
-            told.extend(["lock", "stop"].map(|ending| path.with_extension(ending)));
+            described.extend(["lock", "stop"].map(|extension| path.with_extension(extension)));
             match (TusInfo::read(&path), data) {
-                (Some(info), Some(data)) => uploads.push(Upload { info, len: fs::metadata(&data)?.len(), data }),
-                _ => unread.push(path),
+                (Some(info), Some(data)) => uploads.push(TusdUpload { info, len: fs::metadata(&data)?.len(), data }),
+                _ => invalid.push(path),
             }
         }
     }
-    for path in told {
-        untold.remove(&path);
+    for path in described {
+        orphans.remove(&path);
     }
     uploads.sort_by(|one, other| one.data.cmp(&other.data));
-    Ok(Contents { uploads, unread, untold })
+    Ok(TusdScan { uploads, invalid, orphans })
 }
 
-pub(super) async fn import(context: &Context, options: &Import, interrupt: &mut Signal) -> anyhow::Result<Report> {
+pub(super) async fn import(
+    context: &Context,
+    options: &ImportArgs,
+    interrupt: &mut Signal,
+) -> anyhow::Result<TransferReport> {
     let root = options.source.clone();
-    let shown = root.display().to_string();
-    let Contents { uploads, unread, untold } = tokio::task::spawn_blocking(move || find_uploads(&root)).await??;
+    let display_path = root.display().to_string();
+    let TusdScan { uploads, invalid, orphans } = tokio::task::spawn_blocking(move || find_uploads(&root)).await??;
     let source = fs::canonicalize(&options.source).unwrap_or_else(|_| options.source.clone());
-    let mut transfer =
-        Transfer::new(context, &options.store, &source.to_string_lossy(), &shown).with_options(&options.folder)?;
+    let mut transfer = Transfer::new(context, &options.store, &source.to_string_lossy(), &display_path)
+        .with_options(&options.folder)?;
     let space_of = |info: &TusInfo| options.space.as_deref().map_or_else(|| info.space(), Ok).map(Arc::<str>::from);
     let spaces: BTreeSet<Arc<str>> = uploads.iter().filter_map(|upload| space_of(&upload.info).ok()).collect();
     for space in &spaces {
@@ -169,45 +173,45 @@ pub(super) async fn import(context: &Context, options: &Import, interrupt: &mut 
             None => transfer.compare_names(space).await?,
         }
     }
-    let is_whole = |upload: &Upload| !upload.info.size_is_deferred && upload.len >= upload.info.size;
-    let whole = uploads.iter().filter(|upload| is_whole(upload) && !upload.info.is_partial);
-    transfer.expect(whole.clone().count() + unread.len(), whole.map(|upload| upload.len).sum());
+    let is_complete = |upload: &TusdUpload| !upload.info.size_is_deferred && upload.len >= upload.info.size;
+    let complete = uploads.iter().filter(|upload| is_complete(upload) && !upload.info.is_partial);
+    transfer.expect(complete.clone().count() + invalid.len(), complete.map(|upload| upload.len).sum());
     let files = uploads.into_iter().map(|upload| {
         let label = format!("{} ({})", upload.data.display(), upload.info.name());
         if upload.info.is_partial {
-            return Found::LeftOut(PARTS);
+            return SourceEntry::Skipped(PARTS);
         }
-        if !is_whole(&upload) {
+        if !is_complete(&upload) {
             let size = if upload.info.size_is_deferred {
                 "an unknown number of".to_owned()
             } else {
                 upload.info.size.to_string()
             };
             note(&format!("{label} is unfinished and was skipped: it has {} of {size} bytes", upload.len));
-            return Found::LeftOut(UNFINISHED);
+            return SourceEntry::Skipped(UNFINISHED);
         }
-        let found = space_of(&upload.info).map_err(|why| anyhow!(why)).and_then(|space| {
+        let found = space_of(&upload.info).map_err(|reason| anyhow!(reason)).and_then(|space| {
             if upload.len > upload.info.size {
                 let (len, size) = (upload.len, upload.info.size);
                 return Err(anyhow!("it has {len} bytes, but {size} were declared: another program has written to it"));
             }
-            let about = upload.info.about();
+            let attributes = upload.info.attributes();
             let key = options.key.as_ref().map(|_| options.key_of(&upload.info.name())).transpose();
-            let key = key.map_err(|why| anyhow!(why))?;
-            let (content, about) = (Content::File(upload.data), Some(Box::new(about)));
-            Ok(Item { label: label.clone(), space: Some(space), key, size: upload.len, content, about })
+            let key = key.map_err(|reason| anyhow!(reason))?;
+            let (content, attributes) = (ItemContent::File(upload.data), Some(Box::new(attributes)));
+            Ok(TransferItem { label: label.clone(), space: Some(space), key, size: upload.len, content, attributes })
         });
-        found.map_or_else(|error| Found::Failed(label, error), Found::File)
+        found.map_or_else(|error| SourceEntry::Failed(label, error), SourceEntry::File)
     });
-    let unread = unread.into_iter().map(|path| {
-        let what = anyhow!("not a tusd .info file, or its data file is missing");
-        Found::Failed(path.display().to_string(), what)
+    let invalid = invalid.into_iter().map(|path| {
+        let error = anyhow!("not a tusd .info file, or its data file is missing");
+        SourceEntry::Failed(path.display().to_string(), error)
     });
-    let untold = untold.into_iter().map(|path| {
+    let orphans = orphans.into_iter().map(|path| {
         note(&format!("{} has no .info file and was skipped (use --as folder to import plain files)", path.display()));
-        Found::LeftOut(UNTOLD)
+        SourceEntry::Skipped(WITHOUT_INFO)
     });
-    transfer.run_until(stream::iter(files.chain(unread).chain(untold).map(Ok)), interrupt, &shown).await
+    transfer.run_until(stream::iter(files.chain(invalid).chain(orphans).map(Ok)), interrupt, &display_path).await
 }
 
 #[cfg(test)]
@@ -228,9 +232,9 @@ mod tests {
             r#"{"batch":"1903","filename":"a\nb.csv","filetype":"text/csv","goup-path":"user1","private":"true"}"#,
         );
         assert_eq!(private.space(), Ok("user1"));
-        let about = private.about();
-        assert_eq!((about.name.as_deref(), about.media_type.as_deref()), (Some("a_b.csv"), Some("text/csv")));
-        assert_eq!(about.metadata.keys().collect::<Vec<_>>(), ["batch", "goup-path", "private"]);
+        let attributes = private.attributes();
+        assert_eq!((attributes.name.as_deref(), attributes.media_type.as_deref()), (Some("a_b.csv"), Some("text/csv")));
+        assert_eq!(attributes.metadata.keys().collect::<Vec<_>>(), ["batch", "goup-path", "private"]);
         assert_eq!(info(r#"{"goup-path":"user1","private":"false"}"#).space(), Ok(PUBLIC));
         assert_eq!(info(r#"{"private":"false"}"#).space(), Ok(PUBLIC));
         assert!(info(r#"{"private":"true"}"#).space().is_err());
@@ -243,17 +247,17 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let store = folder.path().join("tusd");
         fs::create_dir(&store).unwrap();
-        assert!(!is_tree(folder.path()));
+        assert!(!is_tusd_folder(folder.path()));
         for (name, text) in [("a", "abc"), ("b.bin", "ab"), ("a.lock", ""), ("d", "abcd"), ("e.bin", "")] {
             fs::write(store.join(name), text).unwrap();
         }
         for name in ["a", "b", "c"] {
             fs::write(store.join(format!("{name}.info")), serde_json::to_vec(&info("{}")).unwrap()).unwrap();
         }
-        assert!(is_tree(folder.path()) && is_tree(&store));
-        let Contents { uploads, unread, untold } = find_uploads(folder.path()).unwrap();
+        assert!(is_tusd_folder(folder.path()) && is_tusd_folder(&store));
+        let TusdScan { uploads, invalid, orphans } = find_uploads(folder.path()).unwrap();
         assert_eq!(uploads.iter().map(|upload| upload.len).collect::<Vec<_>>(), [3, 2]);
-        assert_eq!(unread, [store.join("c.info")]);
-        assert_eq!(untold.into_iter().collect::<Vec<_>>(), [store.join("d"), store.join("e.bin")]);
+        assert_eq!(invalid, [store.join("c.info")]);
+        assert_eq!(orphans.into_iter().collect::<Vec<_>>(), [store.join("d"), store.join("e.bin")]);
     }
 }

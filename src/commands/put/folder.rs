@@ -1,9 +1,9 @@
 //! Uploads a folder recursively, using the files' paths as keys.
 
 use super::{
-    Put, StoreOptions,
-    keys::{clean_key, text_of},
-    transfer::{Content, Found, Item, Report, Transfer},
+    PutArgs, StorageArgs,
+    keys::{clean_key, path_to_string},
+    transfer::{ItemContent, SourceEntry, Transfer, TransferItem, TransferReport},
 };
 use crate::{
     commands::{
@@ -54,8 +54,13 @@ impl Default for FolderOptions {
 }
 
 /// Uploads a folder passed to `put`.
-pub(super) async fn run(context: &Context, options: &Put, path: &Path, interrupt: &mut Signal) -> anyhow::Result<()> {
-    let folder = Folder {
+pub(super) async fn run(
+    context: &Context,
+    options: &PutArgs,
+    path: &Path,
+    interrupt: &mut Signal,
+) -> anyhow::Result<()> {
+    let folder = FolderUpload {
         path,
         space: options.space.as_deref(),
         key: options.key.as_deref(),
@@ -68,23 +73,23 @@ pub(super) async fn run(context: &Context, options: &Put, path: &Path, interrupt
 }
 
 /// A folder and the destination of its files.
-pub(in crate::commands) struct Folder<'a> {
+pub(in crate::commands) struct FolderUpload<'a> {
     pub(in crate::commands) path: &'a Path,
     pub(in crate::commands) space: Option<&'a str>,
     /// Like the target of `cp -r`: with a trailing slash it is prepended to the folder's name, otherwise it replaces
     /// it.
     pub(in crate::commands) key: Option<&'a str>,
-    pub(in crate::commands) store: &'a StoreOptions,
+    pub(in crate::commands) store: &'a StorageArgs,
     pub(in crate::commands) options: &'a FolderOptions,
     pub(in crate::commands) private: bool,
     pub(in crate::commands) wait: bool,
 }
 
-impl Folder<'_> {
+impl FolderUpload<'_> {
     /// Returns the key prefix of the folder's files.
     pub(in crate::commands) fn prefix(&self) -> Result<String, WrongUsage> {
         let is_content_alone = self.path.as_os_str().as_encoded_bytes().ends_with(b"/.");
-        let name = self.path.file_name().filter(|_| !is_content_alone).map(|name| text_of(Path::new(name)));
+        let name = self.path.file_name().filter(|_| !is_content_alone).map(|name| path_to_string(Path::new(name)));
         let prefix = match (self.key, name) {
             (Some(key), Some(name)) if key.ends_with('/') => format!("{key}{name}"),
             (Some(key), _) => key.to_owned(),
@@ -93,8 +98,8 @@ impl Folder<'_> {
         if prefix.trim_matches('/').is_empty() {
             return Ok(String::new());
         }
-        let key =
-            clean_key(&prefix).map_err(|why| WrongUsage(format!("'{prefix}' is not a valid key prefix: {why}")))?;
+        let key = clean_key(&prefix)
+            .map_err(|reason| WrongUsage(format!("'{prefix}' is not a valid key prefix: {reason}")))?;
         Ok(format!("{key}/"))
     }
 }
@@ -102,22 +107,22 @@ impl Folder<'_> {
 /// Stores all files of a folder.
 pub(in crate::commands) async fn store_folder(
     context: &Context,
-    folder: &Folder<'_>,
+    folder: &FolderUpload<'_>,
     interrupt: &mut Signal,
-) -> anyhow::Result<Report> {
-    let shown = folder.path.display().to_string();
+) -> anyhow::Result<TransferReport> {
+    let display_path = folder.path.display().to_string();
     if folder.space.is_none() && folder.store.case.is_none() {
-        let what = format!(
-            "{shown} is a folder: use 'microtome put {shown} --space NAME' to upload its files with their paths as \
-             keys, or 'microtome watch {shown} --once' to upload them without keys"
+        let message = format!(
+            "{display_path} is a folder: use 'microtome put {display_path} --space NAME' to upload its files with their paths as \
+             keys, or 'microtome watch {display_path} --once' to upload them without keys"
         );
-        return Err(WrongUsage(what).into());
+        return Err(WrongUsage(message).into());
     }
     let prefix = folder.prefix()?;
     let (root, ignored) = (folder.path.to_owned(), IgnoreList::new(&folder.options.ignore));
     let follow_links = folder.options.follow_links;
     let found = tokio::task::spawn_blocking(move || find_files(&root, &ignored, follow_links)).await?;
-    let name = folder.path.file_name().map_or_else(|| shown.clone(), |name| name.to_string_lossy().into_owned());
+    let name = folder.path.file_name().map_or_else(|| display_path.clone(), |name| name.to_string_lossy().into_owned());
     let source = fs::canonicalize(folder.path).unwrap_or_else(|_| folder.path.to_owned());
     let mut transfer = Transfer::new(context, folder.store, &source.to_string_lossy(), &name)
         .with_options(folder.options)?
@@ -127,69 +132,79 @@ pub(in crate::commands) async fn store_folder(
     if let Some(space) = &space {
         transfer.compare_keys(space, &prefix).await?;
     }
-    let files = found.iter().filter_map(|found| if let Entry::File(_, size) = found { Some(*size) } else { None });
+    let files =
+        found.iter().filter_map(|found| if let FolderEntry::File(_, size) = found { Some(*size) } else { None });
     transfer.expect(files.clone().count(), files.sum());
     if found.is_empty() {
-        note(&format!("{shown} is empty"));
+        note(&format!("{display_path} is empty"));
     }
     let items = found.into_iter().map(|entry| {
         Ok(match entry {
-            Entry::LeftOut(reason) => Found::LeftOut(reason),
-            Entry::Failed(path, error) => Found::Failed(folder.path.join(path).display().to_string(), error.into()),
-            Entry::File(path, size) => {
-                let below = text_of(&path);
+            FolderEntry::Skipped(reason) => SourceEntry::Skipped(reason),
+            FolderEntry::Failed(path, error) => {
+                SourceEntry::Failed(folder.path.join(path).display().to_string(), error.into())
+            }
+            FolderEntry::File(path, size) => {
+                let relative = path_to_string(&path);
                 let label = folder.path.join(&path).display().to_string();
-                let key = space.as_ref().map(|_| clean_key(&format!("{prefix}{below}"))).transpose();
+                let key = space.as_ref().map(|_| clean_key(&format!("{prefix}{relative}"))).transpose();
                 match key {
-                    Err(why) => Found::Failed(label, anyhow::Error::msg(why)),
+                    Err(reason) => SourceEntry::Failed(label, anyhow::Error::msg(reason)),
                     Ok(key) => {
-                        let content = Content::File(folder.path.join(&path));
-                        Found::File(Item { label, space: space.clone(), key, size, content, about: None })
+                        let content = ItemContent::File(folder.path.join(&path));
+                        SourceEntry::File(TransferItem {
+                            label,
+                            space: space.clone(),
+                            key,
+                            size,
+                            content,
+                            attributes: None,
+                        })
                     }
                 }
             }
         })
     });
-    transfer.run_until(stream::iter(items), interrupt, &shown).await
+    transfer.run_until(stream::iter(items), interrupt, &display_path).await
 }
 
 /// A result of scanning a folder.
 #[derive(Debug)]
-enum Entry {
+enum FolderEntry {
     /// Relative path and size in bytes.
     File(PathBuf, u64),
     Failed(PathBuf, io::Error),
-    LeftOut(&'static str),
+    Skipped(&'static str),
 }
 
 /// Scans a folder recursively. Files are sorted by path.
-fn find_files(root: &Path, ignored: &IgnoreList, follow_links: bool) -> Vec<Entry> {
-    let (mut found, mut left) = (Vec::new(), Vec::new());
+fn find_files(root: &Path, ignored: &IgnoreList, follow_links: bool) -> Vec<FolderEntry> {
+    let (mut found, mut results) = (Vec::new(), Vec::new());
     // Each folder carries its ancestors, to detect symbolic link cycles.
     let mut folders = vec![(PathBuf::new(), Vec::<(u64, u64)>::new())];
-    while let Some((below, mut above)) = folders.pop() {
-        let folder = root.join(&below);
+    while let Some((relative, mut ancestors)) = folders.pop() {
+        let folder = root.join(&relative);
         let entries = match fs::read_dir(&folder) {
             Ok(entries) => entries,
             Err(error) => {
-                left.push(Entry::Failed(below, error));
+                results.push(FolderEntry::Failed(relative, error));
                 continue;
             }
         };
         if follow_links && let Ok(metadata) = fs::metadata(&folder) {
-            above.push((metadata.dev(), metadata.ino()));
+            ancestors.push((metadata.dev(), metadata.ino()));
         }
         for entry in entries {
             let entry = match entry {
                 Ok(entry) => entry,
                 Err(error) => {
-                    left.push(Entry::Failed(below.clone(), error));
+                    results.push(FolderEntry::Failed(relative.clone(), error));
                     break;
                 }
             };
-            let path = below.join(entry.file_name());
+            let path = relative.join(entry.file_name());
             if ignored.contains(&path) {
-                left.push(Entry::LeftOut(IGNORED));
+                results.push(FolderEntry::Skipped(IGNORED));
                 continue;
             }
             let metadata = match entry.metadata() {
@@ -197,23 +212,23 @@ fn find_files(root: &Path, ignored: &IgnoreList, follow_links: bool) -> Vec<Entr
                 metadata => metadata,
             };
             match metadata {
-                Ok(metadata) if metadata.is_symlink() => left.push(Entry::LeftOut(LINKS)),
+                Ok(metadata) if metadata.is_symlink() => results.push(FolderEntry::Skipped(LINKS)),
                 Ok(metadata) if metadata.is_dir() => {
-                    if !above.contains(&(metadata.dev(), metadata.ino())) {
-                        folders.push((path, above.clone()));
+                    if !ancestors.contains(&(metadata.dev(), metadata.ino())) {
+                        folders.push((path, ancestors.clone()));
                     }
                 }
                 Ok(metadata) if metadata.is_file() => found.push((path, metadata.len())),
-                Ok(_) => left.push(Entry::LeftOut(SPECIAL)),
+                Ok(_) => results.push(FolderEntry::Skipped(SPECIAL)),
                 // Deleted during the scan.
                 Err(error) if error.kind() == io::ErrorKind::NotFound && !follow_links => {}
-                Err(error) => left.push(Entry::Failed(path, error)),
+                Err(error) => results.push(FolderEntry::Failed(path, error)),
             }
         }
     }
     found.sort_unstable();
-    left.extend(found.into_iter().map(|(path, size)| Entry::File(path, size)));
-    left
+    results.extend(found.into_iter().map(|(path, size)| FolderEntry::File(path, size)));
+    results
 }
 
 #[cfg(test)]
@@ -222,9 +237,9 @@ mod tests {
     use std::os::unix::fs::symlink;
 
     fn prefix(path: &str, key: Option<&str>) -> String {
-        let (store, options) = (StoreOptions::default(), FolderOptions::default());
+        let (store, options) = (StorageArgs::default(), FolderOptions::default());
         let (store, options, path) = (&store, &options, Path::new(path));
-        Folder { path, space: None, key, store, options, private: false, wait: false }.prefix().unwrap()
+        FolderUpload { path, space: None, key, store, options, private: false, wait: false }.prefix().unwrap()
     }
 
     #[test]
@@ -250,13 +265,13 @@ mod tests {
         symlink("z.svs", path("link.svs")).unwrap();
         let find = |follow| {
             let found = find_files(folder.path(), &IgnoreList::new(&[]), follow);
-            let name = |entry: &Entry| match entry {
-                Entry::File(path, _) => Some(path.to_str().unwrap().to_owned()),
+            let name = |entry: &FolderEntry| match entry {
+                FolderEntry::File(path, _) => Some(path.to_str().unwrap().to_owned()),
                 _ => None,
             };
             let names: Vec<_> = found.iter().filter_map(name).collect();
             let count = |wanted: &str| {
-                found.iter().filter(|entry| matches!(entry, Entry::LeftOut(why) if *why == wanted)).count()
+                found.iter().filter(|entry| matches!(entry, FolderEntry::Skipped(why) if *why == wanted)).count()
             };
             (names, count(IGNORED), count(LINKS))
         };

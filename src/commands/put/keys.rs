@@ -28,11 +28,11 @@ pub(in crate::commands) fn clean_key(key: &str) -> Result<String, String> {
 
 /// Returns the last segment of a key as a material name.
 pub(super) fn name_of(key: &str) -> String {
-    cut_name(key.rsplit('/').next().unwrap_or_default())
+    sanitise_name(key.rsplit('/').next().unwrap_or_default())
 }
 
 /// Truncates a name to the length limit and replaces control characters.
-pub(in crate::commands) fn cut_name(name: &str) -> String {
+pub(in crate::commands) fn sanitise_name(name: &str) -> String {
     let end = (0..=NAME_LEN_MAX.min(name.len())).rev().find(|end| name.is_char_boundary(*end)).unwrap_or(0);
     name[..end].chars().map(|c| if c.is_control() { '_' } else { c }).collect()
 }
@@ -44,7 +44,7 @@ pub(super) fn printable(name: &str) -> String {
 
 /// Converts a relative path to a slash-separated string. Names that are not UTF-8 are decoded as Latin-1, which older
 /// Windows and NAS systems use.
-pub(super) fn text_of(path: &Path) -> String {
+pub(super) fn path_to_string(path: &Path) -> String {
     let names = path.iter().map(|name| {
         let bytes = name.as_encoded_bytes();
         std::str::from_utf8(bytes).map_or_else(|_| bytes.iter().copied().map(char::from).collect(), str::to_owned)
@@ -68,7 +68,7 @@ mod tests {
 
     #[test]
     fn names_are_read_in_older_encodings_and_cut_between_characters() {
-        assert_eq!(text_of(Path::new(OsStr::from_bytes(b"M\xfcller/a.svs"))), "M\u{fc}ller/a.svs");
+        assert_eq!(path_to_string(Path::new(OsStr::from_bytes(b"M\xfcller/a.svs"))), "M\u{fc}ller/a.svs");
         assert_eq!(name_of("P/6/9107.pdf"), "9107.pdf");
         assert_eq!(name_of(&"é".repeat(200)).len(), 254);
         assert_eq!(printable("line\nbreak \u{fc}"), "line\\nbreak \u{fc}");

@@ -9,24 +9,24 @@ use std::{
 };
 
 /// Size in bytes and content hash of a stored file.
-pub(super) type Present = (u64, blake3::Hash);
+pub(super) type SizeAndHash = (u64, blake3::Hash);
 
 /// The files of a space, indexed by key, or by name if they have no key.
 #[derive(Debug, Default)]
-pub(super) struct Listing {
-    by_key: HashMap<String, Present>,
-    by_name: Mutex<HashMap<String, Vec<Present>>>,
+pub(super) struct SpaceListing {
+    by_key: HashMap<String, SizeAndHash>,
+    by_name: Mutex<HashMap<String, Vec<SizeAndHash>>>,
 }
 
-impl Listing {
+impl SpaceListing {
     /// Lists the files whose keys start with `prefix`. Returns `None` if the user cannot list the space.
     pub(super) async fn of_keys(context: &Context, space: &str, prefix: &str) -> Result<Option<Self>, ClientError> {
         let mut query =
             FilesQuery { prefix: Some(prefix.to_owned()), limit: Some(PAGE_ITEMS_MAX), ..FilesQuery::default() };
         let mut by_key = HashMap::new();
         loop {
-            let page = match context.cluster.files(space, &query).await {
-                Err(error) => return may_be_unseen(error),
+            let page = match context.client.files(space, &query).await {
+                Err(error) => return handle_list_error(error),
                 Ok(page) => page,
             };
             let files = page.items.into_iter();
@@ -43,8 +43,8 @@ impl Listing {
         let mut query = PageQuery { limit: Some(PAGE_ITEMS_MAX), cursor: None };
         let mut by_name = HashMap::<_, Vec<_>>::new();
         loop {
-            let page = match context.cluster.materials_in(space, &query).await {
-                Err(error) => return may_be_unseen(error),
+            let page = match context.client.materials_in(space, &query).await {
+                Err(error) => return handle_list_error(error),
                 Ok(page) => page,
             };
             for material in page.items.into_iter().filter(|material| material.terms.key.is_none()) {
@@ -61,7 +61,7 @@ impl Listing {
 
     /// Returns the hashes of stored files with the same size and key, or the same size and name.
     pub(super) fn candidates(&self, key: Option<&str>, name: &str, size: u64) -> Vec<blake3::Hash> {
-        let has_size = |present: &&Present| present.0 == size;
+        let has_size = |stored: &&SizeAndHash| stored.0 == size;
         match key {
             Some(key) => self.by_key.get(key).filter(has_size).map(|(_, hash)| *hash).into_iter().collect(),
             None => {
@@ -72,8 +72,8 @@ impl Listing {
     }
 
     /// Records a newly stored file that has no key.
-    pub(super) fn add_named(&self, name: &str, present: Present) {
-        self.by_name.lock().unwrap_or_else(PoisonError::into_inner).entry(name.to_owned()).or_default().push(present);
+    pub(super) fn add_named(&self, name: &str, stored: SizeAndHash) {
+        self.by_name.lock().unwrap_or_else(PoisonError::into_inner).entry(name.to_owned()).or_default().push(stored);
     }
 }
 
@@ -82,9 +82,9 @@ pub(super) fn parse_hash(text: &str) -> Option<blake3::Hash> {
 }
 
 /// A missing space is empty, since its first file creates it. Uploaders may not be allowed to list a space.
-fn may_be_unseen(error: ClientError) -> Result<Option<Listing>, ClientError> {
+fn handle_list_error(error: ClientError) -> Result<Option<SpaceListing>, ClientError> {
     match error.code() {
-        Some(Code::NotFound) => Ok(Some(Listing::default())),
+        Some(Code::NotFound) => Ok(Some(SpaceListing::default())),
         Some(Code::Forbidden) => Ok(None),
         _ => Err(error),
     }

@@ -15,12 +15,12 @@ use std::{
     time::Duration,
 };
 
-const PROGRESS_EVERY: Duration = Duration::from_millis(100);
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A local node. Warns only once about falling back to copying.
 pub(super) struct LocalNode {
     folder: Arc<DataFolder>,
-    has_told: AtomicBool,
+    has_warned: AtomicBool,
 }
 
 /// A file that may be linked.
@@ -34,7 +34,7 @@ impl LocalNode {
     pub(super) fn open(data_dir: &Path) -> anyhow::Result<Self> {
         let folder = DataFolder::open(data_dir)
             .with_context(|| format!("{} cannot be used as the data folder of a node", data_dir.display()))?;
-        Ok(Self { folder: Arc::new(folder), has_told: AtomicBool::new(false) })
+        Ok(Self { folder: Arc::new(folder), has_warned: AtomicBool::new(false) })
     }
 
     /// Targets the request at this node, unless it already names one.
@@ -49,19 +49,19 @@ impl Linkable<'_> {
     pub(super) async fn link(&self, upload: &MaterialId, progress: &(dyn Fn(u64) + Send + Sync)) {
         let hashed = Arc::new(AtomicU64::new(0));
         let (folder, upload, path) = (Arc::clone(&self.node.folder), upload.clone(), PathBuf::from(self.path));
-        let told = Arc::clone(&hashed);
+        let counter = Arc::clone(&hashed);
         let linking = tokio::task::spawn_blocking(move || {
-            folder.link(&upload, &path, &|bytes| told.store(bytes, Ordering::Relaxed))
+            folder.link(&upload, &path, &|bytes| counter.store(bytes, Ordering::Relaxed))
         });
         let mut linking = pin!(linking);
         let linked = loop {
             tokio::select! {
                 linked = &mut linking => break linked.map_err(io::Error::other).and_then(|linked| linked),
-                () = tokio::time::sleep(PROGRESS_EVERY) => progress(hashed.load(Ordering::Relaxed)),
+                () = tokio::time::sleep(PROGRESS_INTERVAL) => progress(hashed.load(Ordering::Relaxed)),
             }
         };
         if let Err(error) = linked
-            && !self.node.has_told.swap(true, Ordering::Relaxed)
+            && !self.node.has_warned.swap(true, Ordering::Relaxed)
         {
             let path = self.path.display();
             note(&format!("{path} is copied instead of linked: {error}. This may also affect other files"));

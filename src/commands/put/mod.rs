@@ -5,17 +5,17 @@ mod keys;
 mod listing;
 mod local_node;
 mod options;
-mod sent;
 pub(in crate::commands) mod transfer;
 mod upload;
+mod upload_cache;
 
-pub(in crate::commands) use folder::{Folder, FolderOptions, store_folder};
-pub(in crate::commands) use keys::{clean_key, cut_name};
-pub(in crate::commands) use options::StoreOptions;
+pub(in crate::commands) use folder::{FolderOptions, FolderUpload, store_folder};
+pub(in crate::commands) use keys::{clean_key, sanitise_name};
+pub(in crate::commands) use options::StorageArgs;
 
-use super::{Context, copies};
+use super::{Context, replication};
 use crate::{
-    failure::{Interrupted, Tally, WrongUsage},
+    failure::{Interrupted, OutcomeCounter, WrongUsage},
     progress::Progress,
     terminal::note,
 };
@@ -32,11 +32,11 @@ use std::{
     sync::Arc,
 };
 use tokio::signal::unix::{Signal, SignalKind, signal};
-use upload::Upload;
+use upload::FileUpload;
 
 /// Uploads files.
 #[derive(Debug, Default, Args)]
-pub(crate) struct Put {
+pub(crate) struct PutArgs {
     /// Files or folders to upload; folders are uploaded recursively and require --space or --case
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
@@ -57,7 +57,7 @@ pub(crate) struct Put {
     #[arg(long)]
     once: bool,
     #[command(flatten)]
-    store: StoreOptions,
+    store: StorageArgs,
     /// Wait until all replicas are verified, not only the first
     #[arg(long)]
     wait: bool,
@@ -66,20 +66,20 @@ pub(crate) struct Put {
 }
 
 /// Uploads the files, one after the other.
-pub(crate) async fn run(context: &Context, options: Put) -> anyhow::Result<()> {
+pub(crate) async fn run(context: &Context, options: PutArgs) -> anyhow::Result<()> {
     let is_one_key = options.key.as_ref().is_some_and(|key| !key.ends_with('/'));
     if is_one_key && options.files.len() > 1 {
-        let what = "a key identifies a single file: end it with a slash to use it as a prefix for several files";
-        return Err(WrongUsage(what.to_owned()).into());
+        let message = "a key identifies a single file: end it with a slash to use it as a prefix for several files";
+        return Err(WrongUsage(message.to_owned()).into());
     }
     // From here on SIGINT does not terminate the process, so long operations must listen for it.
     let mut interrupt = signal(SignalKind::interrupt())?;
     let [path] = options.files.as_slice() else {
-        let mut tally = Tally::default();
+        let mut tally = OutcomeCounter::default();
         for path in &options.files {
             let stored = store(context, &options, path, &mut interrupt).await;
             tally.count(&path.display().to_string(), stored)?;
-            if tally.is_cut_off() {
+            if tally.is_cluster_unreachable() {
                 break;
             }
         }
@@ -89,14 +89,14 @@ pub(crate) async fn run(context: &Context, options: Put) -> anyhow::Result<()> {
 }
 
 /// Uploads one file or folder and prints the result.
-async fn store(context: &Context, options: &Put, path: &Path, interrupt: &mut Signal) -> anyhow::Result<()> {
+async fn store(context: &Context, options: &PutArgs, path: &Path, interrupt: &mut Signal) -> anyhow::Result<()> {
     if path.is_dir() {
         return Box::pin(folder::run(context, options, path, interrupt)).await;
     }
     let mut material = put_or_interrupt(context, options, path, interrupt).await?;
     if options.wait {
         material = tokio::select! {
-            whole = copies::made(&context.cluster, &material, || Ok(())) => whole?,
+            whole = replication::wait_for_replicas(&context.client, &material, || Ok(())) => whole?,
             _ = interrupt.recv() => {
                 let path = path.display();
                 let text = format!("interrupted: {path} is stored as {}, and replication continues in the background", material.id);
@@ -106,29 +106,29 @@ async fn store(context: &Context, options: &Put, path: &Path, interrupt: &mut Si
     }
     match context.terminal.json {
         true => context.terminal.record(&material),
-        false => context.terminal.line(&format!("{}  {}", material.id, context.page(&material.view))),
+        false => context.terminal.line(&format!("{}  {}", material.id, context.page_url(&material.view))),
     }
 }
 
 /// Uploads a file on behalf of another command.
-pub(super) async fn one(context: &Context, path: &Path) -> anyhow::Result<Material> {
-    one_into(context, path, None, None).await
+pub(super) async fn upload_file(context: &Context, path: &Path) -> anyhow::Result<Material> {
+    upload_file_into(context, path, None, None).await
 }
 
 /// Like [`upload_file`], but into a space or a case.
-pub(super) async fn one_into(
+pub(super) async fn upload_file_into(
     context: &Context,
     path: &Path,
     space: Option<&str>,
     case: Option<&CaseId>,
 ) -> anyhow::Result<Material> {
-    let options = Put { space: space.map(str::to_owned), store: StoreOptions::of_case(case), ..Put::default() };
+    let options = PutArgs { space: space.map(str::to_owned), store: StorageArgs::of_case(case), ..PutArgs::default() };
     put_or_interrupt(context, &options, path, &mut signal(SignalKind::interrupt())?).await
 }
 
 async fn put_or_interrupt(
     context: &Context,
-    options: &Put,
+    options: &PutArgs,
     path: &Path,
     interrupt: &mut Signal,
 ) -> anyhow::Result<Material> {
@@ -137,10 +137,11 @@ async fn put_or_interrupt(
     let progress = Progress::of_bytes(&name, source.size());
     let key = options.key.clone().map(|key| if key.ends_with('/') { format!("{key}{name}") } else { key });
     // An upload is only resumed for the same destination.
-    let place = [&options.space, &key].map(|part| part.as_deref().unwrap_or_default());
-    let place = if place.concat().is_empty() { String::new() } else { format!(" {}", place.join("/")) };
+    let destination = [&options.space, &key].map(|part| part.as_deref().unwrap_or_default());
+    let destination =
+        if destination.concat().is_empty() { String::new() } else { format!(" {}", destination.join("/")) };
     let private = if options.private { " private" } else { "" };
-    let file = FileKey::of(&source, &format!("{}{place}{private}", context.named_servers))?;
+    let file = FileKey::of(&source, &format!("{}{destination}{private}", context.named_servers))?;
     let new = options.store.apply(CreateMaterial {
         name: name.clone(),
         media_type: options.media_type.clone(),
@@ -150,7 +151,7 @@ async fn put_or_interrupt(
         ..CreateMaterial::default()
     });
     let local_node = options.folder.data_dir.as_deref().map(LocalNode::open).transpose()?;
-    let upload = Upload {
+    let upload = FileUpload {
         context,
         new: match &local_node {
             Some(node) => node.prefer(new),
@@ -165,7 +166,7 @@ async fn put_or_interrupt(
     tokio::select! {
         stored = upload.run() => {
             let stored = stored.with_context(|| path.display().to_string())?;
-            if stored.was_there {
+            if stored.already_stored {
                 note(&format!("{name} is already stored as {}: nothing was sent", stored.material.id));
             }
             Ok(stored.material)

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 /// Replication, expiry and placement of uploaded files.
 #[derive(Debug, Clone, Default, Args)]
-pub(crate) struct StoreOptions {
+pub(crate) struct StorageArgs {
     /// Number of replicas; defaults to the cluster's setting
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(POPULATION_MAX)))]
     population: Option<u32>,
@@ -35,11 +35,12 @@ pub(crate) struct StoreOptions {
 }
 
 fn parse_pair(text: &str) -> Result<(String, String), String> {
-    let (key, value) = text.split_once('=').filter(|(key, _)| !key.is_empty()).ok_or("expected KEY=VALUE, such as batch=2412")?;
+    let (key, value) =
+        text.split_once('=').filter(|(key, _)| !key.is_empty()).ok_or("expected KEY=VALUE, such as batch=2412")?;
     Ok((key.to_owned(), value.to_owned()))
 }
 
-impl StoreOptions {
+impl StorageArgs {
     /// Default options with an optional case.
     pub(crate) fn of_case(case: Option<&CaseId>) -> Self {
         Self { case: case.cloned(), ..Self::default() }

@@ -1,17 +1,17 @@
 //! Uploads many files concurrently, skips those already stored, and reports overall progress and a summary.
 
 use super::{
-    FolderOptions, StoreOptions,
+    FolderOptions, StorageArgs,
     keys::{name_of, printable},
-    listing::{Listing, parse_hash},
+    listing::{SpaceListing, parse_hash},
     local_node::{Linkable, LocalNode},
-    sent::SentFiles,
-    upload::{Upload, hash},
+    upload::{FileUpload, hash},
+    upload_cache::SentFiles,
 };
 use crate::{
     commands::Context,
-    failure::{Interrupted, Tally},
-    progress::{Share, Total},
+    failure::{Interrupted, OutcomeCounter},
+    progress::{FileProgress, TotalProgress},
     terminal::{note, size},
 };
 use anyhow::Context as _;
@@ -31,13 +31,13 @@ use std::{
 use tokio::signal::unix::Signal;
 
 /// Minimum size for resumable uploads. Restarting a smaller upload is faster.
-const RESUMED_FROM: u64 = 8 << 20;
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const RESUMABLE_SIZE_MIN: u64 = 8 << 20;
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Time limit for the coordinators to learn that a node has received a file.
-const KNOWN_WITHIN: Duration = Duration::from_secs(30);
+const HASH_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A file to be stored.
-pub(in crate::commands) struct Item {
+pub(in crate::commands) struct TransferItem {
     /// Path or URL of the file, for messages.
     pub(in crate::commands) label: String,
     /// Target space. Defaults to the space of the user's token.
@@ -46,13 +46,13 @@ pub(in crate::commands) struct Item {
     pub(in crate::commands) key: Option<String>,
     /// Size in bytes, if known before the file is opened.
     pub(in crate::commands) size: u64,
-    pub(in crate::commands) content: Content,
-    pub(in crate::commands) about: Option<Box<About>>,
+    pub(in crate::commands) content: ItemContent,
+    pub(in crate::commands) attributes: Option<Box<FileAttributes>>,
 }
 
 /// Optional name, media type and metadata of a file.
 #[derive(Debug, Default)]
-pub(in crate::commands) struct About {
+pub(in crate::commands) struct FileAttributes {
     /// Defaults to the last segment of the key.
     pub(in crate::commands) name: Option<String>,
     pub(in crate::commands) media_type: Option<String>,
@@ -60,38 +60,38 @@ pub(in crate::commands) struct About {
 }
 
 /// Where a file's bytes are.
-pub(in crate::commands) enum Content {
+pub(in crate::commands) enum ItemContent {
     File(PathBuf),
-    Remote(Box<dyn Remote>),
+    Remote(Box<dyn RemoteContent>),
 }
 
 /// A file on another server.
-pub(in crate::commands) trait Remote: Send + Sync {
+pub(in crate::commands) trait RemoteContent: Send + Sync {
     fn address(&self) -> &str;
     /// A value that changes with the content, such as an ETag. `None` if it is only known after opening.
     fn version(&self) -> Option<&str>;
-    fn open(&self) -> BoxFuture<'_, anyhow::Result<Opened>>;
+    fn open(&self) -> BoxFuture<'_, anyhow::Result<OpenedRemote>>;
 }
 
 /// An open remote file.
-pub(in crate::commands) struct Opened {
+pub(in crate::commands) struct OpenedRemote {
     pub(in crate::commands) source: Arc<dyn Source>,
     pub(in crate::commands) version: String,
     pub(in crate::commands) media_type: Option<String>,
 }
 
 /// A result of scanning a source.
-pub(in crate::commands) enum Found {
-    File(Item),
+pub(in crate::commands) enum SourceEntry {
+    File(TransferItem),
     /// Label and error of a file that cannot be stored.
     Failed(String, anyhow::Error),
     /// A skipped file. Skipped files are counted by reason.
-    LeftOut(&'static str),
+    Skipped(&'static str),
 }
 
 /// Summary of a transfer.
 #[derive(Debug, Default, Serialize)]
-pub(in crate::commands) struct Report {
+pub(in crate::commands) struct TransferReport {
     /// Number of uploaded files.
     pub(in crate::commands) stored: u64,
     /// Total size of the uploaded files.
@@ -104,12 +104,12 @@ pub(in crate::commands) struct Report {
     /// Total size of the uploaded and the already stored files.
     pub(in crate::commands) all_bytes: u64,
     #[serde(skip)]
-    tally: Tally,
+    tally: OutcomeCounter,
     #[serde(skip)]
     total: usize,
 }
 
-impl Report {
+impl TransferReport {
     /// Prints the summary. Returns an error if any file failed.
     pub(in crate::commands) fn finish(self, context: &Context) -> anyhow::Result<()> {
         if context.terminal.json {
@@ -132,22 +132,22 @@ impl Report {
     }
 }
 
-enum Outcome {
+enum TransferOutcome {
     Stored(u64),
-    WasThere(u64),
-    LeftOut(&'static str),
+    AlreadyStored(u64),
+    Skipped(&'static str),
 }
 
 /// An upload of many files from one source.
 pub(in crate::commands) struct Transfer<'a> {
     context: &'a Context,
-    store: &'a StoreOptions,
+    store: &'a StorageArgs,
     sent: SentFiles,
     /// Existing files of each space. `None` if the user cannot list the space.
-    listings: HashMap<Arc<str>, Option<Listing>>,
+    listings: HashMap<Arc<str>, Option<SpaceListing>>,
     /// Hashes of the keys used so far, to detect duplicates.
     keys: Mutex<HashSet<u64>>,
-    total: Arc<Total>,
+    total: Arc<TotalProgress>,
     jobs: usize,
     local_node: Option<LocalNode>,
     private: bool,
@@ -156,14 +156,14 @@ pub(in crate::commands) struct Transfer<'a> {
 
 impl<'a> Transfer<'a> {
     /// `source` identifies the source across invocations: a folder path or a URL.
-    pub(in crate::commands) fn new(context: &'a Context, store: &'a StoreOptions, source: &str, name: &str) -> Self {
+    pub(in crate::commands) fn new(context: &'a Context, store: &'a StorageArgs, source: &str, name: &str) -> Self {
         Self {
             context,
             store,
             sent: SentFiles::of_user(&format!("{} {source}", context.named_servers)),
             listings: HashMap::new(),
             keys: Mutex::default(),
-            total: Arc::new(Total::new(name)),
+            total: Arc::new(TotalProgress::new(name)),
             jobs: 4,
             local_node: None,
             private: false,
@@ -189,14 +189,14 @@ impl<'a> Transfer<'a> {
 
     /// Loads the space's files with this key prefix, so that they are not uploaded again.
     pub(in crate::commands) async fn compare_keys(&mut self, space: &Arc<str>, prefix: &str) -> anyhow::Result<()> {
-        let listing = Listing::of_keys(self.context, space, prefix).await?;
+        let listing = SpaceListing::of_keys(self.context, space, prefix).await?;
         self.listings.insert(Arc::clone(space), listing);
         Ok(())
     }
 
     /// Loads the space's files that have no key, so that they are not uploaded again.
     pub(in crate::commands) async fn compare_names(&mut self, space: &Arc<str>) -> anyhow::Result<()> {
-        let listing = Listing::of_names(self.context, space).await?;
+        let listing = SpaceListing::of_names(self.context, space).await?;
         self.listings.insert(Arc::clone(space), listing);
         Ok(())
     }
@@ -209,10 +209,10 @@ impl<'a> Transfer<'a> {
     /// Uploads all files, unless the user interrupts.
     pub(in crate::commands) async fn run_until(
         &self,
-        files: impl Stream<Item = anyhow::Result<Found>>,
+        files: impl Stream<Item = anyhow::Result<SourceEntry>>,
         interrupt: &mut Signal,
         name: &str,
-    ) -> anyhow::Result<Report> {
+    ) -> anyhow::Result<TransferReport> {
         tokio::select! {
             report = self.run(files) => report,
             _ = interrupt.recv() => {
@@ -225,25 +225,25 @@ impl<'a> Transfer<'a> {
     /// Uploads all files. Fails if `files` yields an error or standard output is closed.
     pub(in crate::commands) async fn run(
         &self,
-        files: impl Stream<Item = anyhow::Result<Found>>,
-    ) -> anyhow::Result<Report> {
-        let mut report = Report::default();
-        let stored = files.map(|found| -> BoxFuture<'_, _> { Box::pin(self.take(found)) });
+        files: impl Stream<Item = anyhow::Result<SourceEntry>>,
+    ) -> anyhow::Result<TransferReport> {
+        let mut report = TransferReport::default();
+        let stored = files.map(|found| -> BoxFuture<'_, _> { Box::pin(self.process(found)) });
         let mut stored = pin!(stored.buffer_unordered(self.jobs));
-        while let Some(taken) = stored.next().await {
-            let (label, outcome) = taken?;
+        while let Some(processed) = stored.next().await {
+            let (label, outcome) = processed?;
             let counted = match outcome {
-                Ok(Outcome::LeftOut(reason)) => {
+                Ok(TransferOutcome::Skipped(reason)) => {
                     *report.left_out.entry(reason).or_default() += 1;
                     continue;
                 }
-                Ok(Outcome::Stored(bytes)) => {
+                Ok(TransferOutcome::Stored(bytes)) => {
                     report.stored += 1;
                     report.bytes += bytes;
                     report.all_bytes += bytes;
                     Ok(())
                 }
-                Ok(Outcome::WasThere(bytes)) => {
+                Ok(TransferOutcome::AlreadyStored(bytes)) => {
                     report.already_there += 1;
                     report.all_bytes += bytes;
                     Ok(())
@@ -254,7 +254,7 @@ impl<'a> Transfer<'a> {
                 }
             };
             self.total.suspend(|| report.tally.count(&label, counted))?;
-            if report.tally.is_cut_off() {
+            if report.tally.is_cluster_unreachable() {
                 break;
             }
         }
@@ -262,95 +262,100 @@ impl<'a> Transfer<'a> {
         Ok(report)
     }
 
-    async fn take(&self, found: anyhow::Result<Found>) -> anyhow::Result<(String, anyhow::Result<Outcome>)> {
+    async fn process(
+        &self,
+        found: anyhow::Result<SourceEntry>,
+    ) -> anyhow::Result<(String, anyhow::Result<TransferOutcome>)> {
         Ok(match found? {
-            Found::File(item) => {
+            SourceEntry::File(item) => {
                 let label = printable(&item.label);
                 let stored = self.store(item).await;
                 let stored = stored.with_context(|| label.clone());
                 (label, stored)
             }
-            Found::Failed(label, error) => {
+            SourceEntry::Failed(label, error) => {
                 let label = printable(&label);
                 let error = error.context(label.clone());
                 (label, Err(error))
             }
-            Found::LeftOut(reason) => (String::new(), Ok(Outcome::LeftOut(reason))),
+            SourceEntry::Skipped(reason) => (String::new(), Ok(TransferOutcome::Skipped(reason))),
         })
     }
 
-    async fn store(&self, item: Item) -> anyhow::Result<Outcome> {
-        let share = self.total.begin(item.size);
-        let about = item.about.unwrap_or_default();
+    async fn store(&self, item: TransferItem) -> anyhow::Result<TransferOutcome> {
+        let progress = self.total.start_file(item.size);
+        let attributes = item.attributes.unwrap_or_default();
         let key = item.key.as_deref();
-        let name = about.name.unwrap_or_else(|| name_of(key.unwrap_or(&item.label)));
+        let name = attributes.name.unwrap_or_else(|| name_of(key.unwrap_or(&item.label)));
         self.check_key(item.space.as_deref(), key)?;
-        let target = Target { transfer: self, space: item.space.as_ref(), key, name: &name };
-        if let Content::Remote(remote) = &item.content
+        let target = TransferTarget { transfer: self, space: item.space.as_ref(), key, name: &name };
+        if let ItemContent::Remote(remote) = &item.content
             && let Some(version) = remote.version()
             && target.is_stored(&target.remote_file(&**remote, item.size, version), item.size)
         {
-            share.skip();
-            return Ok(Outcome::WasThere(item.size));
+            progress.skip();
+            return Ok(TransferOutcome::AlreadyStored(item.size));
         }
         let (source, file, media_type) = match &item.content {
-            Content::File(path) => {
+            ItemContent::File(path) => {
                 let source = Arc::new(FileSource::open(path)?);
-                let file = FileKey::of(&source, &target.place())?;
+                let file = FileKey::of(&source, &target.destination())?;
                 (source as Arc<dyn Source>, file, None)
             }
-            Content::Remote(remote) => {
+            ItemContent::Remote(remote) => {
                 let opened = remote.open().await?;
                 let file = target.remote_file(&**remote, opened.source.size(), &opened.version);
                 (opened.source, file, opened.media_type)
             }
         };
         let size = source.size();
-        share.resize(size);
+        progress.resize(size);
         if target.is_stored(&file, size) {
-            share.skip();
-            return Ok(Outcome::WasThere(size));
+            progress.skip();
+            return Ok(TransferOutcome::AlreadyStored(size));
         }
-        if matches!(item.content, Content::File(_))
-            && let Some(hash) = target.find_equal(&source, &share).await?
+        if matches!(item.content, ItemContent::File(_))
+            && let Some(hash) = target.find_equal(&source, &progress).await?
         {
             self.sent.add(&file, Some(hash));
-            share.skip();
-            return Ok(Outcome::WasThere(size));
+            progress.skip();
+            return Ok(TransferOutcome::AlreadyStored(size));
         }
         let source = Arc::new(HashedSource { inner: source, hashed: Mutex::new((blake3::Hasher::new(), 0)) });
         let new = CreateMaterial {
             name: name.clone(),
-            media_type: about.media_type.or(media_type),
+            media_type: attributes.media_type.or(media_type),
             space: item.space.as_deref().map(str::to_owned),
             key: item.key.clone(),
             private: self.private.then_some(true),
-            metadata: about.metadata,
+            metadata: attributes.metadata,
             ..CreateMaterial::default()
         };
         let new = self.store.apply(new);
         let linkable = match (&item.content, &self.local_node) {
-            (Content::File(path), Some(node)) => Some(Linkable { node, path }),
+            (ItemContent::File(path), Some(node)) => Some(Linkable { node, path }),
             _ => None,
         };
-        let journal = Journal::of_user().filter(|_| size >= RESUMED_FROM);
-        let upload = Upload {
+        let journal = Journal::of_user().filter(|_| size >= RESUMABLE_SIZE_MIN);
+        let upload = FileUpload {
             context: self.context,
             new: match &linkable {
                 Some(linkable) => linkable.node.prefer(new),
                 None => new,
             },
             // Without a space there is no listing to compare with, so let the cluster deduplicate by hash.
-            once: item.space.is_none() && matches!(item.content, Content::File(_)),
+            once: item.space.is_none() && matches!(item.content, ItemContent::File(_)),
             source: Arc::clone(&source) as _,
             unfinished: journal.map(|journal| (journal, file.clone())),
             linkable,
-            progress: &|sent| share.set(sent),
+            progress: &|sent| progress.set(sent),
         };
         let stored = upload.run().await?;
         // Hard-linking changes the metadata that the file's key is derived from.
         let file = match &item.content {
-            Content::File(path) if self.local_node.is_some() => FileKey::of(&FileSource::open(path)?, &target.place())?,
+            ItemContent::File(path) if self.local_node.is_some() => {
+                FileKey::of(&FileSource::open(path)?, &target.destination())?
+            }
             _ => file,
         };
         let hash = match source.hash() {
@@ -364,10 +369,10 @@ impl<'a> Transfer<'a> {
             listing.add_named(&name, (size, hash));
         }
         if self.wait {
-            self.wait_for_copies(&stored.material).await?;
+            self.wait_for_replicas(&stored.material).await?;
         }
-        share.finish();
-        Ok(if stored.was_there { Outcome::WasThere(size) } else { Outcome::Stored(size) })
+        progress.finish();
+        Ok(if stored.already_stored { TransferOutcome::AlreadyStored(size) } else { TransferOutcome::Stored(size) })
     }
 
     /// Rejects a duplicate key, for example from names that differ only in Unicode normalisation.
@@ -382,39 +387,39 @@ impl<'a> Transfer<'a> {
 
     /// Fetches the hash from the cluster, for files that this process did not read completely.
     async fn hash_of(&self, material: &Material) -> Option<blake3::Hash> {
-        let begin = Instant::now();
-        while begin.elapsed() < KNOWN_WITHIN {
-            let material = self.context.cluster.material(&material.id).await.ok()?;
+        let start = Instant::now();
+        while start.elapsed() < HASH_TIMEOUT {
+            let material = self.context.client.material(&material.id).await.ok()?;
             if let Some(hash) = material.blake3.as_deref().and_then(parse_hash) {
                 return Some(hash);
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         None
     }
 
-    async fn wait_for_copies(&self, material: &Material) -> Result<(), ClientError> {
+    async fn wait_for_replicas(&self, material: &Material) -> Result<(), ClientError> {
         loop {
-            let now = self.context.cluster.material(&material.id).await?;
+            let now = self.context.client.material(&material.id).await?;
             if now.population_live >= now.population {
                 return Ok(());
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 }
 
 /// Destination of a file.
-struct Target<'a> {
+struct TransferTarget<'a> {
     transfer: &'a Transfer<'a>,
     space: Option<&'a Arc<str>>,
     key: Option<&'a str>,
     name: &'a str,
 }
 
-impl Target<'_> {
+impl TransferTarget<'_> {
     /// Identifies the destination. An upload is only resumed for the same one.
-    fn place(&self) -> String {
+    fn destination(&self) -> String {
         let space = self.space.map(|space| &**space).unwrap_or_default();
         let case = self.transfer.store.case.as_ref().map(|case| format!(" {case}")).unwrap_or_default();
         let private = if self.transfer.private { " private" } else { "" };
@@ -422,11 +427,11 @@ impl Target<'_> {
         format!("{} {space}/{name}{case}{private}", self.transfer.context.named_servers)
     }
 
-    fn remote_file(&self, remote: &dyn Remote, size: u64, version: &str) -> FileKey {
-        FileKey::of_address(remote.address(), size, version, &self.place())
+    fn remote_file(&self, remote: &dyn RemoteContent, size: u64, version: &str) -> FileKey {
+        FileKey::of_address(remote.address(), size, version, &self.destination())
     }
 
-    fn listing(&self) -> Option<&Listing> {
+    fn listing(&self) -> Option<&SpaceListing> {
         self.transfer.listings.get(self.space?)?.as_ref()
     }
 
@@ -445,13 +450,17 @@ impl Target<'_> {
     }
 
     /// Returns the hash of a local file if the destination already has the same content.
-    async fn find_equal(&self, source: &Arc<dyn Source>, share: &Share) -> anyhow::Result<Option<blake3::Hash>> {
+    async fn find_equal(
+        &self,
+        source: &Arc<dyn Source>,
+        progress: &FileProgress,
+    ) -> anyhow::Result<Option<blake3::Hash>> {
         let candidates = self.listing().map(|listing| listing.candidates(self.key, self.name, source.size()));
         let Some(candidates) = candidates.filter(|candidates| !candidates.is_empty()) else { return Ok(None) };
-        let (read, share) = (Arc::clone(source), share.clone());
+        let (read, progress) = (Arc::clone(source), progress.clone());
         let hashing = tokio::task::spawn_blocking(move || {
-            let hash = hash(&*read, &|done| share.set(done));
-            share.set(0);
+            let hash = hash(&*read, &|done| progress.set(done));
+            progress.set(0);
             hash
         });
         let hash = hashing.await?.with_context(|| format!("cannot read {}", source.name()))?;

@@ -9,7 +9,7 @@ use microtome_proto::{
 };
 use std::sync::Arc;
 
-pub(super) struct Upload<'a> {
+pub(super) struct FileUpload<'a> {
     pub(super) context: &'a Context,
     /// The material to create. Size and hash are filled in.
     pub(super) new: CreateMaterial,
@@ -24,17 +24,17 @@ pub(super) struct Upload<'a> {
     pub(super) progress: &'a (dyn Fn(u64) + Send + Sync),
 }
 
-pub(super) struct Stored {
+pub(super) struct UploadedFile {
     pub(super) material: Material,
     /// True if the file was already stored and nothing was sent.
-    pub(super) was_there: bool,
+    pub(super) already_stored: bool,
 }
 
-impl Upload<'_> {
-    pub(super) async fn run(&self) -> Result<Stored, ClientError> {
-        let sent = |material| Stored { material, was_there: false };
-        self.end_outdated().await;
-        if let Some(material) = self.begun_before().await? {
+impl FileUpload<'_> {
+    pub(super) async fn run(&self) -> Result<UploadedFile, ClientError> {
+        let sent = |material| UploadedFile { material, already_stored: false };
+        self.delete_outdated().await;
+        if let Some(material) = self.find_interrupted().await? {
             match self.send(&material).await {
                 Err(ClientError::UploadGone { .. }) => {
                     note(&format!("restarting the upload of {} from the beginning", self.new.name));
@@ -47,9 +47,9 @@ impl Upload<'_> {
             blake3: if self.once { Some(self.hash().await?) } else { None },
             ..self.new.clone()
         };
-        let material = self.context.cluster.create_material(&new).await?;
+        let material = self.context.client.create_material(&new).await?;
         if material.upload_url.is_none() && material.size > 0 {
-            return Ok(Stored { material, was_there: true });
+            return Ok(UploadedFile { material, already_stored: true });
         }
         let remembered = self.unfinished.as_ref().map(|(journal, file)| journal.remember(file, &material.id));
         if let Some(Err(error)) = remembered {
@@ -71,7 +71,7 @@ impl Upload<'_> {
             linkable.link(&material.id, self.progress).await;
         }
         let source = Arc::clone(&self.source);
-        let sent = self.context.cluster.upload(material, source, &|now| (self.progress)(now.sent)).await;
+        let sent = self.context.client.upload(material, source, &|now| (self.progress)(now.sent)).await;
         let is_unusable = matches!(&sent, Err(ClientError::SourceChanged { .. } | ClientError::SourceDamaged { .. }));
         let is_over = match &sent {
             Ok(()) | Err(ClientError::UploadGone { .. }) => true,
@@ -83,14 +83,14 @@ impl Upload<'_> {
         }
         if is_unusable {
             // The upload is incomplete. If the token cannot delete it, the node expires it after a few days.
-            let _ = self.context.cluster.delete_material(&material.id).await;
+            let _ = self.context.client.delete_material(&material.id).await;
         }
         sent?;
         self.check_stored(material).await?;
-        match self.context.cluster.material(&material.id).await {
+        match self.context.client.material(&material.id).await {
             // Upload-only users cannot read their files back.
             Err(error) if error.code() == Some(Code::Forbidden) => Ok(material.clone()),
-            shown => shown,
+            result => result,
         }
     }
 
@@ -101,8 +101,8 @@ impl Upload<'_> {
         }
         let changed = ClientError::SourceChanged { name: self.source.name(), expected: self.source.size() };
         // Keep a material that has a key: it has irreversibly replaced the previous file.
-        let ends = self.new.key.is_none() && self.source.has_grown();
-        if !ends || self.context.cluster.delete_material(&material.id).await.is_err() {
+        let should_delete = self.new.key.is_none() && self.source.has_grown();
+        if !should_delete || self.context.client.delete_material(&material.id).await.is_err() {
             note(&format!("{} contains the file as it was before the change", material.id));
         }
         Err(changed)
@@ -110,21 +110,21 @@ impl Upload<'_> {
 
     /// Deletes interrupted uploads of earlier versions of the file, which can never be resumed. A fully received upload
     /// is kept, even if its check is pending, unless it has a key and could overwrite the new version.
-    async fn end_outdated(&self) {
+    async fn delete_outdated(&self) {
         let outdated = self.unfinished.as_ref().and_then(|(journal, file)| journal.find_outdated(file).ok());
         for id in outdated.unwrap_or_default() {
-            let found = self.context.cluster.material(&id).await;
-            let ends = |material: &Material| self.new.key.is_some() || is_partial(material);
-            if found.is_ok_and(|material| material.state == MaterialState::Receiving && ends(&material)) {
+            let found = self.context.client.material(&id).await;
+            let should_delete = |material: &Material| self.new.key.is_some() || is_partial(material);
+            if found.is_ok_and(|material| material.state == MaterialState::Receiving && should_delete(&material)) {
                 let name = &self.new.name;
                 note(&format!("{name} has changed since its upload was interrupted: restarting from the beginning"));
-                let _ = self.context.cluster.delete_material(&id).await;
+                let _ = self.context.client.delete_material(&id).await;
             }
         }
     }
 
     /// Returns the material of an interrupted upload of the same file.
-    async fn begun_before(&self) -> Result<Option<Material>, ClientError> {
+    async fn find_interrupted(&self) -> Result<Option<Material>, ClientError> {
         let id = match self.unfinished.as_ref().map(|(journal, file)| journal.find(file)) {
             Some(Ok(Some(id))) => id,
             Some(Err(error)) => {
@@ -133,7 +133,7 @@ impl Upload<'_> {
             }
             Some(Ok(None)) | None => return Ok(None),
         };
-        match self.context.cluster.material(&id).await {
+        match self.context.client.material(&id).await {
             Ok(material) if material.state != MaterialState::Deleting && material.size == self.source.size() => {
                 Ok(Some(material))
             }
@@ -152,12 +152,12 @@ fn is_partial(material: &Material) -> bool {
 
 /// Computes a file's BLAKE3 hash. `progress` receives the number of bytes read.
 pub(super) fn hash(source: &dyn Source, progress: &(dyn Fn(u64) + Sync)) -> std::io::Result<blake3::Hash> {
-    let (mut hasher, mut piece, mut offset) = (blake3::Hasher::new(), vec![0; 1 << 20], 0);
+    let (mut hasher, mut buffer, mut offset) = (blake3::Hasher::new(), vec![0; 1 << 20], 0);
     loop {
-        match source.read_at(&mut piece, offset)? {
+        match source.read_at(&mut buffer, offset)? {
             0 => return Ok(hasher.finalize()),
             read => {
-                hasher.update(&piece[..read]);
+                hasher.update(&buffer[..read]);
                 offset += read as u64;
                 progress(offset);
             }

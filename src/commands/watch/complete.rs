@@ -22,9 +22,9 @@ impl Completeness {
         Ok(match tiff::find_end(path)? {
             None => Self::Unknown,
             Some(end) if end <= version.size => Self::Complete,
-            Some(_) => Self::Incomplete(
-                "it is a truncated TIFF file (use 'microtome put' to upload it anyway)".to_owned(),
-            ),
+            Some(_) => {
+                Self::Incomplete("it is a truncated TIFF file (use 'microtome put' to upload it anyway)".to_owned())
+            }
         })
     }
 }
@@ -38,10 +38,10 @@ fn find_writer(path: &Path, version: &FileVersion) -> Option<String> {
         let process = process.path();
         for open in fs::read_dir(process.join("fd")).into_iter().flatten().flatten() {
             // Compare the name first, because `stat` blocks on a hung file system.
-            let is_named_so = fs::read_link(open.path()).is_ok_and(|target| target.file_name() == Some(name));
-            let is_it =
+            let has_same_name = fs::read_link(open.path()).is_ok_and(|target| target.file_name() == Some(name));
+            let is_same_file =
                 || fs::metadata(open.path()).is_ok_and(|open| (open.dev(), open.ino()) == (device, version.inode));
-            if is_named_so && is_it() && writes(&process.join("fdinfo").join(open.file_name())) {
+            if has_same_name && is_same_file() && is_open_for_writing(&process.join("fdinfo").join(open.file_name())) {
                 let program = fs::read_to_string(process.join("comm")).unwrap_or_default();
                 let id = process.file_name().unwrap_or_default().to_string_lossy().into_owned();
                 return Some(format!("{} (process {id})", program.trim()));
@@ -52,9 +52,9 @@ fn find_writer(path: &Path, version: &FileVersion) -> Option<String> {
 }
 
 /// Whether an open file's flags allow writing: `O_WRONLY` is 1 and `O_RDWR` 2.
-fn writes(about: &Path) -> bool {
-    let about = fs::read_to_string(about).unwrap_or_default();
-    let flags = about.lines().find_map(|line| line.strip_prefix("flags:"));
+fn is_open_for_writing(fdinfo: &Path) -> bool {
+    let fdinfo = fs::read_to_string(fdinfo).unwrap_or_default();
+    let flags = fdinfo.lines().find_map(|line| line.strip_prefix("flags:"));
     flags.and_then(|flags| u32::from_str_radix(flags.trim(), 8).ok()).is_some_and(|flags| flags & 3 != 0)
 }
 
@@ -72,8 +72,8 @@ mod tests {
         let reader = File::open(&path).unwrap();
         assert_eq!(Completeness::of(&path, &version).unwrap(), Completeness::Unknown);
         let writer = File::options().append(true).open(&path).unwrap();
-        let Completeness::Incomplete(why) = Completeness::of(&path, &version).unwrap() else { panic!("it is open") };
-        assert!(why.contains(&format!("process {}", std::process::id())), "{why}");
+        let Completeness::Incomplete(reason) = Completeness::of(&path, &version).unwrap() else { panic!("it is open") };
+        assert!(reason.contains(&format!("process {}", std::process::id())), "{reason}");
         drop((reader, writer));
         assert_eq!(Completeness::of(&path, &version).unwrap(), Completeness::Unknown);
     }

@@ -11,9 +11,9 @@ use std::{
 };
 
 /// Number of samples in a fingerprint.
-const PIECES: u64 = 16;
+const SAMPLES: u64 = 16;
 /// Length of a sample, in bytes.
-const PIECE_LEN: u64 = 4096;
+const SAMPLE_LEN: u64 = 4096;
 /// Leading bytes excluded from the fingerprint. Writers update a TIFF header's directory offset last.
 const HEADER_LEN: u64 = 16;
 
@@ -38,16 +38,16 @@ impl FileVersion {
 pub(super) fn find_files(folder: &Path, ignored: &IgnoreList) -> Vec<(PathBuf, FileVersion)> {
     let mut found = Vec::new();
     let mut folders = vec![PathBuf::new()];
-    while let Some(below) = folders.pop() {
-        let entries = match fs::read_dir(folder.join(&below)) {
+    while let Some(relative) = folders.pop() {
+        let entries = match fs::read_dir(folder.join(&relative)) {
             Ok(entries) => entries,
             Err(error) => {
-                note(&format!("{}: {error}", folder.join(&below).display()));
+                note(&format!("{}: {error}", folder.join(&relative).display()));
                 continue;
             }
         };
         for entry in entries.flatten() {
-            let path = below.join(entry.file_name());
+            let path = relative.join(entry.file_name());
             if ignored.contains(&path) {
                 continue;
             }
@@ -71,13 +71,13 @@ pub(super) fn fingerprint(path: &Path, size: u64) -> io::Result<Option<String>> 
     let Some(len) = size.checked_sub(HEADER_LEN).filter(|len| *len > 0) else { return Ok(None) };
     let file = File::open(path)?;
     let (mut hasher, mut first, mut differs) = (blake3::Hasher::new(), None, false);
-    let mut piece = vec![0; PIECE_LEN.min(len) as usize];
-    let last = len - piece.len() as u64;
-    for i in 0..PIECES {
-        file.read_exact_at(&mut piece, HEADER_LEN + last * i / (PIECES - 1))?;
-        let first = *first.get_or_insert(piece[0]);
-        differs |= piece.iter().any(|byte| *byte != first);
-        hasher.update(&piece);
+    let mut sample = vec![0; SAMPLE_LEN.min(len) as usize];
+    let last = len - sample.len() as u64;
+    for i in 0..SAMPLES {
+        file.read_exact_at(&mut sample, HEADER_LEN + last * i / (SAMPLES - 1))?;
+        let first = *first.get_or_insert(sample[0]);
+        differs |= sample.iter().any(|byte| *byte != first);
+        hasher.update(&sample);
     }
     Ok(differs.then(|| hasher.finalize().to_hex().to_string()))
 }

@@ -1,14 +1,14 @@
 //! `watch --as-folders`: treats each subfolder as a unit, such as a sequencer run. A complete subfolder is uploaded
 //! with its paths as keys, followed by one pipeline run and one notification.
 
-use super::{AGAIN_AFTER, IgnoreList, LOOK_EVERY, Watch, not_taken_up};
+use super::{IgnoreList, RETRY_DELAY, SCAN_INTERVAL, WatchArgs, not_ready_message};
 use crate::{
     commands::{
         Context,
         import::encode_path,
-        put::{Folder, FolderOptions, StoreOptions, store_folder},
+        put::{FolderOptions, FolderUpload, StorageArgs, store_folder},
     },
-    failure::{ExitStatus, NotAllDone, Tally, WrongUsage},
+    failure::{ExitStatus, ItemsFailed, OutcomeCounter, WrongUsage},
     terminal::{note, size},
 };
 use anyhow::Context as _;
@@ -28,14 +28,14 @@ use tokio::signal::unix::{SignalKind, signal};
 /// Written by Illumina's sequencers when a run has ended.
 const MARKER: &str = "RTAComplete.txt";
 /// Written by Illumina's sequencers when a run starts.
-const BEGUN: &str = "RunInfo.xml";
+const START_MARKER: &str = "RunInfo.xml";
 /// Settling time once the marker exists. Copy tools may deliver the marker before other files.
 const QUIET_WITH_MARKER: Duration = Duration::from_secs(10);
 /// Log of processed folders, with one JSON line each.
 const FILE_NAME: &str = ".microtome-taken-folders";
 
 #[derive(Debug, Serialize, Deserialize)]
-struct Taken {
+struct ProcessedFolder {
     folder: String,
     inode: u64,
     files: u64,
@@ -50,55 +50,55 @@ struct Taken {
 
 /// Summary of a folder that changes whenever a file is added, removed or modified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct State {
+struct FolderState {
     files: u64,
     digest: u64,
 }
 
 /// Relative path and inode of a subfolder.
-type Unit = (PathBuf, u64);
+type Subfolder = (PathBuf, u64);
 
 /// Processes subfolders until interrupted or, with `--once`, until the existing ones are done.
-pub(super) async fn run(context: &Context, options: &Watch) -> anyhow::Result<()> {
+pub(super) async fn run(context: &Context, options: &WatchArgs) -> anyhow::Result<()> {
     let (root, space) = (&options.folder, options.space.as_deref());
     let space = space.ok_or_else(|| WrongUsage("--as-folders needs --space".to_owned()))?;
-    let mut taken = TakenFolders::open(root)?;
-    let ends = if options.once { "" } else { ". Press Ctrl-C to stop" };
-    note(&format!("watching the folders in {}{ends}", root.display()));
-    let mut changing = HashMap::<Unit, (State, Instant)>::new();
-    let mut failed = HashMap::<Unit, Instant>::new();
+    let mut processed = ProcessedFolders::open(root)?;
+    let hint = if options.once { "" } else { ". Press Ctrl-C to stop" };
+    note(&format!("watching the folders in {}{hint}", root.display()));
+    let mut changing = HashMap::<Subfolder, (FolderState, Instant)>::new();
+    let mut failed = HashMap::<Subfolder, Instant>::new();
     let mut unmarked = BTreeMap::<PathBuf, String>::new();
-    let mut tally = Tally::default();
+    let mut tally = OutcomeCounter::default();
     loop {
-        let begin = Instant::now();
+        let start = Instant::now();
         if !options.once {
-            tally = Tally::default();
+            tally = OutcomeCounter::default();
         }
         let ignored = IgnoreList::new(&options.ignore);
-        let looked = root.clone();
-        let found = tokio::task::spawn_blocking(move || find_units(&looked, &ignored)).await?;
+        let task_path = root.clone();
+        let found = tokio::task::spawn_blocking(move || find_subfolders(&task_path, &ignored)).await?;
         let mut found = found.with_context(|| root.display().to_string())?;
-        found.retain(|unit| !taken.contains(unit));
-        failed.retain(|_, at| options.once || at.elapsed() < AGAIN_AFTER);
+        found.retain(|unit| !processed.contains(unit));
+        failed.retain(|_, at| options.once || at.elapsed() < RETRY_DELAY);
         changing.retain(|unit, _| found.contains(unit));
         unmarked.retain(|path, _| found.iter().any(|(found, _)| found == path));
         let total = tally.counted() + found.iter().filter(|unit| !failed.contains_key(*unit)).count();
         let mut is_waiting = false;
         for unit in found.into_iter().filter(|unit| !failed.contains_key(unit)).collect::<Vec<_>>() {
             let path = root.join(&unit.0);
-            let looked = path.clone();
-            let state = tokio::task::spawn_blocking(move || state_of(&looked)).await?;
+            let task_path = path.clone();
+            let state = tokio::task::spawn_blocking(move || state_of(&task_path)).await?;
             let (last, since) = changing.entry(unit.clone()).or_insert((state, Instant::now()));
             if *last != state {
                 (*last, *since) = (state, Instant::now());
             }
             let quiet = match quiet_time(&path, options) {
                 Ok(quiet) => quiet,
-                Err(why) => {
-                    if !options.once && unmarked.get(&unit.0) != Some(&why) {
-                        note(&not_taken_up(&path, &why));
+                Err(reason) => {
+                    if !options.once && unmarked.get(&unit.0) != Some(&reason) {
+                        note(&not_ready_message(&path, &reason));
                     }
-                    unmarked.insert(unit.0, why);
+                    unmarked.insert(unit.0, reason);
                     continue;
                 }
             };
@@ -107,10 +107,10 @@ pub(super) async fn run(context: &Context, options: &Watch) -> anyhow::Result<()
                 is_waiting = true;
                 continue;
             }
-            match take(context, options, space, &path, &unit, state).await {
+            match process(context, options, space, &path, &unit, state).await {
                 Ok(Some(record)) => {
-                    taken.write(&record)?;
-                    tally.count("", tell(context, &record))?;
+                    processed.write(&record)?;
+                    tally.count("", print_record(context, &record))?;
                 }
                 Ok(None) => {
                     note(&format!(
@@ -126,28 +126,28 @@ pub(super) async fn run(context: &Context, options: &Watch) -> anyhow::Result<()
                         note(&format!("retrying {} in a minute", path.display()));
                     }
                     failed.insert(unit, Instant::now());
-                    if tally.is_cut_off() {
+                    if tally.is_cluster_unreachable() {
                         break;
                     }
                 }
             }
         }
-        if options.once && (!is_waiting || tally.is_cut_off()) {
-            for (path, why) in unmarked {
-                let text = not_taken_up(&root.join(&path), &why);
-                let outcome = Err(NotAllDone { text, status: ExitStatus::PartlyDone }.into());
+        if options.once && (!is_waiting || tally.is_cluster_unreachable()) {
+            for (path, reason) in unmarked {
+                let text = not_ready_message(&root.join(&path), &reason);
+                let outcome = Err(ItemsFailed { text, status: ExitStatus::PartlyDone }.into());
                 tally.count(&path.display().to_string(), outcome)?;
             }
             let total = total.max(tally.counted());
             return tally.finish(total, "processed");
         }
         // Pause at least as long as the scan took, since large folders on network disks are slow to scan.
-        tokio::time::sleep(LOOK_EVERY.min(options.settled).max(begin.elapsed())).await;
+        tokio::time::sleep(SCAN_INTERVAL.min(options.settled).max(start.elapsed())).await;
     }
 }
 
 /// Returns how long a folder must be unchanged to count as complete, or a reason if its marker is missing.
-fn quiet_time(folder: &Path, options: &Watch) -> Result<Duration, String> {
+fn quiet_time(folder: &Path, options: &WatchArgs) -> Result<Duration, String> {
     let marker = options.marker.as_deref();
     if marker == Some("") {
         return Ok(options.settled);
@@ -156,72 +156,81 @@ fn quiet_time(folder: &Path, options: &Watch) -> Result<Duration, String> {
     if folder.join(name).exists() {
         return Ok(options.settled.min(QUIET_WITH_MARKER));
     }
-    if marker.is_some() || folder.join(BEGUN).exists() {
+    if marker.is_some() || folder.join(START_MARKER).exists() {
         return Err(format!("there is no {name} in it"));
     }
     Ok(options.settled)
 }
 
 /// Uploads a folder, then starts its run or sends its notification. Returns `None` if the folder changed meanwhile.
-async fn take(
+async fn process(
     context: &Context,
-    options: &Watch,
+    options: &WatchArgs,
     space: &str,
     path: &Path,
-    (below, inode): &Unit,
-    state: State,
-) -> anyhow::Result<Option<Taken>> {
-    let (store, how) =
-        (StoreOptions::default(), FolderOptions { ignore: options.ignore.clone(), ..FolderOptions::default() });
+    (relative, inode): &Subfolder,
+    state: FolderState,
+) -> anyhow::Result<Option<ProcessedFolder>> {
+    let (store, folder_options) =
+        (StorageArgs::default(), FolderOptions { ignore: options.ignore.clone(), ..FolderOptions::default() });
     let key = options.key.as_deref();
-    let folder = Folder { path, space: Some(space), key, store: &store, options: &how, private: false, wait: false };
+    let folder = FolderUpload {
+        path,
+        space: Some(space),
+        key,
+        store: &store,
+        options: &folder_options,
+        private: false,
+        wait: false,
+    };
     let prefix = folder.prefix()?;
     let report = store_folder(context, &folder, &mut signal(SignalKind::interrupt())?).await?;
     let (files, bytes) = (report.stored + report.already_there, report.all_bytes);
     report.into_result()?;
-    let looked = path.to_owned();
-    if tokio::task::spawn_blocking(move || state_of(&looked)).await? != state {
+    let task_path = path.to_owned();
+    if tokio::task::spawn_blocking(move || state_of(&task_path)).await? != state {
         return Ok(None);
     }
     let stored = || format!("{} is stored in {space} under {prefix}", path.display());
     let notify = options.notify.clone();
     let batch = match &options.run {
         Some(pipeline) => {
-            let wanted = CreateBatch {
-                name: Some(below.display().to_string()),
+            let request = CreateBatch {
+                name: Some(relative.display().to_string()),
                 space: Some(space.to_owned()),
                 prefix: prefix.clone(),
                 together: true,
                 notify,
                 ..CreateBatch::of(pipeline, Vec::new())
             };
-            let batch = context.cluster.create_batch(&wanted).await;
+            let batch = context.client.create_batch(&request).await;
             Some(batch.with_context(|| format!("{}, but its run could not be started", stored()))?.id)
         }
         None => {
             if !notify.is_empty() {
                 let notice = ArrivalNotice { prefix: prefix.clone(), files, bytes, notify };
-                let told = context.cluster.tell_arrival(space, &notice).await;
-                told.with_context(|| format!("{}, but the notification failed", stored()))?;
+                let result = context.client.notify_arrival(space, &notice).await;
+                result.with_context(|| format!("{}, but the notification failed", stored()))?;
             }
             None
         }
     };
-    let page = context.page(&format!("/spaces/{}/{}", encode_path(&space.replace('/', "%2F")), encode_path(&prefix)));
-    Ok(Some(Taken { folder: below.display().to_string(), inode: *inode, files, bytes, batch, page }))
+    let page =
+        context.page_url(&format!("/spaces/{}/{}", encode_path(&space.replace('/', "%2F")), encode_path(&prefix)));
+    Ok(Some(ProcessedFolder { folder: relative.display().to_string(), inode: *inode, files, bytes, batch, page }))
 }
 
-fn tell(context: &Context, taken: &Taken) -> anyhow::Result<()> {
+fn print_record(context: &Context, processed: &ProcessedFolder) -> anyhow::Result<()> {
     if context.terminal.json {
-        return context.terminal.record(taken);
+        return context.terminal.record(processed);
     }
-    let Taken { folder, files, bytes, batch, page, .. } = taken;
+    let ProcessedFolder { folder, files, bytes, batch, page, .. } = processed;
     let batch = batch.as_ref().map(|batch| format!("  {batch}")).unwrap_or_default();
     context.terminal.line(&format!("{folder}  {files} files, {}{batch}  {page}", size(*bytes)))
 }
 
 /// Returns the subfolders that are not ignored.
-fn find_units(root: &Path, ignored: &IgnoreList) -> io::Result<Vec<Unit>> {
+fn find_subfolders(root: &Path, ignored: &IgnoreList) -> io::Result<Vec<Subfolder>> {
     let mut units = Vec::new();
     for entry in fs::read_dir(root)? {
         let entry = entry?;
@@ -238,8 +247,8 @@ fn find_units(root: &Path, ignored: &IgnoreList) -> io::Result<Vec<Unit>> {
 }
 
 /// Includes hidden files, because copy tools write to them first. Read errors are left for the upload to report.
-fn state_of(folder: &Path) -> State {
-    let mut state = State { files: 0, digest: 0 };
+fn state_of(folder: &Path) -> FolderState {
+    let mut state = FolderState { files: 0, digest: 0 };
     let mut folders = vec![folder.to_owned()];
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
@@ -265,37 +274,39 @@ fn digest(path: &Path, metadata: &Metadata) -> u64 {
 }
 
 /// The log of processed folders.
-struct TakenFolders {
-    known: HashSet<(String, u64)>,
+struct ProcessedFolders {
+    folders: HashSet<(String, u64)>,
     file: File,
 }
 
-impl TakenFolders {
+impl ProcessedFolders {
     fn open(root: &Path) -> anyhow::Result<Self> {
         let path = root.join(FILE_NAME);
         let text = match fs::read_to_string(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
             text => text.with_context(|| path.display().to_string())?,
         };
-        let lines = text.lines().filter_map(|line| serde_json::from_str::<Taken>(line).ok());
-        let known = lines.map(|taken| (taken.folder, taken.inode)).collect();
-        let mut file = File::options().create(true).append(true).open(&path).with_context(|| {
-            format!("cannot write to {}, which records the processed folders", path.display())
-        })?;
+        let lines = text.lines().filter_map(|line| serde_json::from_str::<ProcessedFolder>(line).ok());
+        let folders = lines.map(|processed| (processed.folder, processed.inode)).collect();
+        let mut file = File::options()
+            .create(true)
+            .append(true)
+            .open(&path)
+            .with_context(|| format!("cannot write to {}, which records the processed folders", path.display()))?;
         if !text.is_empty() && !text.ends_with('\n') {
             file.write_all(b"\n")?;
         }
-        Ok(Self { known, file })
+        Ok(Self { folders, file })
     }
 
-    fn contains(&self, (path, inode): &Unit) -> bool {
-        self.known.contains(&(path.display().to_string(), *inode))
+    fn contains(&self, (path, inode): &Subfolder) -> bool {
+        self.folders.contains(&(path.display().to_string(), *inode))
     }
 
-    fn write(&mut self, taken: &Taken) -> anyhow::Result<()> {
-        let mut line = serde_json::to_vec(taken)?;
+    fn write(&mut self, processed: &ProcessedFolder) -> anyhow::Result<()> {
+        let mut line = serde_json::to_vec(processed)?;
         line.push(b'\n');
-        self.known.insert((taken.folder.clone(), taken.inode));
+        self.folders.insert((processed.folder.clone(), processed.inode));
         self.file.write_all(&line).and_then(|()| self.file.sync_data()).context(FILE_NAME)
     }
 }

@@ -38,7 +38,8 @@ impl FromStr for IgnoreRule {
         if pattern.is_empty() {
             return Err("the pattern is empty: expected a glob such as *.log".to_owned());
         }
-        let pattern = Pattern::new(pattern).map_err(|error| format!("'{text}' is not a valid pattern: {}", error.msg))?;
+        let pattern =
+            Pattern::new(pattern).map_err(|error| format!("'{text}' is not a valid pattern: {}", error.msg))?;
         Ok(Self { pattern, is_exception: rest.is_some() })
     }
 }
@@ -71,8 +72,9 @@ impl IgnoreList {
 
     /// Formats the rules for display.
     pub(in crate::commands) fn describe(&self) -> String {
-        let shown = |rule: &IgnoreRule| format!("{}{}", if rule.is_exception { "not " } else { "" }, rule.pattern);
-        self.0.iter().map(shown).collect::<Vec<_>>().join(" ")
+        let format_rule =
+            |rule: &IgnoreRule| format!("{}{}", if rule.is_exception { "not " } else { "" }, rule.pattern);
+        self.0.iter().map(format_rule).collect::<Vec<_>>().join(" ")
     }
 }
 
@@ -93,9 +95,9 @@ mod tests {
         for name in ["a.svs", "monday", "partial.svs", "thumbs.db.svs"] {
             assert!(!defaults.contains(Path::new(name)), "{name}");
         }
-        let own = rules(&["*.log", "old/*", "!*.tmp"]);
-        assert!(own.contains(Path::new("x/run.log")) && own.contains(Path::new("old/a.svs")));
-        assert!(!own.contains(Path::new("older/a.svs")) && !own.contains(Path::new("a.tmp")));
+        let custom = rules(&["*.log", "old/*", "!*.tmp"]);
+        assert!(custom.contains(Path::new("x/run.log")) && custom.contains(Path::new("old/a.svs")));
+        assert!(!custom.contains(Path::new("older/a.svs")) && !custom.contains(Path::new("a.tmp")));
         assert!("a[".parse::<IgnoreRule>().is_err() && "".parse::<IgnoreRule>().is_err());
     }
 }

@@ -12,7 +12,7 @@ mod tiff;
 use super::{Context, put};
 use crate::{
     config::parse_duration,
-    failure::{ExitStatus, Interrupted, NotAllDone, Tally, WrongUsage, describe},
+    failure::{ExitStatus, Interrupted, ItemsFailed, OutcomeCounter, WrongUsage, describe},
     terminal::note,
 };
 use anyhow::Context as _;
@@ -22,7 +22,7 @@ use files::{FileVersion, find_files, fingerprint};
 pub(in crate::commands) use ignored::{IgnoreList, IgnoreRule};
 use microtome_client::ClientError;
 use microtome_proto::{CaseId, Code, MaterialId, run::CreateRun};
-use records::{Record, Records};
+use records::{WatchLog, WatchRecord};
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
     fs,
@@ -32,12 +32,12 @@ use std::{
 };
 use tokio::signal::unix::{SignalKind, signal};
 
-const LOOK_EVERY: Duration = Duration::from_secs(2);
+const SCAN_INTERVAL: Duration = Duration::from_secs(2);
 /// Delay before retrying a file that failed.
-const AGAIN_AFTER: Duration = Duration::from_secs(60);
+const RETRY_DELAY: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Args)]
-pub(crate) struct Watch {
+pub(crate) struct WatchArgs {
     /// Folder to watch, including its subfolders
     folder: PathBuf,
     /// Pipeline to run on each file
@@ -76,72 +76,70 @@ pub(crate) struct Watch {
 }
 
 /// Processes files until interrupted or, with `--once`, until the existing ones are done.
-pub(crate) async fn run(context: &Context, options: Watch) -> anyhow::Result<()> {
+pub(crate) async fn run(context: &Context, options: WatchArgs) -> anyhow::Result<()> {
     if let Some(pipeline) = &options.run {
-        context.cluster.pipeline(pipeline).await?;
+        context.client.pipeline(pipeline).await?;
     }
     if !options.notify.is_empty() && options.run.is_none() && !options.as_folders {
-        return Err(
-            WrongUsage("--notify requires --run or --as-folders".to_owned()).into()
-        );
+        return Err(WrongUsage("--notify requires --run or --as-folders".to_owned()).into());
     }
     let folder = options.folder.display().to_string();
     let mut interrupt = signal(SignalKind::interrupt())?;
-    let no_longer = || Interrupted(format!("stopped watching {folder}: run the same command to resume"));
+    let interrupted = || Interrupted(format!("stopped watching {folder}: run the same command to resume"));
     if options.as_folders {
         return tokio::select! {
             ended = Box::pin(folders::run(context, &options)) => ended,
-            _ = interrupt.recv() => Err(no_longer().into()),
+            _ = interrupt.recv() => Err(interrupted().into()),
         };
     }
     let ignored = Arc::new(IgnoreList::new(&options.ignore));
-    let watching = Watching { context, records: Records::open(&options.folder)?, ignored, options };
+    let watcher = FolderWatcher { context, records: WatchLog::open(&options.folder)?, ignored, options };
     tokio::select! {
-        ended = watching.run() => ended,
-        _ = interrupt.recv() => Err(no_longer().into()),
+        ended = watcher.run() => ended,
+        _ = interrupt.recv() => Err(interrupted().into()),
     }
 }
 
-struct Watching<'a> {
+struct FolderWatcher<'a> {
     context: &'a Context,
-    options: Watch,
+    options: WatchArgs,
     ignored: Arc<IgnoreList>,
-    records: Records,
+    records: WatchLog,
 }
 
 /// Result of processing a file that has settled.
-enum Outcome {
+enum WatchOutcome {
     Done,
     /// Uploaded. The pipeline starts if the file stays unchanged for another settling period.
     Uploaded,
     Incomplete(String),
 }
 
-impl Watching<'_> {
+impl FolderWatcher<'_> {
     async fn run(mut self) -> anyhow::Result<()> {
         let folder = self.options.folder.clone();
-        let ends = if self.options.once { "" } else { ". Press Ctrl-C to stop" };
+        let hint = if self.options.once { "" } else { ". Press Ctrl-C to stop" };
         note(&format!(
-            "watching {}, ignoring hidden and empty files and {}{ends}",
+            "watching {}, ignoring hidden and empty files and {}{hint}",
             folder.display(),
             self.ignored.describe()
         ));
         let mut changing = HashMap::<PathBuf, (FileVersion, Instant)>::new();
         let mut failed = HashMap::<PathBuf, Instant>::new();
         let mut incomplete = BTreeMap::<PathBuf, String>::new();
-        let mut tally = Tally::default();
+        let mut tally = OutcomeCounter::default();
         loop {
             if !self.options.once {
                 // No summary is printed, so keep the list of failures from growing.
-                tally = Tally::default();
+                tally = OutcomeCounter::default();
             }
-            let (looked, ignored) = (folder.clone(), Arc::clone(&self.ignored));
-            let mut found = tokio::task::spawn_blocking(move || find_files(&looked, &ignored)).await?;
+            let (task_path, ignored) = (folder.clone(), Arc::clone(&self.ignored));
+            let mut found = tokio::task::spawn_blocking(move || find_files(&task_path, &ignored)).await?;
             found.retain(|(_, version)| !self.is_done(version));
-            let mut there: HashSet<_> = found.iter().map(|(path, _)| path.clone()).collect();
-            changing.retain(|path, _| there.contains(path));
-            incomplete.retain(|path, _| there.contains(path));
-            failed.retain(|path, at| there.contains(path) && (self.options.once || at.elapsed() < AGAIN_AFTER));
+            let mut pending: HashSet<_> = found.iter().map(|(path, _)| path.clone()).collect();
+            changing.retain(|path, _| pending.contains(path));
+            incomplete.retain(|path, _| pending.contains(path));
+            failed.retain(|path, at| pending.contains(path) && (self.options.once || at.elapsed() < RETRY_DELAY));
             found.retain(|(path, _)| !failed.contains_key(path));
             let mut is_waiting = false;
             for (path, version) in found {
@@ -153,21 +151,21 @@ impl Watching<'_> {
                     is_waiting = true;
                     continue;
                 }
-                match self.take(&path, version).await {
-                    Ok(Outcome::Done) => {
-                        there.remove(&path);
+                match self.process(&path, version).await {
+                    Ok(WatchOutcome::Done) => {
+                        pending.remove(&path);
                         incomplete.remove(&path);
                         tally.count("", Ok(()))?;
                     }
-                    Ok(Outcome::Uploaded) => {
+                    Ok(WatchOutcome::Uploaded) => {
                         *since = Instant::now();
                         is_waiting = true;
                     }
-                    Ok(Outcome::Incomplete(why)) => {
-                        if !self.options.once && incomplete.get(&path) != Some(&why) {
-                            note(&not_taken_up(&folder.join(&path), &why));
+                    Ok(WatchOutcome::Incomplete(reason)) => {
+                        if !self.options.once && incomplete.get(&path) != Some(&reason) {
+                            note(&not_ready_message(&folder.join(&path), &reason));
                         }
-                        incomplete.insert(path, why);
+                        incomplete.insert(path, reason);
                     }
                     // The file was still being written.
                     Err(error) if has_changed(&error) => {
@@ -182,105 +180,111 @@ impl Watching<'_> {
                         }
                         incomplete.remove(&path);
                         failed.insert(path, Instant::now());
-                        if tally.is_cut_off() {
+                        if tally.is_cluster_unreachable() {
                             break;
                         }
                     }
                 }
             }
-            if self.options.once && (!is_waiting || tally.is_cut_off()) {
-                there.retain(|path| !failed.contains_key(path) && !incomplete.contains_key(path));
-                for (path, why) in incomplete {
-                    let text = not_taken_up(&folder.join(&path), &why);
-                    let outcome = Err(NotAllDone { text, status: ExitStatus::PartlyDone }.into());
+            if self.options.once && (!is_waiting || tally.is_cluster_unreachable()) {
+                pending.retain(|path| !failed.contains_key(path) && !incomplete.contains_key(path));
+                for (path, reason) in incomplete {
+                    let text = not_ready_message(&folder.join(&path), &reason);
+                    let outcome = Err(ItemsFailed { text, status: ExitStatus::PartlyDone }.into());
                     tally.count(&path.display().to_string(), outcome)?;
                 }
-                let total = tally.counted() + there.len();
+                let total = tally.counted() + pending.len();
                 return tally.finish(total, "processed");
             }
-            tokio::time::sleep(LOOK_EVERY.min(self.options.settled)).await;
+            tokio::time::sleep(SCAN_INTERVAL.min(self.options.settled)).await;
         }
     }
 
     fn is_done(&self, version: &FileVersion) -> bool {
         let is_done =
-            |record: &Record| record.replaces.is_none() && (record.run.is_some() || self.options.run.is_none());
+            |record: &WatchRecord| record.replaces.is_none() && (record.run.is_some() || self.options.run.is_none());
         self.records.get(version).is_some_and(is_done)
     }
 
     /// Performs the remaining steps for a file.
-    async fn take(&mut self, path: &Path, version: FileVersion) -> anyhow::Result<Outcome> {
-        let whole = self.options.folder.join(path);
-        let (looked, looked_version) = (whole.clone(), version.clone());
-        let looking = tokio::task::spawn_blocking(move || Completeness::of(&looked, &looked_version));
-        let completeness = looking.await?.with_context(|| whole.display().to_string())?;
-        if let Completeness::Incomplete(why) = completeness {
-            return Ok(Outcome::Incomplete(why));
+    async fn process(&mut self, path: &Path, version: FileVersion) -> anyhow::Result<WatchOutcome> {
+        let full_path = self.options.folder.join(path);
+        let (task_path, task_version) = (full_path.clone(), version.clone());
+        let task = tokio::task::spawn_blocking(move || Completeness::of(&task_path, &task_version));
+        let completeness = task.await?.with_context(|| full_path.display().to_string())?;
+        if let Completeness::Incomplete(reason) = completeness {
+            return Ok(WatchOutcome::Incomplete(reason));
         }
         let (mut record, is_new) = match self.records.get(&version) {
             Some(record) => (record.clone(), false),
-            None => (self.upload(path, &whole, version).await?, true),
+            None => (self.upload(path, &full_path, version).await?, true),
         };
         if let Some(part) = record.replaces.take() {
-            self.delete_part(&part)
+            self.delete_incomplete(&part)
                 .await
                 .with_context(|| format!("cannot delete {part}, an incomplete upload of {}", path.display()))?;
             note(&format!("{} has grown since it was sent: {} replaces {part}", path.display(), record.material));
             self.records.write(record.clone())?;
         }
         let material = &record.material;
-        let mut told = format!("{material}  {}", path.display());
+        let mut line = format!("{material}  {}", path.display());
         if let Some(pipeline) = &self.options.run {
             if is_new && completeness == Completeness::Unknown {
-                return Ok(Outcome::Uploaded);
+                return Ok(WatchOutcome::Uploaded);
             }
             let notify = self.options.notify.clone();
-            let wanted = CreateRun { notify, ..CreateRun::of(pipeline, vec![material.clone()]) };
-            let run = self.context.cluster.create_run(&wanted).await;
-            let run = run.with_context(|| format!("{} is stored as {material}, but its run could not be started", whole.display()))?.id;
-            told = format!("{told}  {run}");
+            let request = CreateRun { notify, ..CreateRun::of(pipeline, vec![material.clone()]) };
+            let run = self.context.client.create_run(&request).await;
+            let run = run
+                .with_context(|| {
+                    format!("{} is stored as {material}, but its run could not be started", full_path.display())
+                })?
+                .id;
+            line = format!("{line}  {run}");
             record.run = Some(run);
             self.records.write(record.clone())?;
         }
         match self.context.terminal.json {
             true => self.context.terminal.record(&record)?,
-            false => self.context.terminal.line(&told)?,
+            false => self.context.terminal.line(&line)?,
         }
-        Ok(Outcome::Done)
+        Ok(WatchOutcome::Done)
     }
 
-    async fn upload(&mut self, path: &Path, whole: &Path, version: FileVersion) -> anyhow::Result<Record> {
+    async fn upload(&mut self, path: &Path, full_path: &Path, version: FileVersion) -> anyhow::Result<WatchRecord> {
         let path = path.display().to_string();
-        let part = self.records.find_part(whole, &path, &version)?.map(|part| part.material.clone());
-        let Watch { space, case, .. } = &self.options;
-        let material = put::one_into(self.context, whole, space.as_deref(), case.as_ref()).await?.id;
-        let fingerprint = fingerprint(whole, version.size).unwrap_or_default();
+        let part = self.records.find_incomplete(full_path, &path, &version)?.map(|part| part.material.clone());
+        let WatchArgs { space, case, .. } = &self.options;
+        let material = put::upload_file_into(self.context, full_path, space.as_deref(), case.as_ref()).await?.id;
+        let fingerprint = fingerprint(full_path, version.size).unwrap_or_default();
         // `put` only detects changes after it opens the file, so check for earlier ones too.
-        if fs::metadata(whole).ok().as_ref().map(FileVersion::of).as_ref() != Some(&version) {
+        if fs::metadata(full_path).ok().as_ref().map(FileVersion::of).as_ref() != Some(&version) {
             // This fails with an upload-only token.
-            let _ = self.context.cluster.delete_material(&material).await;
-            return Err(ClientError::SourceChanged { name: whole.display().to_string(), expected: version.size }.into());
+            let _ = self.context.client.delete_material(&material).await;
+            return Err(
+                ClientError::SourceChanged { name: full_path.display().to_string(), expected: version.size }.into()
+            );
         }
-        let record = Record { path, version, material, run: None, fingerprint, replaces: part };
+        let record = WatchRecord { path, version, material, run: None, fingerprint, replaces: part };
         self.records.write(record.clone())?;
         Ok(record)
     }
 
     /// Deletes the material that was uploaded while the file was incomplete, and cancels its run.
-    async fn delete_part(&self, part: &MaterialId) -> Result<(), ClientError> {
+    async fn delete_incomplete(&self, part: &MaterialId) -> Result<(), ClientError> {
         if let Some(run) = self.records.find_run(part) {
             // This fails harmlessly if the run has finished.
-            let _ = self.context.cluster.cancel_run(run).await;
+            let _ = self.context.client.cancel_run(run).await;
         }
-        match self.context.cluster.delete_material(part).await {
+        match self.context.client.delete_material(part).await {
             Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Gone | Code::Forbidden)) => Ok(()),
             other => other,
         }
     }
 }
 
-fn not_taken_up(file: &Path, why: &str) -> String {
-    format!("{} is not ready yet: {why}", file.display())
+fn not_ready_message(file: &Path, reason: &str) -> String {
+    format!("{} is not ready yet: {reason}", file.display())
 }
 
 fn has_changed(error: &anyhow::Error) -> bool {

@@ -16,7 +16,7 @@ const FILE_NAME: &str = ".microtome-taken";
 
 /// Processing state of a file. A later line for the same file version supersedes earlier ones.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Record {
+pub(super) struct WatchRecord {
     /// Path relative to the watched folder.
     pub(super) path: String,
     #[serde(flatten)]
@@ -33,29 +33,26 @@ pub(super) struct Record {
 }
 
 /// All records and their log file.
-pub(super) struct Records {
-    by_version: HashMap<FileVersion, Record>,
+pub(super) struct WatchLog {
+    by_version: HashMap<FileVersion, WatchRecord>,
     file: File,
 }
 
-impl Records {
+impl WatchLog {
     pub(super) fn open(folder: &Path) -> anyhow::Result<Self> {
-        let named = || folder.display().to_string();
-        let by_version = read(folder).with_context(named)?;
+        let display_path = || folder.display().to_string();
+        let by_version = read(folder).with_context(display_path)?;
         let file = File::options().create(true).append(true).open(folder.join(FILE_NAME)).with_context(|| {
-            format!(
-                "{}: cannot write {FILE_NAME}, which records the processed files",
-                named()
-            )
+            format!("{}: cannot write {FILE_NAME}, which records the processed files", display_path())
         })?;
         Ok(Self { by_version, file })
     }
 
-    pub(super) fn get(&self, version: &FileVersion) -> Option<&Record> {
+    pub(super) fn get(&self, version: &FileVersion) -> Option<&WatchRecord> {
         self.by_version.get(version)
     }
 
-    pub(super) fn write(&mut self, record: Record) -> anyhow::Result<()> {
+    pub(super) fn write(&mut self, record: WatchRecord) -> anyhow::Result<()> {
         let mut line = serde_json::to_vec(&record)?;
         line.push(b'\n');
         self.by_version.insert(record.version.clone(), record);
@@ -68,32 +65,37 @@ impl Records {
     }
 
     /// Returns the record of an earlier, shorter version of the file whose content is a prefix of this one.
-    pub(super) fn find_part(&self, whole: &Path, path: &str, version: &FileVersion) -> io::Result<Option<&Record>> {
-        let shorter = |record: &&Record| record.path == path && record.version.size < version.size;
+    pub(super) fn find_incomplete(
+        &self,
+        full_path: &Path,
+        path: &str,
+        version: &FileVersion,
+    ) -> io::Result<Option<&WatchRecord>> {
+        let shorter = |record: &&WatchRecord| record.path == path && record.version.size < version.size;
         let Some(last) = self.by_version.values().filter(shorter).max_by_key(|record| record.version.modified) else {
             return Ok(None);
         };
-        let is_part = last.fingerprint.is_some() && fingerprint(whole, last.version.size)? == last.fingerprint;
+        let is_part = last.fingerprint.is_some() && fingerprint(full_path, last.version.size)? == last.fingerprint;
         Ok(is_part.then_some(last))
     }
 }
 
-fn read(folder: &Path) -> io::Result<HashMap<FileVersion, Record>> {
+fn read(folder: &Path) -> io::Result<HashMap<FileVersion, WatchRecord>> {
     let text = match fs::read(folder.join(FILE_NAME)) {
         Ok(text) => text,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(HashMap::new()),
         Err(error) => return Err(error),
     };
-    let (mut records, mut unread) = (HashMap::new(), 0);
+    let (mut records, mut invalid) = (HashMap::new(), 0);
     for line in text.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
-        match serde_json::from_slice::<Record>(line) {
+        match serde_json::from_slice::<WatchRecord>(line) {
             Ok(record) => drop(records.insert(record.version.clone(), record)),
-            Err(_) => unread += 1,
+            Err(_) => invalid += 1,
         }
     }
-    if unread > 0 {
+    if invalid > 0 {
         let path = folder.join(FILE_NAME);
-        note(&format!("{unread} lines of {} cannot be read: their files will be processed again", path.display()));
+        note(&format!("{invalid} lines of {} cannot be read: their files will be processed again", path.display()));
     }
     Ok(records)
 }
@@ -128,7 +130,7 @@ mod tests {
         fs::write(path(FILE_NAME), lines.collect::<String>() + "{ half a line").unwrap();
         fs::rename(path("scanner/b.svs"), path("scanner/done.svs")).unwrap();
         fs::write(path("a.svs"), "22").unwrap();
-        let records = Records::open(folder.path()).unwrap();
+        let records = WatchLog::open(folder.path()).unwrap();
         let left: Vec<_> = find().into_iter().filter(|(_, version)| records.get(version).is_none()).collect();
         assert_eq!(left.len(), 1);
         assert_eq!(left[0].0, Path::new("a.svs"));

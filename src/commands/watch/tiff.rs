@@ -31,7 +31,7 @@ pub(super) fn find_end(path: &Path) -> io::Result<Option<u64>> {
     if !is_big && len > u64::from(u32::MAX) {
         return Ok(None);
     }
-    let tiff = Tiff { file, len, big_endian, is_big };
+    let tiff = TiffProbe { file, len, big_endian, is_big };
     let first = if is_big { tiff.number(&head[8..16]) } else { tiff.number(&head[4..8]) };
     match tiff.end(first) {
         Ok(end) => Ok(end),
@@ -41,7 +41,7 @@ pub(super) fn find_end(path: &Path) -> io::Result<Option<u64>> {
     }
 }
 
-struct Tiff {
+struct TiffProbe {
     file: File,
     len: u64,
     big_endian: bool,
@@ -49,20 +49,20 @@ struct Tiff {
 }
 
 /// The raw values of an entry, each `width` bytes long.
-struct Values {
+struct EntryValues {
     bytes: Vec<u8>,
     width: usize,
 }
 
-impl Tiff {
+impl TiffProbe {
     fn end(&self, first: u64) -> io::Result<Option<u64>> {
         if first == 0 {
             return Ok(Some(u64::MAX));
         }
         let (count_len, entry_len, offset_len) = if self.is_big { (8, 20, 8) } else { (2, 12, 4) };
-        let (mut end, mut next, mut known) = (0, first, HashSet::new());
+        let (mut end, mut next, mut visited) = (0, first, HashSet::new());
         while next != 0 {
-            if !known.insert(next) || known.len() > DIRECTORIES_MAX {
+            if !visited.insert(next) || visited.len() > DIRECTORIES_MAX {
                 return Ok(None);
             }
             let entries = self.number(&self.read(next, count_len)?);
@@ -77,17 +77,17 @@ impl Tiff {
                 let Some(width) = width(self.number(&entry[2..4])) else { return Ok(None) };
                 let (count, value) = entry[4..].split_at(offset_len as usize);
                 let bytes = self.number(count).saturating_mul(width);
-                let is_inside = bytes <= offset_len;
+                let is_inline = bytes <= offset_len;
                 let at = self.number(value);
-                if !is_inside {
+                if !is_inline {
                     end = end.max(at.saturating_add(bytes));
                 }
-                let is_wanted = OFFSETS.contains(&tag) || LENGTHS.contains(&tag);
-                if !is_wanted || bytes > LIST_LEN_MAX {
+                let is_selected = OFFSETS.contains(&tag) || LENGTHS.contains(&tag);
+                if !is_selected || bytes > LIST_LEN_MAX {
                     continue;
                 }
-                let bytes = if is_inside { value[..bytes as usize].to_vec() } else { self.read(at, bytes)? };
-                let values = Some(Values { bytes, width: width as usize });
+                let bytes = if is_inline { value[..bytes as usize].to_vec() } else { self.read(at, bytes)? };
+                let values = Some(EntryValues { bytes, width: width as usize });
                 *(if OFFSETS.contains(&tag) { &mut offsets } else { &mut lengths }) = values;
             }
             if let (Some(offsets), Some(lengths)) = (offsets, lengths) {
@@ -115,7 +115,7 @@ impl Tiff {
         if self.big_endian { bytes.iter().fold(0, add) } else { bytes.iter().rev().fold(0, add) }
     }
 
-    fn numbers<'a>(&'a self, values: &'a Values) -> impl Iterator<Item = u64> + 'a {
+    fn numbers<'a>(&'a self, values: &'a EntryValues) -> impl Iterator<Item = u64> + 'a {
         values.bytes.chunks_exact(values.width).map(|bytes| self.number(bytes))
     }
 }

@@ -1,6 +1,6 @@
 //! Batches and their notifications.
 
-use super::{ended, sinks::Sink};
+use super::{sinks::Sink, wait_for_end};
 use crate::{
     harness::{Cluster, eventually, loopback},
     slides,
@@ -12,7 +12,7 @@ use microtome_proto::{
 };
 use serde_json::Value;
 
-async fn over(cluster: &Cluster, batch: &Batch) -> Batch {
+async fn wait_for_batch(cluster: &Cluster, batch: &Batch) -> Batch {
     eventually("the batch finishes", || async {
         cluster.client.batch(&batch.id).await.ok().filter(|batch| batch.state != BatchState::Running)
     })
@@ -22,17 +22,17 @@ async fn over(cluster: &Cluster, batch: &Batch) -> Batch {
 /// The 95 valid slides succeed, one notification covers the batch, and repeating the batch reuses all results.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_batch_of_100_files_with_five_non_slides_completes() {
-    let (mail, hooks) = (Sink::of_mail().await, Sink::of_hooks().await);
-    let mut places = loopback(3);
+    let (mail, hooks) = (Sink::smtp().await, Sink::webhook().await);
+    let mut specs = loopback(3);
     let variables = [
         ("MICROTOME_MESSAGES_SMTP", format!("smtp://{}", mail.address)),
         ("MICROTOME_MESSAGES_SMTP_FROM", "Microtome <microtome@lab.example>".to_owned()),
         ("MICROTOME_MESSAGES_MAIL_DOMAINS", "lab.example".to_owned()),
         ("MICROTOME_MESSAGES_WEBHOOKS", format!("http://{}/hook", hooks.address)),
     ];
-    places[0].environment = variables.map(|(name, value)| (name.to_owned(), value)).to_vec();
-    let cluster = Cluster::start_at(&places[..1], &places[1..], None).await;
-    let (_, bytes) = slides::drawn(cluster.dir.path(), 700, 500);
+    specs[0].environment = variables.map(|(name, value)| (name.to_owned(), value)).to_vec();
+    let cluster = Cluster::start_at(&specs[..1], &specs[1..], None).await;
+    let (_, bytes) = slides::generate(cluster.dir.path(), 700, 500);
     let mut inputs = Vec::new();
     for number in 0..100 {
         let is_slide = number % 20 != 7;
@@ -40,36 +40,36 @@ async fn a_batch_of_100_files_with_five_non_slides_completes() {
         inputs.push(cluster.put(&format!("{number:03}.svs"), bytes, 1).await.id);
     }
     let notify = vec!["mailto:ada@lab.example".to_owned(), format!("http://{}/hook/7", hooks.address)];
-    let wanted = CreateBatch {
+    let request = CreateBatch {
         name: Some("Monday's slides".to_owned()),
         notify: notify.clone(),
         ..CreateBatch::of("tissue", inputs.clone())
     };
-    let batch = cluster.client.create_batch(&wanted).await.unwrap();
+    let batch = cluster.client.create_batch(&request).await.unwrap();
     assert_eq!(batch.runs.total, 100);
-    let done = over(&cluster, &batch).await;
+    let done = wait_for_batch(&cluster, &batch).await;
     assert_eq!((done.state, done.runs.done, done.runs.failed), (BatchState::Done, 95, 5), "{done:?}");
     assert!(done.failures.iter().any(|failure| failure.name == "007.svs" && failure.reason.contains("slide")));
     let runs = cluster.client.batch_runs(&batch.id, &PageQuery { limit: Some(1000), cursor: None }).await.unwrap();
     assert_eq!(runs.items.len(), 100);
 
-    let letter = eventually("an e-mail", || async { mail.told().into_iter().next() }).await;
-    assert!(letter.contains("ada@lab.example") && letter.contains("007.svs"), "{letter}");
-    let told = eventually("the webhook is called", || async { hooks.told().into_iter().next() }).await;
-    let shown = serde_json::from_str::<Value>(&told).unwrap()["text"].clone();
-    assert!(shown.as_str().unwrap().contains("95 of 100 done"), "what Slack and Teams show: {shown}");
-    let Event::Batch(told) = serde_json::from_str(&told).unwrap() else { panic!("{told}") };
-    assert_eq!((told.id, told.runs), (batch.id, done.runs));
+    let email = eventually("an e-mail", || async { mail.received().into_iter().next() }).await;
+    assert!(email.contains("ada@lab.example") && email.contains("007.svs"), "{email}");
+    let payload = eventually("the webhook is called", || async { hooks.received().into_iter().next() }).await;
+    let text = serde_json::from_str::<Value>(&payload).unwrap()["text"].clone();
+    assert!(text.as_str().unwrap().contains("95 of 100 done"), "what Slack and Teams show: {text}");
+    let Event::Batch(payload) = serde_json::from_str(&payload).unwrap() else { panic!("{payload}") };
+    assert_eq!((payload.id, payload.runs), (batch.id, done.runs));
 
     // The repeat has nothing to do, and the first notification is not sent again.
-    let again = over(&cluster, &cluster.client.create_batch(&wanted).await.unwrap()).await;
+    let again = wait_for_batch(&cluster, &cluster.client.create_batch(&request).await.unwrap()).await;
     assert_eq!((again.runs.earlier, again.runs.done, again.runs.failed), (100, 95, 5));
-    eventually("one e-mail per batch", || async { (mail.told().len() == 2).then_some(()) }).await;
+    eventually("one e-mail per batch", || async { (mail.received().len() == 2).then_some(()) }).await;
 
     // The operator restricts the recipients.
-    let elsewhere = CreateBatch { notify: vec!["mailto:eve@elsewhere.example".to_owned()], ..wanted };
-    let refused = cluster.client.create_batch(&elsewhere).await.unwrap_err();
-    assert!(refused.to_string().contains("elsewhere.example"), "{refused}");
+    let elsewhere = CreateBatch { notify: vec!["mailto:eve@elsewhere.example".to_owned()], ..request };
+    let rejected = cluster.client.create_batch(&elsewhere).await.unwrap_err();
+    assert!(rejected.to_string().contains("elsewhere.example"), "{rejected}");
 }
 
 /// The command line waits for the batch while the event stream reports its progress.
@@ -77,28 +77,28 @@ async fn a_batch_of_100_files_with_five_non_slides_completes() {
 async fn the_event_stream_reports_materials_runs_and_batches() {
     use futures_util::StreamExt as _;
     let cluster = Cluster::start(1, 1).await;
-    let answer = cluster.http.get(format!("{}/v1/events", cluster.coordinators[0].url)).send().await.unwrap();
-    assert_eq!(answer.headers()["content-type"], "text/event-stream");
-    let mut stream = answer.bytes_stream();
-    let (_, bytes) = slides::drawn(cluster.dir.path(), 700, 500);
+    let response = cluster.http.get(format!("{}/v1/events", cluster.coordinators[0].url)).send().await.unwrap();
+    assert_eq!(response.headers()["content-type"], "text/event-stream");
+    let mut stream = response.bytes_stream();
+    let (_, bytes) = slides::generate(cluster.dir.path(), 700, 500);
     let slide = cluster.put("told.svs", &bytes, 1).await;
     let output = cluster.command(&["run", "tissue", slide.id.as_str(), "--each", "--follow"]);
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let runs = cluster.command_json(&["runs"]);
     let id = runs[0]["id"].as_str().unwrap().parse().unwrap();
-    ended(&cluster, &id).await;
+    wait_for_end(&cluster, &id).await;
     let mut text = String::new();
-    let mut told = Vec::<(String, Value)>::new();
-    while !told.iter().any(|(event, data)| event == "batch" && data["state"] == "done") {
+    let mut events = Vec::<(String, Value)>::new();
+    while !events.iter().any(|(event, data)| event == "batch" && data["state"] == "done") {
         text.push_str(std::str::from_utf8(&stream.next().await.expect("the stream stays open").unwrap()).unwrap());
         while let Some((event, rest)) = text.split_once("\n\n") {
             let line = |name: &str| event.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
             if let (Some(event), Some(data)) = (line("event:"), line("data:")) {
-                told.push((event.to_owned(), serde_json::from_str(data).unwrap()));
+                events.push((event.to_owned(), serde_json::from_str(data).unwrap()));
             }
             text = rest.to_owned();
         }
     }
-    let about = |wanted: &str, id: &str| told.iter().any(|(event, data)| event == wanted && data["id"] == id);
-    assert!(about("material", slide.id.as_str()) && about("run", &id.to_string()), "{told:?}");
+    let about = |kind: &str, id: &str| events.iter().any(|(event, data)| event == kind && data["id"] == id);
+    assert!(about("material", slide.id.as_str()) && about("run", &id.to_string()), "{events:?}");
 }

@@ -1,6 +1,6 @@
 //! Pipelines that take a folder.
 
-use super::{can_confine, ended, install, log};
+use super::{has_sandbox, install, log, wait_for_end};
 use crate::harness::Cluster;
 use microtome_proto::{
     batch::CreateBatch,
@@ -12,7 +12,7 @@ use std::fs;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_folder_with_more_files_than_a_run_has_inputs_is_analysed_as_one_tree() {
-    if !can_confine() {
+    if !has_sandbox() {
         return;
     }
     let cluster = Cluster::start(1, 2).await;
@@ -37,7 +37,7 @@ async fn a_folder_with_more_files_than_a_run_has_inputs_is_analysed_as_one_tree(
     succeed("watch runs --as-folders --space lab --run tree --settled 1s --once");
 
     let run = cluster.client.runs(&PageQuery::default()).await.unwrap().items.remove(0);
-    let run = ended(&cluster, &run.id).await;
+    let run = wait_for_end(&cluster, &run.id).await;
     assert!(run.state == RunState::Done && run.bytes_moved > 0, "{run:?}");
     assert_eq!(log(&cluster, &run.id, false).await, expected.concat());
 

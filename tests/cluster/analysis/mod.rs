@@ -18,12 +18,12 @@ use microtome_proto::{
 use std::{fs, path::Path, process::Command};
 
 /// Whether the sandbox is available. Prints a skip message if not.
-fn can_confine() -> bool {
-    let can = Command::new("bwrap").arg("--version").output().is_ok_and(|output| output.status.success());
-    if !can {
+fn has_sandbox() -> bool {
+    let available = Command::new("bwrap").arg("--version").output().is_ok_and(|output| output.status.success());
+    if !available {
         eprintln!("skipped: the sandbox needs bwrap");
     }
-    can
+    available
 }
 
 /// Installs a shell script as a pipeline with the command line and returns its reference.
@@ -46,17 +46,20 @@ fn write_pipeline(folder: &Path, name: &str, script: &str, rest_of_manifest: &st
     fs::write(folder.join("form.json"), r#"{"type": "object"}"#).unwrap();
 }
 
-async fn ended(cluster: &Cluster, id: &RunId) -> Run {
-    state(cluster, id, |run| run.state.is_final()).await
+async fn wait_for_end(cluster: &Cluster, id: &RunId) -> Run {
+    wait_for_run(cluster, id, |run| run.state.is_final()).await
 }
 
 /// Waits until the run satisfies `condition`.
-async fn state(cluster: &Cluster, id: &RunId, wanted: impl Fn(&Run) -> bool) -> Run {
-    eventually(&format!("{id} reaches the expected state"), || async { cluster.client.run(id).await.ok().filter(&wanted) }).await
+async fn wait_for_run(cluster: &Cluster, id: &RunId, condition: impl Fn(&Run) -> bool) -> Run {
+    eventually(&format!("{id} reaches the expected state"), || async {
+        cluster.client.run(id).await.ok().filter(&condition)
+    })
+    .await
 }
 
-async fn submitted(cluster: &Cluster, wanted: &CreateRun) -> Run {
-    cluster.client.create_run(wanted).await.unwrap()
+async fn submit(cluster: &Cluster, request: &CreateRun) -> Run {
+    cluster.client.create_run(request).await.unwrap()
 }
 
 /// Returns the run's standard output so far, or up to its end with `follow`.

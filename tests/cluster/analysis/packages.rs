@@ -1,6 +1,6 @@
 //! User-supplied pipeline packages.
 
-use super::{can_confine, ended, install, log, submitted, write_pipeline};
+use super::{has_sandbox, install, log, submit, wait_for_end, write_pipeline};
 use crate::{harness::Cluster, slides};
 use microtome_proto::run::{CreateRun, Run, RunState};
 use ruzstd::encoding::{CompressionLevel, compress_to_vec};
@@ -17,37 +17,37 @@ async fn output(cluster: &Cluster, run: &Run, name: &str) -> Vec<u8> {
 /// before the run starts, and versions coexist.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_pipeline_template_works_unchanged() {
-    if !can_confine() {
+    if !has_sandbox() {
         return;
     }
     let cluster = Cluster::start(1, 3).await;
-    let (_, bytes) = slides::drawn(cluster.dir.path(), 5000, 4000);
+    let (_, bytes) = slides::generate(cluster.dir.path(), 5000, 4000);
     let slide = cluster.put("drawn.svs", &bytes, 3).await;
-    cluster.wait_until_whole(&slide.id).await;
+    cluster.wait_until_replicated(&slide.id).await;
     let run = |arguments: &[&str]| {
         let output = cluster.command(arguments);
-        let told = [String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap()];
-        (output.status.code(), told.concat())
+        let text = [String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap()];
+        (output.status.code(), text.concat())
     };
     assert_eq!(run(&["pipeline", "new", "measure"]).0, Some(0));
-    let (code, told) = run(&["pipeline", "install", "measure"]);
-    assert_eq!(code, Some(0), "{told}");
-    assert!(told.contains("measure@0.1.0"), "{told}");
-    let (code, told) = run(&["run", "measure", slide.id.as_str(), "--follow"]);
-    assert_eq!(code, Some(0), "{told}");
-    assert!(told.contains("tissue_fraction"), "{told}");
+    let (code, text) = run(&["pipeline", "install", "measure"]);
+    assert_eq!(code, Some(0), "{text}");
+    assert!(text.contains("measure@0.1.0"), "{text}");
+    let (code, text) = run(&["run", "measure", slide.id.as_str(), "--follow"]);
+    assert_eq!(code, Some(0), "{text}");
+    assert!(text.contains("tissue_fraction"), "{text}");
 
-    let wanted = CreateRun::of("measure@0.1.0", vec![slide.id.clone()]);
-    let parted = ended(&cluster, &submitted(&cluster, &wanted).await.id).await;
-    let whole = ended(&cluster, &submitted(&cluster, &CreateRun { parts: Some(1), ..wanted }).await.id).await;
-    assert_eq!((parted.state, whole.state), (RunState::Done, RunState::Done), "{parted:?} {whole:?}");
-    assert_eq!((parted.parts.len(), whole.parts.len()), (3, 0));
-    assert_eq!(parted.result, whole.result);
-    assert_eq!(output(&cluster, &parted, "rows").await, output(&cluster, &whole, "rows").await);
+    let request = CreateRun::of("measure@0.1.0", vec![slide.id.clone()]);
+    let split = wait_for_end(&cluster, &submit(&cluster, &request).await.id).await;
+    let unsplit = wait_for_end(&cluster, &submit(&cluster, &CreateRun { parts: Some(1), ..request }).await.id).await;
+    assert_eq!((split.state, unsplit.state), (RunState::Done, RunState::Done), "{split:?} {unsplit:?}");
+    assert_eq!((split.parts.len(), unsplit.parts.len()), (3, 0));
+    assert_eq!(split.result, unsplit.result);
+    assert_eq!(output(&cluster, &split, "rows").await, output(&cluster, &unsplit, "rows").await);
 
-    let (code, told) = run(&["run", "measure", slide.id.as_str(), "--param", "background=white"]);
-    assert_eq!(code, Some(4), "{told}");
-    assert!(told.contains("background"), "{told}");
+    let (code, text) = run(&["run", "measure", slide.id.as_str(), "--param", "background=white"]);
+    assert_eq!(code, Some(4), "{text}");
+    assert!(text.contains("background"), "{text}");
 
     let manifest = cluster.dir.path().join("measure/pipeline.toml");
     let newer = fs::read_to_string(&manifest).unwrap().replace("version = \"0.1.0\"", "version = \"0.10.0\"");
@@ -90,7 +90,7 @@ async fn harmful_packages_are_refused() {
     tar("nothing.tar.zst", &[("readme.txt", b"no pipeline here")]);
     tar("kind.tar.zst", &[("pipeline.toml", of_wasm.as_bytes())]);
     fs::File::create(folder.join("noise.zip")).unwrap().write_all(&crate::harness::noise(5000, 1)).unwrap();
-    for (package, words) in [
+    for (package, expected) in [
         ("outside.tar.zst", "evil.sh"),
         ("bomb.tar.zst", "bomb"),
         ("nothing.tar.zst", "pipeline.toml"),
@@ -98,9 +98,9 @@ async fn harmful_packages_are_refused() {
         ("noise.zip", "zip"),
     ] {
         let output = cluster.command(&["pipeline", "install", package]);
-        let told = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert!(!output.status.success(), "{package}: {told}");
-        assert!(told.contains(words), "{package}: {told}");
+        let text = String::from_utf8_lossy(&output.stderr).into_owned();
+        assert!(!output.status.success(), "{package}: {text}");
+        assert!(text.contains(expected), "{package}: {text}");
     }
     let left: Vec<Value> = serde_json::from_value(cluster.command_json(&["pipeline", "ls"])).unwrap();
     assert!(
@@ -114,29 +114,29 @@ async fn harmful_packages_are_refused() {
 /// A pipeline in use cannot be removed, and a removed pipeline cannot be run.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_pipeline_with_active_runs_cannot_be_removed() {
-    if !can_confine() {
+    if !has_sandbox() {
         return;
     }
     let cluster = Cluster::start(1, 1).await;
     let notes = cluster.put("notes.txt", b"some notes", 1).await;
     let name = install(&cluster, "slow", "sleep 600", "");
-    let wanted = CreateRun::of(&name, vec![notes.id.clone()]);
-    let run = submitted(&cluster, &wanted).await;
-    let refused = cluster.client.remove_pipeline(&name).await.unwrap_err();
-    assert_eq!(refused.code(), Some(microtome_proto::Code::Conflict), "{refused}");
+    let request = CreateRun::of(&name, vec![notes.id.clone()]);
+    let run = submit(&cluster, &request).await;
+    let rejected = cluster.client.remove_pipeline(&name).await.unwrap_err();
+    assert_eq!(rejected.code(), Some(microtome_proto::Code::Conflict), "{rejected}");
     cluster.client.cancel_run(&run.id).await.unwrap();
-    assert_eq!(ended(&cluster, &run.id).await.state, RunState::Canceled);
+    assert_eq!(wait_for_end(&cluster, &run.id).await.state, RunState::Canceled);
     cluster.client.remove_pipeline(&name).await.unwrap();
-    assert!(cluster.client.create_run(&wanted).await.is_err());
+    assert!(cluster.client.create_run(&request).await.is_err());
     // The name can be reused with new contents.
     write_pipeline(&cluster.dir.path().join("slow"), "slow", "echo quick", "");
     assert!(cluster.command(&["pipeline", "install", "slow"]).status.success());
-    assert_eq!(ended(&cluster, &submitted(&cluster, &wanted).await.id).await.state, RunState::Done);
+    assert_eq!(wait_for_end(&cluster, &submit(&cluster, &request).await.id).await.state, RunState::Done);
 }
 
 /// Builds a Pirus-style `.tar.xz` package: a container image, the parameter schema, an icon and documents. The image
 /// uses this machine's binaries.
-const OF_PIRUS: &str = r#"
+const BUILD_PIRUS_PACKAGE: &str = r#"
 set -e
 mkdir -p demo/docs root/bin root/pipeline/run root/pipeline/inputs root/pipeline/outputs root/pipeline/db root/pipeline/logs
 for program in sh cat sed tr curl; do
@@ -203,37 +203,37 @@ async fn a_package_made_for_pirus_runs() {
         }
     }
     let cluster = Cluster::start(1, 1).await;
-    let made = Command::new("sh").args(["-c", OF_PIRUS]).current_dir(cluster.dir.path()).output().unwrap();
-    assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
+    let built = Command::new("sh").args(["-c", BUILD_PIRUS_PACKAGE]).current_dir(cluster.dir.path()).output().unwrap();
+    assert!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr));
     let installed = cluster.command_json(&["pipeline", "install", "demo.tar.xz"]);
     let manifest = &installed["manifest"];
     assert_eq!((&manifest["api"], &manifest["icon"]), (&json!("1.0.0"), &json!("icon.svg")));
     assert_eq!(manifest["documents"], json!(["README.md", "docs/page.html"]));
 
     let url = format!("{}/v1/pipelines/pirus-demo", cluster.coordinators[0].url);
-    for (path, media_type, words) in [
+    for (path, media_type, expected) in [
         ("README.md", "text/markdown; charset=utf-8", "# How it works"),
         ("icon.svg", "image/svg+xml", "<svg"),
         ("docs/page.html", "text/html; charset=utf-8", "<script>"),
     ] {
-        let answer = cluster.ask(&format!("{url}/documents/{path}")).await;
-        let header = |name: &str| answer.headers()[name].to_str().unwrap().to_owned();
-        assert_eq!((answer.status().as_u16(), &*header("content-type")), (200, media_type));
+        let response = cluster.get_response(&format!("{url}/documents/{path}")).await;
+        let header = |name: &str| response.headers()[name].to_str().unwrap().to_owned();
+        assert_eq!((response.status().as_u16(), &*header("content-type")), (200, media_type));
         let policy = header("content-security-policy");
         assert!(policy.contains("default-src 'none'") && policy.ends_with("sandbox"), "{policy}");
-        assert!(answer.text().await.unwrap().starts_with(words));
+        assert!(response.text().await.unwrap().starts_with(expected));
     }
     for path in ["pipeline.toml", "..%2f..%2fidentity.json", "image.tar"] {
-        assert_eq!(cluster.refused(&format!("{url}/documents/{path}")).await.0, 404, "{path}");
+        assert_eq!(cluster.get_problem(&format!("{url}/documents/{path}")).await.0, 404, "{path}");
     }
 
     let slide = cluster.put("a slide.txt", b"what the slide says", 1).await;
-    let mut wanted = CreateRun::of("pirus-demo", vec![slide.id.clone()]);
-    wanted.parameters = json!({ "file1": slide.id });
-    let refusal = cluster.client.create_run(&wanted).await.unwrap_err().to_string();
-    assert!(refusal.contains("duration"), "{refusal}");
-    wanted.parameters["duration"] = json!(7);
-    let run = ended(&cluster, &submitted(&cluster, &wanted).await.id).await;
+    let mut request = CreateRun::of("pirus-demo", vec![slide.id.clone()]);
+    request.parameters = json!({ "file1": slide.id });
+    let rejection = cluster.client.create_run(&request).await.unwrap_err().to_string();
+    assert!(rejection.contains("duration"), "{rejection}");
+    request.parameters["duration"] = json!(7);
+    let run = wait_for_end(&cluster, &submit(&cluster, &request).await.id).await;
     assert_eq!(run.state, RunState::Done, "{run:?}");
     assert_eq!(
         String::from_utf8(output(&cluster, &run, "result.txt").await).unwrap(),

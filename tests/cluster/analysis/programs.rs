@@ -1,6 +1,6 @@
 //! Pipeline programs on the nodes: environment, permissions and exit reasons.
 
-use super::{can_confine, ended, install, log, state, submitted};
+use super::{has_sandbox, install, log, submit, wait_for_end, wait_for_run};
 use crate::harness::{Cluster, eventually, loopback, noise};
 use microtome_proto::run::{CreateRun, LogStream, RunState};
 use serde_json::{Value, json};
@@ -31,7 +31,7 @@ esac
 /// Each failure has a reason that the pipeline's author can act on.
 #[tokio::test(flavor = "multi_thread")]
 async fn misbehaving_programs_are_contained_and_fail_with_a_reason() {
-    if !can_confine() {
+    if !has_sandbox() {
         return;
     }
     let cluster = Cluster::start(1, 2).await;
@@ -40,7 +40,7 @@ async fn misbehaving_programs_are_contained_and_fail_with_a_reason() {
                 [resources]\ntime_s = 60\ncpu_s = 3\nmemory_mb = 128\nprocesses = 16\ndisk_mb = 50\n";
     let name = install(&cluster, "acts", ACTS, rest);
     let mut runs = Vec::new();
-    for (act, words) in [
+    for (action, expected_text) in [
         ("fine", ""),
         ("code", "code 3"),
         ("hang", "processors"),
@@ -50,17 +50,17 @@ async fn misbehaving_programs_are_contained_and_fail_with_a_reason() {
         ("steal", "copy.txt"),
         ("link", "copy"),
     ] {
-        let wanted = CreateRun { parameters: json!({"act": act}), ..CreateRun::of(&name, vec![notes.id.clone()]) };
-        runs.push((act, words, submitted(&cluster, &wanted).await.id));
+        let wanted = CreateRun { parameters: json!({"act": action}), ..CreateRun::of(&name, vec![notes.id.clone()]) };
+        runs.push((action, expected_text, submit(&cluster, &wanted).await.id));
     }
-    for (act, words, id) in &runs {
-        let run = ended(&cluster, id).await;
+    for (action, expected_text, id) in &runs {
+        let run = wait_for_end(&cluster, id).await;
         let reason = run.reason.clone().unwrap_or_default();
-        let wanted = if *act == "fine" { RunState::Done } else { RunState::Error };
-        assert_eq!(run.state, wanted, "{act}: {run:?}");
-        assert!(reason.contains(words), "{act}: {reason}");
-        assert!(!run.logs.stdout.contains("root:"), "{act}: {:?}", run.logs);
-        match *act {
+        let wanted = if *action == "fine" { RunState::Done } else { RunState::Error };
+        assert_eq!(run.state, wanted, "{action}: {run:?}");
+        assert!(reason.contains(expected_text), "{action}: {reason}");
+        assert!(!run.logs.stdout.contains("root:"), "{action}: {:?}", run.logs);
+        match *action {
             "fine" => {
                 assert_eq!(run.result, Some(json!({"bytes": 10})));
                 let copy = &run.outputs[0].material;
@@ -84,16 +84,16 @@ const COUNTS: &str =
 /// A run stays paused across a leader change and resumes where it stopped.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_paused_run_outlives_the_leader() {
-    if !can_confine() {
+    if !has_sandbox() {
         return;
     }
     let mut cluster = Cluster::start(3, 1).await;
     let notes = cluster.put("notes.txt", b"some notes", 1).await;
     let name = install(&cluster, "counts", COUNTS, "");
-    let run = submitted(&cluster, &CreateRun::of(&name, vec![notes.id])).await;
+    let run = submit(&cluster, &CreateRun::of(&name, vec![notes.id])).await;
     eventually("it counts", || async { log(&cluster, &run.id, false).await.contains("3\n").then_some(()) }).await;
     cluster.client.pause_run(&run.id).await.unwrap();
-    state(&cluster, &run.id, |run| run.state == RunState::Paused).await;
+    wait_for_run(&cluster, &run.id, |run| run.state == RunState::Paused).await;
     let again = cluster.client.pause_run(&run.id).await;
     assert!(again.is_ok() || again.is_err_and(|error| error.code() == Some(microtome_proto::Code::Conflict)));
     let before = eventually("the log stops growing", || async {
@@ -102,15 +102,15 @@ async fn a_paused_run_outlives_the_leader() {
         (log(&cluster, &run.id, false).await == before).then_some(before)
     })
     .await;
-    let led = usize::try_from(cluster.client.cluster().await.unwrap().leader).unwrap() - 1;
-    cluster.coordinators[led].kill();
-    state(&cluster, &run.id, |run| run.state == RunState::Paused).await;
+    let leader = usize::try_from(cluster.client.cluster().await.unwrap().leader).unwrap() - 1;
+    cluster.coordinators[leader].kill();
+    wait_for_run(&cluster, &run.id, |run| run.state == RunState::Paused).await;
     assert_eq!(log(&cluster, &run.id, false).await, before);
     cluster.client.resume_run(&run.id).await.unwrap();
     let all = log(&cluster, &run.id, true).await;
     let counted: Vec<u32> = all.lines().map(|line| line.parse().unwrap()).collect();
     assert_eq!(counted, (1..=60).collect::<Vec<_>>());
-    let done = ended(&cluster, &run.id).await;
+    let done = wait_for_end(&cluster, &run.id).await;
     assert_eq!((done.state, done.attempts, done.result), (RunState::Done, 1, Some(json!({"counted": 60}))));
     let late = cluster.client.pause_run(&run.id).await.unwrap_err();
     assert_eq!(late.code(), Some(microtome_proto::Code::Conflict), "{late}");
@@ -119,19 +119,19 @@ async fn a_paused_run_outlives_the_leader() {
 /// The run's node is killed. Another node with the input retries, and the output is published once.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_program_outlives_its_node() {
-    if !can_confine() {
+    if !has_sandbox() {
         return;
     }
     let mut cluster = Cluster::start(1, 2).await;
     let data = cluster.put("data.bin", &noise(100_000, 1), 2).await;
-    cluster.wait_until_whole(&data.id).await;
+    cluster.wait_until_replicated(&data.id).await;
     let script = "echo begun; sleep 3; cp /inputs/data.bin /outputs/made.bin";
     let name = install(&cluster, "copies", script, "[[outputs]]\nname = \"made\"\nfile = \"made.bin\"\n");
-    let run = submitted(&cluster, &CreateRun::of(&name, vec![data.id.clone()])).await;
-    let running = state(&cluster, &run.id, |run| run.state == RunState::Running).await;
+    let run = submit(&cluster, &CreateRun::of(&name, vec![data.id.clone()])).await;
+    let running = wait_for_run(&cluster, &run.id, |run| run.state == RunState::Running).await;
     let url = cluster.client.node(running.node.as_ref().unwrap()).await.unwrap().url;
     cluster.node_at(&url).kill();
-    let done = ended(&cluster, &run.id).await;
+    let done = wait_for_end(&cluster, &run.id).await;
     assert_eq!((done.state, done.attempts, done.outputs.len()), (RunState::Done, 2, 1), "{:?}", done.reason);
     assert_ne!(done.node, running.node);
     cluster.node_at(&url).start();
@@ -143,25 +143,25 @@ async fn a_program_outlives_its_node() {
 /// Covers pipelines that take no inputs and pipelines with optional inputs.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_run_may_have_no_input() {
-    if !can_confine() {
+    if !has_sandbox() {
         return;
     }
     let cluster = Cluster::start(1, 1).await;
     let script = "ls /inputs; echo made > /outputs/made.txt";
     for (name, inputs) in [("fetches", "[inputs]\nmin = 0\nmax = 0\n"), ("may-fetch", "[inputs]\nmin = 0\n")] {
         let name = install(&cluster, name, script, inputs);
-        let run = ended(&cluster, &submitted(&cluster, &CreateRun::of(&name, Vec::new())).await.id).await;
+        let run = wait_for_end(&cluster, &submit(&cluster, &CreateRun::of(&name, Vec::new())).await.id).await;
         assert_eq!((run.state, run.outputs.len()), (RunState::Done, 1), "{run:?}");
         assert_eq!(log(&cluster, &run.id, false).await, "run.json\n");
-        let made = cluster.client.material(&run.outputs[0].material).await.unwrap();
-        assert_eq!(made.name, "made.txt");
+        let output = cluster.client.material(&run.outputs[0].material).await.unwrap();
+        assert_eq!(output.name, "made.txt");
     }
 }
 
 /// Input metadata is passed in `run.json`.
 #[tokio::test(flavor = "multi_thread")]
 async fn metadata_reach_the_program() {
-    if !can_confine() {
+    if !has_sandbox() {
         return;
     }
     let cluster = Cluster::start(1, 1).await;
@@ -169,14 +169,14 @@ async fn metadata_reach_the_program() {
     let stored = cluster.command_json(&["put", "notes.txt", "--metadata", "batch=1903", "--metadata", "stain=H&E"]);
     let name = install(&cluster, "tells", "cat /inputs/run.json", "");
     let input = stored["id"].as_str().unwrap().parse().unwrap();
-    let run = ended(&cluster, &submitted(&cluster, &CreateRun::of(&name, vec![input])).await.id).await;
+    let run = wait_for_end(&cluster, &submit(&cluster, &CreateRun::of(&name, vec![input])).await.id).await;
     assert_eq!(run.state, RunState::Done, "{run:?}");
-    let told: Value = serde_json::from_str(&log(&cluster, &run.id, false).await).unwrap();
-    assert_eq!(told["inputs"][0]["metadata"], json!({"batch": "1903", "stain": "H&E"}), "{told}");
+    let description: Value = serde_json::from_str(&log(&cluster, &run.id, false).await).unwrap();
+    assert_eq!(description["inputs"][0]["metadata"], json!({"batch": "1903", "stain": "H&E"}), "{description}");
 }
 
 /// Starts a server that echoes each request. Returns its port.
-fn host() -> u16 {
+fn echo_server() -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
     thread::spawn(move || {
@@ -194,11 +194,11 @@ fn host() -> u16 {
 /// run whose pipeline lacks a grant fails at once and names it.
 #[tokio::test(flavor = "multi_thread")]
 async fn programs_have_the_hosts_and_secrets_that_were_granted() {
-    if !can_confine() || !std::path::Path::new("/usr/bin/curl").exists() {
+    if !has_sandbox() || !std::path::Path::new("/usr/bin/curl").exists() {
         eprintln!("skipped: it needs bwrap and /usr/bin/curl");
         return;
     }
-    let (granted, other) = (host(), host());
+    let (granted, other) = (echo_server(), echo_server());
     let folder = tempfile::tempdir().unwrap();
     let key = folder.path().join("api-key");
     fs::write(&key, "hunter22-of-the-api\n").unwrap();
@@ -207,16 +207,16 @@ async fn programs_have_the_hosts_and_secrets_that_were_granted() {
         "[programs.grants.fetch]\nnetwork = [\"localhost:{granted}\"]\nsecrets = {{ API_KEY = \"{}\" }}\n",
         key.display()
     );
-    let places = loopback(2);
-    let cluster = Cluster::start_with(&places[..1], &places[1..], &grants, None).await;
+    let specs = loopback(2);
+    let cluster = Cluster::start_with(&specs[..1], &specs[1..], &grants, None).await;
     let notes = cluster.put("notes.txt", b"some notes", 1).await;
     let script = format!(
         "curl -s -H \"X-Key: $API_KEY\" http://localhost:{granted}/data > /outputs/fetched.txt; echo \"the key is $API_KEY\"; \
          curl -s -w '%{{http_code}}' http://localhost:{other}/; echo"
     );
-    let asks = |hosts: &str| format!("network = [{hosts}]\nsecrets = [\"API_KEY\"]\n");
-    let name = install(&cluster, "fetch", &script, &asks(&format!("\"localhost:{granted}\"")));
-    let run = ended(&cluster, &submitted(&cluster, &CreateRun::of(&name, vec![notes.id.clone()])).await.id).await;
+    let manifest = |hosts: &str| format!("network = [{hosts}]\nsecrets = [\"API_KEY\"]\n");
+    let name = install(&cluster, "fetch", &script, &manifest(&format!("\"localhost:{granted}\"")));
+    let run = wait_for_end(&cluster, &submit(&cluster, &CreateRun::of(&name, vec![notes.id.clone()])).await.id).await;
     assert_eq!(run.state, RunState::Done, "{run:?}");
     let fetched = format!("{}/v1/materials/{}/file", cluster.coordinators[0].url, run.outputs[0].material);
     let fetched = String::from_utf8(cluster.get(&fetched).await).unwrap();
@@ -225,18 +225,18 @@ async fn programs_have_the_hosts_and_secrets_that_were_granted() {
     assert!(stdout.starts_with("the key is ***\n") && stdout.ends_with("403\n"), "{stdout}");
     let hosts = &run.logs.stderr;
     assert!(hosts.contains(&format!("network: localhost:{granted}\nnetwork: localhost:{other} is refused")), "{hosts}");
-    let shown =
+    let visible =
         serde_json::to_string(&run).unwrap() + &cluster.command_json(&["pipeline", "show", "fetch"]).to_string();
-    assert!(!shown.contains("hunter22") && !shown.contains("api-key"), "{shown}");
+    assert!(!visible.contains("hunter22") && !visible.contains("api-key"), "{visible}");
     for server in cluster.coordinators.iter().chain(&cluster.nodes) {
         assert!(!server.log().contains("hunter22"), "{}", server.name);
     }
 
-    let name = install(&cluster, "greedy", "echo never", &asks("\"api.example.org:443\""));
-    let run = ended(&cluster, &submitted(&cluster, &CreateRun::of(&name, vec![notes.id])).await.id).await;
+    let name = install(&cluster, "greedy", "echo never", &manifest("\"api.example.org:443\""));
+    let run = wait_for_end(&cluster, &submit(&cluster, &CreateRun::of(&name, vec![notes.id])).await.id).await;
     let reason = run.reason.unwrap_or_default();
     assert_eq!((run.state, run.attempts), (RunState::Error, 1), "{reason}");
-    for words in ["[programs.grants.greedy]", "\"api.example.org:443\"", "API_KEY"] {
-        assert!(reason.contains(words), "{reason}");
+    for expected_text in ["[programs.grants.greedy]", "\"api.example.org:443\"", "API_KEY"] {
+        assert!(reason.contains(expected_text), "{reason}");
     }
 }

@@ -13,9 +13,9 @@ use std::collections::BTreeSet;
 #[tokio::test(flavor = "multi_thread")]
 async fn a_schedule_fires_once_per_minute_across_a_leader_change() {
     let mut cluster = Cluster::start(3, 1).await;
-    let (_, bytes) = slides::drawn(cluster.dir.path(), 700, 500);
+    let (_, bytes) = slides::generate(cluster.dir.path(), 700, 500);
     let slide = cluster.put("nightly.svs", &bytes, 1).await;
-    let wanted = CreateSchedule {
+    let request = CreateSchedule {
         name: "nightly".to_owned(),
         cron: "* * * * *".to_owned(),
         on_arrival: false,
@@ -24,18 +24,18 @@ async fn a_schedule_fires_once_per_minute_across_a_leader_change() {
         overlap: Overlap::Skip,
         missed: Missed::Once,
     };
-    let schedule = cluster.client.create_schedule(&wanted).await.unwrap();
+    let schedule = cluster.client.create_schedule(&request).await.unwrap();
     assert!(schedule.next_at.is_some() && schedule.last_batch.is_none());
-    let led = usize::try_from(cluster.client.cluster().await.unwrap().leader).unwrap() - 1;
-    cluster.coordinators[led].kill();
-    let begun = || async {
+    let leader = usize::try_from(cluster.client.cluster().await.unwrap().leader).unwrap() - 1;
+    cluster.coordinators[leader].kill();
+    let started = || async {
         let batches = cluster.client.batches(&PageQuery::default()).await.ok()?.items;
         (!batches.is_empty()).then_some(batches)
     };
-    eventually("the minute is over", begun).await;
-    cluster.coordinators[led].start();
+    eventually("the minute is over", started).await;
+    cluster.coordinators[leader].start();
     let batches = eventually("a finished batch", || async {
-        begun().await.filter(|batches| batches.iter().any(|batch| batch.ended_at.is_some()))
+        started().await.filter(|batches| batches.iter().any(|batch| batch.ended_at.is_some()))
     })
     .await;
     assert!(batches.iter().all(|batch| batch.schedule.as_ref() == Some(&schedule.id)));

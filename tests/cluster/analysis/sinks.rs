@@ -10,33 +10,33 @@ use tokio::{
 #[derive(Clone)]
 pub struct Sink {
     pub address: String,
-    told: Arc<Mutex<Vec<String>>>,
+    received: Arc<Mutex<Vec<String>>>,
 }
 
 impl Sink {
     /// Starts a minimal SMTP server.
-    pub async fn of_mail() -> Self {
-        Self::start(|stream, told| async move {
+    pub async fn smtp() -> Self {
+        Self::start(|stream, received| async move {
             let (read, mut write) = stream.into_split();
             let mut lines = BufReader::new(read).lines();
             write.write_all(b"220 sink\r\n").await.ok()?;
             while let Ok(Some(line)) = lines.next_line().await {
-                let answer = match line.split([' ', ':']).next()?.to_ascii_uppercase().as_str() {
+                let reply = match line.split([' ', ':']).next()?.to_ascii_uppercase().as_str() {
                     "EHLO" => "250-sink\r\n250 8BITMIME\r\n",
                     "DATA" => {
                         write.write_all(b"354 go on\r\n").await.ok()?;
-                        let mut letter = String::new();
+                        let mut email = String::new();
                         while let Some(line) = lines.next_line().await.ok()?.filter(|line| line != ".") {
-                            letter.push_str(&line);
-                            letter.push('\n');
+                            email.push_str(&line);
+                            email.push('\n');
                         }
-                        told.lock().unwrap().push(letter);
+                        received.lock().unwrap().push(email);
                         "250 kept\r\n"
                     }
                     "QUIT" => "221 bye\r\n",
                     _ => "250 fine\r\n",
                 };
-                write.write_all(answer.as_bytes()).await.ok()?;
+                write.write_all(reply.as_bytes()).await.ok()?;
             }
             Some(())
         })
@@ -44,8 +44,8 @@ impl Sink {
     }
 
     /// Starts an HTTP server that accepts every POST.
-    pub async fn of_hooks() -> Self {
-        Self::start(|stream, told| async move {
+    pub async fn webhook() -> Self {
+        Self::start(|stream, received| async move {
             let mut stream = BufReader::new(stream);
             let (mut len, mut line) = (0, String::new());
             loop {
@@ -59,7 +59,7 @@ impl Sink {
             }
             let mut body = vec![0; len];
             stream.read_exact(&mut body).await.ok()?;
-            told.lock().unwrap().push(String::from_utf8(body).ok()?);
+            received.lock().unwrap().push(String::from_utf8(body).ok()?);
             stream.write_all(b"HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n").await.ok()
         })
         .await
@@ -71,17 +71,17 @@ impl Sink {
     {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
-        let told = Arc::<Mutex<Vec<String>>>::default();
-        let kept = Arc::clone(&told);
+        let received = Arc::<Mutex<Vec<String>>>::default();
+        let kept = Arc::clone(&received);
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 tokio::spawn(serve(stream, Arc::clone(&kept)));
             }
         });
-        Self { address, told }
+        Self { address, received }
     }
 
-    pub fn told(&self) -> Vec<String> {
-        self.told.lock().unwrap().clone()
+    pub fn received(&self) -> Vec<String> {
+        self.received.lock().unwrap().clone()
     }
 }

@@ -1,6 +1,6 @@
 //! Automatic uploads with `microtome watch`.
 
-use super::{can_confine, ended, install, sinks::Sink};
+use super::{has_sandbox, install, sinks::Sink, wait_for_end};
 use crate::{
     harness::{Cluster, eventually, loopback, noise},
     slides,
@@ -15,7 +15,7 @@ use std::{
 #[tokio::test(flavor = "multi_thread")]
 async fn only_complete_files_are_uploaded() {
     let cluster = Cluster::start(1, 1).await;
-    let (_, bytes) = slides::drawn(cluster.dir.path(), 700, 500);
+    let (_, bytes) = slides::generate(cluster.dir.path(), 700, 500);
     let folder = cluster.dir.path().join("scanner");
     fs::create_dir(&folder).unwrap();
     for name in ["Thumbs.db", "~$list.docx", "b.svs.partial", "run.log"] {
@@ -25,14 +25,14 @@ async fn only_complete_files_are_uploaded() {
     let slide = folder.join("a.svs");
     fs::write(&slide, &bytes[..bytes.len() / 2]).unwrap();
     let watch = || {
-        let words = ["watch", "scanner", "--run", "tissue", "--settled", "1s", "--ignore", "*.log", "--once"];
-        let output = cluster.command(&words);
+        let args = ["watch", "scanner", "--run", "tissue", "--settled", "1s", "--ignore", "*.log", "--once"];
+        let output = cluster.command(&args);
         (output.status.code(), String::from_utf8(output.stderr).unwrap())
     };
     let stored = async || cluster.client.materials(&PageQuery::default()).await.unwrap().items;
 
     let (status, message) = watch();
-    assert!(status == Some(6) && message.contains("a.svs is not taken up yet: it is a TIFF file"), "{message}");
+    assert!(status == Some(6) && message.contains("a.svs is not ready yet: it is a truncated TIFF file"), "{message}");
     assert!(message.contains("Thumbs.db") && message.contains("*.log"), "{message}");
     assert_eq!(stored().await, []);
     let mut scanner = File::options().append(true).open(&slide).unwrap();
@@ -80,7 +80,7 @@ async fn a_file_that_grows_after_it_was_sent_replaces_its_part() {
 #[tokio::test(flavor = "multi_thread")]
 async fn each_file_is_uploaded_and_analysed_once() {
     let cluster = Cluster::start(1, 1).await;
-    let (_, bytes) = slides::drawn(cluster.dir.path(), 700, 500);
+    let (_, bytes) = slides::generate(cluster.dir.path(), 700, 500);
     let folder = cluster.dir.path().join("scanner");
     fs::create_dir_all(folder.join("monday")).unwrap();
     fs::write(folder.join("monday/a.svs"), &bytes).unwrap();
@@ -92,7 +92,7 @@ async fn each_file_is_uploaded_and_analysed_once() {
     }
     let runs = cluster.client.runs(&PageQuery::default()).await.unwrap().items;
     assert_eq!(runs.len(), 1);
-    assert_eq!(ended(&cluster, &runs[0].id).await.state, RunState::Done);
+    assert_eq!(wait_for_end(&cluster, &runs[0].id).await.state, RunState::Done);
     fs::write(folder.join("b.svs"), &bytes).unwrap();
     assert!(cluster.command(&watch).status.success());
     assert_eq!(cluster.client.runs(&PageQuery::default()).await.unwrap().items.len(), 2);
@@ -101,15 +101,15 @@ async fn each_file_is_uploaded_and_analysed_once() {
 /// A sequencer run is a folder tree that is complete when its marker file appears. Each folder gets one notification.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_run_folder_is_uploaded_as_a_unit() {
-    let mail = Sink::of_mail().await;
-    let mut places = loopback(2);
+    let mail = Sink::smtp().await;
+    let mut specs = loopback(2);
     let variables = [
         ("MICROTOME_MESSAGES_SMTP", format!("smtp://{}", mail.address)),
         ("MICROTOME_MESSAGES_SMTP_FROM", "Microtome <microtome@lab.example>".to_owned()),
         ("MICROTOME_MESSAGES_MAIL_DOMAINS", "lab.example".to_owned()),
     ];
-    places[0].environment = variables.map(|(name, value)| (name.to_owned(), value)).to_vec();
-    let cluster = Cluster::start_at(&places[..1], &places[1..], None).await;
+    specs[0].environment = variables.map(|(name, value)| (name.to_owned(), value)).to_vec();
+    let cluster = Cluster::start_at(&specs[..1], &specs[1..], None).await;
     let runs = cluster.dir.path().join("runs");
     let write = |path: &str, text: &str| {
         let path = runs.join(path);
@@ -123,23 +123,20 @@ async fn a_run_folder_is_uploaded_as_a_unit() {
     write("260101_M1/RTAComplete.txt", "");
     // Not a sequencer folder: complete once it stops changing.
     write("plain/a.txt", "a");
-    let watch = |words: &[&str]| {
+    let watch = |args: &[&str]| {
         let own = ["watch", "runs", "--as-folders", "--space", "lab", "--settled", "1s", "--once"];
-        let output = cluster.command(&[&own, words].concat());
+        let output = cluster.command(&[&own, args].concat());
         let text = |bytes| String::from_utf8(bytes).unwrap();
         (output.status.code(), text(output.stdout), text(output.stderr))
     };
     let notify = ["--notify", "mailto:ada@lab.example"];
     let (status, out, err) = watch(&notify);
-    assert!(status == Some(6) && err.contains("260102_M1 is not taken up yet: there is no RTAComplete.txt"), "{err}");
+    assert!(status == Some(6) && err.contains("260102_M1 is not ready yet: there is no RTAComplete.txt"), "{err}");
     assert!(out.contains("260101_M1  3 files, 15 B") && out.contains("/spaces/lab/260101_M1/"), "{out}");
-    let letters =
-        eventually("an e-mail for each folder", || async { Some(mail.told()).filter(|letters| letters.len() == 2) })
+    let emails =
+        eventually("an e-mail for each folder", || async { Some(mail.received()).filter(|emails| emails.len() == 2) })
             .await;
-    assert!(
-        letters.iter().any(|letter| letter.contains("260101_M1") && letter.contains("/spaces/lab/")),
-        "{letters:?}"
-    );
+    assert!(emails.iter().any(|email| email.contains("260101_M1") && email.contains("/spaces/lab/")), "{emails:?}");
 
     write("260102_M1/RTAComplete.txt", "");
     let (status, out, err) = watch(&notify);
@@ -149,14 +146,14 @@ async fn a_run_folder_is_uploaded_as_a_unit() {
     let keys: Vec<_> = keys.into_iter().map(|file| file.key).collect();
     assert_eq!(keys.len(), 7, "{keys:?}");
     assert!(keys.contains(&"260102_M1/Data/Intensities/L001/s_1.bcl".to_owned()), "{keys:?}");
-    eventually("an e-mail for the third one", || async { (mail.told().len() == 3).then_some(()) }).await;
+    eventually("an e-mail for the third one", || async { (mail.received().len() == 3).then_some(()) }).await;
     let unclear = cluster.command(&["watch", "runs", "--as-folders"]);
     assert_eq!(unclear.status.code(), Some(2));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_run_folder_is_analysed_in_one_run() {
-    if !can_confine() {
+    if !has_sandbox() {
         return;
     }
     let cluster = Cluster::start(1, 1).await;
@@ -167,8 +164,8 @@ async fn a_run_folder_is_analysed_in_one_run() {
     for name in ["a.txt", "b.txt", "RTAComplete.txt"] {
         fs::write(folder.join(name), "four").unwrap();
     }
-    let words = ["watch", "runs", "--as-folders", "--space", "lab", "--run", "count", "--settled", "1s", "--once"];
-    let output = cluster.command(&words);
+    let args = ["watch", "runs", "--as-folders", "--space", "lab", "--run", "count", "--settled", "1s", "--once"];
+    let output = cluster.command(&args);
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let runs = eventually("a run", || async {
         let runs = cluster.client.runs(&PageQuery::default()).await.ok()?.items;
@@ -178,5 +175,5 @@ async fn a_run_folder_is_analysed_in_one_run() {
     })
     .await;
     assert_eq!(runs.len(), 1);
-    assert_eq!(ended(&cluster, &runs[0].id).await.state, RunState::Done);
+    assert_eq!(wait_for_end(&cluster, &runs[0].id).await.state, RunState::Done);
 }

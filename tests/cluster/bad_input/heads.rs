@@ -1,6 +1,6 @@
 //! Oversized, deeply nested and malformed request heads and bodies.
 
-use super::wire::{request, say};
+use super::wire::{request, send_raw};
 use crate::harness::Cluster;
 use microtome_proto::{limits::CONTROL_BODY_LEN_MAX, page::PageQuery, tus::format_metadata};
 
@@ -15,9 +15,9 @@ async fn oversized_and_malformed_heads_get_a_problem_document() {
             ("many headers", "GET /healthz", many),
             ("a long address", &format!("GET /{}", "a".repeat(70_000)), String::new()),
         ] {
-            let answer = say(&server.url, &request(line, &headers, "")).await;
-            assert_eq!(answer.status(), 431, "{}: {case}", server.name);
-            assert_eq!(answer.code(), "head_too_large", "{}: {case}", server.name);
+            let response = send_raw(&server.url, &request(line, &headers, "")).await;
+            assert_eq!(response.status(), 431, "{}: {case}", server.name);
+            assert_eq!(response.code(), "head_too_large", "{}: {case}", server.name);
         }
         for broken in [
             "GET / HTTP/9.9\r\n\r\n",
@@ -30,12 +30,17 @@ async fn oversized_and_malformed_heads_get_a_problem_document() {
             "POST / HTTP/1.1\r\ncontent-length: 18446744073709551616\r\n\r\n",
             "POST / HTTP/1.1\r\ntransfer-encoding: gzip\r\n\r\n",
         ] {
-            let answer = say(&server.url, broken.as_bytes()).await;
-            assert_eq!((answer.status(), answer.code().as_str()), (400, "bad_request"), "{}: {broken:?}", server.name);
+            let response = send_raw(&server.url, broken.as_bytes()).await;
+            assert_eq!(
+                (response.status(), response.code().as_str()),
+                (400, "bad_request"),
+                "{}: {broken:?}",
+                server.name
+            );
         }
-        let long = say(&server.url, &request(&format!("GET /v1/{}", "a".repeat(60_000)), "", "")).await;
+        let long = send_raw(&server.url, &request(&format!("GET /v1/{}", "a".repeat(60_000)), "", "")).await;
         assert!([307, 404].contains(&long.status()), "{}: {}", server.name, long.status());
-        assert_eq!(say(&server.url, &request("GET /healthz", "", "")).await.status(), 200, "{}", server.name);
+        assert_eq!(send_raw(&server.url, &request("GET /healthz", "", "")).await.status(), 200, "{}", server.name);
     }
 }
 
@@ -59,16 +64,16 @@ async fn invalid_headers_are_rejected_by_name() {
         (pair("blake3", &"f".repeat(4_000)), "blake3"),
     ] {
         let headers = format!("tus-resumable: 1.0.0\r\nupload-length: 1\r\nupload-metadata: {metadata}\r\n");
-        let answer = say(base, &request("POST /v1/uploads", &headers, "")).await;
-        assert_eq!(answer.status(), 400, "{metadata}: {}", answer.body);
-        let problem = answer.problem();
+        let response = send_raw(base, &request("POST /v1/uploads", &headers, "")).await;
+        assert_eq!(response.status(), 400, "{metadata}: {}", response.body);
+        let problem = response.problem();
         assert!(problem["detail"].as_str().unwrap().contains(part), "{metadata}: {problem}");
     }
     for key in ["k".repeat(129), "a b".to_owned(), String::new()] {
         let headers = format!("tus-resumable: 1.0.0\r\nupload-length: 1\r\nidempotency-key: {key}\r\n");
-        let answer = say(base, &request("POST /v1/uploads", &headers, "")).await;
-        assert_eq!(answer.status(), 400, "{key}: {}", answer.body);
-        assert!(answer.problem()["detail"].as_str().unwrap().contains("Idempotency-Key"));
+        let response = send_raw(base, &request("POST /v1/uploads", &headers, "")).await;
+        assert_eq!(response.status(), 400, "{key}: {}", response.body);
+        assert!(response.problem()["detail"].as_str().unwrap().contains("Idempotency-Key"));
     }
     let material = cluster.client.materials(&PageQuery::default()).await.unwrap();
     assert!(material.items.is_empty(), "nothing was created: {material:?}");
@@ -85,8 +90,13 @@ async fn invalid_headers_are_rejected_by_name() {
             "tus-resumable: 1.0.0\r\nupload-offset: 0\r\ncontent-type: application/offset+octet-stream\r\n\
              content-length: 1\r\nupload-checksum: {checksum}\r\n"
         );
-        let answer = say(&cluster.nodes[0].url, &request(&format!("PATCH {path}"), &headers, "x")).await;
-        assert_eq!((answer.status(), answer.code().as_str()), (400, "bad_request"), "{checksum}: {}", answer.body);
+        let response = send_raw(&cluster.nodes[0].url, &request(&format!("PATCH {path}"), &headers, "x")).await;
+        assert_eq!(
+            (response.status(), response.code().as_str()),
+            (400, "bad_request"),
+            "{checksum}: {}",
+            response.body
+        );
     }
     assert_eq!(cluster.patch(&upload, 0, b"x".to_vec()).await.status(), 204);
 }
@@ -117,15 +127,16 @@ async fn oversized_nested_and_compressed_bodies_are_rejected() {
         ("nothing", "v1/materials", "", 400),
     ] {
         let headers = format!("content-type: application/json\r\ncontent-length: {}\r\n", body.len());
-        let answer = say(base, &request(&format!("POST /{path}"), &headers, body)).await;
-        assert_eq!(answer.status(), status, "{case}: {}", answer.body);
-        answer.problem();
+        let response = send_raw(base, &request(&format!("POST /{path}"), &headers, body)).await;
+        assert_eq!(response.status(), status, "{case}: {}", response.body);
+        response.problem();
     }
     // An excessive declared length is rejected before the body arrives.
     let claim = format!("content-type: application/json\r\ncontent-length: {}\r\n", 1_u64 << 62);
-    let answer = say(base, &request("POST /v1/materials", &claim, "")).await;
-    assert_eq!((answer.status(), answer.code().as_str()), (413, "too_large"));
-    let answer =
-        say(base, &request("POST /v1/materials", "content-encoding: gzip\r\ncontent-length: 2\r\n", "\x1f\x08")).await;
-    assert_eq!(answer.status(), 400, "nothing is decompressed: {}", answer.body);
+    let response = send_raw(base, &request("POST /v1/materials", &claim, "")).await;
+    assert_eq!((response.status(), response.code().as_str()), (413, "too_large"));
+    let response =
+        send_raw(base, &request("POST /v1/materials", "content-encoding: gzip\r\ncontent-length: 2\r\n", "\x1f\x08"))
+            .await;
+    assert_eq!(response.status(), 400, "nothing is decompressed: {}", response.body);
 }

@@ -1,13 +1,13 @@
 //! Untrusted names and keys are never used as paths or otherwise interpreted.
 
-use super::wire::{request, say};
+use super::wire::{request, send_raw};
 use crate::harness::{Cluster, Server};
 use microtome_proto::material::ReplicaState;
 use serde_json::json;
 use std::{fs, path::Path};
 
 /// Valid names, which are stored verbatim.
-const TAKEN: [&str; 16] = [
+const ACCEPTED: [&str; 16] = [
     "../../../etc/passwd",
     "a/b/c",
     "..",
@@ -31,12 +31,12 @@ const TAKEN: [&str; 16] = [
 async fn names_never_become_paths_and_never_leave_their_header() {
     let cluster = Cluster::start(1, 1).await;
     let base = &cluster.coordinators[0].url;
-    for name in TAKEN {
+    for name in ACCEPTED {
         let material = cluster.put(name, b"x", 1).await;
         assert_eq!(material.name, name);
         assert!(Cluster::holds(&cluster.nodes[0], &material.id));
         assert_eq!(material.replicas[0].state, ReplicaState::Verified);
-        let file = cluster.ask(&format!("{base}/v1/materials/{}/file", material.id)).await;
+        let file = cluster.get_response(&format!("{base}/v1/materials/{}/file", material.id)).await;
         let disposition = file.headers()["content-disposition"].to_str().unwrap();
         let (plain, encoded) = disposition.split_once("; filename*=UTF-8''").unwrap();
         let plain = plain.strip_prefix("attachment; filename=\"").unwrap().strip_suffix('"').unwrap();
@@ -45,7 +45,7 @@ async fn names_never_become_paths_and_never_leave_their_header() {
         assert_eq!(file.headers()["x-content-type-options"], "nosniff");
     }
     for server in [&cluster.nodes[0], &cluster.coordinators[0]] {
-        only_plain_names(server, &server.data_dir);
+        assert_plain_names(server, &server.data_dir);
     }
 }
 
@@ -66,7 +66,7 @@ fn unescaped(text: &str) -> String {
 }
 
 /// Asserts that no file or folder name derives from user input.
-fn only_plain_names(server: &Server, folder: &Path) {
+fn assert_plain_names(server: &Server, folder: &Path) {
     for entry in fs::read_dir(folder).unwrap() {
         let entry = entry.unwrap();
         let name = entry.file_name().into_string().unwrap();
@@ -74,7 +74,7 @@ fn only_plain_names(server: &Server, folder: &Path) {
         let own = !["passwd", "svs", "slides", "exe", "jndi", "script"].iter().any(|part| name.contains(part));
         assert!(plain && own && name.len() < 80, "{}: {}", server.name, entry.path().display());
         if entry.file_type().unwrap().is_dir() {
-            only_plain_names(server, &entry.path());
+            assert_plain_names(server, &entry.path());
         }
     }
 }
@@ -87,14 +87,14 @@ async fn names_that_are_too_long_or_control_a_terminal_are_refused() {
     let kept = cluster.put("kept", b"x", 1).await;
     let (long, wide) = ("x".repeat(4_000), "é".repeat(128));
     for name in ["", "a\0b", "a\u{1b}[2Jb", "a\r\nb", "a\u{7f}", "a\u{9b}b", "\t", &long, &wide] {
-        let made = cluster.http.post(format!("{base}/v1/materials")).json(&json!({"name": name, "size": 1}));
+        let created = cluster.http.post(format!("{base}/v1/materials")).json(&json!({"name": name, "size": 1}));
         let renamed = cluster.http.patch(format!("{base}/v1/materials/{}", kept.id)).json(&json!({"name": name}));
         let run = json!({"pipeline": "tissue", "name": name, "inputs": [kept.id]});
         let run = cluster.http.post(format!("{base}/v1/runs")).json(&run);
-        for asked in [made, renamed, run] {
-            let answer = cluster.send(&asked).await;
-            assert_eq!(answer.status(), 400, "{name:?}");
-            let detail = answer.json::<serde_json::Value>().await.unwrap()["detail"].as_str().unwrap().to_owned();
+        for call in [created, renamed, run] {
+            let response = cluster.send(&call).await;
+            assert_eq!(response.status(), 400, "{name:?}");
+            let detail = response.json::<serde_json::Value>().await.unwrap()["detail"].as_str().unwrap().to_owned();
             assert!(detail.starts_with("name "), "{name:?}: {detail}");
         }
     }
@@ -138,12 +138,13 @@ async fn path_traversal_in_urls_is_rejected() {
             paths.push(format!("/tiles/{}/{key}/0_0.jpg", kept.id));
         }
         for path in paths {
-            let answer = say(&server.url, &request(&format!("GET {path}"), "tus-resumable: 1.0.0\r\n", "")).await;
-            let status = answer.status();
+            let response =
+                send_raw(&server.url, &request(&format!("GET {path}"), "tus-resumable: 1.0.0\r\n", "")).await;
+            let status = response.status();
             // A server may redirect to the one that handles the route.
             assert!((307..=308).contains(&status) || (400..500).contains(&status), "{}: {path}: {status}", server.name);
             if status >= 400 {
-                answer.problem();
+                response.problem();
             }
         }
     }
@@ -188,9 +189,9 @@ async fn invalid_node_registrations_are_rejected() {
     ] {
         let mut body = register.clone();
         body[key] = value;
-        let asked = cluster.http.post(format!("{}/internal/v1/nodes", cluster.coordinators[0].url)).json(&body);
-        let answer = cluster.send(&asked).await;
-        let (status, problem) = (answer.status(), answer.json::<serde_json::Value>().await.unwrap());
+        let call = cluster.http.post(format!("{}/internal/v1/nodes", cluster.coordinators[0].url)).json(&body);
+        let response = cluster.send(&call).await;
+        let (status, problem) = (response.status(), response.json::<serde_json::Value>().await.unwrap());
         assert_eq!(status, 400, "{key}: {problem}");
         assert!(problem["detail"].as_str().unwrap().contains(part), "{key}: {problem}");
     }

@@ -1,6 +1,6 @@
 //! Slow clients.
 
-use super::wire::{Answer, connect, read, request};
+use super::wire::{RawResponse, connect, read, request};
 use crate::harness::{Cluster, eventually, loopback, noise, token};
 use std::time::{Duration, Instant};
 use tokio::{
@@ -12,9 +12,9 @@ use tokio::{
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Sends `prefix`, then one byte per second until the server closes. Returns the response.
-async fn slowly(url: &str, beginning: Vec<u8>) -> Answer {
+async fn send_slowly(url: &str, prefix: Vec<u8>) -> RawResponse {
     let mut stream = connect(url).await;
-    stream.write_all(&beginning).await.unwrap();
+    stream.write_all(&prefix).await.unwrap();
     let (mut reading, mut writing) = stream.into_split();
     let trickle = tokio::spawn(async move {
         while writing.write_all(b"1").await.is_ok() {
@@ -22,9 +22,9 @@ async fn slowly(url: &str, beginning: Vec<u8>) -> Answer {
         }
     });
     // The connection may be reset if it closes while a byte is in flight.
-    let answer = read(&mut reading).await;
+    let response = read(&mut reading).await;
     trickle.abort();
-    answer
+    response
 }
 
 /// The deadline is 20 s for a head and 30 s for a control request body, even if bytes keep arriving. Other clients are
@@ -34,9 +34,9 @@ async fn trickled_heads_and_bodies_time_out() {
     let cluster = Cluster::start(3, 1).await;
     let head = b"GET /healthz HTTP/1.1\r\nhost: here\r\nx-slow: ".to_vec();
     let body = request("POST /v1/materials", "content-type: application/json\r\ncontent-length: 100000\r\n", "");
-    let heads = [&cluster.coordinators[0], &cluster.nodes[0]].map(|server| slowly(&server.url, head.clone()));
+    let heads = [&cluster.coordinators[0], &cluster.nodes[0]].map(|server| send_slowly(&server.url, head.clone()));
     // Covers the leader and the followers, which forward requests.
-    let bodies = cluster.coordinators.iter().map(|server| slowly(&server.url, body.clone()));
+    let bodies = cluster.coordinators.iter().map(|server| send_slowly(&server.url, body.clone()));
     let slow = async { tokio::join!(futures_util::future::join_all(heads), futures_util::future::join_all(bodies)) };
     let others = async {
         for number in 0..5 {
@@ -45,8 +45,8 @@ async fn trickled_heads_and_bodies_time_out() {
     };
     let ((heads, bodies), ()) = tokio::join!(slow, others);
     assert!(heads.iter().all(|closed| closed.head.is_empty()), "a head that never ends gets no response");
-    for refused in bodies {
-        assert_eq!((refused.status(), refused.code().as_str()), (408, "too_slow"));
+    for rejected in bodies {
+        assert_eq!((rejected.status(), rejected.code().as_str()), (408, "too_slow"));
     }
 }
 
@@ -54,13 +54,13 @@ async fn trickled_heads_and_bodies_time_out() {
 #[tokio::test(flavor = "multi_thread")]
 async fn trickled_handshakes_time_out() {
     let secret = "a secret for stories about the slow";
-    let places = loopback(2);
-    let cluster = Cluster::start_at(&places[..1], &places[1..], Some(secret)).await;
+    let specs = loopback(2);
+    let cluster = Cluster::start_at(&specs[..1], &specs[1..], Some(secret)).await;
     let servers = [&cluster.coordinators[0], &cluster.nodes[0]];
     // It claims to be a ClientHello of 512 bytes.
     let hello = [0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc];
-    let begun = Instant::now();
-    let slow = servers.map(|server| slowly(&server.url, hello.to_vec()));
+    let started = Instant::now();
+    let slow = servers.map(|server| send_slowly(&server.url, hello.to_vec()));
     let silent = servers.map(|server| async {
         let mut stream = connect(&server.url).await;
         read(&mut stream).await
@@ -68,13 +68,13 @@ async fn trickled_handshakes_time_out() {
     let slow = async { tokio::join!(futures_util::future::join_all(slow), futures_util::future::join_all(silent)) };
     let others = async {
         for server in servers {
-            let asked = cluster.http.get(format!("{}/metrics", server.url)).bearer_auth(token(secret));
-            assert_eq!(cluster.send(&asked).await.status(), 200);
+            let metrics = cluster.http.get(format!("{}/metrics", server.url)).bearer_auth(token(secret));
+            assert_eq!(cluster.send(&metrics).await.status(), 200);
         }
     };
     let ((slow, silent), ()) = tokio::join!(slow, others);
     assert!(slow.iter().chain(&silent).all(|closed| closed.body.is_empty() && !closed.head.starts_with("HTTP")));
-    let took = begun.elapsed();
+    let took = started.elapsed();
     assert!(took >= Duration::from_secs(15), "{took:?}: moderately slow clients must not be dropped");
 }
 
@@ -114,8 +114,8 @@ async fn a_trickled_upload_keeps_its_bytes_and_yields_to_a_newer_request() {
     assert!(kept < 1000, "{kept}");
     eventually("the newer request succeeds", || async {
         let from = offset().await;
-        let answer = cluster.patch(&url, from, bytes[from as usize..].to_vec()).await;
-        (answer.status() == 204).then_some(())
+        let response = cluster.patch(&url, from, bytes[from as usize..].to_vec()).await;
+        (response.status() == 204).then_some(())
     })
     .await;
     // The older request gets a response, or was already ended by the HEAD.

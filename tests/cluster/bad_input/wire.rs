@@ -7,12 +7,12 @@ use tokio::{
     net::TcpStream,
 };
 
-pub struct Answer {
+pub struct RawResponse {
     pub head: String,
     pub body: String,
 }
 
-impl Answer {
+impl RawResponse {
     pub fn status(&self) -> u16 {
         self.head.split(' ').nth(1).and_then(|status| status.parse().ok()).unwrap_or_else(|| panic!("{}", self.head))
     }
@@ -41,24 +41,24 @@ pub async fn connect(url: &str) -> TcpStream {
 }
 
 /// Sends the bytes and reads until the server closes. Retries on 503.
-pub async fn say(url: &str, request: &[u8]) -> Answer {
+pub async fn send_raw(url: &str, request: &[u8]) -> RawResponse {
     eventually("a response other than 503", || async {
         let mut stream = connect(url).await;
         // The server may close before it has read the whole request.
         let _ = stream.write_all(request).await;
-        let answer = read(&mut stream).await;
-        (answer.status() != 503).then_some(answer)
+        let response = read(&mut stream).await;
+        (response.status() != 503).then_some(response)
     })
     .await
 }
 
 /// Reads until the connection is closed or reset.
-pub async fn read(stream: &mut (impl AsyncRead + Unpin)) -> Answer {
+pub async fn read(stream: &mut (impl AsyncRead + Unpin)) -> RawResponse {
     let mut bytes = Vec::new();
     let _ = stream.read_to_end(&mut bytes).await;
     let text = String::from_utf8_lossy(&bytes).into_owned();
     let (head, body) = text.split_once("\r\n\r\n").unwrap_or((&text, ""));
-    Answer { head: head.to_owned(), body: body.to_owned() }
+    RawResponse { head: head.to_owned(), body: body.to_owned() }
 }
 
 /// Builds a request with `Connection: close`. Each header must end in CRLF.

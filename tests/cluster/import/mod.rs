@@ -1,6 +1,6 @@
 //! Importing files from other systems.
 
-mod moving;
+mod migration_guides;
 mod stores;
 mod web;
 
@@ -36,7 +36,7 @@ async fn goup_files_are_imported_with_names_metadata_and_spaces() {
     let output = cluster.command(&["import", "goup"]);
     let err = String::from_utf8(output.stderr).unwrap();
     assert!(
-        output.status.success() && err.contains("half.csv) is unfinished and left out: it has 4 of 8 bytes"),
+        output.status.success() && err.contains("half.csv) is unfinished and was skipped: it has 4 of 8 bytes"),
         "{err}"
     );
     let listed = |space: &str| {
@@ -92,5 +92,5 @@ async fn a_local_node_imports_files_by_hard_link() {
     fs::write(&path, "1;2").unwrap();
     let output = cluster.command(&["put", path.to_str().unwrap(), "--data-dir", node.to_str().unwrap()]);
     let err = String::from_utf8(output.stderr).unwrap();
-    assert!(output.status.success() && err.contains("is copied, and not linked"), "{err}");
+    assert!(output.status.success() && err.contains("is copied instead of linked"), "{err}");
 }

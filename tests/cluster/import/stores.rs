@@ -26,7 +26,7 @@ struct PythonServer {
 impl PythonServer {
     /// Prints a skip message and returns `None` if Python is missing.
     fn start(packages: &[&str], arguments: &[&str], folder: &Path) -> Option<Self> {
-        if !python::is_there() {
+        if !python::is_available() {
             eprintln!("skipped: {packages:?} needs python3 with its venv module");
             return None;
         }
@@ -58,8 +58,8 @@ fn content(key: &str) -> Vec<u8> {
 /// Runs the import twice and checks the result.
 async fn import(cluster: &Cluster, source: &str, more: &[&str], variables: &[(&str, &str)]) {
     let import = |space: &str, source: &str| -> Value {
-        let words = ["import", source, "--space", space, "--json"];
-        let output = cluster.program(&[&words, more].concat()).envs(variables.iter().copied()).output().unwrap();
+        let args = ["import", source, "--space", space, "--json"];
+        let output = cluster.program(&[&args, more].concat()).envs(variables.iter().copied()).output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         serde_json::from_slice(&output.stdout).unwrap()
     };
@@ -84,10 +84,11 @@ async fn an_s3_bucket_is_imported() {
     let put = async |path: &str, bytes: Vec<u8>| {
         let url = format!("{}/bucket{path}", server.url);
         // moto identifies a bucket's owner by the credentials.
-        let proof =
+        let authorization =
             "AWS4-HMAC-SHA256 Credential=id/20260101/us-east-1/s3/aws4_request, SignedHeaders=host, Signature=0";
-        let answer = cluster.http.request(Method::PUT, url).header("authorization", proof).body(bytes).send().await;
-        assert!(answer.unwrap().status().is_success(), "{path}");
+        let response =
+            cluster.http.request(Method::PUT, url).header("authorization", authorization).body(bytes).send().await;
+        assert!(response.unwrap().status().is_success(), "{path}");
     };
     put("", Vec::new()).await;
     for key in KEYS {
@@ -120,8 +121,8 @@ pub async fn swift_container(cluster: &Cluster, name: &str, keys: &[&str]) -> Op
     let url = format!("{}/v1/AUTH_test/{name}", server.url);
     let put = async |path: &str, bytes: Vec<u8>| {
         let put = cluster.http.put(format!("{url}{path}")).header("x-auth-token", &token);
-        let answer = put.header("content-length", bytes.len()).body(bytes).send().await.unwrap();
-        assert!(answer.status().is_success(), "{path}: {}", answer.status());
+        let response = put.header("content-length", bytes.len()).body(bytes).send().await.unwrap();
+        assert!(response.status().is_success(), "{path}: {}", response.status());
     };
     put("", Vec::new()).await;
     for key in keys {
@@ -137,9 +138,9 @@ async fn a_swift_container_is_imported() {
     let login = [("ST_AUTH", container.auth.as_str()), ("ST_USER", "test:tester"), ("ST_KEY", "testing")];
     import(&cluster, "swift://files", &[], &login).await;
     let source = format!("swift+{}/other.bin", container.url);
-    let refused = cluster.command(&["import", &source, "--space", "second"]);
-    let err = String::from_utf8(refused.stderr).unwrap();
-    assert!(refused.status.code() == Some(1) && err.contains("check the credentials"), "{err}");
+    let rejected = cluster.command(&["import", &source, "--space", "second"]);
+    let err = String::from_utf8(rejected.stderr).unwrap();
+    assert!(rejected.status.code() == Some(1) && err.contains("check the credentials"), "{err}");
     let mut allowed = cluster.program(&["import", &source, "--space", "second"]);
     assert!(allowed.env("OS_AUTH_TOKEN", &container.token).output().unwrap().status.success());
 }

@@ -14,24 +14,24 @@ use std::{
 };
 
 /// An MD5 that does not match the body.
-const WRONG: &str = "Content-MD5: DMF1ucDxtqgxw5niaXcmYQ==\r\n";
+const WRONG_MD5: &str = "Content-MD5: DMF1ucDxtqgxw5niaXcmYQ==\r\n";
 
 /// Starts a server that can drop connections mid-response. It counts requests that start at offset 0.
 fn serve(bytes: Arc<Vec<u8>>) -> (String, Arc<AtomicU32>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = format!("http://{}", listener.local_addr().unwrap());
-    let begun = Arc::new(AtomicU32::new(0));
-    let counted = Arc::clone(&begun);
+    let downloads = Arc::new(AtomicU32::new(0));
+    let counted = Arc::clone(&downloads);
     thread::spawn(move || {
         for connection in listener.incoming().flatten() {
-            let (bytes, begun) = (Arc::clone(&bytes), Arc::clone(&counted));
-            thread::spawn(move || answer(connection, &bytes, &begun));
+            let (bytes, downloads) = (Arc::clone(&bytes), Arc::clone(&counted));
+            thread::spawn(move || respond(connection, &bytes, &downloads));
         }
     });
-    (address, begun)
+    (address, downloads)
 }
 
-fn answer(mut connection: TcpStream, bytes: &[u8], begun: &AtomicU32) {
+fn respond(mut connection: TcpStream, bytes: &[u8], downloads: &AtomicU32) {
     let mut lines = BufReader::new(connection.try_clone().unwrap()).lines().map_while(Result::ok);
     let path = lines.next().unwrap_or_default();
     let headers: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
@@ -39,7 +39,7 @@ fn answer(mut connection: TcpStream, bytes: &[u8], begun: &AtomicU32) {
         .iter()
         .find_map(|line| line.to_ascii_lowercase().strip_prefix("range: bytes=")?.strip_suffix('-')?.parse().ok());
     let from: usize = range.unwrap_or(0);
-    begun.fetch_add(u32::from(from == 0), Ordering::Relaxed);
+    downloads.fetch_add(u32::from(from == 0), Ordering::Relaxed);
     let mut head = match (range, path.contains("missing")) {
         (_, true) => "HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n".to_owned(),
         (Some(from), _) => format!(
@@ -50,7 +50,7 @@ fn answer(mut connection: TcpStream, bytes: &[u8], begun: &AtomicU32) {
         (None, _) => "HTTP/1.1 200 OK\r\n".to_owned(),
     };
     if path.contains("wrong") {
-        head.push_str(WRONG);
+        head.push_str(WRONG_MD5);
     }
     if path.contains("missing") {
         let _ = write!(connection, "{head}\r\n");
@@ -68,7 +68,7 @@ fn answer(mut connection: TcpStream, bytes: &[u8], begun: &AtomicU32) {
 async fn a_url_list_is_imported_despite_dropped_connections() {
     let cluster = Cluster::start(1, 1).await;
     let bytes = Arc::new(noise(3_000_000, 1));
-    let (server, begun) = serve(Arc::clone(&bytes));
+    let (server, downloads) = serve(Arc::clone(&bytes));
     let list = format!(
         "# documents\n{server}/P/6/broken%20one.pdf\n{server}/get?id=7 named/7.pdf\n{server}/endless\n{server}/wrong\n{server}/missing\nno address\n"
     );
@@ -87,11 +87,11 @@ async fn a_url_list_is_imported_despite_dropped_connections() {
         assert!(stored == *bytes, "{key}");
     }
     assert_eq!(cluster.client.files("lab", &Default::default()).await.unwrap().items.len(), 3);
-    let before = begun.load(Ordering::Relaxed);
+    let before = downloads.load(Ordering::Relaxed);
     let (status, out, _) = import();
     // A file without a length or ETag is fetched again.
-    assert!(status == Some(6) && out.starts_with("1 stored") && out.contains("2 there already"), "{out}");
-    assert_eq!(begun.load(Ordering::Relaxed) - before, 5, "one request for each address");
+    assert!(status == Some(6) && out.starts_with("1 stored") && out.contains("2 already present"), "{out}");
+    assert_eq!(downloads.load(Ordering::Relaxed) - before, 5, "one request for each address");
 
     let single = cluster.command_json(&["import", &format!("{server}/a.pdf"), "--space", "lab", "--key", "single/"]);
     assert_eq!(single["stored"], 1);

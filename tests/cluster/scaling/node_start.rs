@@ -13,19 +13,19 @@ use std::{
 };
 
 /// An additional server, killed on drop.
-struct Extra {
+struct ExtraServer {
     child: Child,
     log: PathBuf,
 }
 
-impl Extra {
+impl ExtraServer {
     /// Starts a node on a data folder of this name in the cluster's folder.
     fn start(cluster: &Cluster, folder: &str, arguments: &[&str]) -> Self {
-        Self::start_by(cluster, ("node", folder), arguments, &[], &[])
+        Self::start_with(cluster, ("node", folder), arguments, &[], &[])
     }
 
     /// Starts any kind of server, with extra environment variables and a wrapper command.
-    fn start_by(
+    fn start_with(
         cluster: &Cluster,
         (server, folder): (&str, &str),
         arguments: &[&str],
@@ -36,12 +36,12 @@ impl Extra {
         let file = fs::File::create(&log).unwrap();
         let config = cluster.dir.path().join("cluster.toml");
         let data_dir = cluster.dir.path().join(folder);
-        let words = [server, "--config", config.to_str().unwrap(), "--data-dir", data_dir.to_str().unwrap()];
-        let server = cluster.program(&[words.as_slice(), arguments].concat());
-        let words = prefix.iter().map(OsStr::new).chain([server.get_program()]).chain(server.get_args());
-        let words: Vec<_> = words.collect();
-        let mut command = Command::new(words[0]);
-        command.args(&words[1..]).envs(variables.iter().copied());
+        let args = [server, "--config", config.to_str().unwrap(), "--data-dir", data_dir.to_str().unwrap()];
+        let server = cluster.program(&[args.as_slice(), arguments].concat());
+        let args = prefix.iter().map(OsStr::new).chain([server.get_program()]).chain(server.get_args());
+        let args: Vec<_> = args.collect();
+        let mut command = Command::new(args[0]);
+        command.args(&args[1..]).envs(variables.iter().copied());
         let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(file).spawn().unwrap();
         Self { child, log }
     }
@@ -51,7 +51,7 @@ impl Extra {
     }
 
     /// Waits for the server to exit. Returns its exit status and log.
-    async fn ended(&mut self) -> (Option<i32>, String) {
+    async fn wait_for_exit(&mut self) -> (Option<i32>, String) {
         let status = eventually("the server exits", || std::future::ready(self.child.try_wait().unwrap())).await;
         (status.code(), self.log())
     }
@@ -61,7 +61,7 @@ impl Extra {
     }
 }
 
-impl Drop for Extra {
+impl Drop for ExtraServer {
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
@@ -90,7 +90,7 @@ async fn a_node_on_a_copied_data_folder_is_refused_and_joins_with_a_new_identity
     let id = cluster.put("a.svs", &bytes, 1).await.id;
     copy(&cluster.nodes[0].data_dir, &cluster.dir.path().join("copy"));
     let listen = loopback(1).remove(0).address;
-    let (status, log) = Extra::start(&cluster, "copy", &["--listen", &listen]).ended().await;
+    let (status, log) = ExtraServer::start(&cluster, "copy", &["--listen", &listen]).wait_for_exit().await;
     assert_eq!(status, Some(1), "{log}");
     assert!(log.contains("identity is taken") && log.contains("--new-identity"), "{log}");
     let first = nodes(&cluster).await;
@@ -102,11 +102,11 @@ async fn a_node_on_a_copied_data_folder_is_refused_and_joins_with_a_new_identity
     cluster.nodes[0].start();
     cluster.wait_for_nodes(1).await;
     let new_identity = ["--listen", &listen, "--new-identity"];
-    let second = Extra::start(&cluster, "copy", &new_identity);
+    let second = ExtraServer::start(&cluster, "copy", &new_identity);
     cluster.wait_for_nodes(2).await;
     drop(second);
     // The flag may stay in a service's command line.
-    let _second = Extra::start(&cluster, "copy", &new_identity);
+    let _second = ExtraServer::start(&cluster, "copy", &new_identity);
     cluster.wait_for_nodes(2).await;
     assert_eq!(nodes(&cluster).await.len(), 2);
 }
@@ -120,8 +120,8 @@ async fn the_original_of_a_copied_data_folder_keeps_or_regains_its_identity() {
     copy(&original.data_dir, &cluster.dir.path().join("copy"));
     let listen = loopback(1).remove(0).address;
     original.signal("STOP");
-    let second = Extra::start(&cluster, "copy", &["--listen", &listen]);
-    second.wait_for_log("may answer there again").await;
+    let second = ExtraServer::start(&cluster, "copy", &["--listen", &listen]);
+    second.wait_for_log("may come back there").await;
     second.wait_for_log("registered").await;
     original.signal("CONT");
     eventually("the original is refused", || {
@@ -137,28 +137,28 @@ async fn the_original_of_a_copied_data_folder_keeps_or_regains_its_identity() {
     cluster.wait_for_nodes(1).await;
 
     original.signal("STOP");
-    let mut second = Extra::start(&cluster, "copy", &["--listen", &listen]);
-    second.wait_for_log("may answer there again").await;
+    let mut second = ExtraServer::start(&cluster, "copy", &["--listen", &listen]);
+    second.wait_for_log("may come back there").await;
     original.signal("CONT");
-    let (status, log) = second.ended().await;
+    let (status, log) = second.wait_for_exit().await;
     assert!(status == Some(1) && log.contains("identity is taken"), "{log}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_with_a_wrong_url_is_rejected_with_the_cause() {
     let cluster = Cluster::start(1, 1).await;
-    let [listen, nobody] = [(); 2].map(|()| loopback(1).remove(0).address);
-    let (listen, nobody) = (listen.as_str(), format!("http://{nobody}"));
-    for (url, who) in [(cluster.nodes[0].url.clone(), "the node n-1 answered"), (nobody, "nothing listens there")] {
-        let wrong = Extra::start(&cluster, "wrong", &["--listen", listen, "--url", &url]);
-        wrong.wait_for_log(&format!("the coordinator called {url}, and {who}")).await;
+    let [listen, unused] = [(); 2].map(|()| loopback(1).remove(0).address);
+    let (listen, unused) = (listen.as_str(), format!("http://{unused}"));
+    for (url, cause) in [(cluster.nodes[0].url.clone(), "the node n-1 answered"), (unused, "nothing listens there")] {
+        let wrong = ExtraServer::start(&cluster, "wrong", &["--listen", listen, "--url", &url]);
+        wrong.wait_for_log(&format!("the coordinator called {url}, and {cause}")).await;
         assert_eq!(nodes(&cluster).await.len(), 1);
     }
     let coordinator = cluster.coordinators[0].url.as_str();
-    let wrong = Extra::start(&cluster, "wrong", &["--listen", listen, "--url", coordinator]);
-    wrong.wait_for_log("no storage node of this version").await;
+    let wrong = ExtraServer::start(&cluster, "wrong", &["--listen", listen, "--url", coordinator]);
+    wrong.wait_for_log("not a storage node of this version").await;
     drop(wrong);
-    let _right = Extra::start(&cluster, "wrong", &["--listen", listen]);
+    let _right = ExtraServer::start(&cluster, "wrong", &["--listen", listen]);
     cluster.wait_for_nodes(2).await;
 }
 
@@ -167,9 +167,9 @@ fn with_fstab(cluster: &Cluster, line: &str) -> Option<Vec<String>> {
     let fstab = cluster.dir.path().join("fstab");
     fs::write(&fstab, line).unwrap();
     let script = format!("mount --bind {} /etc/fstab && exec \"$@\"", fstab.display());
-    let words = ["unshare", "--mount", "sh", "-c", &script, "sh"].map(str::to_owned).to_vec();
-    let works = Command::new(&words[0]).args(&words[1..]).arg("true").stderr(Stdio::null()).status();
-    works.is_ok_and(|status| status.success()).then_some(words)
+    let args = ["unshare", "--mount", "sh", "-c", &script, "sh"].map(str::to_owned).to_vec();
+    let works = Command::new(&args[0]).args(&args[1..]).arg("true").stderr(Stdio::null()).status();
+    works.is_ok_and(|status| status.success()).then_some(args)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -181,25 +181,25 @@ async fn a_server_does_not_start_while_the_disk_of_its_data_folder_is_not_mounte
     let disk = disk.to_str().unwrap();
     let (node, arguments) = (("node", "disk/node"), ["--listen", &listen]);
     let required = [("MICROTOME_NODE_REQUIRE_MOUNT", disk)];
-    let (status, log) = Extra::start_by(&cluster, node, &arguments, &required, &[]).ended().await;
+    let (status, log) = ExtraServer::start_with(&cluster, node, &arguments, &required, &[]).wait_for_exit().await;
     assert!(status == Some(1) && log.contains("nothing is mounted there"), "{log}");
     let Some(prefix) = with_fstab(&cluster, &format!("UUID=1 {disk} ext4 defaults 0 2\n")) else {
         eprintln!("skipped: /etc/fstab can be replaced by root only");
         return;
     };
-    let (status, log) = Extra::start_by(&cluster, node, &arguments, &[], &prefix).ended().await;
+    let (status, log) = ExtraServer::start_with(&cluster, node, &arguments, &[], &prefix).wait_for_exit().await;
     assert!(status == Some(1) && log.contains("is configured in /etc/fstab and not mounted"), "{log}");
     let own = ["--id", "9", "--coordinator", &format!("9=http://{listen}")];
     let coordinator = ("coordinator", "disk/coordinator");
-    let (status, log) = Extra::start_by(&cluster, coordinator, &own, &[], &prefix).ended().await;
+    let (status, log) = ExtraServer::start_with(&cluster, coordinator, &own, &[], &prefix).wait_for_exit().await;
     assert!(status == Some(1) && log.contains("is configured in /etc/fstab and not mounted"), "{log}");
     assert!(fs::read_dir(disk).unwrap().next().is_none(), "nothing is written to the system disk");
     let allowed = [("MICROTOME_NODE_REQUIRE_MOUNT", "false")];
-    let first = Extra::start_by(&cluster, node, &arguments, &allowed, &prefix);
+    let first = ExtraServer::start_with(&cluster, node, &arguments, &allowed, &prefix);
     cluster.wait_for_nodes(2).await;
     drop(first);
     // The folder now has data, so the check no longer applies.
-    let again = Extra::start_by(&cluster, node, &arguments, &[], &prefix);
+    let again = ExtraServer::start_with(&cluster, node, &arguments, &[], &prefix);
     again.wait_for_log("registered").await;
 }
 
@@ -209,9 +209,11 @@ async fn a_new_node_is_warned_about_an_unreachable_namesake_with_files() {
     cluster.put("a.svs", &noise(1_000, 1), 1).await;
     let id = nodes(&cluster).await[0].id.clone();
     cluster.nodes[0].kill();
-    eventually("the node is no longer up", || async { (nodes(&cluster).await[0].availability != Availability::Up).then_some(()) })
-        .await;
+    eventually("the node is no longer up", || async {
+        (nodes(&cluster).await[0].availability != Availability::Up).then_some(())
+    })
+    .await;
     let listen = loopback(1).remove(0).address;
-    let empty = Extra::start(&cluster, "empty", &["--listen", &listen, "--name", "node-1"]);
+    let empty = ExtraServer::start(&cluster, "empty", &["--listen", &listen, "--name", "node-1"]);
     empty.wait_for_log(&format!("the node {id} (node-1 at ")).await;
 }

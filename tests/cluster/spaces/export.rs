@@ -27,16 +27,16 @@ async fn deleting_most_exported_files_requires_force() {
     let tree = cluster.dir.path().join("tree");
     fs::write(tree.join("mine.txt"), "by hand").unwrap();
     let count = || fs::read_dir(&tree).unwrap().count();
-    let export = |words: &[&str]| {
-        let output = cluster.command(&[&["export"], words].concat());
+    let export = |args: &[&str]| {
+        let output = cluster.command(&[&["export"], args].concat());
         (output.status.code(), String::from_utf8(output.stderr).unwrap())
     };
 
     let (status, message) = export(&["lba", "tree", "--delete"]);
     assert!(status == Some(3) && message.contains("there is no space 'lba'"), "{status:?} {message}");
     let remove = async |key: &str| {
-        let answer = cluster.http.delete(address(&cluster, 0, "lab", key)).send().await.unwrap();
-        assert_eq!(answer.status(), 204);
+        let response = cluster.http.delete(address(&cluster, 0, "lab", key)).send().await.unwrap();
+        assert_eq!(response.status(), 204);
     };
     remove("a").await;
     remove("b").await;
@@ -81,12 +81,12 @@ async fn all_spaces_are_exported_in_the_layout_of_tusd() {
     }
     for (name, space) in [("shared.csv", "public"), ("secret.csv", "user1")] {
         fs::write(cluster.dir.path().join(name), name).unwrap();
-        let words = ["put", name, "--space", space, "--metadata", "batch=1903"];
-        assert!(cluster.command(&words).status.success());
+        let args = ["put", name, "--space", space, "--metadata", "batch=1903"];
+        assert!(cluster.command(&args).status.success());
     }
     let export = |more: &[&str]| {
-        let words = ["export", "--all", "goup", "--layout", "tusd", "--owner", "root", "--folder-mode", "0750"];
-        cluster.command_json(&[&words, more].concat())
+        let args = ["export", "--all", "goup", "--layout", "tusd", "--owner", "root", "--folder-mode", "0750"];
+        cluster.command_json(&[&args, more].concat())
     };
     assert_eq!(export(&["--group", "nogroup"])["user1"]["copied"], 1);
     let secret = cluster.command_json(&["ls", "--space", "user1"])[0]["id"].as_str().unwrap().to_owned();
@@ -94,10 +94,10 @@ async fn all_spaces_are_exported_in_the_layout_of_tusd() {
     assert_eq!(fs::read(&own).unwrap(), b"secret.csv");
     assert_eq!(inode(&own), inode(&common));
     let info: Value = serde_json::from_slice(&fs::read(common.with_extension("info")).unwrap()).unwrap();
-    let wanted = json!({
+    let expected = json!({
         "batch": "1903", "filename": "secret.csv", "filetype": "text/csv", "goup-path": "user1", "private": "true",
     });
-    assert_eq!((&info["ID"], &info["Size"], &info["MetaData"]), (&secret.as_str().into(), &10.into(), &wanted));
+    assert_eq!((&info["ID"], &info["Size"], &info["MetaData"]), (&secret.as_str().into(), &10.into(), &expected));
     let folder = fs::metadata(tree.join("user1")).unwrap();
     assert_eq!((folder.mode() & 0o7777, folder.uid()), (0o750, 0));
     assert_ne!((folder.gid(), fs::metadata(&own).unwrap().gid()), (0, 0));
@@ -122,8 +122,8 @@ async fn export_follow_writes_files_as_they_arrive() {
     put(&cluster, "first", b"1").await;
     put(&cluster, "other", b"2").await;
     let tree = cluster.dir.path().join("tree");
-    let words = ["export", "--follow", "tree", "--delete"];
-    let mut follow = cluster.program(&words).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+    let args = ["export", "--follow", "tree", "--delete"];
+    let mut follow = cluster.program(&args).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
     let appears = async |path: &str, bytes: &[u8]| {
         eventually(&format!("{path} is written"), || async {
             (fs::read(tree.join(path)).ok()? == bytes).then_some(())
@@ -135,8 +135,8 @@ async fn export_follow_writes_files_as_they_arrive() {
     appears("lab/P/6/a.pdf", b"new").await;
     put(&cluster, "P/6/a.pdf", b"newer").await;
     appears("lab/P/6/a.pdf", b"newer").await;
-    let answer = cluster.http.put(address(&cluster, 0, "second", "x")).body("x").send().await.unwrap();
-    assert!(answer.status().is_success());
+    let response = cluster.http.put(address(&cluster, 0, "second", "x")).body("x").send().await.unwrap();
+    assert!(response.status().is_success());
     appears("second/x", b"x").await;
     cluster.coordinators[0].kill();
     cluster.coordinators[0].start();
@@ -175,8 +175,8 @@ async fn an_export_uses_hard_links_and_is_incremental() {
     let data_dir = cluster.nodes[0].data_dir.to_str().unwrap().to_owned();
     let owned = ["--owner", "12345", "--group", "54321", "--mode", "0440"];
     let export = |more: &[&str]| {
-        let words = ["export", "lab", "tree", "--data-dir", &data_dir];
-        cluster.command_json(&[&words[..], &owned, more].concat())
+        let args = ["export", "lab", "tree", "--data-dir", &data_dir];
+        cluster.command_json(&[&args[..], &owned, more].concat())
     };
     assert_eq!(export(&[]), json!({ "linked": 4, "copied": 0, "unchanged": 0, "removed": 0, "gone": 0 }));
     let a = tree.join("P/6/a.pdf");
@@ -195,10 +195,10 @@ async fn an_export_uses_hard_links_and_is_incremental() {
         inode(&tree.join("slide.svs")),
         inode(&cluster.nodes[0].data_dir.join("materials").join(slide["id"].as_str().unwrap()).join("file"))
     );
-    let beside: Vec<_> =
+    let entries: Vec<_> =
         fs::read_dir(&tree).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
-    assert!(beside.iter().any(|name| name.starts_with("P~m-")), "{beside:?}");
-    assert!(!beside.iter().any(|name| name.starts_with('.')), "{beside:?}");
+    assert!(entries.iter().any(|name| name.starts_with("P~m-")), "{entries:?}");
+    assert!(!entries.iter().any(|name| name.starts_with('.')), "{entries:?}");
     // The node still serves the file after the owner change.
     assert_eq!(cluster.get(&address(&cluster, 0, "lab", "P/6/a.pdf")).await, b"first");
     assert_eq!(export(&[])["unchanged"], 4);
@@ -219,10 +219,10 @@ async fn an_export_uses_hard_links_and_is_incremental() {
     fs::create_dir(&outside).unwrap();
     fs::create_dir(cluster.dir.path().join("other")).unwrap();
     symlink(&outside, cluster.dir.path().join("other/P")).unwrap();
-    let refused = cluster.command(&["export", "lab", "other"]);
+    let rejected = cluster.command(&["export", "lab", "other"]);
     assert!(
-        !refused.status.success() && String::from_utf8_lossy(&refused.stderr).contains("in the way"),
-        "{refused:?}"
+        !rejected.status.success() && String::from_utf8_lossy(&rejected.stderr).contains("in the way"),
+        "{rejected:?}"
     );
     fs::remove_file(cluster.dir.path().join("other/P")).unwrap();
     let copied = cluster.command_json(&["export", "lab", "other"]);

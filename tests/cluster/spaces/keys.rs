@@ -1,6 +1,6 @@
 //! Files under keys: PUT, list, read, conditional overwrite and delete.
 
-use super::{address, asking, refusal, verdict};
+use super::{address, build_request, rejection, status_and_code};
 use crate::harness::{Cluster, blake3, eventually, noise};
 use futures_util::stream;
 use microtome_proto::{
@@ -15,7 +15,7 @@ async fn put(cluster: &Cluster, url: &str, bytes: &[u8]) -> Response {
 }
 
 /// A chunked body of unknown length.
-fn in_pieces(bytes: &[u8], broken: bool) -> Body {
+fn chunked(bytes: &[u8], broken: bool) -> Body {
     let mut pieces: Vec<io::Result<Vec<u8>>> = bytes.chunks(100_000).map(|piece| Ok(piece.to_vec())).collect();
     if broken {
         pieces.push(Err(io::Error::other("the sender goes away")));
@@ -23,8 +23,8 @@ fn in_pieces(bytes: &[u8], broken: bool) -> Body {
     Body::wrap_stream(stream::iter(pieces))
 }
 
-fn tag(answer: &Response) -> String {
-    answer.headers()[header::ETAG].to_str().unwrap().trim_matches('"').to_owned()
+fn tag(response: &Response) -> String {
+    response.headers()[header::ETAG].to_str().unwrap().trim_matches('"').to_owned()
 }
 
 async fn files(cluster: &Cluster, prefix: &str, delimiter: Option<&str>) -> SpaceFiles {
@@ -39,11 +39,11 @@ async fn a_file_is_written_read_listed_and_deleted_under_its_key_by_any_coordina
     for (coordinator, size) in [(0, 0), (1, 5), (2, 3_000_000), (0, 300_001)] {
         let (bytes, url) =
             (noise(size, size as u64), address(&cluster, coordinator, "lab", &format!("P/6/{size}.pdf")));
-        let made = put(&cluster, &url, &bytes).await;
-        assert_eq!((made.status().as_u16(), tag(&made)), (201, blake3(&bytes)), "{url}");
+        let created = put(&cluster, &url, &bytes).await;
+        assert_eq!((created.status().as_u16(), tag(&created)), (201, blake3(&bytes)), "{url}");
         // The file is readable immediately through every coordinator.
         for other in 0..3 {
-            let read = cluster.ask(&address(&cluster, other, "lab", &format!("P/6/{size}.pdf"))).await;
+            let read = cluster.get_response(&address(&cluster, other, "lab", &format!("P/6/{size}.pdf"))).await;
             assert_eq!((read.status().as_u16(), tag(&read)), (200, blake3(&bytes)));
             assert_eq!(read.headers()[header::CONTENT_TYPE], "application/pdf");
             assert_eq!(read.bytes().await.unwrap(), bytes);
@@ -51,9 +51,9 @@ async fn a_file_is_written_read_listed_and_deleted_under_its_key_by_any_coordina
     }
     let unknown = address(&cluster, 1, "lab", "P/7/pieces");
     let bytes = noise(450_000, 7);
-    let request = cluster.http.put(&unknown).body(in_pieces(&bytes, false));
-    let made = request.send().await.unwrap();
-    assert_eq!((made.status().as_u16(), tag(&made)), (201, blake3(&bytes)));
+    let request = cluster.http.put(&unknown).body(chunked(&bytes, false));
+    let created = request.send().await.unwrap();
+    assert_eq!((created.status().as_u16(), tag(&created)), (201, blake3(&bytes)));
     assert_eq!(cluster.get(&unknown).await, bytes);
     let head = cluster.http.head(&unknown).send().await.unwrap();
     assert_eq!((head.status().as_u16(), head.headers()[header::CONTENT_LENGTH].to_str().unwrap()), (200, "450000"));
@@ -70,19 +70,19 @@ async fn a_file_is_written_read_listed_and_deleted_under_its_key_by_any_coordina
     assert_eq!(std::fs::read(cluster.dir.path().join("pieces")).unwrap(), bytes);
 
     let delete = |tag: &str| cluster.http.delete(&unknown).header(header::IF_MATCH, format!("\"{tag}\"")).send();
-    assert_eq!(verdict(delete("other").await.unwrap()).await, refusal(412, "precondition_failed"));
+    assert_eq!(status_and_code(delete("other").await.unwrap()).await, rejection(412, "precondition_failed"));
     assert_eq!(delete(&blake3(&bytes)).await.unwrap().status(), 204);
-    assert_eq!(cluster.refused(&unknown).await.0, 404);
+    assert_eq!(cluster.get_problem(&unknown).await.0, 404);
     assert_eq!(cluster.http.delete(&unknown).send().await.unwrap().status(), 404);
-    names_that_lead_nowhere(&cluster).await;
-    what_is_asked_for_has_limits(&cluster).await;
+    check_unusual_keys(&cluster).await;
+    check_request_limits(&cluster).await;
 }
 
-async fn what_is_asked_for_has_limits(cluster: &Cluster) {
+async fn check_request_limits(cluster: &Cluster) {
     let base = format!("{}/v1/spaces/lab/files", cluster.coordinators[0].url);
     let long = "p".repeat(1025);
     for query in ["delimiter=x", "limit=0", "limit=1001", "cursor=zz", &format!("prefix={long}")] {
-        let (status, problem) = cluster.refused(&format!("{base}?{query}")).await;
+        let (status, problem) = cluster.get_problem(&format!("{base}?{query}")).await;
         assert_eq!((status, problem["code"].as_str()), (400, Some("bad_request")), "{query}");
     }
     let tags = vec!["\"a\""; 17].join(",");
@@ -92,29 +92,29 @@ async fn what_is_asked_for_has_limits(cluster: &Cluster) {
         (header::IF_MATCH, "a"),
         (header::IF_NONE_MATCH, "\"a\""),
     ] {
-        let answer = cluster.http.put(format!("{base}/a")).header(name, value).body("x").send().await.unwrap();
-        assert_eq!(verdict(answer).await, refusal(400, "bad_request"), "{value}");
+        let response = cluster.http.put(format!("{base}/a")).header(name, value).body("x").send().await.unwrap();
+        assert_eq!(status_and_code(response).await, rejection(400, "bad_request"), "{value}");
     }
     // Preconditions require a key.
     let url = format!("{}/v1/materials", cluster.coordinators[0].url);
     let keyless = cluster.http.post(url).header(header::IF_NONE_MATCH, "*");
-    let answer = cluster.send(&keyless.json(&serde_json::json!({ "name": "a", "size": 1, "space": "lab" }))).await;
-    assert_eq!(verdict(answer).await, refusal(400, "bad_request"));
+    let response = cluster.send(&keyless.json(&serde_json::json!({ "name": "a", "size": 1, "space": "lab" }))).await;
+    assert_eq!(status_and_code(response).await, rejection(400, "bad_request"));
     let nameless = format!("{}/v1/materials?space=%1B", cluster.coordinators[0].url);
-    assert_eq!(cluster.refused(&nameless).await.0, 400);
+    assert_eq!(cluster.get_problem(&nameless).await.0, 400);
     let members: serde_json::Map<_, _> = (0..1001).map(|n| (format!("user:u-{n}"), "reader".into())).collect();
     let request = cluster.http.put(format!("{}/v1/spaces/crowd", cluster.coordinators[0].url));
-    let answer = cluster.send(&request.json(&serde_json::json!({ "members": members }))).await;
-    assert_eq!(verdict(answer).await, refusal(400, "bad_request"));
+    let response = cluster.send(&request.json(&serde_json::json!({ "members": members }))).await;
+    assert_eq!(status_and_code(response).await, rejection(400, "bad_request"));
 }
 
-async fn names_that_lead_nowhere(cluster: &Cluster) {
+async fn check_unusual_keys(cluster: &Cluster) {
     let long = "k".repeat(1025);
     for key in
         ["..%2F..%2Fetc%2Fpasswd", "a%2F%2Fb", "a%2F..%2Fb", "a%00b", "%2Fetc%2Fpasswd", "a%0Ab", "a%2F", "%FF", &long]
     {
-        let answer = put(cluster, &address(cluster, 0, "lab", key), b"x").await;
-        assert_eq!(verdict(answer).await, refusal(400, "bad_request"), "{key}");
+        let response = put(cluster, &address(cluster, 0, "lab", key), b"x").await;
+        assert_eq!(status_and_code(response).await, rejection(400, "bad_request"), "{key}");
     }
     for key in ["%E4%B8%AD%E6%96%87/%D7%A9.txt", "...", "a%20b%3F%23"] {
         let url = address(cluster, 0, "odd%2Fnames", key);
@@ -152,14 +152,18 @@ async fn preconditions_are_evaluated_when_the_upload_completes() {
         let request = cluster.http.put(&url).header(name, value).body(bytes.to_vec());
         cluster.send(&request).await
     };
-    let failed = refusal(412, "precondition_failed");
-    assert_eq!(verdict(put_if(header::IF_MATCH, "*", b"one").await).await, failed);
+    let failed = rejection(412, "precondition_failed");
+    assert_eq!(status_and_code(put_if(header::IF_MATCH, "*", b"one").await).await, failed);
     assert_eq!(put_if(header::IF_NONE_MATCH, "*", b"one").await.status(), 201);
-    assert_eq!(verdict(put_if(header::IF_NONE_MATCH, "*", b"two").await).await, failed);
-    assert_eq!(verdict(put_if(header::IF_NONE_MATCH, "*", b"").await).await, failed, "an empty one arrives at once");
+    assert_eq!(status_and_code(put_if(header::IF_NONE_MATCH, "*", b"two").await).await, failed);
+    assert_eq!(
+        status_and_code(put_if(header::IF_NONE_MATCH, "*", b"").await).await,
+        failed,
+        "an empty one arrives at once"
+    );
     let one = format!("\"{}\"", blake3(b"one"));
     assert_eq!(put_if(header::IF_MATCH, &one, b"two").await.status(), 204);
-    assert_eq!(verdict(put_if(header::IF_MATCH, &one, b"three").await).await, failed);
+    assert_eq!(status_and_code(put_if(header::IF_MATCH, &one, b"three").await).await, failed);
     assert_eq!(cluster.get(&url).await, b"two");
 
     // With tus, an upload that loses the race fails on its last PATCH.
@@ -176,13 +180,13 @@ async fn preconditions_are_evaluated_when_the_upload_completes() {
     }
     assert_eq!(cluster.patch(&uploads[1], 0, b"new".to_vec()).await.status(), 204);
     cluster.wait_until_arrived(&uploads[1].rsplit('/').next().unwrap().parse().unwrap()).await;
-    assert_eq!(verdict(cluster.patch(&uploads[0], 0, b"old".to_vec()).await).await, failed);
+    assert_eq!(status_and_code(cluster.patch(&uploads[0], 0, b"old".to_vec()).await).await, failed);
     assert_eq!(cluster.get(&url).await, b"new");
     // The losing upload is deleted, and overwritten versions get an expiry.
     cluster.wait_until_gone(&uploads[0].rsplit('/').next().unwrap().parse().unwrap()).await;
     let all = cluster.client.materials_in("lab", &PageQuery::default()).await.unwrap().items;
-    let lasting = all.iter().filter(|material| material.terms.expires_at.is_none());
-    assert_eq!(lasting.map(|material| material.blake3.clone()).collect::<Vec<_>>(), [Some(blake3(b"new"))]);
+    let permanent = all.iter().filter(|material| material.terms.expires_at.is_none());
+    assert_eq!(permanent.map(|material| material.blake3.clone()).collect::<Vec<_>>(), [Some(blake3(b"new"))]);
 }
 
 /// A PUT cannot be resumed, so its partial data is discarded.
@@ -191,7 +195,7 @@ async fn an_interrupted_put_changes_nothing() {
     let cluster = Cluster::start(1, 1).await;
     let url = address(&cluster, 0, "lab", "a");
     assert_eq!(put(&cluster, &url, b"whole").await.status(), 201);
-    let request = asking(&cluster, Method::PUT, &url, None).body(in_pieces(&noise(500_000, 1), true));
+    let request = build_request(&cluster, Method::PUT, &url, None).body(chunked(&noise(500_000, 1), true));
     assert!(request.send().await.is_err());
     eventually("the interrupted upload is deleted", || async {
         let all = cluster.client.materials_in("lab", &PageQuery::default()).await.ok()?.items;

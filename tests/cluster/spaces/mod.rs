@@ -1,10 +1,10 @@
 //! Spaces: files under keys, permissions and quotas.
 
+mod concurrent_overwrite;
 mod export;
-mod hammered;
 mod keys;
+mod permissions;
 mod quotas;
-mod rights;
 mod unicode;
 
 use crate::harness::Cluster;
@@ -16,7 +16,7 @@ fn address(cluster: &Cluster, coordinator: usize, space: &str, key: &str) -> Str
     format!("{}/v1/spaces/{space}/files/{key}", cluster.coordinators[coordinator].url)
 }
 
-fn asking(cluster: &Cluster, method: Method, url: &str, token: Option<&str>) -> RequestBuilder {
+fn build_request(cluster: &Cluster, method: Method, url: &str, token: Option<&str>) -> RequestBuilder {
     let request = cluster.http.request(method, url);
     match token {
         Some(token) => request.bearer_auth(token),
@@ -24,12 +24,12 @@ fn asking(cluster: &Cluster, method: Method, url: &str, token: Option<&str>) -> 
     }
 }
 
-async fn verdict(answer: Response) -> (u16, String) {
-    let status = answer.status().as_u16();
-    let code = answer.json::<Value>().await.ok().and_then(|body| body["code"].as_str().map(str::to_owned));
+async fn status_and_code(response: Response) -> (u16, String) {
+    let status = response.status().as_u16();
+    let code = response.json::<Value>().await.ok().and_then(|body| body["code"].as_str().map(str::to_owned));
     (status, code.unwrap_or_default())
 }
 
-fn refusal(status: u16, code: &str) -> (u16, String) {
+fn rejection(status: u16, code: &str) -> (u16, String) {
     (status, code.to_owned())
 }

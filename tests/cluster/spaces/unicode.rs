@@ -13,8 +13,8 @@ async fn a_key_in_both_forms_of_unicode_is_one_file() {
     let cluster = Cluster::start(1, 1).await;
     let url = |space: &str, name: &str| address(&cluster, 0, space, &format!("{name}/{name}.svs"));
     let (first, second) = (noise(1_000, 1), noise(2_000, 2));
-    let made = cluster.http.put(url(DECOMPOSED, DECOMPOSED)).body(first.clone()).send().await.unwrap();
-    assert_eq!(made.status(), 201);
+    let created = cluster.http.put(url(DECOMPOSED, DECOMPOSED)).body(first.clone()).send().await.unwrap();
+    assert_eq!(created.status(), 201);
     assert_eq!(cluster.get(&url(COMPOSED, COMPOSED)).await, first);
     let replaced = cluster.http.put(url(COMPOSED, COMPOSED)).body(second.clone()).send().await.unwrap();
     assert_eq!(replaced.status(), 204, "it replaces the file");
@@ -29,13 +29,13 @@ async fn a_key_in_both_forms_of_unicode_is_one_file() {
     assert_eq!(cluster.patch(&upload, 0, b"last".to_vec()).await.status(), 204);
     let material = cluster.wait_until_arrived(&upload.rsplit('/').next().unwrap().parse().unwrap()).await;
     assert_eq!(material.name, DECOMPOSED);
-    let wanted = [format!("{COMPOSED}/{COMPOSED}.svs"), format!("{COMPOSED}/tus.bin")];
+    let expected = [format!("{COMPOSED}/{COMPOSED}.svs"), format!("{COMPOSED}/tus.bin")];
     for form in [COMPOSED, DECOMPOSED] {
         let query = FilesQuery { prefix: Some(format!("{form}/")), ..FilesQuery::default() };
         let files = cluster.client.files(form, &query).await.unwrap();
-        assert_eq!(files.items.iter().map(|file| file.key.clone()).collect::<Vec<_>>(), wanted, "{form:?}");
+        assert_eq!(files.items.iter().map(|file| file.key.clone()).collect::<Vec<_>>(), expected, "{form:?}");
     }
     let gone = cluster.http.delete(url(COMPOSED, DECOMPOSED)).send().await.unwrap();
     assert_eq!(gone.status(), 204);
-    assert_eq!(cluster.refused(&url(DECOMPOSED, COMPOSED)).await.0, 404);
+    assert_eq!(cluster.get_problem(&url(DECOMPOSED, COMPOSED)).await.0, 404);
 }

@@ -14,16 +14,16 @@ async fn documents_open_in_the_browser_at_their_old_addresses() {
         former_addresses: Some(vec!["/v1/AUTH_3287ea227a904f04ad4e8bceb0776108/ap".to_owned()]),
         ..PatchSpace::default()
     };
-    let space = cluster.client.describe_space("ap", &description).await.unwrap();
+    let space = cluster.client.put_space("ap", &description).await.unwrap();
     assert_eq!(space.description.former_addresses, ["/v1/AUTH_3287ea227a904f04ad4e8bceb0776108/ap/"]);
-    let refused = cluster.client.describe_space("other", &description).await.unwrap_err();
-    assert!(refused.to_string().contains("'ap'"), "an address leads to one space: {refused}");
+    let rejected = cluster.client.put_space("other", &description).await.unwrap_err();
+    assert!(rejected.to_string().contains("'ap'"), "an address leads to one space: {rejected}");
 
     let old = format!("{coordinator}/v1/AUTH_3287ea227a904f04ad4e8bceb0776108/ap");
     let put = async |key: &str, bytes: &'static str| {
         let request = cluster.http.put(format!("{coordinator}/v1/spaces/ap/files/{key}"));
-        let answer = cluster.send(&request.bearer_auth(token(super::SECRET)).body(bytes)).await;
-        assert_eq!(answer.status(), 201, "{key}");
+        let response = cluster.send(&request.bearer_auth(token(super::SECRET)).body(bytes)).await;
+        assert_eq!(response.status(), 201, "{key}");
     };
     put("P/6/9107.pdf", "%PDF-1.4 a decree").await;
     put("page.html", "<script>alert(1)</script>").await;
@@ -35,10 +35,10 @@ async fn documents_open_in_the_browser_at_their_old_addresses() {
         (pdf.status().as_u16(), &pdf.headers()[header::CONTENT_TYPE]),
         (200, &"application/pdf".parse().unwrap())
     );
-    let told = |name| pdf.headers()[name].to_str().unwrap().to_owned();
-    assert!(told(header::CONTENT_DISPOSITION).starts_with("inline"));
-    assert!(told(header::CONTENT_SECURITY_POLICY).starts_with("sandbox"));
-    assert!(told(header::LAST_MODIFIED).ends_with("GMT"));
+    let header_of = |name| pdf.headers()[name].to_str().unwrap().to_owned();
+    assert!(header_of(header::CONTENT_DISPOSITION).starts_with("inline"));
+    assert!(header_of(header::CONTENT_SECURITY_POLICY).starts_with("sandbox"));
+    assert!(header_of(header::LAST_MODIFIED).ends_with("GMT"));
     assert_eq!(pdf.text().await.unwrap(), "%PDF-1.4 a decree");
     let saved = cluster.send(&cluster.http.get(format!("{old}/P/6/9107.pdf?download=true"))).await;
     assert!(saved.headers()[header::CONTENT_DISPOSITION].to_str().unwrap().starts_with("attachment"));

@@ -1,6 +1,6 @@
 //! goup: partners upload files by tus, which are then processed.
 
-use super::{cluster, partner_of};
+use super::{cluster, partner_token};
 use crate::{
     analysis::Sink,
     harness::{Cluster, eventually, loopback, token},
@@ -16,7 +16,7 @@ use microtome_proto::{
 /// follows. A failure sends one notification.
 #[tokio::test(flavor = "multi_thread")]
 async fn partner_uploads_are_searchable_and_processed_automatically() {
-    let mail = Sink::of_mail().await;
+    let mail = Sink::smtp().await;
     let settings = [
         ("MICROTOME_MESSAGES_SMTP", format!("smtp://{}", mail.address)),
         ("MICROTOME_MESSAGES_SMTP_FROM", "Microtome <microtome@lab.example>".to_owned()),
@@ -29,7 +29,7 @@ async fn partner_uploads_are_searchable_and_processed_automatically() {
         notify_failures_only: true,
         ..CreateBatch::of(pipeline, vec![])
     };
-    let wanted = CreateSchedule {
+    let schedule = CreateSchedule {
         name: "import".to_owned(),
         cron: String::new(),
         on_arrival: true,
@@ -38,26 +38,26 @@ async fn partner_uploads_are_searchable_and_processed_automatically() {
         overlap: Overlap::Queue,
         missed: Missed::Skip,
     };
-    let import = cluster.client.create_schedule(&wanted).await.unwrap();
+    let import = cluster.client.create_schedule(&schedule).await.unwrap();
     let then = CreateSchedule {
         name: "refine".to_owned(),
         on_arrival: false,
         after: Some(import.id.clone()),
         batch: batch("focus", "latest/{name}/{output}"),
-        ..wanted
+        ..schedule
     };
     let refine = cluster.client.create_schedule(&then).await.unwrap();
 
-    let (_, slide) = slides::drawn(cluster.dir.path(), 700, 500);
-    let partner = partner_of("user1", "partner@agency.example");
+    let (_, slide) = slides::generate(cluster.dir.path(), 700, 500);
+    let partner = partner_token("user1", "partner@agency.example");
     let drop_off = async |name: &str, batch: &str, bytes: &[u8]| {
         let metadata = format_metadata([("filename", name), ("batch", batch), ("typeSignauxFaibles", "raw")]);
         let request = cluster.http.post(format!("{}/files/", cluster.coordinators[0].url)).bearer_auth(&partner);
         let request = request.header("Tus-Resumable", "1.0.0").header("Upload-Length", bytes.len());
         let created = cluster.send(&request.header("Upload-Metadata", metadata)).await;
         assert_eq!(created.status(), 201);
-        let place = created.headers()["location"].to_str().unwrap().to_owned();
-        let request = cluster.http.patch(&place).bearer_auth(&partner).header("Tus-Resumable", "1.0.0");
+        let url = created.headers()["location"].to_str().unwrap().to_owned();
+        let request = cluster.http.patch(&url).bearer_auth(&partner).header("Tus-Resumable", "1.0.0");
         let request = request.header("Upload-Offset", 0).header("Content-Type", "application/offset+octet-stream");
         assert_eq!(cluster.send(&request.body(bytes.to_vec())).await.status(), 204);
     };
@@ -78,20 +78,20 @@ async fn partner_uploads_are_searchable_and_processed_automatically() {
         (has("latest/") && has("tissue")).then_some(())
     })
     .await;
-    let told = mail.told();
+    let emails = mail.received();
     assert!(
-        told.len() == 1 && told[0].contains("partner@agency.example"),
-        "expected only the uploader's notification: {told:?}"
+        emails.len() == 1 && emails[0].contains("partner@agency.example"),
+        "expected only the uploader's notification: {emails:?}"
     );
-    assert!(told[0].contains("first.svs") && told[0].contains("has arrived"), "{told:?}");
+    assert!(emails[0].contains("first.svs") && emails[0].contains("has arrived"), "{emails:?}");
     assert!(
         cluster.client.schedules().await.unwrap().items.iter().any(|it| it.id == refine.id && it.last_batch.is_some())
     );
 
     // Repeating a run from the command line overwrites its outputs under their keys.
-    let run = |words: &[&str]| {
-        let output = cluster.command(&[words, &["--token", &token]].concat());
-        assert!(output.status.success(), "{words:?}: {}", String::from_utf8_lossy(&output.stderr));
+    let run = |args: &[&str]| {
+        let output = cluster.command(&[args, &["--token", &token]].concat());
+        assert!(output.status.success(), "{args:?}: {}", String::from_utf8_lossy(&output.stderr));
     };
     let slide = listed[0]["id"].as_str().unwrap();
     for _ in 0..2 {
@@ -103,16 +103,16 @@ async fn partner_uploads_are_searchable_and_processed_automatically() {
     assert_eq!(names.len(), tables.len(), "the second run has overwritten the files of the first");
 
     drop_off("table.csv", "2501", b"no slide").await;
-    let letter = eventually("the failure notification", || async {
-        mail.told().into_iter().find(|letter| letter.contains("ops@lab.example"))
+    let email = eventually("the failure notification", || async {
+        mail.received().into_iter().find(|email| email.contains("ops@lab.example"))
     })
     .await;
-    assert!(letter.contains("table.csv") && letter.contains("import"), "{letter}");
+    assert!(email.contains("table.csv") && email.contains("import"), "{email}");
 
     // The next batch reports its own failure, and does not repeat the earlier one.
     drop_off("other.csv", "2502", b"no slide either").await;
     let reports = |name: &str| {
-        mail.told().iter().filter(|email| email.contains("ops@lab.example") && email.contains(name)).count()
+        mail.received().iter().filter(|email| email.contains("ops@lab.example") && email.contains(name)).count()
     };
     eventually("the second failure is reported", || async { (reports("other.csv") > 0).then_some(()) }).await;
     assert_eq!(reports("table.csv"), 1);
@@ -121,24 +121,24 @@ async fn partner_uploads_are_searchable_and_processed_automatically() {
 /// The uploader has no read access, so the reason is sent by e-mail.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_partner_is_notified_why_the_check_rejected_a_file() {
-    let mail = Sink::of_mail().await;
-    let mut places = loopback(2);
-    places[0].environment = vec![
+    let mail = Sink::smtp().await;
+    let mut specs = loopback(2);
+    specs[0].environment = vec![
         ("MICROTOME_MESSAGES_SMTP".to_owned(), format!("smtp://{}", mail.address)),
         ("MICROTOME_MESSAGES_SMTP_FROM".to_owned(), "microtome@lab.example".to_owned()),
     ];
     let check = "/bin/sh,-c,echo a virus; exit 1".to_owned();
-    places[1].environment = vec![("MICROTOME_CHECKS_PROGRAM".to_owned(), check)];
-    let cluster = Cluster::start_at(&places[..1], &places[1..], Some(super::SECRET)).await;
-    let partner = partner_of("user1", "partner@agency.example");
+    specs[1].environment = vec![("MICROTOME_CHECKS_PROGRAM".to_owned(), check)];
+    let cluster = Cluster::start_at(&specs[..1], &specs[1..], Some(super::SECRET)).await;
+    let partner = partner_token("user1", "partner@agency.example");
     let request = cluster.http.post(format!("{}/files/", cluster.coordinators[0].url)).bearer_auth(&partner);
     let request = request.header("Tus-Resumable", "1.0.0").header("Upload-Length", 5);
     let created = cluster.send(&request.header("Upload-Metadata", format_metadata([("filename", "bad.csv")]))).await;
-    let place = created.headers()["location"].to_str().unwrap().to_owned();
-    let request = cluster.http.patch(&place).bearer_auth(&partner).header("Tus-Resumable", "1.0.0");
+    let url = created.headers()["location"].to_str().unwrap().to_owned();
+    let request = cluster.http.patch(&url).bearer_auth(&partner).header("Tus-Resumable", "1.0.0");
     let request = request.header("Upload-Offset", 0).header("Content-Type", "application/offset+octet-stream");
     assert_eq!(cluster.send(&request.body("bytes")).await.status(), 422);
-    let letter = eventually("the uploader's notification", || async { mail.told().into_iter().next() }).await;
-    assert!(letter.contains("partner@agency.example") && letter.contains("refused"), "{letter}");
-    assert!(letter.contains("a virus"), "{letter}");
+    let email = eventually("the uploader's notification", || async { mail.received().into_iter().next() }).await;
+    assert!(email.contains("partner@agency.example") && email.contains("refused"), "{email}");
+    assert!(email.contains("a virus"), "{email}");
 }

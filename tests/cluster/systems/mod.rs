@@ -13,13 +13,13 @@ const SECRET: &str = "a secret for stories about systems";
 
 /// Starts a cluster with authentication and these coordinator settings.
 async fn cluster(nodes: usize, settings: &[(&str, String)]) -> Cluster {
-    let mut places = loopback(1 + nodes);
-    places[0].environment = settings.iter().map(|(name, value)| ((*name).to_owned(), value.clone())).collect();
-    Cluster::start_at(&places[..1], &places[1..], Some(SECRET)).await
+    let mut specs = loopback(1 + nodes);
+    specs[0].environment = settings.iter().map(|(name, value)| ((*name).to_owned(), value.clone())).collect();
+    Cluster::start_at(&specs[..1], &specs[1..], Some(SECRET)).await
 }
 
 /// A partner token in goup's format, with a space and an e-mail address.
-fn partner_of(space: &str, email: &str) -> String {
+fn partner_token(space: &str, email: &str) -> String {
     let claims = serde_json::json!({
         "sub": "partner", "exp": now_s() + 3_600, "iat": now_s(), "goup-path": space, "email": email
     });

@@ -11,18 +11,18 @@ use std::{
 
 #[tokio::test(flavor = "multi_thread")]
 async fn uploads_follow_the_placement_preference() {
-    let mut places = loopback(4);
-    for (place, zone) in places[1..].iter_mut().zip(["north", "south", "west"]) {
+    let mut specs = loopback(4);
+    for (spec, zone) in specs[1..].iter_mut().zip(["north", "south", "west"]) {
         let labels = format!("disk={}", if zone == "west" { "ssd" } else { "hdd" });
-        place.environment =
+        spec.environment =
             vec![("MICROTOME_NODE_ZONE".to_owned(), zone.to_owned()), ("MICROTOME_NODE_LABELS".to_owned(), labels)];
     }
-    let cluster = Cluster::start_at(&places[..1], &places[1..], Some(super::SECRET)).await;
+    let cluster = Cluster::start_at(&specs[..1], &specs[1..], Some(super::SECRET)).await;
     let uploader = token_of(Role::Uploader, "scanner", "lab");
     let url = format!("{}/v1/nodes/candidates?size=1000", cluster.coordinators[0].url);
-    let answer = cluster.send(&cluster.http.get(&url).bearer_auth(&uploader)).await;
-    assert_eq!(answer.status(), 200, "uploaders see where their files can go");
-    let candidates = answer.json::<Value>().await.unwrap()["items"].as_array().unwrap().clone();
+    let response = cluster.send(&cluster.http.get(&url).bearer_auth(&uploader)).await;
+    assert_eq!(response.status(), 200, "uploaders see where their files can go");
+    let candidates = response.json::<Value>().await.unwrap()["items"].as_array().unwrap().clone();
     assert_eq!(candidates.len(), 3);
     for candidate in &candidates {
         assert!(candidate["room"].as_u64().unwrap() > 0 && candidate["cpu"].is_number(), "{candidate}");
@@ -37,40 +37,41 @@ async fn uploads_follow_the_placement_preference() {
         cluster.send(&request.header("Upload-Metadata", metadata)).await
     };
     for node in &cluster.nodes {
-        for wish in [node.name.clone(), format!("{}!", node.name)] {
-            let answer = create(&wish).await;
-            let location = answer.headers()["location"].to_str().unwrap();
-            assert!(location.starts_with(&node.url), "{wish}: {location}");
+        for preference in [node.name.clone(), format!("{}!", node.name)] {
+            let response = create(&preference).await;
+            let location = response.headers()["location"].to_str().unwrap();
+            assert!(location.starts_with(&node.url), "{preference}: {location}");
         }
     }
     assert_eq!(create("node-9").await.status(), 201, "an unsatisfiable preference is ignored");
-    let refused = create("node-9!").await;
-    assert_eq!(refused.status(), 409);
-    assert!(refused.text().await.unwrap().contains("'node-9'"));
+    let rejected = create("node-9!").await;
+    assert_eq!(rejected.status(), 409);
+    assert!(rejected.text().await.unwrap().contains("'node-9'"));
 
     // By the API and the command line.
-    let wanted = |node: &str| CreateMaterial {
+    let params = |node: &str| CreateMaterial {
         name: "b.svs".to_owned(),
         size: 5,
         node: Some(node.to_owned()),
         ..CreateMaterial::default()
     };
-    let made = cluster.client.create_material(&wanted("node-2!")).await.unwrap();
-    assert!(made.upload_url.unwrap().starts_with(&cluster.nodes[1].url));
-    let error = cluster.client.create_material(&wanted("node-9!")).await.unwrap_err();
+    let created = cluster.client.create_material(&params("node-2!")).await.unwrap();
+    assert!(created.upload_url.unwrap().starts_with(&cluster.nodes[1].url));
+    let error = cluster.client.create_material(&params("node-9!")).await.unwrap_err();
     assert_eq!(error.code(), Some(Code::Conflict));
     fs::write(cluster.dir.path().join("c.txt"), "chosen").unwrap();
     let token = token(super::SECRET);
-    for (option, wish, node) in [
+    for (option, preference, node) in [
         ("--node", "node-3", "node-3"),
         ("--node", "node-1", "node-1"),
         ("--zone", "south!", "node-2"),
         ("--label", "disk=ssd!", "node-3"),
     ] {
-        let stored = cluster.command_json(&["put", "c.txt", "--population", "1", option, wish, "--token", &token]);
+        let stored =
+            cluster.command_json(&["put", "c.txt", "--population", "1", option, preference, "--token", &token]);
         let at = stored["replicas"][0]["node"].as_str().unwrap();
         let nodes = cluster.client.nodes(&Default::default()).await.unwrap().items;
-        assert_eq!(nodes.iter().find(|known| known.id.as_str() == at).unwrap().name, node);
+        assert_eq!(nodes.iter().find(|candidate| candidate.id.as_str() == at).unwrap().name, node);
     }
 }
 
@@ -78,14 +79,14 @@ async fn uploads_follow_the_placement_preference() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_drain_moves_uploads_that_have_not_started() {
     let cluster = cluster(2, &[]).await;
-    let wanted = CreateMaterial {
+    let params = CreateMaterial {
         name: "later.svs".to_owned(),
         size: 6,
         population: Some(1),
         node: Some("node-1!".to_owned()),
         ..CreateMaterial::default()
     };
-    let upload = cluster.client.create_material(&wanted).await.unwrap();
+    let upload = cluster.client.create_material(&params).await.unwrap();
     let first = upload.upload_url.clone().unwrap();
     let token = token(super::SECRET);
     let drained = cluster.command(&["drain", "node-1", "--wait", "--token", &token]);
@@ -94,15 +95,15 @@ async fn a_drain_moves_uploads_that_have_not_started() {
     assert!(moved.upload_url.unwrap().starts_with(&cluster.nodes[1].url));
     // The client only knows the original URL and is redirected.
     let http = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none()).build().unwrap();
-    let send = async |place: &str| {
-        let request = http.patch(place).bearer_auth(&token).header("Tus-Resumable", "1.0.0").header("Upload-Offset", 0);
+    let send = async |url: &str| {
+        let request = http.patch(url).bearer_auth(&token).header("Tus-Resumable", "1.0.0").header("Upload-Offset", 0);
         request.header("Content-Type", "application/offset+octet-stream").body("slides").send().await.unwrap()
     };
-    let led = send(&first).await;
-    assert_eq!(led.status(), 307);
-    let place = led.headers()["location"].to_str().unwrap();
-    assert!(place.starts_with(&cluster.nodes[1].url), "{place}");
-    assert_eq!(send(place).await.status(), 204);
+    let redirect = send(&first).await;
+    assert_eq!(redirect.status(), 307);
+    let url = redirect.headers()["location"].to_str().unwrap();
+    assert!(url.starts_with(&cluster.nodes[1].url), "{url}");
+    assert_eq!(send(url).await.status(), 204);
     cluster.wait_until_arrived(&upload.id).await;
 }
 
@@ -110,13 +111,13 @@ async fn a_drain_moves_uploads_that_have_not_started() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_drain_names_the_uploads_that_it_waits_for() {
     let cluster = cluster(2, &[]).await;
-    let wanted = CreateMaterial {
+    let params = CreateMaterial {
         name: "half.svs".to_owned(),
         size: 6,
         node: Some("node-1!".to_owned()),
         ..CreateMaterial::default()
     };
-    let upload = cluster.client.create_material(&wanted).await.unwrap();
+    let upload = cluster.client.create_material(&params).await.unwrap();
     let token = token(super::SECRET);
     let request = cluster.http.patch(upload.upload_url.unwrap()).bearer_auth(&token);
     let request = request.header("Tus-Resumable", "1.0.0").header("Upload-Offset", 0);
@@ -129,10 +130,10 @@ async fn a_drain_names_the_uploads_that_it_waits_for() {
         .stderr(log)
         .spawn()
         .unwrap();
-    let ends_it = format!("'microtome rm {}' ends it", upload.id);
+    let hint = format!("'microtome rm {}' ends it", upload.id);
     eventually("it names the upload", || async {
-        let told = fs::read_to_string(cluster.dir.path().join("drain.log")).unwrap();
-        (told.contains("'half.svs'") && told.contains(&ends_it)).then_some(())
+        let output = fs::read_to_string(cluster.dir.path().join("drain.log")).unwrap();
+        (output.contains("'half.svs'") && output.contains(&hint)).then_some(())
     })
     .await;
     cluster.client.delete_material(&upload.id).await.unwrap();

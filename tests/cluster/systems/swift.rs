@@ -10,13 +10,13 @@ use std::process::Command;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn python_swiftclient_works_with_the_leader_and_with_a_follower() {
-    if !python::is_there() {
+    if !python::is_available() {
         return eprintln!("skipped: python-swiftclient needs python3 with its venv module");
     }
     let python = python::venv(&["python-swiftclient==4.11.0"]).unwrap();
     let hosts = loopback(4);
     let cluster = Cluster::start_at(&hosts[..3], &hosts[3..], Some(SECRET)).await;
-    cluster.client.describe_space("ap", &PatchSpace::default()).await.unwrap();
+    cluster.client.put_space("ap", &PatchSpace::default()).await.unwrap();
     for coordinator in &cluster.coordinators {
         let output = Command::new(&python)
             .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/systems/swift_client.py"))

@@ -19,26 +19,27 @@ async fn start_with_scanner(folder: &Path) -> Cluster {
     let program = folder.join("clamdscan");
     fs::write(&program, CLAMDSCAN).unwrap();
     fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
-    let mut places = loopback(2);
-    places[1].environment = [
+    let mut specs = loopback(2);
+    specs[1].environment = [
         ("MICROTOME_CHECKS_PROGRAM", format!("{},{{file}}", program.display())),
         ("MICROTOME_CHECKS_REFUSE_ON", "1".to_owned()),
         ("MICROTOME_CHECKS_NOT_SCANNED", "Heuristics.Limits.Exceeded".to_owned()),
     ]
     .map(|(name, value)| (name.to_owned(), value))
     .to_vec();
-    Cluster::start_at(&places[..1], &places[1..], None).await
+    Cluster::start_at(&specs[..1], &specs[1..], None).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_upload_waits_for_the_scanner_and_records_that_it_was_not_scanned() {
     let folder = tempfile::tempdir().unwrap();
     let cluster = start_with_scanner(folder.path()).await;
-    let wanted = CreateMaterial { name: "a.svs".to_owned(), size: 5, population: Some(1), ..CreateMaterial::default() };
-    let material = cluster.client.create_material(&wanted).await.unwrap();
+    let request =
+        CreateMaterial { name: "a.svs".to_owned(), size: 5, population: Some(1), ..CreateMaterial::default() };
+    let material = cluster.client.create_material(&request).await.unwrap();
     let url = material.upload_url.unwrap();
-    let answer = cluster.patch(&url, 0, b"bytes".to_vec()).await;
-    assert_eq!(answer.status(), 503);
+    let response = cluster.patch(&url, 0, b"bytes".to_vec()).await;
+    assert_eq!(response.status(), 503);
     // tus clients treat a failed HEAD as a lost upload and would send the whole file again.
     let head = cluster.http.head(&url).header("Tus-Resumable", "1.0.0").send().await.unwrap();
     assert_eq!((head.status().as_u16(), head.headers()["upload-offset"].to_str().unwrap()), (200, "5"));

@@ -5,14 +5,14 @@
 //! loop and call. [`Supervisor`] then checks the limits and the control handle. Fuel would be deterministic, but the
 //! limits are in seconds rather than instructions, and checking a counter is cheaper than maintaining one.
 
-mod bounds;
 mod imports;
-mod modules;
-mod view;
+mod limits;
+mod module_cache;
+mod wasi_context;
 
-use crate::{Control, Ended, Error, Limit, Pixels, Task, control::Want};
-use bounds::{Bounds, Epochs, Memory};
-use modules::Modules;
+use crate::{Error, ModuleControl, ModuleExit, ModuleLimit, ModuleTask, Pixels, control::DesiredModuleState};
+use limits::{EpochTicker, MemoryLimiter, Supervisor};
+use module_cache::ModuleCache;
 use std::{
     fs::File,
     io::{self, Write as _},
@@ -31,21 +31,21 @@ use wasmtime_wasi::{
 };
 
 /// Innermost stack frames shown for a trap. Kept short so that the program's own output stays visible.
-const CALLS_TOLD: usize = 10;
+const BACKTRACE_FRAMES: usize = 10;
 
 /// Runs modules. Clones share the same engine.
 #[derive(Debug, Clone)]
 pub struct Engine {
     wasmtime: wasmtime::Engine,
-    modules: Arc<Modules>,
+    modules: Arc<ModuleCache>,
 }
 
-type Answer = oneshot::Sender<Result<Ended, Error>>;
+type ResultSender = oneshot::Sender<Result<ModuleExit, Error>>;
 
 /// Host state of a running module.
-struct Inside {
+struct HostState {
     wasi: WasiP1Ctx,
-    memory: Memory,
+    memory: MemoryLimiter,
     pixels: Arc<dyn Pixels>,
 }
 
@@ -58,7 +58,7 @@ impl Engine {
         let mut config = Config::new();
         // The imports assume 32-bit pointers into a single memory.
         config.epoch_interruption(true).wasm_memory64(false).wasm_multi_memory(false);
-        config.wasm_backtrace_max_frames(NonZeroUsize::new(CALLS_TOLD));
+        config.wasm_backtrace_max_frames(NonZeroUsize::new(BACKTRACE_FRAMES));
         let wasmtime = wasmtime::Engine::new(&config)
             .map_err(|error| format!("this machine cannot run WebAssembly: {error:#}"))?;
         Ok(Self { wasmtime, modules: Arc::default() })
@@ -71,55 +71,60 @@ impl Engine {
     ///
     /// # Errors
     /// Fails if the module cannot be started, or on an I/O error.
-    pub async fn carry_out(&self, task: Task, control: &Control) -> Result<Ended, Error> {
-        let (engine, wanted) = (self.clone(), control.heard());
-        let (mut answer, answered) = oneshot::channel();
+    pub async fn execute(&self, task: ModuleTask, control: &ModuleControl) -> Result<ModuleExit, Error> {
+        let (engine, desired) = (self.clone(), control.subscribe());
+        let (mut sender, receiver) = oneshot::channel();
         thread::Builder::new().name("wasm".to_owned()).spawn(move || {
-            let ended = carry_out(&engine, task, wanted, &mut answer);
+            let ended = execute(&engine, task, desired, &mut sender);
             // The caller may be gone.
-            let _ = answer.send(ended);
+            let _ = sender.send(ended);
         })?;
-        answered.await.unwrap_or_else(|_| Err(io::Error::other("the WebAssembly thread exited unexpectedly").into()))
+        receiver.await.unwrap_or_else(|_| Err(io::Error::other("the WebAssembly thread exited unexpectedly").into()))
     }
 }
 
-fn carry_out(engine: &Engine, task: Task, wanted: Receiver<Want>, answer: &mut Answer) -> Result<Ended, Error> {
+fn execute(
+    engine: &Engine,
+    task: ModuleTask,
+    desired: Receiver<DesiredModuleState>,
+    sender: &mut ResultSender,
+) -> Result<ModuleExit, Error> {
     let Engine { wasmtime: engine, modules } = engine;
     let module = modules.compiled(engine, &task.module)?;
     let mut linker = Linker::new(engine);
-    add_to_linker_async(&mut linker, |inside: &mut Inside| &mut inside.wasi).map_err(io::Error::other)?;
+    add_to_linker_async(&mut linker, |state: &mut HostState| &mut state.wasi).map_err(io::Error::other)?;
     imports::add_to(&mut linker).map_err(io::Error::other)?;
     let program = linker.instantiate_pre(&module).map_err(|error| Error::Program(format!("{error:#}")))?;
 
-    let bounds = Bounds { resources: task.resources, wanted, answer };
+    let supervisor = Supervisor { resources: task.resources, desired, sender };
     let mut stderr = task.stderr.try_clone()?;
-    let (memory, pixels) = (Memory::new(task.resources.memory_mb), Arc::clone(&task.pixels));
-    let mut store = Store::new(engine, Inside { wasi: view::of(task)?, memory, pixels });
-    store.limiter(|inside| &mut inside.memory);
+    let (memory, pixels) = (MemoryLimiter::new(task.resources.memory_mb), Arc::clone(&task.pixels));
+    let mut store = Store::new(engine, HostState { wasi: wasi_context::build(task)?, memory, pixels });
+    store.limiter(|state| &mut state.memory);
     store.set_epoch_deadline(1);
     store.epoch_deadline_async_yield_and_update(1);
-    let _epochs = Epochs::begin(engine)?;
+    let _epochs = EpochTicker::start(engine)?;
     // A separate runtime, because the node's may shut down first.
     let runtime = runtime::Builder::new_current_thread().enable_time().build()?;
-    Ok(match runtime.block_on(bounds.hold(run(&program, &mut store))) {
-        Ok(over) => how(over, &mut stderr),
+    Ok(match runtime.block_on(supervisor.supervise(run(&program, &mut store))) {
+        Ok(result) => exit_of(result, &mut stderr),
         Err(ended) => ended,
     })
 }
 
-async fn run(program: &InstancePre<Inside>, store: &mut Store<Inside>) -> wasmtime::Result<()> {
+async fn run(program: &InstancePre<HostState>, store: &mut Store<HostState>) -> wasmtime::Result<()> {
     let instance = program.instantiate_async(&mut *store).await?;
     instance.get_typed_func::<(), ()>(&mut *store, "_start")?.call_async(store, ()).await
 }
 
 /// Maps the result of `_start` to an outcome.
-fn how(over: wasmtime::Result<()>, stderr: &mut File) -> Ended {
-    let Err(error) = over else { return Ended::Code(0) };
+fn exit_of(result: wasmtime::Result<()>, stderr: &mut File) -> ModuleExit {
+    let Err(error) = result else { return ModuleExit::Code(0) };
     if let Some(I32Exit(code)) = error.downcast_ref() {
-        return Ended::Code(*code);
+        return ModuleExit::Code(*code);
     }
-    if let Some(limit) = error.downcast_ref::<Limit>() {
-        return Ended::Limit(*limit);
+    if let Some(limit) = error.downcast_ref::<ModuleLimit>() {
+        return ModuleExit::Limit(*limit);
     }
     // Write the backtrace, then the cause. The reader may be gone.
     for cause in error.chain() {
@@ -128,5 +133,5 @@ fn how(over: wasmtime::Result<()>, stderr: &mut File) -> Ended {
             _ => writeln!(stderr, "{cause}"),
         };
     }
-    Ended::Trapped
+    ModuleExit::Trapped
 }

@@ -1,24 +1,24 @@
 //! Tests that modules cannot escape the sandbox.
 
-use crate::bench::{Bench, FOLDERS, INPUTS, OUTPUTS};
-use microtome_wasm::{Ended, Place};
+use crate::harness::{FOLDERS, INPUTS, ModuleHarness, OUTPUTS};
+use microtome_wasm::{ModuleExit, ModuleMount};
 use std::{fs, os::unix::fs::symlink};
 
 /// How a file is opened.
 #[derive(Debug, Clone, Copy)]
-enum To {
+enum OpenFor {
     Read,
-    Make,
-    Empty,
+    Create,
+    Truncate,
 }
 
-impl Bench {
+impl ModuleHarness {
     /// Opens a file from a module and returns the errno, or 0 on success.
-    async fn open(&self, folder: i32, path: &str, to: To) -> i32 {
+    async fn open(&self, folder: i32, path: &str, to: OpenFor) -> i32 {
         let (how, rights) = match to {
-            To::Read => (0, 2),
-            To::Make => (1, 64),
-            To::Empty => (8, 64),
+            OpenFor::Read => (0, 2),
+            OpenFor::Create => (1, 64),
+            OpenFor::Truncate => (8, 64),
         };
         let len = path.len();
         let program = format!(
@@ -27,7 +27,7 @@ impl Bench {
               (call $open (i32.const {folder}) (i32.const 64) (i32.const {len}) (i32.const {how}) (i64.const {rights}))))"#
         );
         match self.run(&program).await.ended {
-            Ended::Code(why) => why,
+            ModuleExit::Code(why) => why,
             other => panic!("{path}: {other:?}"),
         }
     }
@@ -35,7 +35,7 @@ impl Bench {
 
 #[tokio::test]
 async fn a_module_sees_only_what_it_is_given() {
-    let bench = Bench::new();
+    let harness = ModuleHarness::new();
     let program = r#"
     (data (i32.const 64) "\n")
     (func (export "_start") (local $folder i32)
@@ -55,19 +55,19 @@ async fn a_module_sees_only_what_it_is_given() {
       (call $must (call $environ_get (i32.const 128) (i32.const 256)))
       (call $write (i32.const 1) (i32.const 256) (i32.load (i32.const 76))))
     "#;
-    let came = bench.run(program).await;
-    assert_eq!(came.ended, Ended::Code(0), "{came:?}");
-    assert_eq!(came.stdout, format!("{}\nmain.wasm\0two words\0RUN=r-1\0", FOLDERS.join("\n")));
+    let outcome = harness.run(program).await;
+    assert_eq!(outcome.ended, ModuleExit::Code(0), "{outcome:?}");
+    assert_eq!(outcome.stdout, format!("{}\nmain.wasm\0two words\0RUN=r-1\0", FOLDERS.join("\n")));
 }
 
 #[tokio::test]
 async fn no_path_leads_out() {
-    let bench = Bench::new();
-    symlink("/etc/passwd", bench.path("outputs/absolute")).unwrap();
-    symlink("../secret", bench.path("outputs/relative")).unwrap();
-    symlink("..", bench.path("outputs/up")).unwrap();
+    let harness = ModuleHarness::new();
+    symlink("/etc/passwd", harness.path("outputs/absolute")).unwrap();
+    symlink("../secret", harness.path("outputs/relative")).unwrap();
+    symlink("..", harness.path("outputs/up")).unwrap();
     for path in ["slide.svs", "../inputs/slide.svs", "/inputs/slide.svs"] {
-        assert_eq!(bench.open(INPUTS, path, To::Read).await == 0, path == "slide.svs", "{path}");
+        assert_eq!(harness.open(INPUTS, path, OpenFor::Read).await == 0, path == "slide.svs", "{path}");
     }
     for path in [
         "/etc/passwd",
@@ -82,22 +82,22 @@ async fn no_path_leads_out() {
         "",
     ] {
         for folder in 3..9 {
-            assert_ne!(bench.open(folder, path, To::Read).await, 0, "{path} below {folder}");
+            assert_ne!(harness.open(folder, path, OpenFor::Read).await, 0, "{path} below {folder}");
         }
     }
-    assert_ne!(bench.open(OUTPUTS, "../new", To::Make).await, 0);
-    assert_ne!(bench.open(OUTPUTS, "relative", To::Empty).await, 0);
-    assert_eq!(fs::read_to_string(bench.path("secret")).unwrap(), "of somebody else");
+    assert_ne!(harness.open(OUTPUTS, "../new", OpenFor::Create).await, 0);
+    assert_ne!(harness.open(OUTPUTS, "relative", OpenFor::Truncate).await, 0);
+    assert_eq!(fs::read_to_string(harness.path("secret")).unwrap(), "of somebody else");
 }
 
 #[tokio::test]
 async fn read_only_mounts_cannot_be_modified() {
-    let bench = Bench::new();
+    let harness = ModuleHarness::new();
     for folder in 3..9 {
         let may_write = FOLDERS[folder as usize - 3] == "/outputs" || FOLDERS[folder as usize - 3] == "/tmp";
-        assert_eq!(bench.open(folder, "new", To::Make).await == 0, may_write, "{folder}");
+        assert_eq!(harness.open(folder, "new", OpenFor::Create).await == 0, may_write, "{folder}");
     }
-    assert_ne!(bench.open(INPUTS, "slide.svs", To::Empty).await, 0);
+    assert_ne!(harness.open(INPUTS, "slide.svs", OpenFor::Truncate).await, 0);
     // Each call would modify an input or move it to a writable folder.
     let program = r#"
     (data (i32.const 64) "slide.svs")
@@ -117,21 +117,21 @@ async fn read_only_mounts_cannot_be_modified() {
       (i32.store (i32.const 4) (i32.const 9))
       (call $refused (call $fd_write (local.get $open) (i32.const 0) (i32.const 1) (i32.const 8))))
     "#;
-    let before = fs::metadata(bench.path("slide")).unwrap().modified().unwrap();
-    let came = bench.run(program).await;
-    assert_eq!(came.ended, Ended::Code(0), "{came:?}");
-    assert_eq!(fs::read_to_string(bench.path("slide")).unwrap(), "a slide");
-    assert_eq!(fs::metadata(bench.path("slide")).unwrap().modified().unwrap(), before);
+    let before = fs::metadata(harness.path("slide")).unwrap().modified().unwrap();
+    let outcome = harness.run(program).await;
+    assert_eq!(outcome.ended, ModuleExit::Code(0), "{outcome:?}");
+    assert_eq!(fs::read_to_string(harness.path("slide")).unwrap(), "a slide");
+    assert_eq!(fs::metadata(harness.path("slide")).unwrap().modified().unwrap(), before);
 }
 
 #[tokio::test]
 async fn files_on_other_file_systems_are_copied() {
-    let bench = Bench::new();
+    let harness = ModuleHarness::new();
     let program = r#"
     (data (i32.const 64) "version")
     (func (export "_start") (drop
       (call $open (i32.const 5) (i32.const 64) (i32.const 7) (i32.const 0) (i64.const 2))))
     "#;
-    let version = Place { here: "/proc/version".into(), inside: "/inputs/version".to_owned(), writable: false };
-    assert_eq!(bench.with(program, |task| task.places.push(version)).await.ended, Ended::Code(0));
+    let version = ModuleMount { host: "/proc/version".into(), guest: "/inputs/version".to_owned(), writable: false };
+    assert_eq!(harness.with(program, |task| task.mounts.push(version)).await.ended, ModuleExit::Code(0));
 }

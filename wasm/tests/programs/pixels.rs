@@ -1,7 +1,7 @@
 //! Programs that work on slides.
 
-use crate::bench::{Bench, Slide};
-use microtome_wasm::Ended;
+use crate::harness::{MockSlide, ModuleHarness};
+use microtome_wasm::ModuleExit;
 use std::fs;
 
 /// Reads a region of 4 × 2 pixels, and writes its mean colour.
@@ -35,19 +35,19 @@ const MEAN: &str = r#"
 
 #[tokio::test]
 async fn a_module_computes_the_mean_colour_of_a_region() {
-    let bench = Bench::new();
-    let came = bench.run(MEAN).await;
-    assert_eq!((came.ended, &*came.stderr), (Ended::Code(0), ""));
-    let pixels: Vec<_> = (20..22).flat_map(|y| (10..14).map(move |x| Slide::colour(x, y))).collect();
+    let harness = ModuleHarness::new();
+    let outcome = harness.run(MEAN).await;
+    assert_eq!((outcome.ended, &*outcome.stderr), (ModuleExit::Code(0), ""));
+    let pixels: Vec<_> = (20..22).flat_map(|y| (10..14).map(move |x| MockSlide::colour(x, y))).collect();
     let mean = [0, 1, 2].map(|colour| pixels.iter().map(|pixel| u32::from(pixel[colour])).sum::<u32>() / 8);
-    let result = fs::read_to_string(bench.path("outputs/result.json")).unwrap();
+    let result = fs::read_to_string(harness.path("outputs/result.json")).unwrap();
     assert_eq!(result, format!(r#"{{"mean_colour":[{},{},{}]}}"#, mean[0], mean[1], mean[2]));
-    assert_eq!(*bench.slide.told.lock(), [(1.0, "measured".to_owned())]);
+    assert_eq!(*harness.slide.reports.lock(), [(1.0, "measured".to_owned())]);
 }
 
 #[tokio::test]
 async fn slide_metadata_is_written_only_if_it_fits() {
-    let bench = Bench::new();
+    let harness = ModuleHarness::new();
     let program = r#"
     (func (export "_start") (local $len i32)
       (local.set $len (call $slide (i32.const 0) (i32.const 0) (i32.const 0)))
@@ -55,37 +55,38 @@ async fn slide_metadata_is_written_only_if_it_fits() {
       (drop (call $slide (i32.const 0) (i32.const 64) (local.get $len)))
       (call $write (i32.const 1) (i32.const 64) (local.get $len)))
     "#;
-    let came = bench.run(program).await;
-    assert_eq!((came.ended, &*came.stdout), (Ended::Code(0), r#"{"width":1000,"height":1000}"#));
+    let outcome = harness.run(program).await;
+    assert_eq!((outcome.ended, &*outcome.stdout), (ModuleExit::Code(0), r#"{"width":1000,"height":1000}"#));
 }
 
 #[tokio::test]
 async fn missing_inputs_and_levels_return_error_codes() {
-    let bench = Bench::new();
+    let harness = ModuleHarness::new();
     let region = |input: i32, level: i32| {
         format!(
             "(call $region (i32.const {input}) (i32.const {level}) (i64.const 0) (i64.const 0) (i32.const 1) (i32.const 1) \
             (i32.const 64))"
         )
     };
-    for (asked, code) in [
+    for (call, code) in [
         ("(call $slide (i32.const 1) (i32.const 64) (i32.const 9))", 1),
         ("(call $slide (i32.const -1) (i32.const 64) (i32.const 9))", 1),
         (&region(1, 0), 1),
         (&region(0, 5), 3),
     ] {
-        let came = bench.run(&format!("(func (export \"_start\") (call $exit (i32.sub (i32.const 0) {asked})))")).await;
-        assert_eq!(came.ended, Ended::Code(code), "{asked}: {came:?}");
+        let outcome =
+            harness.run(&format!("(func (export \"_start\") (call $exit (i32.sub (i32.const 0) {call})))")).await;
+        assert_eq!(outcome.ended, ModuleExit::Code(code), "{call}: {outcome:?}");
     }
 }
 
 #[tokio::test]
 async fn progress_is_clamped() {
-    let bench = Bench::new();
-    let said = ["nan", "-1", "7"]
+    let harness = ModuleHarness::new();
+    let calls = ["nan", "-1", "7"]
         .map(|number| format!("(call $progress (f64.const {number}) (i32.const 64) (i32.const 2000))"));
-    let came = bench.run(&format!("(func (export \"_start\") {})", said.concat())).await;
-    assert_eq!(came.ended, Ended::Code(0));
-    let told = bench.slide.told.lock();
-    assert!(told.iter().map(|told| told.0).eq([0.0, 0.0, 1.0]) && told[0].1.len() == 1024, "{told:?}");
+    let outcome = harness.run(&format!("(func (export \"_start\") {})", calls.concat())).await;
+    assert_eq!(outcome.ended, ModuleExit::Code(0));
+    let reports = harness.slide.reports.lock();
+    assert!(reports.iter().map(|reports| reports.0).eq([0.0, 0.0, 1.0]) && reports[0].1.len() == 1024, "{reports:?}");
 }

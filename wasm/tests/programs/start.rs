@@ -1,11 +1,11 @@
 //! Tests the errors for modules that cannot be started.
 
-use crate::bench::Bench;
-use microtome_wasm::{Control, Error};
+use crate::harness::ModuleHarness;
+use microtome_wasm::{Error, ModuleControl};
 
 #[tokio::test]
 async fn invalid_modules_are_rejected_with_a_reason() {
-    let bench = Bench::new();
+    let harness = ModuleHarness::new();
     for (module, why) in [
         ("", "magic"),
         ("(module)", "no '_start'"),
@@ -22,8 +22,8 @@ async fn invalid_modules_are_rejected_with_a_reason() {
         (r#"(module (memory (export "memory") i64 1) (func (export "_start")))"#, "memory64"),
     ] {
         let bytes = if module.is_empty() { b"#!/bin/sh\nexit 0\n".to_vec() } else { wat::parse_str(module).unwrap() };
-        match bench.carry_out(bench.of(&bytes), &Control::default()).await {
-            Err(Error::Program(said)) => assert!(said.contains(why), "{module}: {said}"),
+        match harness.execute(harness.of(&bytes), &ModuleControl::default()).await {
+            Err(Error::Program(message)) => assert!(message.contains(why), "{module}: {message}"),
             other => panic!("{module}: {other:?}"),
         }
     }

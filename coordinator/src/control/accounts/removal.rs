@@ -5,22 +5,22 @@
 use crate::{
     core::{
         command::{AccountCommand, Command, Outcome},
-        tables::{InScope, Materials, Meta, Scope, ScopesBuilt, UserRecord, Users},
-        view::{Typed as _, View, ViewError},
+        state_reader::{StateError, StateReader, TableReader as _},
+        tables::{InScope, ListScope, Materials, Meta, ScopesBuilt, UserRecord, Users},
     },
-    raft::Group,
+    raft::RaftGroup,
 };
 use microtome_proto::{MaterialId, UserId};
 use std::time::Duration;
 use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of files deleted per batch.
-const DELETED_MAX: usize = 100;
+const BATCH_LEN: usize = 100;
 
-pub(super) async fn remove(group: &Group, stop: &CancellationToken) {
-    let mut tick = interval(LOOK_EVERY);
+pub(super) async fn remove(group: &RaftGroup, stop: &CancellationToken) {
+    let mut tick = interval(POLL_INTERVAL);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
@@ -30,7 +30,7 @@ pub(super) async fn remove(group: &Group, stop: &CancellationToken) {
         if group.leads_in_term().is_none() {
             continue;
         }
-        match group.read(next) {
+        match group.read(next_batch) {
             Ok(Some((user, materials))) => delete(group, user, materials).await,
             Ok(None) => {}
             Err(error) => tracing::error!(%error, "cannot read the state"),
@@ -38,10 +38,10 @@ pub(super) async fn remove(group: &Group, stop: &CancellationToken) {
     }
 }
 
-async fn delete(group: &Group, user: UserId, materials: Vec<MaterialId>) {
+async fn delete(group: &RaftGroup, user: UserId, materials: Vec<MaterialId>) {
     if materials.is_empty() {
         match group.propose(Command::Account(AccountCommand::DeleteUser { user: user.clone() })).await {
-            Ok(Outcome::Refused { detail, .. }) => tracing::warn!(%user, detail, "a user cannot be removed yet"),
+            Ok(Outcome::Rejected { detail, .. }) => tracing::warn!(%user, detail, "a user cannot be removed yet"),
             Ok(_) => tracing::info!(%user, "a user was removed with all files"),
             Err(error) => tracing::debug!(%error, "cannot remove a user; will retry"),
         }
@@ -54,7 +54,7 @@ async fn delete(group: &Group, user: UserId, materials: Vec<MaterialId>) {
 }
 
 /// Returns a user who is being removed and the next batch of their files.
-fn next(view: &dyn View) -> Result<Option<(UserId, Vec<MaterialId>)>, ViewError> {
+fn next_batch(view: &dyn StateReader) -> Result<Option<(UserId, Vec<MaterialId>)>, StateError> {
     let Some(meta) = view.get_record::<Meta>(&())? else { return Ok(None) };
     if meta.users_removing == 0 || meta.scopes_built != ScopesBuilt::Everything {
         return Ok(None);
@@ -69,10 +69,10 @@ fn next(view: &dyn View) -> Result<Option<(UserId, Vec<MaterialId>)>, ViewError>
     Ok(None)
 }
 
-fn materials_of(view: &dyn View, id: &UserId, user: &UserRecord) -> Result<Vec<MaterialId>, ViewError> {
+fn materials_of(view: &dyn StateReader, id: &UserId, user: &UserRecord) -> Result<Vec<MaterialId>, StateError> {
     let mut found = Vec::new();
     for owner in user.owners(id) {
-        let scope = crate::core::keys::text(&Scope::MaterialsOf(&owner).text());
+        let scope = crate::core::key_encoding::text(&ListScope::MaterialsOf(&owner).text());
         for entry in view.scan_records::<InScope>(&scope, None) {
             let Ok(material) = entry?.1.parse::<MaterialId>() else { continue };
             let record = view.get_record::<Materials>(&material)?;
@@ -80,7 +80,7 @@ fn materials_of(view: &dyn View, id: &UserId, user: &UserRecord) -> Result<Vec<M
             if record.is_some_and(|record| !record.is_deleted() && record.package_of.is_none()) {
                 found.push(material);
             }
-            if found.len() == DELETED_MAX {
+            if found.len() == BATCH_LEN {
                 return Ok(found);
             }
         }

@@ -1,12 +1,18 @@
 //! Batches: one run per input, except for inputs with a previous result.
 
-use super::{Applied, Stop, books::listing, earlier, key_reused, materials, messages, next, refuse, runs, schedules};
+use super::{
+    ApplyError, ApplyResult, key_reused, materials, next_counter, notifications, previous_request, records::listing,
+    reject, runs, schedules,
+};
 use crate::core::{
-    batches::{deed, doer},
+    batches::{dedup_key, find_previous_run},
     command::{NewBatch, Outcome},
-    draft::Draft,
-    tables::{BatchRecord, Batches, Deeds, InBatch, Manner, RequestRecord, Requests, RunRecord, Runs, Subject},
-    view::Typed as _,
+    state_reader::TableReader as _,
+    tables::{
+        BatchRecord, Batches, NotificationSubject, RequestRecord, Requests, RunOptions, RunRecord, Runs, RunsByBatch,
+        RunsByDedupKey,
+    },
+    transaction::StateTransaction,
 };
 use microtome_proto::{
     BatchId, Code, MaterialId, RunId, ScheduleId, Timestamp,
@@ -15,45 +21,51 @@ use microtome_proto::{
     run::RunState,
 };
 
-pub(super) fn create(draft: &mut Draft<'_>, at: Timestamp, request: Option<&str>, new: &NewBatch) -> Applied {
-    if let Some(earlier) = earlier(draft, request)? {
+pub(super) fn create(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    request: Option<&str>,
+    new: &NewBatch,
+) -> ApplyResult {
+    if let Some(earlier) = previous_request(txn, request)? {
         let RequestRecord::Batch(batch) = earlier else { return key_reused() };
-        let record = known(draft, &batch)?;
-        let is_same = record.asked == new.asked && record.owner == new.owner;
+        let record = require_batch(txn, &batch)?;
+        let is_same = record.request_hash == new.request_hash && record.owner == new.owner;
         return if is_same { Ok(Outcome::Batch { batch }) } else { key_reused() };
     }
-    let batch = begin(draft, at, request, new, None)?;
+    let batch = start(txn, at, request, new, None)?;
     Ok(Outcome::Batch { batch })
 }
 
 /// Creates the batch and its runs. Writes nothing if it is rejected.
-pub(super) fn begin(
-    draft: &mut Draft<'_>,
+pub(super) fn start(
+    txn: &mut StateTransaction<'_>,
     at: Timestamp,
     request: Option<&str>,
     new: &NewBatch,
     schedule: Option<ScheduleId>,
-) -> Result<BatchId, Stop> {
+) -> Result<BatchId, ApplyError> {
     let count = new.inputs.len();
     if (count == 0 && !new.together) || count > BATCH_INPUTS_MAX {
-        return refuse(Code::BadRun, format!("{count} materials: a batch has 1 to {BATCH_INPUTS_MAX}"));
+        return reject(Code::BadRun, format!("{count} materials: a batch has 1 to {BATCH_INPUTS_MAX}"));
     }
     let mut names = Vec::new();
     for input in &new.inputs {
-        names.push(materials::living(draft, input)?.name);
+        names.push(materials::require_material(txn, input)?.name);
     }
     // The inputs and the name of each run.
     let runs: Vec<(&[MaterialId], String)> = match new.together && count != 1 {
         true => vec![(&new.inputs, new.name.clone())],
         false => new.inputs.chunks(1).zip(names).collect(),
     };
-    let batch = BatchId::from_counter(next(draft, |meta| &mut meta.batch_last)?);
+    let batch = BatchId::from_counter(next_counter(txn, |meta| &mut meta.batch_last)?);
     let mut tally = Tally { total: u32::try_from(runs.len()).unwrap_or(u32::MAX), ..Tally::default() };
     for (inputs, name) in runs {
-        let deed = deed(&new.pipeline, &new.parameters, &new.manner, inputs);
+        let key = dedup_key(&new.pipeline, &new.parameters, &new.options, inputs);
         // A run without inputs may give a different result each time.
         let is_repeated = new.force || inputs.is_empty();
-        let before = if is_repeated { None } else { doer(draft, &deed)?.filter(|(_, state)| state.is_final()) };
+        let before =
+            if is_repeated { None } else { find_previous_run(txn, &key)?.filter(|(_, state)| state.is_final()) };
         let run = match before {
             Some((run, state)) => {
                 tally.earlier += 1;
@@ -61,22 +73,23 @@ pub(super) fn begin(
                 run
             }
             None => {
-                let manner = Manner { batch: Some(batch.clone()), deed: Some(deed.clone()), ..new.manner.clone() };
+                let options =
+                    RunOptions { batch: Some(batch.clone()), dedup_key: Some(key.clone()), ..new.options.clone() };
                 let record = RunRecord {
                     owner: new.owner.clone(),
-                    manner,
+                    options,
                     ..RunRecord::new(&new.pipeline, &name, inputs, &new.parameters, at)
                 };
-                let run = runs::submit(draft, &record)?;
-                draft.put::<Deeds>(&deed, &run)?;
+                let run = runs::submit(txn, &record)?;
+                txn.put::<RunsByDedupKey>(&key, &run)?;
                 run
             }
         };
-        draft.put::<InBatch>(&(batch.clone(), run), &())?;
+        txn.put::<RunsByBatch>(&(batch.clone(), run), &())?;
     }
     let request = request.map(str::to_owned);
     if let Some(request) = &request {
-        draft.put::<Requests>(request, &RequestRecord::Batch(batch.clone()))?;
+        txn.put::<Requests>(request, &RequestRecord::Batch(batch.clone()))?;
     }
     let record = BatchRecord {
         name: new.name.clone(),
@@ -88,30 +101,30 @@ pub(super) fn begin(
         notify: new.notify.clone(),
         notify_failures_only: new.notify_failures_only,
         schedule,
-        asked: new.asked.clone(),
+        request_hash: new.request_hash.clone(),
         request,
         created_at: at,
         ended_at: None,
     };
-    listing::index_new_batch(draft, &batch, &record)?;
-    store(draft, at, &batch, record)?;
+    listing::index_new_batch(txn, &batch, &record)?;
+    store(txn, at, &batch, record)?;
     Ok(batch)
 }
 
-pub(super) fn cancel(draft: &mut Draft<'_>, at: Timestamp, batch: &BatchId) -> Applied {
-    let record = known(draft, batch)?;
+pub(super) fn cancel(txn: &mut StateTransaction<'_>, at: Timestamp, batch: &BatchId) -> ApplyResult {
+    let record = require_batch(txn, batch)?;
     match record.state {
         BatchState::Canceled => return Ok(Outcome::Done),
-        BatchState::Done => return refuse(Code::Conflict, format!("batch {batch} has already finished")),
+        BatchState::Done => return reject(Code::Conflict, format!("batch {batch} has already finished")),
         BatchState::Running => {}
     }
-    draft.put::<Batches>(batch, &BatchRecord { state: BatchState::Canceled, ..record })?;
-    let prefix = crate::core::keys::numbered(batch.as_str());
-    let own: Vec<_> = draft.scan_keys::<InBatch>(&prefix, None).collect::<Result<_, _>>()?;
+    txn.put::<Batches>(batch, &BatchRecord { state: BatchState::Canceled, ..record })?;
+    let prefix = crate::core::key_encoding::numbered(batch.as_str());
+    let own: Vec<_> = txn.scan_keys::<RunsByBatch>(&prefix, None).collect::<Result<_, _>>()?;
     for (_, run) in own {
-        let is_own = |run: &RunRecord| run.manner.batch.as_ref() == Some(batch) && !run.state.is_final();
-        if draft.get_record::<Runs>(&run)?.as_ref().is_some_and(is_own) {
-            runs::cancel(draft, at, &run)?;
+        let is_own = |run: &RunRecord| run.options.batch.as_ref() == Some(batch) && !run.state.is_final();
+        if txn.get_record::<Runs>(&run)?.as_ref().is_some_and(is_own) {
+            runs::cancel(txn, at, &run)?;
         }
     }
     Ok(Outcome::Done)
@@ -119,19 +132,24 @@ pub(super) fn cancel(draft: &mut Draft<'_>, at: Timestamp, batch: &BatchId) -> A
 
 /// Counts a finished run in its batch and records it as a previous result. If it was cancelled or ran out of attempts,
 /// the next batch tries again.
-pub(super) fn run_ended(draft: &mut Draft<'_>, at: Timestamp, run: &RunId, record: &RunRecord) -> Result<(), Stop> {
-    let Some(batch) = &record.manner.batch else { return Ok(()) };
-    if let Some(deed) = &record.manner.deed {
+pub(super) fn run_ended(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    run: &RunId,
+    record: &RunRecord,
+) -> Result<(), ApplyError> {
+    let Some(batch) = &record.options.batch else { return Ok(()) };
+    if let Some(key) = &record.options.dedup_key {
         let is_given_up = record.state == RunState::Error && record.attempts >= runs::ATTEMPTS_MAX;
         if record.state != RunState::Canceled && !is_given_up {
-            draft.put::<Deeds>(deed, run)?;
-        } else if draft.get_record::<Deeds>(deed)?.as_ref() == Some(run) {
-            draft.remove::<Deeds>(deed);
+            txn.put::<RunsByDedupKey>(key, run)?;
+        } else if txn.get_record::<RunsByDedupKey>(key)?.as_ref() == Some(run) {
+            txn.remove::<RunsByDedupKey>(key);
         }
     }
-    let mut of = known(draft, batch)?;
-    count_end(&mut of.runs, record.state);
-    store(draft, at, batch, of)
+    let mut batch_record = require_batch(txn, batch)?;
+    count_end(&mut batch_record.runs, record.state);
+    store(txn, at, batch, batch_record)
 }
 
 fn count_end(tally: &mut Tally, state: RunState) {
@@ -143,7 +161,12 @@ fn count_end(tally: &mut Tally, state: RunState) {
 }
 
 /// Writes a batch. After its last run, finishes it, queues notifications and lets its schedule continue.
-fn store(draft: &mut Draft<'_>, at: Timestamp, batch: &BatchId, mut record: BatchRecord) -> Result<(), Stop> {
+fn store(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    batch: &BatchId,
+    mut record: BatchRecord,
+) -> Result<(), ApplyError> {
     let ends = record.runs.open() == 0 && record.ended_at.is_none();
     if ends {
         record.ended_at = Some(at);
@@ -151,21 +174,21 @@ fn store(draft: &mut Draft<'_>, at: Timestamp, batch: &BatchId, mut record: Batc
             record.state = BatchState::Done;
         }
     }
-    draft.put::<Batches>(batch, &record)?;
+    txn.put::<Batches>(batch, &record)?;
     if ends {
         if record.runs.failed > 0 || !record.notify_failures_only {
-            messages::post(draft, at, &record.notify, &Subject::Batch(batch.clone()))?;
+            notifications::enqueue(txn, at, &record.notify, &NotificationSubject::Batch(batch.clone()))?;
         }
         if let Some(schedule) = &record.schedule {
-            schedules::batch_ended(draft, at, schedule, record.runs.done > 0)?;
+            schedules::batch_ended(txn, at, schedule, record.runs.done > 0)?;
         }
     }
     Ok(())
 }
 
-fn known(draft: &Draft<'_>, batch: &BatchId) -> Result<BatchRecord, Stop> {
-    match draft.get_record::<Batches>(batch)? {
+fn require_batch(txn: &StateTransaction<'_>, batch: &BatchId) -> Result<BatchRecord, ApplyError> {
+    match txn.get_record::<Batches>(batch)? {
         Some(record) => Ok(record),
-        None => refuse(Code::NotFound, format!("there is no batch {batch}")),
+        None => reject(Code::NotFound, format!("there is no batch {batch}")),
     }
 }

@@ -1,22 +1,22 @@
 //! Creates, updates and deletes materials.
 
 use super::{
-    Applied, Stop, accounts, books::store_material, earlier, key_reused, next_generation, next_material, nodes, refuse,
-    runs, spaces,
+    ApplyError, ApplyResult, accounts, key_reused, next_generation, next_material, nodes, previous_request,
+    records::store_material, reject, runs, spaces,
 };
 use crate::core::{
     command::Outcome,
-    draft::Draft,
-    tables::{Concat, MaterialRecord, Materials, ReplicaRecord, RequestRecord},
-    view::Typed,
+    state_reader::TableReader,
+    tables::{ConcatRole, MaterialRecord, Materials, ReplicaRecord, RequestRecord},
+    transaction::StateTransaction,
 };
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId, Timestamp,
     limits::{MATERIAL_SIZE_MAX, NAME_LEN_MAX, POPULATION_MAX},
-    material::{Origin, Owner, ReplicaState, Terms},
+    material::{Origin, Owner, ReplicaState, StorageOptions},
 };
 
-pub(super) struct Wanted<'a> {
+pub(super) struct CreateMaterialParams<'a> {
     pub(super) id: Option<&'a MaterialId>,
     pub(super) request: Option<&'a str>,
     pub(super) name: &'a str,
@@ -28,65 +28,77 @@ pub(super) struct Wanted<'a> {
     pub(super) origin: Option<&'a Origin>,
     pub(super) partial: bool,
     pub(super) owner: Option<&'a Owner>,
-    pub(super) terms: &'a Terms,
+    pub(super) terms: &'a StorageOptions,
     pub(super) notify: Option<&'a String>,
 }
 
-pub(super) fn create(draft: &mut Draft<'_>, at: Timestamp, wanted: &Wanted<'_>, node: &NodeId) -> Applied {
-    if let Some(earlier) = earlier(draft, wanted.request)? {
-        return repeat(draft, &earlier, wanted);
+pub(super) fn create(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    params: &CreateMaterialParams<'_>,
+    node: &NodeId,
+) -> ApplyResult {
+    if let Some(earlier) = previous_request(txn, params.request)? {
+        return repeated_outcome(txn, &earlier, params);
     }
-    check_name(wanted.name)?;
-    check_population(wanted.population)?;
-    if wanted.size > MATERIAL_SIZE_MAX {
-        return refuse(Code::TooLarge, format!("{} bytes exceed the maximum size of a material, {MATERIAL_SIZE_MAX}", wanted.size));
+    check_name(params.name)?;
+    check_population(params.population)?;
+    if params.size > MATERIAL_SIZE_MAX {
+        return reject(
+            Code::TooLarge,
+            format!("{} bytes exceed the maximum size of a material, {MATERIAL_SIZE_MAX}", params.size),
+        );
     }
-    accounts::must_live(draft, wanted.terms.case.as_ref())?;
-    spaces::must_admit(draft, wanted.terms, wanted.owner, if wanted.size_deferred { 0 } else { wanted.size })?;
-    nodes::member(draft, node)?;
-    let (sequence, id) = next_material(draft, wanted.id)?;
-    if let Some(origin) = wanted.origin {
-        runs::remember(draft, origin, &id)?;
+    accounts::check_case_exists(txn, params.terms.case.as_ref())?;
+    spaces::check_admission(txn, params.terms, params.owner, if params.size_deferred { 0 } else { params.size })?;
+    nodes::require_member(txn, node)?;
+    let (sequence, id) = next_material(txn, params.id)?;
+    if let Some(origin) = params.origin {
+        runs::track_material(txn, origin, &id)?;
     }
-    let generation = next_generation(draft)?;
+    let generation = next_generation(txn)?;
     let record = MaterialRecord {
         sequence,
-        name: wanted.name.to_owned(),
-        size: if wanted.size_deferred { 0 } else { wanted.size },
-        size_deferred: wanted.size_deferred,
-        media_type: wanted.media_type.to_owned(),
-        announced: wanted.blake3.map(str::to_owned),
+        name: params.name.to_owned(),
+        size: if params.size_deferred { 0 } else { params.size },
+        size_deferred: params.size_deferred,
+        media_type: params.media_type.to_owned(),
+        expected_blake3: params.blake3.map(str::to_owned),
         blake3: None,
-        population: if wanted.partial { 1 } else { wanted.population },
-        origin: wanted.origin.cloned(),
-        concat: wanted.partial.then_some(Concat::Partial { taken_by: None }),
-        owner: wanted.owner.cloned(),
-        terms: wanted.terms.clone(),
-        notify: wanted.notify.cloned(),
+        population: if params.partial { 1 } else { params.population },
+        origin: params.origin.cloned(),
+        concat: params.partial.then_some(ConcatRole::Partial { taken_by: None }),
+        owner: params.owner.cloned(),
+        terms: params.terms.clone(),
+        notify: params.notify.cloned(),
         package_of: None,
         used_at: None,
         check: None,
-        request: wanted.request.map(str::to_owned),
+        request: params.request.map(str::to_owned),
         created_at: at,
         deleted_at: None,
         replicas: vec![ReplicaRecord::new(node, ReplicaState::Receiving, generation)],
     };
-    store_material(draft, at, &id, None, record)?;
+    store_material(txn, at, &id, None, record)?;
     Ok(Outcome::Material { material: id, generation, existed: false })
 }
 
 /// Returns the outcome for a repeated request.
-fn repeat(draft: &Draft<'_>, earlier: &RequestRecord, wanted: &Wanted<'_>) -> Applied {
+fn repeated_outcome(
+    txn: &StateTransaction<'_>,
+    earlier: &RequestRecord,
+    params: &CreateMaterialParams<'_>,
+) -> ApplyResult {
     let RequestRecord::Material(id) = earlier else { return key_reused() };
-    let record = living(draft, id)?;
-    if record.size_deferred != wanted.size_deferred
-        || (!wanted.size_deferred && record.size != wanted.size)
-        || record.announced.as_deref() != wanted.blake3
-        || record.origin.as_ref() != wanted.origin
-        || record.owner.as_ref() != wanted.owner
-        || !is_same_place(&record.terms, wanted.terms)
-        || record.concat.is_some() != wanted.partial
-        || record.is_partial() != wanted.partial
+    let record = require_material(txn, id)?;
+    if record.size_deferred != params.size_deferred
+        || (!params.size_deferred && record.size != params.size)
+        || record.expected_blake3.as_deref() != params.blake3
+        || record.origin.as_ref() != params.origin
+        || record.owner.as_ref() != params.owner
+        || !is_same_location(&record.terms, params.terms)
+        || record.concat.is_some() != params.partial
+        || record.is_partial() != params.partial
     {
         return key_reused();
     }
@@ -97,43 +109,43 @@ fn repeat(draft: &Draft<'_>, earlier: &RequestRecord, wanted: &Wanted<'_>) -> Ap
 }
 
 /// Compares space, key and case. Expiry is ignored because it is recomputed for each request.
-pub(super) fn is_same_place(one: &Terms, other: &Terms) -> bool {
+pub(super) fn is_same_location(one: &StorageOptions, other: &StorageOptions) -> bool {
     (&one.space, &one.key, &one.case) == (&other.space, &other.key, &other.case)
 }
 
 pub(super) fn move_upload(
-    draft: &mut Draft<'_>,
+    txn: &mut StateTransaction<'_>,
     at: Timestamp,
     material: &MaterialId,
     generation: Generation,
     node: &NodeId,
-) -> Applied {
-    let before = living(draft, material)?;
-    nodes::member(draft, node)?;
-    let Some(place) = before.receiving().filter(|replica| replica.generation == generation) else {
-        return refuse(Code::StaleGeneration, format!("the upload of {material} is not at generation {generation}"));
+) -> ApplyResult {
+    let before = require_material(txn, material)?;
+    nodes::require_member(txn, node)?;
+    let Some(current) = before.receiving().filter(|replica| replica.generation == generation) else {
+        return reject(Code::StaleGeneration, format!("the upload of {material} is not at generation {generation}"));
     };
-    if place.node != *node && before.replica(node).is_some() {
-        return refuse(Code::Conflict, format!("node {node} already has a replica of {material}"));
+    if current.node != *node && before.replica(node).is_some() {
+        return reject(Code::Conflict, format!("node {node} already has a replica of {material}"));
     }
-    let generation = next_generation(draft)?;
+    let generation = next_generation(txn)?;
     let mut after = before.clone();
     after.replicas.retain(|replica| replica.state != ReplicaState::Receiving);
     after.replicas.push(ReplicaRecord::new(node, ReplicaState::Receiving, generation));
-    store_material(draft, at, material, Some(&before), after)?;
+    store_material(txn, at, material, Some(&before), after)?;
     Ok(Outcome::Assigned { generation })
 }
 
 pub(super) fn update(
-    draft: &mut Draft<'_>,
+    txn: &mut StateTransaction<'_>,
     at: Timestamp,
     material: &MaterialId,
     name: Option<&str>,
     population: Option<u32>,
-) -> Applied {
-    let before = living(draft, material)?;
+) -> ApplyResult {
+    let before = require_material(txn, material)?;
     if before.is_partial() {
-        return refuse(Code::NotFound, format!("there is no material {material}"));
+        return reject(Code::NotFound, format!("there is no material {material}"));
     }
     let mut after = before.clone();
     if let Some(name) = name {
@@ -144,54 +156,65 @@ pub(super) fn update(
         check_population(population)?;
         after.population = population;
     }
-    store_material(draft, at, material, Some(&before), after)?;
+    store_material(txn, at, material, Some(&before), after)?;
     Ok(Outcome::Done)
 }
 
-pub(super) fn delete(draft: &mut Draft<'_>, at: Timestamp, material: &MaterialId) -> Applied {
-    if let Some(record) = draft.get_record::<Materials>(material)? {
+pub(super) fn delete(txn: &mut StateTransaction<'_>, at: Timestamp, material: &MaterialId) -> ApplyResult {
+    if let Some(record) = txn.get_record::<Materials>(material)? {
         if let Some(taker) = record.taken_by() {
-            let detail = format!("{material} is a part of {taker}, which is being concatenated: delete that material instead");
-            return refuse(Code::Conflict, detail);
+            let detail =
+                format!("{material} is a part of {taker}, which is being concatenated: delete that material instead");
+            return reject(Code::Conflict, detail);
         }
         if let Some(pipeline) = &record.package_of {
-            return refuse(Code::Conflict, format!("{material} is the package of pipeline {pipeline}: remove the pipeline instead"));
+            return reject(
+                Code::Conflict,
+                format!("{material} is the package of pipeline {pipeline}: remove the pipeline instead"),
+            );
         }
     }
-    if !discard(draft, at, material)? {
-        return refuse(Code::NotFound, format!("there is no material {material}"));
+    if !discard(txn, at, material)? {
+        return reject(Code::NotFound, format!("there is no material {material}"));
     }
     Ok(Outcome::Done)
 }
 
 /// Deletes a material. Returns whether it existed.
-pub(super) fn discard(draft: &mut Draft<'_>, at: Timestamp, material: &MaterialId) -> Result<bool, Stop> {
-    let Some(before) = draft.get_record::<Materials>(material)? else { return Ok(false) };
+pub(super) fn discard(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    material: &MaterialId,
+) -> Result<bool, ApplyError> {
+    let Some(before) = txn.get_record::<Materials>(material)? else { return Ok(false) };
     let mut after = before.clone();
     after.deleted_at = after.deleted_at.or(Some(at));
-    store_material(draft, at, material, Some(&before), after)?;
+    store_material(txn, at, material, Some(&before), after)?;
     Ok(true)
 }
 
 /// Loads a material, or rejects the command if it is missing or deleted.
-pub(super) fn living(draft: &Draft<'_>, material: &MaterialId) -> Result<MaterialRecord, Stop> {
-    match draft.get_record::<Materials>(material)? {
-        Some(record) if record.is_deleted() => refuse(Code::Gone, format!("material {material} was deleted")),
+pub(super) fn require_material(
+    txn: &StateTransaction<'_>,
+    material: &MaterialId,
+) -> Result<MaterialRecord, ApplyError> {
+    match txn.get_record::<Materials>(material)? {
+        Some(record) if record.is_deleted() => reject(Code::Gone, format!("material {material} was deleted")),
         Some(record) => Ok(record),
-        None => refuse(Code::NotFound, format!("there is no material {material}")),
+        None => reject(Code::NotFound, format!("there is no material {material}")),
     }
 }
 
-pub(super) fn check_name(name: &str) -> Result<(), Stop> {
+pub(super) fn check_name(name: &str) -> Result<(), ApplyError> {
     if name.is_empty() || name.len() > NAME_LEN_MAX {
-        return refuse(Code::BadRequest, format!("a name must have 1 to {NAME_LEN_MAX} bytes"));
+        return reject(Code::BadRequest, format!("a name must have 1 to {NAME_LEN_MAX} bytes"));
     }
     Ok(())
 }
 
-pub(super) fn check_population(population: u32) -> Result<(), Stop> {
+pub(super) fn check_population(population: u32) -> Result<(), ApplyError> {
     if !(1..=POPULATION_MAX).contains(&population) {
-        return refuse(
+        return reject(
             Code::BadRequest,
             format!("population {population} is out of range: it must be 1 to {POPULATION_MAX}"),
         );

@@ -8,28 +8,28 @@
 
 mod accounts;
 mod batches;
-mod books;
 mod concat;
-mod deleted;
-mod life;
 mod materials;
-mod messages;
 mod nodes;
+mod notifications;
+mod pipeline_commands;
 mod pipelines;
+mod records;
 mod recovery;
 mod replicas;
+mod retention;
 mod runs;
 mod schedules;
 mod spaces;
-mod work;
+mod tombstones;
 
-pub(super) use replicas::with_held;
+pub(super) use replicas::with_inventory_entry;
 
 use super::{
     command::{Command, Outcome, Proposal},
-    draft::Draft,
+    state_reader::{StateChange, StateError, StateReader, TableReader},
     tables::{DeletedMaterials, Materials, Meta, MetaRecord, RequestRecord, Requests},
-    view::{Change, Typed, View, ViewError},
+    transaction::StateTransaction,
 };
 use microtome_proto::{Code, Generation, MaterialId, protocol};
 
@@ -37,52 +37,52 @@ use microtome_proto::{Code, Generation, MaterialId, protocol};
 ///
 /// # Errors
 /// Fails if the state cannot be read. Nothing may be applied until it is rebuilt.
-pub fn apply(view: &dyn View, proposal: &Proposal) -> Result<(Vec<Change>, Outcome), ViewError> {
-    let mut draft = Draft::new(view);
-    match dispatch(&mut draft, proposal) {
+pub fn apply(view: &dyn StateReader, proposal: &Proposal) -> Result<(Vec<StateChange>, Outcome), StateError> {
+    let mut txn = StateTransaction::new(view);
+    match dispatch(&mut txn, proposal) {
         Ok(outcome) => {
-            accounts::note(&mut draft, proposal, &outcome)?;
-            Ok((draft.into_changes(), outcome))
+            accounts::append_audit_entry(&mut txn, proposal, &outcome)?;
+            Ok((txn.into_changes(), outcome))
         }
-        Err(Stop::Refused(code, detail)) => Ok((Vec::new(), Outcome::Refused { code, detail })),
-        Err(Stop::View(error)) => Err(error),
+        Err(ApplyError::Rejected(code, detail)) => Ok((Vec::new(), Outcome::Rejected { code, detail })),
+        Err(ApplyError::State(error)) => Err(error),
     }
 }
 
 /// Why a command was not applied.
-enum Stop {
-    Refused(Code, String),
-    View(ViewError),
+enum ApplyError {
+    Rejected(Code, String),
+    State(StateError),
 }
 
-impl From<ViewError> for Stop {
-    fn from(error: ViewError) -> Self {
-        Self::View(error)
+impl From<StateError> for ApplyError {
+    fn from(error: StateError) -> Self {
+        Self::State(error)
     }
 }
 
-type Applied = Result<Outcome, Stop>;
+type ApplyResult = Result<Outcome, ApplyError>;
 
-fn refuse<T>(code: Code, detail: impl Into<String>) -> Result<T, Stop> {
-    Err(Stop::Refused(code, detail.into()))
+fn reject<T>(code: Code, detail: impl Into<String>) -> Result<T, ApplyError> {
+    Err(ApplyError::Rejected(code, detail.into()))
 }
 
-fn dispatch(draft: &mut Draft<'_>, proposal: &Proposal) -> Applied {
+fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal) -> ApplyResult {
     let at = proposal.at;
     match &proposal.command {
-        Command::Found { cluster, name } => nodes::found(draft, cluster, name),
-        Command::RaiseProtocol { protocol } => nodes::raise_protocol(draft, *protocol),
-        Command::IndexScopes { records } => books::listing::index_more(draft, *records),
+        Command::FoundCluster { cluster, name } => nodes::create_cluster(txn, cluster, name),
+        Command::RaiseProtocol { protocol } => nodes::raise_protocol(txn, *protocol),
+        Command::IndexScopes { records } => records::listing::backfill(txn, *records),
         Command::RegisterNode { instance, name, url, zone, labels, version } => {
-            let told = nodes::Told { name, url, zone: zone.as_deref(), labels, version };
-            nodes::register(draft, at, instance, &told)
+            let registration = nodes::NodeRegistration { name, url, zone: zone.as_deref(), labels, version };
+            nodes::register(txn, at, instance, &registration)
         }
-        Command::ScheduleNode { node, scheduling } => nodes::schedule(draft, node, *scheduling),
-        Command::MaintainNode { node, for_ms } => nodes::maintain(draft, at, node, *for_ms),
-        Command::EndMaintenance { node } => nodes::end_maintenance(draft, at, node),
-        Command::RemoveNode { node, force } => nodes::remove(draft, node, *force),
-        Command::Rebalance { wanted } => nodes::rebalance(draft, at, *wanted),
-        Command::SettleNode { node, lost, held } => replicas::settle(draft, at, node, lost, held),
+        Command::ScheduleNode { node, scheduling } => nodes::schedule(txn, node, *scheduling),
+        Command::MaintainNode { node, for_ms } => nodes::maintain(txn, at, node, *for_ms),
+        Command::EndMaintenance { node } => nodes::end_maintenance(txn, at, node),
+        Command::RemoveNode { node, force } => nodes::remove(txn, node, *force),
+        Command::Rebalance { wanted: params } => nodes::rebalance(txn, at, *params),
+        Command::ReconcileInventory { node, lost, held } => replicas::reconcile_inventory(txn, at, node, lost, held),
         Command::CreateMaterial {
             id,
             request,
@@ -99,7 +99,7 @@ fn dispatch(draft: &mut Draft<'_>, proposal: &Proposal) -> Applied {
             notify,
             node,
         } => {
-            let wanted = materials::Wanted {
+            let params = materials::CreateMaterialParams {
                 id: id.as_ref(),
                 request: request.as_deref(),
                 name,
@@ -114,9 +114,9 @@ fn dispatch(draft: &mut Draft<'_>, proposal: &Proposal) -> Applied {
                 terms,
                 notify: notify.as_ref(),
             };
-            materials::create(draft, at, &wanted, node)
+            materials::create(txn, at, &params, node)
         }
-        Command::JoinParts {
+        Command::ConcatenateParts {
             id,
             request,
             name,
@@ -124,14 +124,14 @@ fn dispatch(draft: &mut Draft<'_>, proposal: &Proposal) -> Applied {
             blake3,
             population,
             parts,
-            given,
+            upload_concat_header,
             owner,
             terms,
             notify,
             node,
         } => {
             let (request, blake3) = (request.as_deref(), blake3.as_deref());
-            let wanted = concat::Wanted {
+            let params = concat::ConcatenateParams {
                 id: id.as_ref(),
                 request,
                 name,
@@ -139,109 +139,117 @@ fn dispatch(draft: &mut Draft<'_>, proposal: &Proposal) -> Applied {
                 blake3,
                 population: *population,
                 parts,
-                given,
+                upload_concat_header,
                 owner: owner.as_ref(),
                 terms,
                 notify: notify.as_ref(),
             };
-            concat::join(draft, at, &wanted, node)
+            concat::concatenate(txn, at, &params, node)
         }
-        Command::ReleaseParts { material, generation } => concat::release(draft, at, material, *generation),
+        Command::ReleaseParts { material, generation } => concat::release(txn, at, material, *generation),
         Command::MoveUpload { material, generation, node } => {
-            materials::move_upload(draft, at, material, *generation, node)
+            materials::move_upload(txn, at, material, *generation, node)
         }
         Command::UpdateMaterial { material, name, population } => {
-            materials::update(draft, at, material, name.as_deref(), *population)
+            materials::update(txn, at, material, name.as_deref(), *population)
         }
-        Command::DeleteMaterial { material } => materials::delete(draft, at, material),
-        Command::AddReplica { material, node } => replicas::add(draft, at, material, node, None),
-        Command::MoveReplica { material, from, node } => replicas::add(draft, at, material, node, Some(from)),
+        Command::DeleteMaterial { material } => materials::delete(txn, at, material),
+        Command::AddReplica { material, node } => replicas::add(txn, at, material, node, None),
+        Command::MoveReplica { material, from, node } => replicas::add(txn, at, material, node, Some(from)),
         Command::ReplicaVerified { material, node, generation, size, blake3 } => {
-            replicas::verified(draft, at, material, node, *generation, (*size, blake3))
+            replicas::mark_verified(txn, at, material, node, *generation, (*size, blake3))
         }
         Command::ReplicaDamaged { material, node, generation } => {
-            replicas::damaged(draft, at, material, node, *generation)
+            replicas::mark_damaged(txn, at, material, node, *generation)
         }
-        Command::DropReplica { material, node, generation } => replicas::free(draft, at, material, node, *generation),
-        Command::ReplicaGone { material, node, generation } => replicas::gone(draft, at, material, node, *generation),
-        Command::Account(command) => accounts::dispatch(draft, at, command),
-        Command::CreateRun { request, pipeline, name, inputs, parameters, owner, manner } => {
+        Command::DropReplica { material, node, generation } => {
+            replicas::mark_for_deletion(txn, at, material, node, *generation)
+        }
+        Command::ReplicaGone { material, node, generation } => replicas::remove(txn, at, material, node, *generation),
+        Command::Account(command) => accounts::dispatch(txn, at, command),
+        Command::CreateRun { request, pipeline, name, inputs, parameters, owner, options } => {
             let (request, owner) = (request.as_deref(), owner.as_ref());
-            let wanted = runs::Wanted { request, pipeline, name, inputs, parameters, owner, manner };
-            runs::create(draft, at, &wanted)
+            let params = runs::CreateRunParams { request, pipeline, name, inputs, parameters, owner, options };
+            runs::create(txn, at, &params)
         }
-        Command::AssignRun { run, node } => runs::assign(draft, at, run, node),
-        Command::RequeueRun { run, attempt, reason } => runs::requeue(draft, at, run, *attempt, reason),
-        Command::RunStarted { run, attempt } => runs::started(draft, run, *attempt),
+        Command::AssignRun { run, node } => runs::assign(txn, at, run, node),
+        Command::RequeueRun { run, attempt, reason } => runs::requeue(txn, at, run, *attempt, reason),
+        Command::RunStarted { run, attempt } => runs::started(txn, run, *attempt),
         Command::RunDone { run, attempt, outputs, result, bytes_moved, logs } => {
-            let published = runs::Published { outputs, result, bytes_moved: *bytes_moved, logs };
-            runs::done(draft, at, run, *attempt, &published)
+            let published = runs::RunCompletion { outputs, result, bytes_moved: *bytes_moved, logs };
+            runs::done(txn, at, run, *attempt, &published)
         }
-        Command::RunFailed { run, attempt, reason, logs } => runs::failed(draft, at, run, *attempt, (reason, logs)),
-        Command::CancelRun { run } => runs::cancel(draft, at, run),
-        Command::Space(command) => spaces::apply(draft, at, command),
-        Command::Life(command) => life::apply(draft, at, command),
-        Command::Work(command) => work::apply(draft, at, command),
-        Command::Recovery(command) => recovery::apply(draft, at, command),
+        Command::RunFailed { run, attempt, reason, logs } => runs::failed(txn, at, run, *attempt, (reason, logs)),
+        Command::CancelRun { run } => runs::cancel(txn, at, run),
+        Command::Space(command) => spaces::apply(txn, at, command),
+        Command::Retention(command) => retention::apply(txn, at, command),
+        Command::Pipeline(command) => pipeline_commands::apply(txn, at, command),
+        Command::Recovery(command) => recovery::apply(txn, at, command),
     }
 }
 
-fn meta(draft: &Draft<'_>) -> Result<MetaRecord, ViewError> {
-    Ok(draft.get_record::<Meta>(&())?.unwrap_or_default())
+fn meta(txn: &StateTransaction<'_>) -> Result<MetaRecord, StateError> {
+    Ok(txn.get_record::<Meta>(&())?.unwrap_or_default())
 }
 
 /// Increments a counter and returns its new value.
-fn next(draft: &mut Draft<'_>, counter: impl Fn(&mut MetaRecord) -> &mut u64) -> Result<u64, ViewError> {
-    let mut meta = meta(draft)?;
+fn next_counter(
+    txn: &mut StateTransaction<'_>,
+    counter: impl Fn(&mut MetaRecord) -> &mut u64,
+) -> Result<u64, StateError> {
+    let mut meta = meta(txn)?;
     let last = counter(&mut meta);
     *last += 1;
     let number = *last;
-    draft.put::<Meta>(&(), &meta)?;
+    txn.put::<Meta>(&(), &meta)?;
     Ok(number)
 }
 
 /// Allocates a material's sequence number and id. Uses the proposer's id if there is one.
-fn next_material(draft: &mut Draft<'_>, drawn: Option<&MaterialId>) -> Result<(u64, MaterialId), Stop> {
-    let meta = meta(draft)?;
+fn next_material(
+    txn: &mut StateTransaction<'_>,
+    proposed: Option<&MaterialId>,
+) -> Result<(u64, MaterialId), ApplyError> {
+    let meta = meta(txn)?;
     let Some(cluster) = &meta.cluster else {
-        return refuse(Code::NotReady, "the cluster is not founded yet");
+        return reject(Code::NotReady, "the cluster is not founded yet");
     };
-    if let Some(id) = drawn {
-        if is_used(draft, id)? {
-            return refuse(Code::Conflict, format!("the id {id} is already used"));
+    if let Some(id) = proposed {
+        if is_used(txn, id)? {
+            return reject(Code::Conflict, format!("the id {id} is already used"));
         }
-        return Ok((next(draft, |meta| &mut meta.material_last)?, id.clone()));
+        return Ok((next_counter(txn, |meta| &mut meta.material_last)?, id.clone()));
     }
     loop {
-        let number = next(draft, |meta| &mut meta.material_last)?;
-        let id = match meta.protocol() >= protocol::NEIGHBOURS {
+        let number = next_counter(txn, |meta| &mut meta.material_last)?;
+        let id = match meta.protocol() >= protocol::CLUSTERED_IDS {
             true => MaterialId::from_counter(cluster, number),
             false => MaterialId::from_counter_alone(cluster, number),
         };
         // The id may belong to a material that was recovered after a restore reset the counter.
-        if !is_used(draft, &id)? {
+        if !is_used(txn, &id)? {
             return Ok((number, id));
         }
     }
 }
 
 /// Returns whether a material or a tombstone has this id.
-fn is_used(draft: &Draft<'_>, id: &MaterialId) -> Result<bool, ViewError> {
-    Ok(draft.get_record::<Materials>(id)?.is_some() || draft.get_record::<DeletedMaterials>(id)?.is_some())
+fn is_used(txn: &StateTransaction<'_>, id: &MaterialId) -> Result<bool, StateError> {
+    Ok(txn.get_record::<Materials>(id)?.is_some() || txn.get_record::<DeletedMaterials>(id)?.is_some())
 }
 
-fn next_generation(draft: &mut Draft<'_>) -> Result<Generation, ViewError> {
-    next(draft, |meta| &mut meta.generation_last).map(Generation)
+fn next_generation(txn: &mut StateTransaction<'_>) -> Result<Generation, StateError> {
+    next_counter(txn, |meta| &mut meta.generation_last).map(Generation)
 }
 
 /// Returns the object previously created with this `Idempotency-Key`.
-fn earlier(draft: &Draft<'_>, request: Option<&str>) -> Result<Option<RequestRecord>, ViewError> {
+fn previous_request(txn: &StateTransaction<'_>, request: Option<&str>) -> Result<Option<RequestRecord>, StateError> {
     match request {
-        Some(request) => draft.get_record::<Requests>(&request.to_owned()),
+        Some(request) => txn.get_record::<Requests>(&request.to_owned()),
         None => Ok(None),
     }
 }
 
-fn key_reused<T>() -> Result<T, Stop> {
-    refuse(Code::Conflict, "the Idempotency-Key was already used for a different request")
+fn key_reused<T>() -> Result<T, ApplyError> {
+    reject(Code::Conflict, "the Idempotency-Key was already used for a different request")
 }

@@ -1,12 +1,12 @@
 //! Cluster identity and protocol version; registration, scheduling, maintenance, rebalancing and removal of nodes.
 
-use super::{Applied, Stop, meta, next, refuse};
+use super::{ApplyError, ApplyResult, meta, next_counter, reject};
 use crate::core::{
     command::Outcome,
-    draft::Draft,
-    keys,
-    tables::{Instances, Materials, Meta, NodeRecord, Nodes, OnNode},
-    view::Typed,
+    key_encoding,
+    state_reader::TableReader,
+    tables::{Instances, Materials, Meta, NodeRecord, Nodes, ReplicasByNode},
+    transaction::StateTransaction,
 };
 use microtome_proto::{
     ClusterId, Code, NodeId, Timestamp,
@@ -16,7 +16,7 @@ use microtome_proto::{
 use std::collections::BTreeMap;
 
 /// The data that a node sends at each start.
-pub(super) struct Told<'a> {
+pub(super) struct NodeRegistration<'a> {
     pub(super) name: &'a str,
     pub(super) url: &'a str,
     pub(super) zone: Option<&'a str>,
@@ -24,142 +24,152 @@ pub(super) struct Told<'a> {
     pub(super) version: &'a str,
 }
 
-pub(super) fn found(draft: &mut Draft<'_>, cluster: &ClusterId, name: &str) -> Applied {
-    let mut meta = meta(draft)?;
+pub(super) fn create_cluster(txn: &mut StateTransaction<'_>, cluster: &ClusterId, name: &str) -> ApplyResult {
+    let mut meta = meta(txn)?;
     if meta.cluster.is_none() {
         meta.cluster = Some(cluster.clone());
         name.clone_into(&mut meta.name);
-        draft.put::<Meta>(&(), &meta)?;
+        txn.put::<Meta>(&(), &meta)?;
     }
     Ok(Outcome::Done)
 }
 
-pub(super) fn register(draft: &mut Draft<'_>, at: Timestamp, instance: &str, told: &Told<'_>) -> Applied {
-    if meta(draft)?.cluster.is_none() {
-        return refuse(Code::NotReady, "the cluster is not founded yet");
+pub(super) fn register(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    instance: &str,
+    registration: &NodeRegistration<'_>,
+) -> ApplyResult {
+    if meta(txn)?.cluster.is_none() {
+        return reject(Code::NotReady, "the cluster is not founded yet");
     }
-    let known = draft.get_record::<Instances>(&instance.to_owned())?;
-    let (id, before) = match known {
+    let existing = txn.get_record::<Instances>(&instance.to_owned())?;
+    let (id, before) = match existing {
         Some(id) => {
-            let record = member(draft, &id)?;
+            let record = require_member(txn, &id)?;
             (id, Some(record))
         }
         None => {
-            let id = NodeId::from_counter(next(draft, |meta| &mut meta.node_last)?);
-            draft.put::<Instances>(&instance.to_owned(), &id)?;
+            let id = NodeId::from_counter(next_counter(txn, |meta| &mut meta.node_last)?);
+            txn.put::<Instances>(&instance.to_owned(), &id)?;
             (id, None)
         }
     };
     let record = NodeRecord {
         instance: instance.to_owned(),
-        name: told.name.to_owned(),
-        url: told.url.to_owned(),
-        zone: told.zone.map(str::to_owned),
-        labels: told.labels.clone(),
-        version: told.version.to_owned(),
+        name: registration.name.to_owned(),
+        url: registration.url.to_owned(),
+        zone: registration.zone.map(str::to_owned),
+        labels: registration.labels.clone(),
+        version: registration.version.to_owned(),
         scheduling: before.as_ref().map_or_else(Scheduling::default, |before| before.scheduling),
         lifecycle: Lifecycle::Member,
         registered_at: before.as_ref().map_or(at, |before| before.registered_at),
         maintenance_until: before.as_ref().and_then(|before| before.maintenance_until),
     };
     if before.as_ref() != Some(&record) {
-        draft.put::<Nodes>(&id, &record)?;
+        txn.put::<Nodes>(&id, &record)?;
     }
     Ok(Outcome::Node { node: id })
 }
 
-pub(super) fn schedule(draft: &mut Draft<'_>, node: &NodeId, scheduling: Scheduling) -> Applied {
-    let mut record = member(draft, node)?;
+pub(super) fn schedule(txn: &mut StateTransaction<'_>, node: &NodeId, scheduling: Scheduling) -> ApplyResult {
+    let mut record = require_member(txn, node)?;
     if record.scheduling != scheduling {
         record.scheduling = scheduling;
-        draft.put::<Nodes>(node, &record)?;
+        txn.put::<Nodes>(node, &record)?;
     }
     Ok(Outcome::Done)
 }
 
 /// Starts, reschedules or ends a node's maintenance.
-pub(super) fn maintain(draft: &mut Draft<'_>, at: Timestamp, node: &NodeId, for_ms: Option<u64>) -> Applied {
-    let mut record = member(draft, node)?;
+pub(super) fn maintain(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    node: &NodeId,
+    for_ms: Option<u64>,
+) -> ApplyResult {
+    let mut record = require_member(txn, node)?;
     let until = for_ms.map(|ms| at.plus_millis(ms));
     if record.maintenance_until != until {
         record.maintenance_until = until;
-        draft.put::<Nodes>(node, &record)?;
+        txn.put::<Nodes>(node, &record)?;
     }
     Ok(Outcome::Done)
 }
 
-pub(super) fn end_maintenance(draft: &mut Draft<'_>, at: Timestamp, node: &NodeId) -> Applied {
-    let is_over = member(draft, node)?.maintenance_until.is_some_and(|until| until <= at);
-    if is_over { maintain(draft, at, node, None) } else { Ok(Outcome::Done) }
+pub(super) fn end_maintenance(txn: &mut StateTransaction<'_>, at: Timestamp, node: &NodeId) -> ApplyResult {
+    let is_over = require_member(txn, node)?.maintenance_until.is_some_and(|until| until <= at);
+    if is_over { maintain(txn, at, node, None) } else { Ok(Outcome::Done) }
 }
 
-pub(super) fn remove(draft: &mut Draft<'_>, node: &NodeId, force: bool) -> Applied {
-    let mut record = known(draft, node)?;
+pub(super) fn remove(txn: &mut StateTransaction<'_>, node: &NodeId, force: bool) -> ApplyResult {
+    let mut record = require_node(txn, node)?;
     if record.lifecycle != Lifecycle::Removed {
         if !force {
-            holds_nothing_alone(draft, node)?;
+            check_no_sole_replica(txn, node)?;
         }
         record.lifecycle = Lifecycle::Removed;
-        draft.put::<Nodes>(node, &record)?;
+        txn.put::<Nodes>(node, &record)?;
     }
     Ok(Outcome::Done)
 }
 
 /// Rejects the command if the node has data that no other member has. Scans all its replicas, which is cheap after a
 /// drain.
-fn holds_nothing_alone(draft: &Draft<'_>, node: &NodeId) -> Result<(), Stop> {
-    for place in draft.scan_keys::<OnNode>(&keys::node(node), None) {
-        let (_, material) = place?;
-        let Some(record) = draft.get_record::<Materials>(&material)? else { continue };
+fn check_no_sole_replica(txn: &StateTransaction<'_>, node: &NodeId) -> Result<(), ApplyError> {
+    for entry in txn.scan_keys::<ReplicasByNode>(&key_encoding::node(node), None) {
+        let (_, material) = entry?;
+        let Some(record) = txn.get_record::<Materials>(&material)? else { continue };
         let state = record.replica(node).map(|replica| replica.state);
-        let mut is_alone =
+        let mut is_sole =
             matches!(state, Some(ReplicaState::Receiving | ReplicaState::Verified | ReplicaState::Damaged));
         for other in record.verified().filter(|replica| replica.node != *node) {
-            is_alone &= !is_member(draft, &other.node)?;
+            is_sole &= !is_member(txn, &other.node)?;
         }
-        if is_alone {
-            return refuse(Code::Conflict, format!("node {node} has the only replica of {material}"));
+        if is_sole {
+            return reject(Code::Conflict, format!("node {node} has the only replica of {material}"));
         }
     }
     Ok(())
 }
 
-pub(super) fn raise_protocol(draft: &mut Draft<'_>, protocol: u32) -> Applied {
-    let mut meta = meta(draft)?;
+pub(super) fn raise_protocol(txn: &mut StateTransaction<'_>, protocol: u32) -> ApplyResult {
+    let mut meta = meta(txn)?;
     if protocol > meta.protocol() {
         meta.raised_to = protocol;
-        draft.put::<Meta>(&(), &meta)?;
+        txn.put::<Meta>(&(), &meta)?;
     }
     Ok(Outcome::Done)
 }
 
-pub(super) fn rebalance(draft: &mut Draft<'_>, at: Timestamp, wanted: bool) -> Applied {
-    let mut meta = meta(draft)?;
+pub(super) fn rebalance(txn: &mut StateTransaction<'_>, at: Timestamp, enabled: bool) -> ApplyResult {
+    let mut meta = meta(txn)?;
     let since = meta.rebalancing_since;
-    meta.rebalancing_since = if wanted { since.or(Some(at)) } else { None };
+    meta.rebalancing_since = if enabled { since.or(Some(at)) } else { None };
     if meta.rebalancing_since != since {
-        draft.put::<Meta>(&(), &meta)?;
+        txn.put::<Meta>(&(), &meta)?;
     }
     Ok(Outcome::Done)
 }
 
-fn known(draft: &Draft<'_>, node: &NodeId) -> Result<NodeRecord, Stop> {
-    match draft.get_record::<Nodes>(node)? {
+fn require_node(txn: &StateTransaction<'_>, node: &NodeId) -> Result<NodeRecord, ApplyError> {
+    match txn.get_record::<Nodes>(node)? {
         Some(record) => Ok(record),
-        None => refuse(Code::NotFound, format!("there is no node {node}")),
+        None => reject(Code::NotFound, format!("there is no node {node}")),
     }
 }
 
 /// Whether a node belongs to the cluster.
-pub(super) fn is_member(draft: &Draft<'_>, node: &NodeId) -> Result<bool, Stop> {
-    Ok(draft.get_record::<Nodes>(node)?.is_some_and(|record| record.lifecycle == Lifecycle::Member))
+pub(super) fn is_member(txn: &StateTransaction<'_>, node: &NodeId) -> Result<bool, ApplyError> {
+    Ok(txn.get_record::<Nodes>(node)?.is_some_and(|record| record.lifecycle == Lifecycle::Member))
 }
 
 /// Loads a node, or rejects the command if it is unknown or removed.
-pub(super) fn member(draft: &Draft<'_>, node: &NodeId) -> Result<NodeRecord, Stop> {
-    let record = known(draft, node)?;
+pub(super) fn require_member(txn: &StateTransaction<'_>, node: &NodeId) -> Result<NodeRecord, ApplyError> {
+    let record = require_node(txn, node)?;
     if record.lifecycle == Lifecycle::Removed {
-        return refuse(
+        return reject(
             Code::Gone,
             format!("node {node} was removed from the cluster: start it with --new-identity to join as a new node"),
         );

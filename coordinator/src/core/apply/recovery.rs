@@ -1,15 +1,15 @@
 //! Recovery from an outdated or lost cluster state: raises counters and recreates materials from their replicas.
 
-use super::{Applied, Stop, books::store_material, deleted, meta, next, nodes, refuse};
+use super::{ApplyError, ApplyResult, meta, next_counter, nodes, records::store_material, reject, tombstones};
 use crate::core::{
     command::{Adoption, Outcome, RecoveryCommand},
-    draft::Draft,
-    founding::{Founding, Margins, founding, skip_numbers},
+    founding::{CounterMargins, Founding, founding, skip_numbers},
+    state_reader::{StateError, TableReader as _},
     tables::{
-        Cases, DeletedMaterials, DeletedRecord, Keys, MaterialRecord, Materials, Meta, Pipelines, ReplicaRecord, Runs,
-        Users,
+        Cases, DeletedMaterials, DeletedRecord, FilesByKey, MaterialRecord, Materials, Meta, Pipelines, ReplicaRecord,
+        Runs, Users,
     },
-    view::{Typed as _, ViewError},
+    transaction::StateTransaction,
 };
 use microtome_proto::{
     Code, Generation, MaterialId, PipelineId, Timestamp, UserId,
@@ -20,67 +20,67 @@ use microtome_proto::{
 use std::collections::BTreeMap;
 
 /// Minimum margin for ids issued in bulk.
-const SKIPPED_MIN: u64 = 1_000;
-const SKIPPED_OF_PEOPLE: u64 = 100;
+const BULK_MARGIN_MIN: u64 = 1_000;
+const MANUAL_MARGIN: u64 = 100;
 /// The highest generation accepted from a node. Real counters stay far below it.
 const GENERATION_MAX: u64 = 1 << 48;
 /// Grace period for a recovered material that has expired in the meantime.
 const GRACE_MS: u64 = 7 * 86_400_000;
 
-pub(super) fn apply(draft: &mut Draft<'_>, at: Timestamp, command: &RecoveryCommand) -> Applied {
+pub(super) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &RecoveryCommand) -> ApplyResult {
     match command {
-        RecoveryCommand::RaiseCounters { generation } => raise_counters(draft, at, *generation),
+        RecoveryCommand::RaiseCounters { generation } => raise_counters(txn, at, *generation),
         RecoveryCommand::Adopt { materials } => {
-            let packages = packages(draft)?;
-            let adopted = materials.iter().map(|found| adopt(draft, at, found, &packages)).collect::<Result<_, _>>()?;
+            let packages = packages(txn)?;
+            let adopted = materials.iter().map(|found| adopt(txn, at, found, &packages)).collect::<Result<_, _>>()?;
             Ok(Outcome::Adopted { materials: adopted })
         }
-        RecoveryCommand::Delete { materials } => delete(draft, at, materials),
+        RecoveryCommand::Delete { materials } => delete(txn, at, materials),
     }
 }
 
 /// Every replica, upload and attempt uses a generation, so the gap limits the number of objects created since the
 /// backup.
-fn raise_counters(draft: &mut Draft<'_>, at: Timestamp, generation: Generation) -> Applied {
-    let mut meta = meta(draft)?;
+fn raise_counters(txn: &mut StateTransaction<'_>, at: Timestamp, generation: Generation) -> ApplyResult {
+    let mut meta = meta(txn)?;
     let Some(ahead) = generation.0.checked_sub(meta.generation_last).filter(|ahead| *ahead > 0) else {
         return Ok(Outcome::Done);
     };
     if generation.0 > GENERATION_MAX {
-        return refuse(Code::BadRequest, format!("generation {generation} is implausibly high"));
+        return reject(Code::BadRequest, format!("generation {generation} is implausibly high"));
     }
-    let before = founding(draft)?;
+    let before = founding(txn)?;
     let margins =
-        Margins { of_people: SKIPPED_OF_PEOPLE, of_programs: ahead + SKIPPED_MIN, internal: ahead + SKIPPED_MIN };
+        CounterMargins { manual: MANUAL_MARGIN, bulk: ahead + BULK_MARGIN_MIN, internal: ahead + BULK_MARGIN_MIN };
     let after = skip_numbers(&mut meta, before.clone(), margins);
     if after != before {
-        draft.put::<Founding>(&(), &after)?;
+        txn.put::<Founding>(&(), &after)?;
     }
     meta.restored_at = Some(at);
-    draft.put::<Meta>(&(), &meta)?;
+    txn.put::<Meta>(&(), &meta)?;
     Ok(Outcome::Done)
 }
 
 fn adopt(
-    draft: &mut Draft<'_>,
+    txn: &mut StateTransaction<'_>,
     at: Timestamp,
     found: &FoundMaterial,
     packages: &BTreeMap<MaterialId, PipelineId>,
-) -> Result<Adoption, Stop> {
+) -> Result<Adoption, ApplyError> {
     let id = &found.material;
     let not_adopted = |note: String| Ok(Adoption { material: id.clone(), adopted: false, notes: vec![note] });
-    if draft.get_record::<Materials>(id)?.is_some() {
+    if txn.get_record::<Materials>(id)?.is_some() {
         return not_adopted("a material with this id already exists".to_owned());
     }
-    if let Some(deleted) = draft.get_record::<DeletedMaterials>(id)?
+    if let Some(deleted) = txn.get_record::<DeletedMaterials>(id)?
         && found.copies.iter().any(|(_, generation)| deleted.covers(id, &found.blake3, *generation))
     {
         return not_adopted("this material was deleted".to_owned());
     }
-    let generation_last = Generation(meta(draft)?.generation_last);
+    let generation_last = Generation(meta(txn)?.generation_last);
     let mut replicas = Vec::new();
     for (node, generation) in &found.copies {
-        if nodes::is_member(draft, node)? && *generation <= generation_last {
+        if nodes::is_member(txn, node)? && *generation <= generation_last {
             replicas.push(ReplicaRecord::new(node, ReplicaState::Verified, *generation));
         }
     }
@@ -89,12 +89,12 @@ fn adopt(
     }
     let description = found.description.clone();
     let record = MaterialRecord {
-        sequence: next(draft, |meta| &mut meta.material_last)?,
+        sequence: next_counter(txn, |meta| &mut meta.material_last)?,
         name: description.name,
         size: found.size,
         size_deferred: false,
         media_type: description.media_type,
-        announced: None,
+        expected_blake3: None,
         blake3: Some(found.blake3.clone()),
         population: description.population.clamp(1, POPULATION_MAX),
         origin: description.origin,
@@ -111,40 +111,40 @@ fn adopt(
         deleted_at: None,
         replicas,
     };
-    let (record, mut notes) = fit(draft, at, record)?;
+    let (record, mut notes) = resolve_references(txn, at, record)?;
     if let (Some(pipeline), None) = (description.package_of, &record.package_of) {
         notes.push(format!("it was the package of {pipeline}, which is not installed: recovered as an ordinary file"));
     }
-    let place = record.terms.space.clone().zip(record.terms.key.clone());
+    let location = record.terms.space.clone().zip(record.terms.key.clone());
     // The restored state may have recorded the upload as lost.
-    deleted::forget(draft, id)?;
-    store_material(draft, at, id, None, record)?;
-    if let Some(place) = place {
-        draft.put::<Keys>(&place, id)?;
+    tombstones::remove(txn, id)?;
+    store_material(txn, at, id, None, record)?;
+    if let Some(location) = location {
+        txn.put::<FilesByKey>(&location, id)?;
     }
     Ok(Adoption { material: id.clone(), adopted: true, notes })
 }
 
 /// Removes references to objects that the state lacks, and returns a note for each adjustment.
-fn fit(
-    draft: &mut Draft<'_>,
+fn resolve_references(
+    txn: &mut StateTransaction<'_>,
     at: Timestamp,
     mut record: MaterialRecord,
-) -> Result<(MaterialRecord, Vec<String>), Stop> {
+) -> Result<(MaterialRecord, Vec<String>), ApplyError> {
     let mut notes = Vec::new();
     let created_at = record.created_at;
     record.terms.condition = None;
     if let Some(case) = record.terms.case.take() {
         // A case newer than the file is a different case with a reused id.
-        match draft.get_record::<Cases>(&case)? {
-            Some(known) if known.deleted_at.is_none() && known.created_at <= created_at => {
+        match txn.get_record::<Cases>(&case)? {
+            Some(existing) if existing.deleted_at.is_none() && existing.created_at <= created_at => {
                 record.terms.case = Some(case);
             }
             _ => notes.push(format!("{case} no longer exists: the file was recovered without a case")),
         }
     }
     if let Some(owner) = record.owner.take() {
-        match is_known(draft, &owner, created_at)? {
+        match is_original_owner(txn, &owner, created_at)? {
             true => record.owner = Some(owner),
             false => {
                 notes.push(format!("its owner {} is unknown: the file now belongs to the administrators", owner.name));
@@ -152,7 +152,7 @@ fn fit(
         }
     }
     if let Some(origin) = record.origin.take() {
-        let run = draft.get_record::<Runs>(&origin.run)?;
+        let run = txn.get_record::<Runs>(&origin.run)?;
         if run.is_some_and(|run| run.created_at <= created_at) {
             record.origin = Some(origin);
         } else {
@@ -164,22 +164,26 @@ fn fit(
         record.terms.expires_at = Some(expires_at);
         notes.push(format!("it expired at {ended_at}: deletion is postponed until {expires_at}"));
     }
-    notes.extend(place_under_key(draft, at, &mut record)?);
+    notes.extend(resolve_key_conflict(txn, at, &mut record)?);
     Ok((record, notes))
 }
 
 /// The installed pipelines by their packages.
-fn packages(draft: &Draft<'_>) -> Result<BTreeMap<MaterialId, PipelineId>, ViewError> {
-    let pipelines = draft.scan_records::<Pipelines>(&[], None);
+fn packages(txn: &StateTransaction<'_>) -> Result<BTreeMap<MaterialId, PipelineId>, StateError> {
+    let pipelines = txn.scan_records::<Pipelines>(&[], None);
     pipelines.map(|entry| entry.map(|(pipeline, record)| (record.package, pipeline))).collect()
 }
 
 /// Resolves a key conflict in favour of the newer file and returns a note about it.
-fn place_under_key(draft: &mut Draft<'_>, at: Timestamp, record: &mut MaterialRecord) -> Result<Option<String>, Stop> {
-    let Some(place) = record.terms.space.clone().zip(record.terms.key.clone()) else { return Ok(None) };
-    let Some(present) = draft.get_record::<Keys>(&place)? else { return Ok(None) };
-    let Some(other) = draft.get_record::<Materials>(&present)? else { return Ok(None) };
-    let key = &place.1;
+fn resolve_key_conflict(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    record: &mut MaterialRecord,
+) -> Result<Option<String>, ApplyError> {
+    let Some(location) = record.terms.space.clone().zip(record.terms.key.clone()) else { return Ok(None) };
+    let Some(present) = txn.get_record::<FilesByKey>(&location)? else { return Ok(None) };
+    let Some(other) = txn.get_record::<Materials>(&present)? else { return Ok(None) };
+    let key = &location.1;
     if other.created_at > record.created_at {
         record.terms.key = None;
         return Ok(Some(format!(
@@ -188,27 +192,27 @@ fn place_under_key(draft: &mut Draft<'_>, at: Timestamp, record: &mut MaterialRe
     }
     let mut older = other.clone();
     older.terms.key = None;
-    store_material(draft, at, &present, Some(&other), older)?;
+    store_material(txn, at, &present, Some(&other), older)?;
     Ok(Some(format!("it takes the key '{key}' from the older file {present}, which stays in the space without a key")))
 }
 
 /// Returns whether the owner is the one who created the file. User ids may have been reissued, so a user newer than the
 /// file is not its owner.
-fn is_known(draft: &Draft<'_>, owner: &Owner, created_at: Timestamp) -> Result<bool, ViewError> {
+fn is_original_owner(txn: &StateTransaction<'_>, owner: &Owner, created_at: Timestamp) -> Result<bool, StateError> {
     let user = owner.name.parse::<UserId>().ok().filter(|_| owner.space.is_empty());
     let Some(user) = user else { return Ok(true) };
-    Ok(draft.get_record::<Users>(&user)?.is_some_and(|known| known.created_at <= created_at))
+    Ok(txn.get_record::<Users>(&user)?.is_some_and(|existing| existing.created_at <= created_at))
 }
 
-fn delete(draft: &mut Draft<'_>, at: Timestamp, materials: &[(MaterialId, String)]) -> Applied {
+fn delete(txn: &mut StateTransaction<'_>, at: Timestamp, materials: &[(MaterialId, String)]) -> ApplyResult {
     for (id, _) in materials {
-        if draft.get_record::<Materials>(id)?.is_some() {
-            return refuse(Code::Conflict, format!("{id} is no longer unknown: delete it like any other material"));
+        if txn.get_record::<Materials>(id)?.is_some() {
+            return reject(Code::Conflict, format!("{id} is no longer unknown: delete it like any other material"));
         }
     }
     for (id, blake3) in materials {
         let record = DeletedRecord { deleted_at: at, blake3: Some(blake3.clone()), generation: Generation(0) };
-        deleted::put(draft, id, &record)?;
+        tombstones::put(txn, id, &record)?;
     }
     Ok(Outcome::Done)
 }

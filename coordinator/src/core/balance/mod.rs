@@ -10,13 +10,13 @@
 
 mod moves;
 
-pub use moves::{Limits, Search};
+pub use moves::{MoveLimits, MoveSearch};
 
 use super::{
-    placement::{Site, Sites},
-    roster::Roster,
-    tables::{Materials, Totals, Unsettled},
-    view::{Typed, View, ViewError},
+    node_status::NodeStatuses,
+    placement::{NodeCapacities, NodeCapacity},
+    state_reader::{StateError, StateReader, TableReader},
+    tables::{Materials, NodeTotals, NotFullyReplicated},
 };
 use microtome_proto::{Generation, MaterialId, NodeId, material::ReplicaState};
 use std::collections::BTreeMap;
@@ -26,7 +26,7 @@ pub const TOLERANCE: f64 = 0.02;
 
 /// A planned move of a replica.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Move {
+pub struct ReplicaMove {
     pub material: MaterialId,
     /// Size in bytes.
     pub size: u64,
@@ -36,8 +36,8 @@ pub struct Move {
 
 /// A move in progress. It lasts until the replaced replica is gone.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Moving {
-    pub what: Move,
+pub struct ActiveMove {
+    pub planned: ReplicaMove,
     /// Generation of the new replica.
     pub generation: Generation,
     /// Whether the new replica is still being cloned.
@@ -45,19 +45,19 @@ pub struct Moving {
 }
 
 #[derive(Debug, Clone)]
-struct Level {
-    place: Option<String>,
+struct FillLevel {
+    domain: Option<String>,
     /// Disk size in bytes.
     total: f64,
     /// Bytes in use once all transfers finish.
     used: f64,
     /// Unreserved bytes.
-    room: u64,
+    free_space: u64,
     moves_in: usize,
     moves_out: usize,
 }
 
-impl Level {
+impl FillLevel {
     fn fraction(&self) -> f64 {
         self.used / self.total
     }
@@ -66,11 +66,11 @@ impl Level {
 /// The levels of the participating nodes and the moves between them.
 #[derive(Debug, Clone)]
 pub struct Balance {
-    levels: BTreeMap<NodeId, Level>,
+    levels: BTreeMap<NodeId, FillLevel>,
     /// The overall level, which moves do not change.
     mean: f64,
     /// Moves in progress.
-    pub moving: Vec<Moving>,
+    pub moving: Vec<ActiveMove>,
     /// Number of clones to these nodes, for any reason.
     pub copying: usize,
     /// Nodes that will participate soon: briefly unreachable, or reporting their inventory.
@@ -82,25 +82,26 @@ impl Balance {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn survey(view: &dyn View, roster: &Roster<'_>) -> Result<Self, ViewError> {
-        let sites = Sites::survey(view, roster)?;
+    pub fn load(view: &dyn StateReader, statuses: &NodeStatuses<'_>) -> Result<Self, StateError> {
+        let capacities = NodeCapacities::load(view, statuses)?;
         let mut levels = BTreeMap::new();
-        for (node, site) in sites.iter() {
-            levels.extend(level(view, roster, node, site)?.map(|level| (node.clone(), level)));
+        for (node, capacity) in capacities.iter() {
+            levels.extend(level(view, statuses, node, capacity)?.map(|level| (node.clone(), level)));
         }
-        let moving = moves_under_way(view)?;
-        for Moving { what, is_copying, .. } in &moving {
-            if let Some(from) = levels.get_mut(&what.from) {
-                from.used -= what.size as f64;
+        let moving = active_moves(view)?;
+        for ActiveMove { planned, is_copying, .. } in &moving {
+            if let Some(from) = levels.get_mut(&planned.from) {
+                from.used -= planned.size as f64;
                 from.moves_out += usize::from(*is_copying);
             }
-            if let Some(to) = levels.get_mut(&what.to) {
+            if let Some(to) = levels.get_mut(&planned.to) {
                 to.moves_in += usize::from(*is_copying);
             }
         }
         let (used, total) = levels.values().fold((0.0, 0.0), |sum, level| (sum.0 + level.used, sum.1 + level.total));
-        let waits_for = roster.iter().filter(|(_, peer)| peer.is_expected()).map(|(node, _)| node.clone()).collect();
-        let copying = sites.iter().map(|(_, site)| site.copying).sum();
+        let waits_for =
+            statuses.iter().filter(|(_, status)| status.is_expected()).map(|(node, _)| node.clone()).collect();
+        let copying = capacities.iter().map(|(_, capacity)| capacity.copying).sum();
         Ok(Self { levels, mean: used / f64::max(total, 1.0), moving, copying, waits_for })
     }
 
@@ -125,43 +126,50 @@ impl Balance {
         f64::max(over, under) as u64
     }
 
-    fn is_over(&self, level: &Level) -> bool {
+    fn is_over(&self, level: &FillLevel) -> bool {
         level.fraction() > self.mean + TOLERANCE
     }
 
-    fn is_under(&self, level: &Level) -> bool {
+    fn is_under(&self, level: &FillLevel) -> bool {
         level.fraction() < self.mean - TOLERANCE
     }
 
     /// Returns whether data should move between these nodes.
-    fn is_worthwhile(&self, from: &Level, to: &Level) -> bool {
+    fn is_worthwhile(&self, from: &FillLevel, to: &FillLevel) -> bool {
         from.fraction() > self.mean && to.fraction() < self.mean && (self.is_over(from) || self.is_under(to))
     }
 }
 
-fn level(view: &dyn View, roster: &Roster<'_>, node: &NodeId, site: &Site) -> Result<Option<Level>, ViewError> {
-    let Some(seen) = roster.get(node).and_then(|peer| peer.seen).filter(|_| site.disk_total > 0) else {
+fn level(
+    view: &dyn StateReader,
+    statuses: &NodeStatuses<'_>,
+    node: &NodeId,
+    capacity: &NodeCapacity,
+) -> Result<Option<FillLevel>, StateError> {
+    let Some(observation) =
+        statuses.get(node).and_then(|status| status.observation).filter(|_| capacity.disk_total > 0)
+    else {
         return Ok(None);
     };
-    let totals = view.get_record::<Totals>(node)?.unwrap_or_default();
-    let report = &seen.report;
-    let arrived: u64 = seen.incoming.values().map(|arrival| arrival.offset).sum();
+    let totals = view.get_record::<NodeTotals>(node)?.unwrap_or_default();
+    let report = &observation.report;
+    let arrived: u64 = observation.incoming.values().map(|arrival| arrival.offset).sum();
     let occupied = report.disk_total.saturating_sub(report.disk_free);
     let foreign = occupied.saturating_sub(report.stored).saturating_sub(arrived);
-    Ok(Some(Level {
-        place: site.place.clone(),
-        total: site.disk_total as f64,
-        used: (foreign + totals.bytes + site.arriving_bytes) as f64,
-        room: site.room,
+    Ok(Some(FillLevel {
+        domain: capacity.domain.clone(),
+        total: capacity.disk_total as f64,
+        used: (foreign + totals.bytes + capacity.arriving_bytes) as f64,
+        free_space: capacity.free_space,
         moves_in: 0,
         moves_out: 0,
     }))
 }
 
 /// Finds the replicas whose replaced replica still exists.
-fn moves_under_way(view: &dyn View) -> Result<Vec<Moving>, ViewError> {
+fn active_moves(view: &dyn StateReader) -> Result<Vec<ActiveMove>, StateError> {
     let mut moving = Vec::new();
-    for material in view.scan_keys::<Unsettled>(&[], None) {
+    for material in view.scan_keys::<NotFullyReplicated>(&[], None) {
         let material = material?;
         let Some(record) = view.get_record::<Materials>(&material)?.filter(|record| !record.is_deleted()) else {
             continue;
@@ -170,8 +178,8 @@ fn moves_under_way(view: &dyn View) -> Result<Vec<Moving>, ViewError> {
             let Some(from) = replica.replaces.clone() else { continue };
             if record.verified().any(|other| other.node == from) {
                 let (material, size, to) = (material.clone(), record.size, replica.node.clone());
-                moving.push(Moving {
-                    what: Move { material, size, from, to },
+                moving.push(ActiveMove {
+                    planned: ReplicaMove { material, size, from, to },
                     generation: replica.generation,
                     is_copying: replica.state == ReplicaState::Copying,
                 });

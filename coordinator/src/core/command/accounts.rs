@@ -2,11 +2,11 @@
 //!
 //! They contain only hashes of passwords and tokens, so access to the log does not allow logging in.
 
-mod people;
+mod lifecycle;
 
-pub use people::{InvitationPass, NewUser, PeopleCommand, ProviderUser};
+pub use lifecycle::{InvitationPass, NewUser, ProviderUser, UserLifecycleCommand};
 
-use crate::core::tables::{Hidden, TeamRole};
+use crate::core::tables::{StoredPasswordHash, TeamRole};
 use microtome_proto::{CaseId, SessionId, TeamId, Timestamp, UserId};
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
@@ -19,7 +19,7 @@ pub enum AccountCommand {
     FirstUser {
         name: String,
         /// Their password's hash.
-        password: Hidden,
+        password: StoredPasswordHash,
     },
     CreateUser {
         /// The caller's `Idempotency-Key`.
@@ -32,14 +32,14 @@ pub enum AccountCommand {
         #[serde(default, skip_serializing_if = "Not::not")]
         administrator: bool,
         /// Their password's hash.
-        password: Option<Hidden>,
+        password: Option<StoredPasswordHash>,
     },
     /// Updates the given fields. Setting a password or disabling the user ends all sessions.
     UpdateUser {
         user: UserId,
         name: Option<String>,
         /// A new password's hash.
-        password: Option<Hidden>,
+        password: Option<StoredPasswordHash>,
         /// Whether they administer the cluster.
         administrator: Option<bool>,
         disabled: Option<bool>,
@@ -48,9 +48,10 @@ pub enum AccountCommand {
     ChangePassword {
         user: UserId,
         /// BLAKE3 of the hash that the old password was checked against. Guards against a concurrent change.
-        proven: Hidden,
+        #[serde(rename = "proven")]
+        expected_password_digest: StoredPasswordHash,
         /// The new password's hash.
-        password: Hidden,
+        password: StoredPasswordHash,
         /// The session to keep.
         keep: Option<SessionId>,
     },
@@ -64,14 +65,15 @@ pub enum AccountCommand {
         session: SessionId,
         user: UserId,
         /// As in [`AccountCommand::ChangePassword`].
-        proven: Hidden,
+        #[serde(rename = "proven")]
+        expected_password_digest: StoredPasswordHash,
         /// BLAKE3 of the refresh token.
         refresh: String,
         /// Expiry time, unless refreshed.
         ends_at: Timestamp,
         /// A new hash of the password, if the stored one uses outdated parameters.
         #[serde(default, skip_serializing_if = "Option::is_none")]
-        rehashed: Option<Hidden>,
+        rehashed: Option<StoredPasswordHash>,
     },
     /// A token for a service account.
     StartTokenSession {
@@ -111,9 +113,11 @@ pub enum AccountCommand {
         bearer: String,
     },
     /// Removes a limited number of expired sessions, invitations and revoked tokens.
-    Tidy,
+    #[serde(rename = "tidy")]
+    PruneExpired,
     /// Writes an audit log entry for an action that does not change the state.
-    Note {
+    #[serde(rename = "note")]
+    Audit {
         act: String,
         object: String,
     },
@@ -170,5 +174,6 @@ pub enum AccountCommand {
         case: CaseId,
     },
     /// Registration, invitations and account removal. Since [`microtome_proto::protocol::RECOVERY`].
-    People(PeopleCommand),
+    #[serde(rename = "people")]
+    Lifecycle(UserLifecycleCommand),
 }

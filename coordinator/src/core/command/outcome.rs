@@ -50,7 +50,8 @@ pub enum Outcome {
         user: UserId,
     },
     /// A refresh token was reused, so the session was ended.
-    Stolen {
+    #[serde(rename = "stolen")]
+    RefreshTokenReused {
         user: UserId,
     },
     /// A replica or a run attempt was assigned.
@@ -62,7 +63,8 @@ pub enum Outcome {
         materials: Vec<Adoption>,
     },
     /// Rejected without changes. For the exceptions, see [`ReplicaVerified`](super::Command::ReplicaVerified).
-    Refused {
+    #[serde(rename = "refused")]
+    Rejected {
         code: Code,
         detail: String,
     },
@@ -73,9 +75,9 @@ impl Outcome {
     ///
     /// # Errors
     /// Fails if the command was rejected.
-    pub fn accepted(self) -> Result<Self, Problem> {
+    pub fn into_result(self) -> Result<Self, Problem> {
         match self {
-            Self::Refused { code, detail } => Err(Problem::new(code, detail)),
+            Self::Rejected { code, detail } => Err(Problem::new(code, detail)),
             outcome => Ok(outcome),
         }
     }

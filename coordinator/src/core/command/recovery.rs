@@ -14,9 +14,7 @@ pub enum RecoveryCommand {
         generation: Generation,
     },
     /// Creates materials from unknown replicas.
-    Adopt {
-        materials: Vec<FoundMaterial>,
-    },
+    Adopt { materials: Vec<FoundMaterial> },
     /// Writes tombstones for unknown materials, so that nodes delete their replicas.
     Delete {
         /// Each material with the hash of its replicas.

@@ -8,17 +8,18 @@ use serde::{Deserialize, Serialize};
 #[serde(tag = "change", rename_all = "snake_case")]
 pub enum SpaceCommand {
     /// Creates or updates a space's settings.
-    Describe {
+    #[serde(rename = "describe")]
+    Configure {
         space: String,
         patch: PatchSpace,
         /// Whether to reset omitted settings to their defaults. Otherwise they are kept, and the space must already be
         /// configured.
-        anew: bool,
+        #[serde(rename = "anew")]
+        replace: bool,
     },
     /// Deletes a space's settings. Rejected unless the space is empty.
-    Forget {
-        space: String,
-    },
+    #[serde(rename = "forget")]
+    Delete { space: String },
     /// Deletes the file under a key.
     RemoveFile {
         space: String,

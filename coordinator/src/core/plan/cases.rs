@@ -1,18 +1,18 @@
 //! Deletes the materials of deleted cases, a limited number per round. The case record is removed with the last one.
 
-use super::Scene;
+use super::PlanContext;
 use crate::core::{
     command::Command,
-    keys,
-    tables::{EndingCases, InCase},
-    view::{Typed as _, ViewError},
+    key_encoding,
+    state_reader::{StateError, TableReader as _},
+    tables::{DeletedCases, MaterialsByCase},
 };
 
-pub(super) fn plan(scene: &Scene<'_>) -> Result<Vec<Command>, ViewError> {
+pub(super) fn plan(ctx: &PlanContext<'_>) -> Result<Vec<Command>, StateError> {
     let mut commands = Vec::new();
-    for case in scene.view.scan_keys::<EndingCases>(&[], None) {
-        for entry in scene.view.scan_records::<InCase>(&keys::numbered(case?.as_str()), None) {
-            if commands.len() == scene.knobs.commands_max {
+    for case in ctx.view.scan_keys::<DeletedCases>(&[], None) {
+        for entry in ctx.view.scan_records::<MaterialsByCase>(&key_encoding::numbered(case?.as_str()), None) {
+            if commands.len() == ctx.limits.commands_max {
                 return Ok(commands);
             }
             commands.push(Command::DeleteMaterial { material: entry?.1 });

@@ -1,11 +1,13 @@
 //! Ends node maintenance when it expires.
 
-use super::Scene;
+use super::PlanContext;
 use crate::core::command::Command;
 
-pub(super) fn plan(scene: &Scene<'_>) -> Vec<Command> {
-    let is_over = |until| until <= scene.at;
-    let over =
-        scene.roster.iter().filter(|(_, peer)| peer.is_member() && peer.record.maintenance_until.is_some_and(is_over));
+pub(super) fn plan(ctx: &PlanContext<'_>) -> Vec<Command> {
+    let is_over = |until| until <= ctx.at;
+    let over = ctx
+        .statuses
+        .iter()
+        .filter(|(_, status)| status.is_member() && status.record.maintenance_until.is_some_and(is_over));
     over.map(|(node, _)| Command::EndMaintenance { node: node.clone() }).collect()
 }

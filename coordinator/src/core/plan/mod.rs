@@ -5,36 +5,36 @@
 //! applied one is not. The [`PlannerCache`] only saves reads: the cost of a round depends on changes and work in
 //! progress, not on the amount stored.
 
-mod agenda;
 mod balance;
+mod cache;
 mod cases;
-mod copies;
+mod concatenations;
 mod damage;
-mod ends;
 mod examine;
-mod healing;
-mod joins;
+mod expiry;
 mod maintenance;
+mod repair_progress;
+mod replicas;
 mod runs;
 
-pub use agenda::{Agenda, Touched};
+pub use cache::{ChangedMaterials, PlannerCache};
 
 use super::{
     command::Command,
-    observed::{Observed, Timing},
-    roster::Roster,
+    node_status::NodeStatuses,
+    observations::{HeartbeatTimeouts, Observations},
+    state_reader::{StateError, StateReader, TableReader},
     tables::{Meta, ScopesBuilt},
-    view::{Typed, View, ViewError},
 };
 use microtome_proto::{MaterialId, Timestamp};
 use std::{collections::BTreeSet, mem};
 
 /// Records per command when backfilling the listing index. All coordinators block while it is applied.
-const INDEXED_AT_ONCE: usize = 2_000;
+const BACKFILL_BATCH: usize = 2_000;
 
 /// Limits and delays of the planner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Knobs {
+pub struct PlannerLimits {
     /// Concurrent clones in the cluster.
     pub copies_max: usize,
     /// Concurrent clones to one node.
@@ -52,14 +52,14 @@ pub struct Knobs {
     /// Commands of one kind in one round.
     pub commands_max: usize,
     /// Expired materials examined per round.
-    pub ends_max: usize,
+    pub expiry_checks_max: usize,
     /// How long a node is skipped for a replica or run that failed on it.
     pub failure_pause_ms: u64,
     /// How long all holders must be up before surplus replicas are deleted. Prevents churn from a flapping node.
     pub trim_after_ms: u64,
 }
 
-impl Default for Knobs {
+impl Default for PlannerLimits {
     fn default() -> Self {
         Self {
             copies_max: 256,
@@ -70,7 +70,7 @@ impl Default for Knobs {
             copy_inputs_after_ms: 60_000,
             waiting_runs_max: 1_000,
             commands_max: 1_000,
-            ends_max: 1_000,
+            expiry_checks_max: 1_000,
             failure_pause_ms: 60_000,
             trim_after_ms: 5_000,
         }
@@ -85,45 +85,45 @@ impl Default for Knobs {
 /// # Errors
 /// Fails if the state cannot be read.
 pub fn plan(
-    view: &dyn View,
-    agenda: &mut Agenda,
-    observed: &Observed,
+    view: &dyn StateReader,
+    cache: &mut PlannerCache,
+    observations: &Observations,
     (now_ms, at): (u64, Timestamp),
-    timing: &Timing,
-    knobs: &Knobs,
-) -> Result<Vec<Command>, ViewError> {
-    let roster = Roster::all(view, observed, now_ms, timing)?;
+    timing: &HeartbeatTimeouts,
+    limits: &PlannerLimits,
+) -> Result<Vec<Command>, StateError> {
+    let statuses = NodeStatuses::all(view, observations, now_ms, timing)?;
     let meta = view.get_record::<Meta>(&())?.unwrap_or_default();
-    let rebalances = meta.rebalancing_since.is_some();
-    let scene = Scene { view, observed, roster: &roster, now_ms, at, timing, knobs, rebalances };
+    let is_rebalancing = meta.rebalancing_since.is_some();
+    let ctx = PlanContext { view, observations, statuses: &statuses, now_ms, at, timing, limits, is_rebalancing };
     // On error the cache stays empty, so the next round examines everything again.
-    let mut remembered = mem::take(agenda);
-    let mut commands = plan_all(&scene, &mut remembered)?;
+    let mut working = mem::take(cache);
+    let mut commands = plan_all(&ctx, &mut working)?;
     if meta.scopes_built != ScopesBuilt::Everything {
-        commands.push(Command::IndexScopes { records: INDEXED_AT_ONCE });
+        commands.push(Command::IndexScopes { records: BACKFILL_BATCH });
     }
     // Hold back commands until all coordinators support them.
     commands.retain(|command| command.protocol() <= meta.protocol());
-    *agenda = remembered;
+    *cache = working;
     Ok(commands)
 }
 
-fn plan_all(scene: &Scene<'_>, agenda: &mut Agenda) -> Result<Vec<Command>, ViewError> {
-    let mut commands = damage::plan(scene)?;
-    let mut copies = copies::plan(scene, agenda)?;
+fn plan_all(ctx: &PlanContext<'_>, cache: &mut PlannerCache) -> Result<Vec<Command>, StateError> {
+    let mut commands = damage::plan(ctx)?;
+    let mut copies = replicas::plan(ctx, cache)?;
     // Newly reported damage changes the replica count, so delete no replica of that material in this round.
     let damaged: BTreeSet<_> = commands.iter().filter_map(damaged).collect();
     copies.retain(|command| !matches!(command, Command::DropReplica { material, .. } if damaged.contains(material)));
-    commands.extend(cases::plan(scene)?);
+    commands.extend(cases::plan(ctx)?);
     commands.append(&mut copies);
-    commands.extend(joins::plan(scene)?);
+    commands.extend(concatenations::plan(ctx)?);
     // Missing replicas take priority, and adding them would invalidate the fill levels.
-    if scene.rebalances && !commands.iter().any(|command| matches!(command, Command::AddReplica { .. })) {
-        commands.extend(balance::plan(scene)?);
+    if ctx.is_rebalancing && !commands.iter().any(|command| matches!(command, Command::AddReplica { .. })) {
+        commands.extend(balance::plan(ctx)?);
     }
-    commands.extend(runs::plan(scene)?);
-    commands.extend(ends::plan(scene)?);
-    commands.extend(maintenance::plan(scene));
+    commands.extend(runs::plan(ctx)?);
+    commands.extend(expiry::plan(ctx)?);
+    commands.extend(maintenance::plan(ctx));
     Ok(commands)
 }
 
@@ -136,15 +136,15 @@ fn damaged(command: &Command) -> Option<&MaterialId> {
 }
 
 /// The inputs of a planning round.
-struct Scene<'a> {
-    view: &'a dyn View,
-    observed: &'a Observed,
-    roster: &'a Roster<'a>,
+struct PlanContext<'a> {
+    view: &'a dyn StateReader,
+    observations: &'a Observations,
+    statuses: &'a NodeStatuses<'a>,
     now_ms: u64,
     /// Wall-clock time, for expiry.
     at: Timestamp,
-    timing: &'a Timing,
-    knobs: &'a Knobs,
+    timing: &'a HeartbeatTimeouts,
+    limits: &'a PlannerLimits,
     /// Whether rebalancing is in progress.
-    rebalances: bool,
+    is_rebalancing: bool,
 }

@@ -1,17 +1,17 @@
 //! API representations of users, teams, cases and the audit log.
 
 use super::{
-    PresentError, Scene,
-    page::{page, page_of, page_within},
+    ClusterSnapshot, PresentError,
+    page::{filtered_page, page, page_within},
 };
 use crate::core::{
     access::Principal,
-    keys,
+    key_encoding,
+    state_reader::{StateError, TableReader as _},
     tables::{
         Audit, CaseRecord, Cases, CasesOfTeam, SessionRecord, Sessions, SessionsOfUser, TeamRecord, Teams, TeamsOfUser,
         UserRecord, Users, UsersByName,
     },
-    view::{Typed as _, ViewError},
 };
 use microtome_proto::{
     CaseId, SessionId, TeamId, UserId,
@@ -19,12 +19,12 @@ use microtome_proto::{
     page::{Page, PageQuery},
 };
 
-impl Scene<'_> {
+impl ClusterSnapshot<'_> {
     /// Returns a user.
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn user(&self, id: &UserId) -> Result<Option<User>, ViewError> {
+    pub fn user(&self, id: &UserId) -> Result<Option<User>, StateError> {
         Ok(self.view.get_record::<Users>(id)?.map(|record| present_user(id.clone(), record)))
     }
 
@@ -32,7 +32,7 @@ impl Scene<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn user_named(&self, text: &str) -> Result<Option<UserId>, ViewError> {
+    pub fn user_named(&self, text: &str) -> Result<Option<UserId>, StateError> {
         match text.parse::<UserId>() {
             Ok(id) => Ok(self.view.get_record::<Users>(&id)?.map(|_| id)),
             Err(_) => self.view.get_record::<UsersByName>(&text.to_lowercase()),
@@ -54,7 +54,8 @@ impl Scene<'_> {
     /// # Errors
     /// See [`Self::users`].
     pub fn sessions(&self, user: &UserId, query: &PageQuery) -> Result<Page<Session>, PresentError> {
-        let (entries, next_cursor) = page_within::<SessionsOfUser>(self.view, &keys::numbered(user.as_str()), query)?;
+        let (entries, next_cursor) =
+            page_within::<SessionsOfUser>(self.view, &key_encoding::numbered(user.as_str()), query)?;
         let mut items = Vec::with_capacity(entries.len());
         for ((_, id), ()) in entries {
             items.extend(self.session(&id)?);
@@ -66,17 +67,17 @@ impl Scene<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn session(&self, id: &SessionId) -> Result<Option<Session>, ViewError> {
-        let shown =
+    pub fn session(&self, id: &SessionId) -> Result<Option<Session>, StateError> {
+        let convert =
             |SessionRecord { label, created_at, ends_at, .. }| Session { id: id.clone(), label, created_at, ends_at };
-        Ok(self.view.get_record::<Sessions>(id)?.map(shown))
+        Ok(self.view.get_record::<Sessions>(id)?.map(convert))
     }
 
     /// Returns a team.
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn team(&self, id: &TeamId) -> Result<Option<Team>, ViewError> {
+    pub fn team(&self, id: &TeamId) -> Result<Option<Team>, StateError> {
         self.view.get_record::<Teams>(id)?.map(|record| self.present_team(id.clone(), record)).transpose()
     }
 
@@ -84,15 +85,15 @@ impl Scene<'_> {
     ///
     /// # Errors
     /// See [`Self::users`].
-    pub fn teams(&self, asker: &Principal, query: &PageQuery) -> Result<Page<Team>, PresentError> {
-        let everything = asker.is_administrator(self.view)?;
-        let (ids, next_cursor) = match asker.user() {
-            Some(user) if !everything => {
-                let prefix = keys::numbered(user.as_str());
+    pub fn teams(&self, caller: &Principal, query: &PageQuery) -> Result<Page<Team>, PresentError> {
+        let is_admin = caller.is_administrator(self.view)?;
+        let (ids, next_cursor) = match caller.user() {
+            Some(user) if !is_admin => {
+                let prefix = key_encoding::numbered(user.as_str());
                 let (entries, next) = page_within::<TeamsOfUser>(self.view, &prefix, query)?;
                 (entries.into_iter().map(|((_, team), _)| team).collect::<Vec<_>>(), next)
             }
-            _ if everything => {
+            _ if is_admin => {
                 let (entries, next) = page::<Teams>(self.view, query)?;
                 (entries.into_iter().map(|(id, _)| id).collect(), next)
             }
@@ -109,9 +110,9 @@ impl Scene<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn memberships(&self, user: &UserId) -> Result<Vec<Membership>, ViewError> {
+    pub fn memberships(&self, user: &UserId) -> Result<Vec<Membership>, StateError> {
         let mut teams = Vec::new();
-        for entry in self.view.scan_records::<TeamsOfUser>(&keys::numbered(user.as_str()), None) {
+        for entry in self.view.scan_records::<TeamsOfUser>(&key_encoding::numbered(user.as_str()), None) {
             let ((_, team), role) = entry?;
             let name = self.view.get_record::<Teams>(&team)?.map(|record| record.name).unwrap_or_default();
             teams.push(Membership { team, name, role });
@@ -123,7 +124,7 @@ impl Scene<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn case(&self, id: &CaseId) -> Result<Option<Case>, ViewError> {
+    pub fn case(&self, id: &CaseId) -> Result<Option<Case>, StateError> {
         let record = self.view.get_record::<Cases>(id)?.filter(|record| record.deleted_at.is_none());
         Ok(record.map(|record| present_case(id.clone(), record)))
     }
@@ -133,7 +134,8 @@ impl Scene<'_> {
     /// # Errors
     /// See [`Self::users`].
     pub fn cases_of_team(&self, team: &TeamId, query: &PageQuery) -> Result<Page<Case>, PresentError> {
-        let (entries, next_cursor) = page_within::<CasesOfTeam>(self.view, &keys::numbered(team.as_str()), query)?;
+        let (entries, next_cursor) =
+            page_within::<CasesOfTeam>(self.view, &key_encoding::numbered(team.as_str()), query)?;
         let mut items = Vec::with_capacity(entries.len());
         for ((_, id), ()) in entries {
             items.extend(self.case(&id)?);
@@ -145,12 +147,12 @@ impl Scene<'_> {
     ///
     /// # Errors
     /// See [`Self::users`].
-    pub fn cases(&self, asker: &Principal, query: &PageQuery) -> Result<Page<Case>, PresentError> {
-        if !asker.is_administrator(self.view)? {
-            return self.own_cases(asker, query);
+    pub fn cases(&self, caller: &Principal, query: &PageQuery) -> Result<Page<Case>, PresentError> {
+        if !caller.is_administrator(self.view)? {
+            return self.own_cases(caller, query);
         }
-        let is_shown = |_: &CaseId, case: &CaseRecord| Ok(case.deleted_at.is_none());
-        let (entries, next_cursor) = page_of::<Cases>(self.view, &[], query, is_shown)?;
+        let is_visible = |_: &CaseId, case: &CaseRecord| Ok(case.deleted_at.is_none());
+        let (entries, next_cursor) = filtered_page::<Cases>(self.view, &[], query, is_visible)?;
         Ok(Page { items: entries.into_iter().map(|(id, record)| present_case(id, record)).collect(), next_cursor })
     }
 
@@ -160,7 +162,7 @@ impl Scene<'_> {
     /// See [`Self::users`].
     pub fn audit(&self, query: &PageQuery) -> Result<Page<AuditEntry>, PresentError> {
         let (entries, next_cursor) = page::<Audit>(self.view, query)?;
-        let shown = |(sequence, entry): (u64, crate::core::tables::AuditRecord)| AuditEntry {
+        let convert = |(sequence, entry): (u64, crate::core::tables::AuditRecord)| AuditEntry {
             sequence,
             at: entry.at,
             by: entry.by,
@@ -169,10 +171,10 @@ impl Scene<'_> {
             object: entry.object,
             detail: entry.detail,
         };
-        Ok(Page { items: entries.into_iter().map(shown).collect(), next_cursor })
+        Ok(Page { items: entries.into_iter().map(convert).collect(), next_cursor })
     }
 
-    fn present_team(&self, id: TeamId, record: TeamRecord) -> Result<Team, ViewError> {
+    fn present_team(&self, id: TeamId, record: TeamRecord) -> Result<Team, StateError> {
         let mut members = Vec::with_capacity(record.members.len());
         for (user, role) in record.members {
             let name = self.view.get_record::<Users>(&user)?.map(|record| record.name).unwrap_or_default();

@@ -1,10 +1,10 @@
 //! Cluster totals.
 
-use super::Scene;
+use super::ClusterSnapshot;
 use crate::core::{
-    roster::Roster,
+    node_status::NodeStatuses,
+    state_reader::{StateError, TableReader},
     tables::Meta,
-    view::{Typed, ViewError},
 };
 use microtome_proto::ClusterId;
 
@@ -25,20 +25,20 @@ pub struct Overview {
     pub bytes: u64,
 }
 
-impl Scene<'_> {
+impl ClusterSnapshot<'_> {
     /// Returns the cluster totals. Scans only the nodes.
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn overview(&self) -> Result<Overview, ViewError> {
-        let roster = Roster::all(self.view, self.observed, self.now_ms, self.timing)?;
+    pub fn overview(&self) -> Result<Overview, StateError> {
+        let statuses = NodeStatuses::all(self.view, self.observations, self.now_ms, self.timing)?;
         let meta = self.view.get_record::<Meta>(&())?.unwrap_or_default();
-        let members = || roster.iter().filter(|(_, peer)| peer.is_member());
+        let members = || statuses.iter().filter(|(_, status)| status.is_member());
         Ok(Overview {
             id: meta.cluster,
             name: meta.name,
             nodes: members().count() as u64,
-            nodes_up: members().filter(|(_, peer)| peer.is_up()).count() as u64,
+            nodes_up: members().filter(|(_, status)| status.is_up()).count() as u64,
             materials: meta.materials,
             bytes: meta.bytes,
         })

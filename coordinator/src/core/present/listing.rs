@@ -2,17 +2,17 @@
 //! not depend on other users' data.
 
 use super::{
-    PresentError, Scene,
-    page::{LOOKS_MAX, after, limit, to_hex},
+    ClusterSnapshot, PresentError,
+    page::{SCANNED_MAX, after, limit, to_hex},
 };
 use crate::core::{
     access::Principal,
-    keys,
+    key_encoding,
+    state_reader::{StateError, Table, TableReader as _},
     tables::{
-        Batches, Cases, CasesOfTeam, InScope, InSpace, Materials, MaterialsByAge, Meta, Runs, Scope, ScopesBuilt,
-        TeamsOfUser,
+        Batches, Cases, CasesOfTeam, InScope, ListScope, Materials, MaterialsByAge, MaterialsBySpace, Meta, Runs,
+        ScopesBuilt, TeamsOfUser,
     },
-    view::{Table, Typed as _, ViewError},
 };
 use microtome_proto::{
     BatchId, CaseId, MaterialId, RunId, TeamId,
@@ -29,34 +29,34 @@ use std::{
 };
 
 /// Yields the next sort key and id of an index range.
-type Next<'a> = Box<dyn FnMut() -> Result<Option<(Vec<u8>, String)>, ViewError> + 'a>;
+type RangeCursor<'a> = Box<dyn FnMut() -> Result<Option<(Vec<u8>, String)>, StateError> + 'a>;
 
 /// Merges index ranges in order and removes duplicates.
-struct Merged<'a> {
-    places: Vec<Next<'a>>,
+struct MergedRanges<'a> {
+    ranges: Vec<RangeCursor<'a>>,
     /// The next entry of each range, by sort key.
     next: BTreeMap<(Vec<u8>, usize), String>,
     last: Option<Vec<u8>>,
 }
 
-impl<'a> Merged<'a> {
-    fn new(places: Vec<Next<'a>>) -> Result<Self, ViewError> {
-        let count = places.len();
-        let mut merged = Self { places, next: BTreeMap::new(), last: None };
-        (0..count).try_for_each(|place| merged.advance(place))?;
+impl<'a> MergedRanges<'a> {
+    fn new(ranges: Vec<RangeCursor<'a>>) -> Result<Self, StateError> {
+        let count = ranges.len();
+        let mut merged = Self { ranges, next: BTreeMap::new(), last: None };
+        (0..count).try_for_each(|range| merged.advance(range))?;
         Ok(merged)
     }
 
-    fn advance(&mut self, place: usize) -> Result<(), ViewError> {
-        if let Some((order, id)) = self.places[place]()? {
-            self.next.insert((order, place), id);
+    fn advance(&mut self, range: usize) -> Result<(), StateError> {
+        if let Some((order, id)) = self.ranges[range]()? {
+            self.next.insert((order, range), id);
         }
         Ok(())
     }
 
-    fn take(&mut self) -> Result<Option<(Vec<u8>, String)>, ViewError> {
-        while let Some(((order, place), id)) = self.next.pop_first() {
-            self.advance(place)?;
+    fn take(&mut self) -> Result<Option<(Vec<u8>, String)>, StateError> {
+        while let Some(((order, range), id)) = self.next.pop_first() {
+            self.advance(range)?;
             if self.last.as_ref() != Some(&order) {
                 self.last = Some(order.clone());
                 return Ok(Some((order, id)));
@@ -66,56 +66,57 @@ impl<'a> Merged<'a> {
     }
 }
 
-impl<'a> Scene<'a> {
+impl<'a> ClusterSnapshot<'a> {
     /// Returns whether the scope index is complete. Until then, lists use full scans.
-    pub(super) fn has_scopes(&self) -> Result<bool, ViewError> {
+    pub(super) fn has_scopes(&self) -> Result<bool, StateError> {
         Ok(self.view.get_record::<Meta>(&())?.is_some_and(|meta| meta.scopes_built == ScopesBuilt::Everything))
     }
 
     /// Lists the materials that a non-administrator may read.
     pub(super) fn readable_materials(
         &self,
-        asker: &Principal,
+        caller: &Principal,
         query: &PageQuery,
     ) -> Result<Page<Material>, PresentError> {
         let after = after::<MaterialsByAge>(&[], query)?;
-        let mut places = Vec::new();
-        if let Some(owner) = asker.owner() {
-            places.push(self.in_scope(Scope::MaterialsOf(&owner), after.map(keys::newest_first)));
+        let mut ranges = Vec::new();
+        if let Some(owner) = caller.owner() {
+            ranges.push(self.in_scope(ListScope::MaterialsOf(&owner), after.map(key_encoding::newest_first)));
         }
-        for space in self.readable_spaces(asker)? {
-            let (prefix, after) = (keys::text(&space), after.map(|sequence| (space, sequence)));
-            let sorted =
-                |(_, sequence): &(String, u64), id: &MaterialId| (keys::newest_first(*sequence), id.to_string());
-            places.push(self.walk::<InSpace>(prefix, after, sorted));
+        for space in self.readable_spaces(caller)? {
+            let (prefix, after) = (key_encoding::text(&space), after.map(|sequence| (space, sequence)));
+            let sorted = |(_, sequence): &(String, u64), id: &MaterialId| {
+                (key_encoding::newest_first(*sequence), id.to_string())
+            };
+            ranges.push(self.walk::<MaterialsBySpace>(prefix, after, sorted));
         }
-        for team in self.teams_of(asker)? {
-            places.push(self.in_scope(Scope::MaterialsOfTeam(&team), after.map(keys::newest_first)));
+        for team in self.teams_of(caller)? {
+            ranges.push(self.in_scope(ListScope::MaterialsOfTeam(&team), after.map(key_encoding::newest_first)));
         }
-        let (ids, next_cursor) = page_of_merged(places, query, |id: &MaterialId| {
+        let (ids, next_cursor) = page_of_merged(ranges, query, |id: &MaterialId| {
             let record = self.view.get_record::<Materials>(id)?;
-            record.map_or(Ok(false), |record| Ok(asker.rights_on(self.view, id, &record)?.read))
+            record.map_or(Ok(false), |record| Ok(caller.rights_on(self.view, id, &record)?.read))
         })?;
-        Ok(Page { items: self.all_of(ids)?, next_cursor })
+        Ok(Page { items: self.present_materials(ids)?, next_cursor })
     }
 
     /// Lists the runs that the caller submitted or whose inputs the caller may all read.
-    pub(super) fn readable_runs(&self, asker: &Principal, query: &PageQuery) -> Result<Page<Run>, PresentError> {
+    pub(super) fn readable_runs(&self, caller: &Principal, query: &PageQuery) -> Result<Page<Run>, PresentError> {
         let after = after::<Runs>(&[], query)?.map(|id| Runs::encode(&id));
-        let mut places = Vec::new();
-        if let Some(owner) = asker.owner() {
-            places.push(self.in_scope(Scope::RunsOf(&owner), after.clone()));
-            places.push(self.in_scope(Scope::RunsOnMaterialsOf(&owner), after.clone()));
+        let mut ranges = Vec::new();
+        if let Some(owner) = caller.owner() {
+            ranges.push(self.in_scope(ListScope::RunsOf(&owner), after.clone()));
+            ranges.push(self.in_scope(ListScope::RunsOnMaterialsOf(&owner), after.clone()));
         }
-        for space in self.readable_spaces(asker)? {
-            places.push(self.in_scope(Scope::RunsInSpace(&space), after.clone()));
+        for space in self.readable_spaces(caller)? {
+            ranges.push(self.in_scope(ListScope::RunsInSpace(&space), after.clone()));
         }
-        for team in self.teams_of(asker)? {
-            places.push(self.in_scope(Scope::RunsOfTeam(&team), after.clone()));
+        for team in self.teams_of(caller)? {
+            ranges.push(self.in_scope(ListScope::RunsOfTeam(&team), after.clone()));
         }
-        let (ids, next_cursor) = page_of_merged(places, query, |id: &RunId| {
+        let (ids, next_cursor) = page_of_merged(ranges, query, |id: &RunId| {
             let record = self.view.get_record::<Runs>(id)?;
-            record.map_or(Ok(false), |record| Ok(asker.rights_on_run(self.view, &record)?.read))
+            record.map_or(Ok(false), |record| Ok(caller.rights_on_run(self.view, &record)?.read))
         })?;
         let mut items = Vec::with_capacity(ids.len());
         for id in ids {
@@ -127,14 +128,14 @@ impl<'a> Scene<'a> {
     /// Lists the caller's batches.
     pub(super) fn own_batches(
         &self,
-        asker: &Principal,
+        caller: &Principal,
         query: &PageQuery,
-        present: impl Fn(BatchId) -> Result<Option<Batch>, ViewError>,
+        present: impl Fn(BatchId) -> Result<Option<Batch>, StateError>,
     ) -> Result<Page<Batch>, PresentError> {
         let after = after::<Batches>(&[], query)?.map(|id| Batches::encode(&id));
-        let owner = asker.owner();
-        let places = owner.iter().map(|owner| self.in_scope(Scope::BatchesOf(owner), after.clone())).collect();
-        let (ids, next_cursor) = page_of_merged(places, query, |_: &BatchId| Ok(true))?;
+        let owner = caller.owner();
+        let ranges = owner.iter().map(|owner| self.in_scope(ListScope::BatchesOf(owner), after.clone())).collect();
+        let (ids, next_cursor) = page_of_merged(ranges, query, |_: &BatchId| Ok(true))?;
         let mut items = Vec::with_capacity(ids.len());
         for id in ids {
             items.extend(present(id)?);
@@ -143,16 +144,16 @@ impl<'a> Scene<'a> {
     }
 
     /// Lists the cases of the caller's teams, oldest first.
-    pub(super) fn own_cases(&self, asker: &Principal, query: &PageQuery) -> Result<Page<Case>, PresentError> {
+    pub(super) fn own_cases(&self, caller: &Principal, query: &PageQuery) -> Result<Page<Case>, PresentError> {
         let after = after::<Cases>(&[], query)?;
-        let mut places = Vec::new();
-        for team in self.teams_of(asker)? {
-            let (prefix, after) = (keys::numbered(team.as_str()), after.clone().map(|case| (team, case)));
+        let mut ranges = Vec::new();
+        for team in self.teams_of(caller)? {
+            let (prefix, after) = (key_encoding::numbered(team.as_str()), after.clone().map(|case| (team, case)));
             let sorted = |(_, case): &(TeamId, CaseId), (): &()| (Cases::encode(case), case.to_string());
-            places.push(self.walk::<CasesOfTeam>(prefix, after, sorted));
+            ranges.push(self.walk::<CasesOfTeam>(prefix, after, sorted));
         }
         let (ids, next_cursor) =
-            page_of_merged(places, query, |id: &CaseId| Ok(asker.role_in_case(self.view, id)?.is_some()))?;
+            page_of_merged(ranges, query, |id: &CaseId| Ok(caller.role_in_case(self.view, id)?.is_some()))?;
         let mut items = Vec::with_capacity(ids.len());
         for id in ids {
             items.extend(self.case(&id)?);
@@ -160,9 +161,9 @@ impl<'a> Scene<'a> {
         Ok(Page { items, next_cursor })
     }
 
-    fn in_scope(&self, scope: Scope<'_>, after: Option<Vec<u8>>) -> Next<'a> {
+    fn in_scope(&self, scope: ListScope<'_>, after: Option<Vec<u8>>) -> RangeCursor<'a> {
         let scope = scope.text();
-        let (prefix, after) = (keys::text(&scope), after.map(|order| (scope, order)));
+        let (prefix, after) = (key_encoding::text(&scope), after.map(|order| (scope, order)));
         self.walk::<InScope>(prefix, after, |(_, order), id| (order.clone(), id.clone()))
     }
 
@@ -172,7 +173,7 @@ impl<'a> Scene<'a> {
         prefix: Vec<u8>,
         mut after: Option<T::Key>,
         sorted: impl Fn(&T::Key, &T::Record) -> (Vec<u8>, String) + 'a,
-    ) -> Next<'a>
+    ) -> RangeCursor<'a>
     where
         T::Key: 'a,
     {
@@ -187,29 +188,29 @@ impl<'a> Scene<'a> {
         })
     }
 
-    fn readable_spaces(&self, asker: &Principal) -> Result<BTreeSet<String>, ViewError> {
+    fn readable_spaces(&self, caller: &Principal) -> Result<BTreeSet<String>, StateError> {
         let mut spaces = BTreeSet::from([PUBLIC.to_owned()]);
-        let mut members: Vec<_> = self.teams_of(asker)?.into_iter().map(Member::Team).collect();
-        members.extend(asker.user().map(|user| Member::User(user.clone())));
-        spaces.extend(asker.token_space().map(str::to_owned));
-        let of_members = members.iter().map(|member| Scope::SpacesOf(member).text());
-        for scope in of_members.chain([Scope::SpacesOfAll.text()]) {
-            for entry in self.view.scan_records::<InScope>(&keys::text(&scope), None) {
+        let mut members: Vec<_> = self.teams_of(caller)?.into_iter().map(Member::Team).collect();
+        members.extend(caller.user().map(|user| Member::User(user.clone())));
+        spaces.extend(caller.token_space().map(str::to_owned));
+        let of_members = members.iter().map(|member| ListScope::SpacesOf(member).text());
+        for scope in of_members.chain([ListScope::NonPrivateSpaces.text()]) {
+            for entry in self.view.scan_records::<InScope>(&key_encoding::text(&scope), None) {
                 spaces.insert(entry?.1);
             }
         }
         let mut readable = BTreeSet::new();
         for space in spaces {
-            if asker.rights_in(self.view, &space)?.read {
+            if caller.rights_in(self.view, &space)?.read {
                 readable.insert(space);
             }
         }
         Ok(readable)
     }
 
-    fn teams_of(&self, asker: &Principal) -> Result<Vec<TeamId>, ViewError> {
-        let Some(user) = asker.user() else { return Ok(Vec::new()) };
-        let prefix = keys::numbered(user.as_str());
+    fn teams_of(&self, caller: &Principal) -> Result<Vec<TeamId>, StateError> {
+        let Some(user) = caller.user() else { return Ok(Vec::new()) };
+        let prefix = key_encoding::numbered(user.as_str());
         let teams = self.view.scan_keys::<TeamsOfUser>(&prefix, None);
         teams.map(|entry| entry.map(|(_, team)| team)).collect()
     }
@@ -217,20 +218,20 @@ impl<'a> Scene<'a> {
 
 /// Returns a page of the visible entries. The cursor is compatible with the unfiltered list.
 fn page_of_merged<I: FromStr>(
-    places: Vec<Next<'_>>,
+    ranges: Vec<RangeCursor<'_>>,
     query: &PageQuery,
-    is_shown: impl Fn(&I) -> Result<bool, ViewError>,
+    is_visible: impl Fn(&I) -> Result<bool, StateError>,
 ) -> Result<(Vec<I>, Option<String>), PresentError> {
     let limit = limit(query.limit)?;
-    let mut merged = Merged::new(places)?;
-    let (mut ids, mut looks, mut last) = (Vec::new(), 0, None);
+    let mut merged = MergedRanges::new(ranges)?;
+    let (mut ids, mut scanned, mut last) = (Vec::new(), 0, None);
     while let Some((order, id)) = merged.take()? {
-        if ids.len() == limit || looks == LOOKS_MAX {
+        if ids.len() == limit || scanned == SCANNED_MAX {
             return Ok((ids, last));
         }
-        (last, looks) = (Some(to_hex(&order)), looks + 1);
+        (last, scanned) = (Some(to_hex(&order)), scanned + 1);
         if let Ok(id) = id.parse()
-            && is_shown(&id)?
+            && is_visible(&id)?
         {
             ids.push(id);
         }

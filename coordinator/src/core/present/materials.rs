@@ -1,15 +1,18 @@
 //! API representations of materials and their locations.
 
 use super::{
-    PresentError, Scene,
-    page::{page, page_of, page_within},
+    ClusterSnapshot, PresentError,
+    page::{filtered_page, page, page_within},
 };
 use crate::core::{
     access::{Principal, user_of},
-    keys,
-    roster::{Peer, Roster},
-    tables::{InCase, InScope, InSpace, MaterialRecord, Materials, MaterialsByAge, ReplicaRecord, Scope, Users},
-    view::{Typed, ViewError},
+    key_encoding,
+    node_status::{NodeStatus, NodeStatuses},
+    state_reader::{StateError, TableReader},
+    tables::{
+        InScope, ListScope, MaterialRecord, Materials, MaterialsByAge, MaterialsByCase, MaterialsBySpace,
+        ReplicaRecord, Users,
+    },
 };
 use microtome_proto::{
     CaseId, MaterialId, NodeId,
@@ -18,12 +21,12 @@ use microtome_proto::{
     page::{Page, PageQuery},
 };
 
-impl Scene<'_> {
+impl ClusterSnapshot<'_> {
     /// Returns whether a material is a partial upload, which is hidden from users.
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn is_hidden(&self, id: &MaterialId) -> Result<bool, ViewError> {
+    pub fn is_hidden(&self, id: &MaterialId) -> Result<bool, StateError> {
         Ok(self.view.get_record::<Materials>(id)?.is_some_and(|record| record.is_partial()))
     }
 
@@ -31,11 +34,11 @@ impl Scene<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn material(&self, id: &MaterialId) -> Result<Option<Material>, ViewError> {
+    pub fn material(&self, id: &MaterialId) -> Result<Option<Material>, StateError> {
         let Some(record) = self.view.get_record::<Materials>(id)? else { return Ok(None) };
-        let roster = self.roster_of([&record])?;
-        let owner = self.name_of(record.owner.as_ref())?;
-        Ok(Some(present(id.clone(), record, owner, &roster)))
+        let statuses = self.holder_statuses([&record])?;
+        let owner = self.owner_name(record.owner.as_ref())?;
+        Ok(Some(present(id.clone(), record, owner, &statuses)))
     }
 
     /// Lists materials, newest first.
@@ -44,7 +47,7 @@ impl Scene<'_> {
     /// Fails if the state cannot be read or the query is invalid.
     pub fn materials(&self, query: &PageQuery) -> Result<Page<Material>, PresentError> {
         let (entries, next_cursor) = page::<MaterialsByAge>(self.view, query)?;
-        Ok(Page { items: self.all_of(entries.into_iter().map(|(_, id)| id))?, next_cursor })
+        Ok(Page { items: self.present_materials(entries.into_iter().map(|(_, id)| id))?, next_cursor })
     }
 
     /// Lists the materials in a space.
@@ -52,25 +55,25 @@ impl Scene<'_> {
     /// # Errors
     /// Fails if the state cannot be read or the query is invalid.
     pub fn materials_in(&self, space: &str, query: &PageQuery) -> Result<Page<Material>, PresentError> {
-        let (entries, next_cursor) = page_within::<InSpace>(self.view, &keys::text(space), query)?;
-        Ok(Page { items: self.all_of(entries.into_iter().map(|(_, id)| id))?, next_cursor })
+        let (entries, next_cursor) = page_within::<MaterialsBySpace>(self.view, &key_encoding::text(space), query)?;
+        Ok(Page { items: self.present_materials(entries.into_iter().map(|(_, id)| id))?, next_cursor })
     }
 
     /// Lists the materials that the caller may read.
     ///
     /// # Errors
     /// Fails if the state cannot be read or the query is invalid.
-    pub fn materials_for(&self, asker: &Principal, query: &PageQuery) -> Result<Page<Material>, PresentError> {
-        let is_walked = matches!(asker, Principal::Viewer(_)) || asker.is_administrator(self.view)?;
-        if !is_walked && self.has_scopes()? {
-            return self.readable_materials(asker, query);
+    pub fn materials_for(&self, caller: &Principal, query: &PageQuery) -> Result<Page<Material>, PresentError> {
+        let needs_scan = matches!(caller, Principal::Viewer(_)) || caller.is_administrator(self.view)?;
+        if !needs_scan && self.has_scopes()? {
+            return self.readable_materials(caller, query);
         }
         let is_readable = |_: &u64, id: &MaterialId| match self.view.get_record::<Materials>(id)? {
-            Some(record) => Ok(asker.rights_on(self.view, id, &record)?.read),
+            Some(record) => Ok(caller.rights_on(self.view, id, &record)?.read),
             None => Ok(false),
         };
-        let (entries, next_cursor) = page_of::<MaterialsByAge>(self.view, &[], query, is_readable)?;
-        Ok(Page { items: self.all_of(entries.into_iter().map(|(_, id)| id))?, next_cursor })
+        let (entries, next_cursor) = filtered_page::<MaterialsByAge>(self.view, &[], query, is_readable)?;
+        Ok(Page { items: self.present_materials(entries.into_iter().map(|(_, id)| id))?, next_cursor })
     }
 
     /// Lists the readable materials that match all given metadata values, optionally within one space.
@@ -79,16 +82,16 @@ impl Scene<'_> {
     /// Fails if the state cannot be read or the query is invalid.
     pub fn materials_with(
         &self,
-        asker: &Principal,
+        caller: &Principal,
         metadata: &[(String, String)],
         space: Option<&str>,
         query: &PageQuery,
     ) -> Result<Page<Material>, PresentError> {
-        let scopes: Vec<_> = metadata.iter().map(|(key, value)| Scope::MaterialsWith(key, value).text()).collect();
+        let scopes: Vec<_> = metadata.iter().map(|(key, value)| ListScope::MaterialsWith(key, value).text()).collect();
         let Some((first, others)) = scopes.split_first() else {
             return Ok(Page { items: Vec::new(), next_cursor: None });
         };
-        let is_chosen = |entry: &(String, Vec<u8>), id: &String| {
+        let is_match = |entry: &(String, Vec<u8>), id: &String| {
             for scope in others {
                 if self.view.get_record::<InScope>(&(scope.clone(), entry.1.clone()))?.is_none() {
                     return Ok(false);
@@ -97,13 +100,16 @@ impl Scene<'_> {
             let Ok(id) = id.parse() else { return Ok(false) };
             match self.view.get_record::<Materials>(&id)? {
                 Some(record) if space.is_none() || record.terms.space.as_deref() == space => {
-                    Ok(asker.rights_on(self.view, &id, &record)?.read)
+                    Ok(caller.rights_on(self.view, &id, &record)?.read)
                 }
                 _ => Ok(false),
             }
         };
-        let (entries, next_cursor) = page_of::<InScope>(self.view, &keys::text(first), query, is_chosen)?;
-        Ok(Page { items: self.all_of(entries.into_iter().filter_map(|(_, id)| id.parse().ok()))?, next_cursor })
+        let (entries, next_cursor) = filtered_page::<InScope>(self.view, &key_encoding::text(first), query, is_match)?;
+        Ok(Page {
+            items: self.present_materials(entries.into_iter().filter_map(|(_, id)| id.parse().ok()))?,
+            next_cursor,
+        })
     }
 
     /// Lists the materials of a case.
@@ -111,28 +117,32 @@ impl Scene<'_> {
     /// # Errors
     /// Fails if the state cannot be read or the query is invalid.
     pub fn materials_of_case(&self, case: &CaseId, query: &PageQuery) -> Result<Page<Material>, PresentError> {
-        let (entries, next_cursor) = page_within::<InCase>(self.view, &keys::numbered(case.as_str()), query)?;
-        Ok(Page { items: self.all_of(entries.into_iter().map(|(_, id)| id))?, next_cursor })
+        let (entries, next_cursor) =
+            page_within::<MaterialsByCase>(self.view, &key_encoding::numbered(case.as_str()), query)?;
+        Ok(Page { items: self.present_materials(entries.into_iter().map(|(_, id)| id))?, next_cursor })
     }
 
-    pub(super) fn all_of(&self, ids: impl IntoIterator<Item = MaterialId>) -> Result<Vec<Material>, ViewError> {
+    pub(super) fn present_materials(
+        &self,
+        ids: impl IntoIterator<Item = MaterialId>,
+    ) -> Result<Vec<Material>, StateError> {
         let mut records = Vec::new();
         for id in ids {
             if let Some(record) = self.view.get_record::<Materials>(&id)? {
                 records.push((id, record));
             }
         }
-        let roster = self.roster_of(records.iter().map(|(_, record)| record))?;
+        let statuses = self.holder_statuses(records.iter().map(|(_, record)| record))?;
         let mut materials = Vec::with_capacity(records.len());
         for (id, record) in records {
-            let owner = self.name_of(record.owner.as_ref())?;
-            materials.push(present(id, record, owner, &roster));
+            let owner = self.owner_name(record.owner.as_ref())?;
+            materials.push(present(id, record, owner, &statuses));
         }
         Ok(materials)
     }
 
     /// Returns an owner's display name.
-    fn name_of(&self, owner: Option<&Owner>) -> Result<Option<String>, ViewError> {
+    fn owner_name(&self, owner: Option<&Owner>) -> Result<Option<String>, StateError> {
         let Some(owner) = owner else { return Ok(None) };
         let user = match user_of(self.view, owner)? {
             Some(id) => self.view.get_record::<Users>(&id)?,
@@ -151,31 +161,31 @@ impl Scene<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn located(&self, id: &MaterialId) -> Result<Option<Located>, ViewError> {
+    pub fn locate(&self, id: &MaterialId) -> Result<Option<Located>, StateError> {
         let record = self.view.get_record::<Materials>(id)?.filter(|record| !record.is_deleted());
         let Some(record) = record else { return Ok(None) };
-        let roster = self.roster_of([&record])?;
-        let of = |replicas: Vec<&ReplicaRecord>| {
-            let peers = replicas.into_iter().filter_map(|replica| roster.get(&replica.node));
-            peers.filter(|peer| peer.counts()).collect::<Vec<_>>()
+        let statuses = self.holder_statuses([&record])?;
+        let usable = |replicas: Vec<&ReplicaRecord>| {
+            let nodes = replicas.into_iter().filter_map(|replica| statuses.get(&replica.node));
+            nodes.filter(|status| status.counts()).collect::<Vec<_>>()
         };
-        let mut holders = of(record.verified().collect());
+        let mut holders = usable(record.verified().collect());
         if holders.is_empty() {
-            holders = of(record.readable().collect());
+            holders = usable(record.readable().collect());
         }
-        if holders.iter().any(|peer| peer.is_up()) {
-            holders.retain(|peer| peer.is_up());
+        if holders.iter().any(|status| status.is_up()) {
+            holders.retain(|status| status.is_up());
         }
-        if holders.iter().any(|peer| !peer.is_in_maintenance()) {
-            holders.retain(|peer| !peer.is_in_maintenance());
+        if holders.iter().any(|status| !status.is_in_maintenance()) {
+            holders.retain(|status| !status.is_in_maintenance());
         }
-        holders.sort_by_key(|peer| peer.load());
-        let receiving = record.receiving().and_then(|replica| roster.get(&replica.node));
-        let receiving = receiving.filter(|peer| peer.counts());
+        holders.sort_by_key(|status| status.load());
+        let receiving = record.receiving().and_then(|replica| statuses.get(&replica.node));
+        let receiving = receiving.filter(|status| status.counts());
         Ok(Some(Located {
-            holders: holders.into_iter().map(|peer| peer.record.url.clone()).collect(),
-            receiving: receiving.map(|peer| peer.record.url.clone()),
-            joining: record.joining().is_some(),
+            holders: holders.into_iter().map(|status| status.record.url.clone()).collect(),
+            receiving: receiving.map(|status| status.record.url.clone()),
+            joining: record.pending_parts().is_some(),
             public: Default::default(),
         }))
     }
@@ -184,31 +194,34 @@ impl Scene<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn arriving(&self, id: &MaterialId) -> Result<Option<String>, ViewError> {
+    pub fn furthest_clone_url(&self, id: &MaterialId) -> Result<Option<String>, StateError> {
         let record = self.view.get_record::<Materials>(id)?.filter(|record| !record.is_deleted());
         let Some(record) = record else { return Ok(None) };
-        let roster = self.roster_of([&record])?;
+        let statuses = self.holder_statuses([&record])?;
         let copying = record.replicas.iter().filter(|replica| replica.state == ReplicaState::Copying);
-        let peers = copying.filter_map(|replica| roster.get(&replica.node)).filter(|peer| peer.is_up());
-        let offset = |peer: &&Peer<'_>| Some(peer.seen?.incoming.get(id)?.offset);
-        Ok(peers.max_by_key(offset).map(|peer| peer.record.url.clone()))
+        let nodes = copying.filter_map(|replica| statuses.get(&replica.node)).filter(|status| status.is_up());
+        let offset = |status: &&NodeStatus<'_>| Some(status.observation?.incoming.get(id)?.offset);
+        Ok(nodes.max_by_key(offset).map(|status| status.record.url.clone()))
     }
 
-    fn roster_of<'m>(&self, records: impl IntoIterator<Item = &'m MaterialRecord>) -> Result<Roster<'_>, ViewError> {
+    fn holder_statuses<'m>(
+        &self,
+        records: impl IntoIterator<Item = &'m MaterialRecord>,
+    ) -> Result<NodeStatuses<'_>, StateError> {
         let nodes: Vec<&NodeId> =
             records.into_iter().flat_map(|record| &record.replicas).map(|replica| &replica.node).collect();
-        Roster::of(self.view, self.observed, self.now_ms, self.timing, nodes)
+        NodeStatuses::of(self.view, self.observations, self.now_ms, self.timing, nodes)
     }
 }
 
-fn present(id: MaterialId, record: MaterialRecord, owner: Option<String>, roster: &Roster<'_>) -> Material {
-    let is_up = |node: &NodeId| roster.is(node, |peer| peer.is_up());
-    let url = |node: &NodeId| roster.get(node).map(|peer| peer.record.url.clone()).unwrap_or_default();
+fn present(id: MaterialId, record: MaterialRecord, owner: Option<String>, statuses: &NodeStatuses<'_>) -> Material {
+    let is_up = |node: &NodeId| statuses.is(node, |status| status.is_up());
+    let url = |node: &NodeId| statuses.get(node).map(|status| status.record.url.clone()).unwrap_or_default();
     let live = record.verified().filter(|replica| is_up(&replica.node)).count();
-    let is_joining = record.joining().is_some();
+    let is_concatenating = record.pending_parts().is_some();
     let state = if record.is_deleted() {
         MaterialState::Deleting
-    } else if is_joining && !record.receiving().is_some_and(|replica| is_up(&replica.node)) {
+    } else if is_concatenating && !record.receiving().is_some_and(|replica| is_up(&replica.node)) {
         // The parts were acknowledged, but no reachable node is concatenating them.
         MaterialState::Unavailable
     } else if record.blake3.is_none() {
@@ -220,10 +233,10 @@ fn present(id: MaterialId, record: MaterialRecord, owner: Option<String>, roster
     } else {
         MaterialState::Unavailable
     };
-    let upload_url = record.receiving().filter(|_| !is_joining);
+    let upload_url = record.receiving().filter(|_| !is_concatenating);
     let upload_url = upload_url.map(|replica| format!("{}/v1/uploads/{id}", url(&replica.node)));
     let arrival = |replica: &ReplicaRecord| {
-        let arrival = roster.get(&replica.node)?.seen?.incoming.get(&id)?;
+        let arrival = statuses.get(&replica.node)?.observation?.incoming.get(&id)?;
         (arrival.generation == replica.generation).then_some(arrival)
     };
     let replicas = record

@@ -10,27 +10,27 @@ mod listing;
 mod materials;
 mod nodes;
 mod page;
-mod people;
+mod pipelines;
 mod runs;
 mod spaces;
-mod work;
+mod users;
 
 pub use cluster::Overview;
 pub use page::PresentError;
-pub use people::UnusedAccounts;
 pub use spaces::files_cursor_after;
+pub use users::UnusedAccounts;
 
 use super::{
-    observed::{Observed, Timing},
-    view::View,
+    observations::{HeartbeatTimeouts, Observations},
+    state_reader::StateReader,
 };
 
 /// Cluster state, heartbeat data and clock at one moment.
 #[derive(Clone, Copy)]
-pub struct Scene<'a> {
-    pub view: &'a dyn View,
-    pub observed: &'a Observed,
+pub struct ClusterSnapshot<'a> {
+    pub view: &'a dyn StateReader,
+    pub observations: &'a Observations,
     /// The current time on the leader's monotonic clock.
     pub now_ms: u64,
-    pub timing: &'a Timing,
+    pub timing: &'a HeartbeatTimeouts,
 }

@@ -1,11 +1,11 @@
 //! API representation of nodes.
 
-use super::{PresentError, Scene, page::page};
+use super::{ClusterSnapshot, PresentError, page::page};
 use crate::core::{
-    keys, pace,
-    roster::Roster,
-    tables::{Arriving, Materials, NodeRecord, Nodes, RunsOnNode, Totals},
-    view::{Typed, ViewError},
+    clone_rate, key_encoding,
+    node_status::NodeStatuses,
+    state_reader::{StateError, TableReader},
+    tables::{IncomingReplicas, Materials, NodeRecord, NodeTotals, Nodes, RunsOnNode},
 };
 use microtome_proto::{
     NodeId,
@@ -13,12 +13,12 @@ use microtome_proto::{
     page::{Page, PageQuery},
 };
 
-impl Scene<'_> {
+impl ClusterSnapshot<'_> {
     /// Returns a node, even if it was removed.
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn node(&self, id: &NodeId) -> Result<Option<Node>, ViewError> {
+    pub fn node(&self, id: &NodeId) -> Result<Option<Node>, StateError> {
         self.view.get_record::<Nodes>(id)?.map(|record| self.present_node(id.clone(), record)).transpose()
     }
 
@@ -32,18 +32,19 @@ impl Scene<'_> {
         Ok(Page { items, next_cursor })
     }
 
-    fn present_node(&self, id: NodeId, record: NodeRecord) -> Result<Node, ViewError> {
-        let totals = self.view.get_record::<Totals>(&id)?.unwrap_or_default();
+    fn present_node(&self, id: NodeId, record: NodeRecord) -> Result<Node, StateError> {
+        let totals = self.view.get_record::<NodeTotals>(&id)?.unwrap_or_default();
         let is_drained = record.lifecycle == Lifecycle::Member && record.scheduling == Scheduling::Draining;
         let drain = if is_drained { Some(self.drain(&id)?) } else { None };
-        let roster = Roster::of(self.view, self.observed, self.now_ms, self.timing, [&id])?;
-        let peer = roster.get(&id);
-        let (seen, clock_offset_ms) = (self.observed.seen(&id), self.observed.clock_offset_ms(&id));
+        let statuses = NodeStatuses::of(self.view, self.observations, self.now_ms, self.timing, [&id])?;
+        let status = statuses.get(&id);
+        let (observation, clock_offset_ms) =
+            (self.observations.observation(&id), self.observations.clock_offset_ms(&id));
         Ok(Node {
-            availability: self.observed.availability(&id, self.now_ms, self.timing),
-            repair_starts_at: peer
-                .zip(self.observed.calendar_at(self.now_ms))
-                .and_then(|(peer, at)| peer.repair_starts_at(at)),
+            availability: self.observations.availability(&id, self.now_ms, self.timing),
+            repair_starts_at: status
+                .zip(self.observations.wall_clock_at(self.now_ms))
+                .and_then(|(status, at)| status.repair_starts_at(at)),
             id,
             name: record.name,
             url: record.url,
@@ -53,8 +54,8 @@ impl Scene<'_> {
             scheduling: record.scheduling,
             lifecycle: record.lifecycle,
             registered_at: record.registered_at,
-            seen_at: seen.map(|seen| seen.beat_at),
-            report: seen.map(|seen| seen.report.clone()),
+            seen_at: observation.map(|observation| observation.beat_at),
+            report: observation.map(|observation| observation.report.clone()),
             replicas: totals.replicas,
             drain,
             maintenance_until: record.maintenance_until,
@@ -63,25 +64,25 @@ impl Scene<'_> {
     }
 
     /// Returns drain progress. Scans the cluster's clones in progress, not the node's replicas.
-    fn drain(&self, id: &NodeId) -> Result<Drain, ViewError> {
-        let totals = self.view.get_record::<Totals>(id)?.unwrap_or_default();
+    fn drain(&self, id: &NodeId) -> Result<Drain, StateError> {
+        let totals = self.view.get_record::<NodeTotals>(id)?.unwrap_or_default();
         let mut uploads = 0;
-        for entry in self.view.scan_records::<Arriving>(&keys::node(id), None) {
+        for entry in self.view.scan_records::<IncomingReplicas>(&key_encoding::node(id), None) {
             uploads += u64::from(!entry?.1.copying);
         }
-        let runs = self.view.scan_keys::<RunsOnNode>(&keys::node(id), None).collect::<Result<Vec<_>, _>>()?;
-        let away = pace::of_copies(self.view, self.observed, |material| {
+        let runs = self.view.scan_keys::<RunsOnNode>(&key_encoding::node(id), None).collect::<Result<Vec<_>, _>>()?;
+        let outgoing = clone_rate::measure(self.view, self.observations, |material| {
             let record = self.view.get_record::<Materials>(material)?;
             Ok(record.is_some_and(|record| record.verified().any(|replica| replica.node == *id)))
         })?;
-        let bytes_left = totals.bytes.saturating_sub(away.arrived);
+        let bytes_left = totals.bytes.saturating_sub(outgoing.arrived);
         Ok(Drain {
             copies: totals.replicas,
             uploads,
             runs: runs.len() as u64,
             bytes_left,
-            bytes_per_s: away.bytes_per_s,
-            seconds_left: away.seconds(bytes_left).filter(|_| bytes_left > 0),
+            bytes_per_s: outgoing.bytes_per_s,
+            seconds_left: outgoing.seconds(bytes_left).filter(|_| bytes_left > 0),
         })
     }
 }

@@ -1,6 +1,6 @@
 //! Pagination over any table.
 
-use crate::core::view::{Table, Typed, View, ViewError};
+use crate::core::state_reader::{StateError, StateReader, Table, TableReader};
 use microtome_proto::{
     Code, Problem,
     limits::{PAGE_ITEMS_DEFAULT, PAGE_ITEMS_MAX},
@@ -13,7 +13,7 @@ use std::fmt::Write as _;
 pub enum PresentError {
     /// The state cannot be read.
     #[error(transparent)]
-    View(#[from] ViewError),
+    State(#[from] StateError),
     /// The limit or cursor is invalid.
     #[error("{0}")]
     Query(Box<Problem>),
@@ -24,39 +24,39 @@ pub(super) type Entries<T> = (Vec<(<T as Table>::Key, <T as Table>::Record)>, Op
 
 /// Maximum number of entries scanned per page. If few are visible to the caller, a page can be short and still have a
 /// successor. Callers who see few entries normally use the index, see [`super::listing`].
-pub(in crate::core) const LOOKS_MAX: usize = 2_000;
+pub(in crate::core) const SCANNED_MAX: usize = 2_000;
 
 /// Returns a page of a table in key order.
-pub(super) fn page<T: Table>(view: &dyn View, query: &PageQuery) -> Result<Entries<T>, PresentError> {
+pub(super) fn page<T: Table>(view: &dyn StateReader, query: &PageQuery) -> Result<Entries<T>, PresentError> {
     page_within::<T>(view, &[], query)
 }
 
 /// Returns a page of the entries whose encoded keys start with `prefix`.
 pub(super) fn page_within<T: Table>(
-    view: &dyn View,
+    view: &dyn StateReader,
     prefix: &[u8],
     query: &PageQuery,
 ) -> Result<Entries<T>, PresentError> {
-    page_of::<T>(view, prefix, query, |_, _| Ok(true))
+    filtered_page::<T>(view, prefix, query, |_, _| Ok(true))
 }
 
 /// Like [`page_within`], with a filter.
-pub(super) fn page_of<T: Table>(
-    view: &dyn View,
+pub(super) fn filtered_page<T: Table>(
+    view: &dyn StateReader,
     prefix: &[u8],
     query: &PageQuery,
-    mut is_chosen: impl FnMut(&T::Key, &T::Record) -> Result<bool, ViewError>,
+    mut filter: impl FnMut(&T::Key, &T::Record) -> Result<bool, StateError>,
 ) -> Result<Entries<T>, PresentError> {
     let (limit, after) = (limit(query.limit)?, after::<T>(prefix, query)?);
     let mut entries: Vec<(T::Key, T::Record)> = Vec::new();
     let mut last = None;
     for (nth, entry) in view.scan_records::<T>(prefix, after.as_ref()).enumerate() {
-        if entries.len() == limit || nth == LOOKS_MAX {
+        if entries.len() == limit || nth == SCANNED_MAX {
             return Ok((entries, last));
         }
         let (key, record) = entry?;
         last = Some(cursor_at::<T>(&key));
-        if is_chosen(&key, &record)? {
+        if filter(&key, &record)? {
             entries.push((key, record));
         }
     }
@@ -64,11 +64,11 @@ pub(super) fn page_of<T: Table>(
 }
 
 /// Validates the page size or returns the default.
-pub(super) fn limit(asked: Option<u32>) -> Result<usize, PresentError> {
-    let limit = asked.unwrap_or(PAGE_ITEMS_DEFAULT);
+pub(super) fn limit(requested: Option<u32>) -> Result<usize, PresentError> {
+    let limit = requested.unwrap_or(PAGE_ITEMS_DEFAULT);
     match (1..=PAGE_ITEMS_MAX).contains(&limit) {
         true => Ok(limit as usize),
-        false => Err(refused(format!("limit {limit} is out of range: it must be 1 to {PAGE_ITEMS_MAX}"))),
+        false => Err(bad_query(format!("limit {limit} is out of range: it must be 1 to {PAGE_ITEMS_MAX}"))),
     }
 }
 
@@ -76,7 +76,7 @@ pub(super) fn limit(asked: Option<u32>) -> Result<usize, PresentError> {
 pub(super) fn after<T: Table>(prefix: &[u8], query: &PageQuery) -> Result<Option<T::Key>, PresentError> {
     let Some(cursor) = &query.cursor else { return Ok(None) };
     let bytes = from_hex(cursor).filter(|bytes| bytes.starts_with(prefix));
-    bytes.and_then(|bytes| T::decode(&bytes)).map(Some).ok_or_else(foreign)
+    bytes.and_then(|bytes| T::decode(&bytes)).map(Some).ok_or_else(invalid_cursor)
 }
 
 /// The cursor of a page that ends with this key.
@@ -84,11 +84,11 @@ pub(super) fn cursor_at<T: Table>(key: &T::Key) -> String {
     to_hex(&T::encode(key))
 }
 
-pub(super) fn foreign() -> PresentError {
-    refused("the cursor is not valid for this list".to_owned())
+pub(super) fn invalid_cursor() -> PresentError {
+    bad_query("the cursor is not valid for this list".to_owned())
 }
 
-pub(super) fn refused(detail: String) -> PresentError {
+pub(super) fn bad_query(detail: String) -> PresentError {
     PresentError::Query(Box::new(Problem::new(Code::BadRequest, detail)))
 }
 

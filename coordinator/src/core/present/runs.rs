@@ -1,10 +1,10 @@
 //! API representation of runs.
 
-use super::{PresentError, Scene, page::page_of};
+use super::{ClusterSnapshot, PresentError, page::filtered_page};
 use crate::core::{
     access::Principal,
+    state_reader::{StateError, TableReader},
     tables::{Materials, RunRecord, Runs},
-    view::{Typed, ViewError},
 };
 use microtome_proto::{
     RunId,
@@ -13,12 +13,12 @@ use microtome_proto::{
     run::{Progress, Run, RunState},
 };
 
-impl Scene<'_> {
+impl ClusterSnapshot<'_> {
     /// Returns a run.
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn run(&self, id: &RunId) -> Result<Option<Run>, ViewError> {
+    pub fn run(&self, id: &RunId) -> Result<Option<Run>, StateError> {
         self.view.get_record::<Runs>(id)?.map(|record| self.present_run(id.clone(), record)).transpose()
     }
 
@@ -26,33 +26,33 @@ impl Scene<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read or the query is invalid.
-    pub fn runs(&self, asker: &Principal, query: &PageQuery) -> Result<Page<Run>, PresentError> {
-        let everything = asker.is_administrator(self.view)?;
-        if !everything && self.has_scopes()? {
-            return self.readable_runs(asker, query);
+    pub fn runs(&self, caller: &Principal, query: &PageQuery) -> Result<Page<Run>, PresentError> {
+        let is_admin = caller.is_administrator(self.view)?;
+        if !is_admin && self.has_scopes()? {
+            return self.readable_runs(caller, query);
         }
-        let is_shown = |_: &RunId, run: &RunRecord| {
-            Ok(run.part_of().is_none() && (everything || asker.rights_on_run(self.view, run)?.read))
+        let is_visible = |_: &RunId, run: &RunRecord| {
+            Ok(run.shard_of().is_none() && (is_admin || caller.rights_on_run(self.view, run)?.read))
         };
-        let (entries, next_cursor) = page_of::<Runs>(self.view, &[], query, is_shown)?;
+        let (entries, next_cursor) = filtered_page::<Runs>(self.view, &[], query, is_visible)?;
         let items = entries.into_iter().map(|(id, record)| self.present_run(id, record)).collect::<Result<_, _>>()?;
         Ok(Page { items, next_cursor })
     }
 
-    pub(super) fn present_run(&self, id: RunId, record: RunRecord) -> Result<Run, ViewError> {
-        let beat = self.beat_of(&id, &record);
+    pub(super) fn present_run(&self, id: RunId, record: RunRecord) -> Result<Run, StateError> {
+        let beat = self.heartbeat_of(&id, &record);
         let progress = match record.state {
             RunState::Done => Progress { value: 1.0, label: "done".to_owned() },
             state if state.is_final() => Progress::default(),
             _ => match beat {
                 Some(beat) => beat.progress.clone(),
-                None => self.progress_of_parts(&record)?,
+                None => self.shard_progress(&record)?,
             },
         };
-        let part_of = record.part_of().map(|(whole, _)| whole.clone());
-        let parts = record.parts().to_vec();
+        let part_of = record.shard_of().map(|(parent, _)| parent.clone());
+        let parts = record.shards().to_vec();
         let reason = match record.state {
-            RunState::Waiting => Some(self.waits_for(&record)?),
+            RunState::Waiting => Some(self.wait_reason(&record)?),
             _ => record.reason,
         };
         Ok(Run {
@@ -70,10 +70,10 @@ impl Scene<'_> {
             result: record.result,
             reason,
             logs: record.logs,
-            priority: record.manner.priority,
+            priority: record.options.priority,
             parts,
             part_of,
-            batch: record.manner.batch,
+            batch: record.options.batch,
             bytes_moved: beat.map_or(record.bytes_moved, |beat| beat.bytes_moved),
             created_at: record.created_at,
             started_at: record.started_at,
@@ -82,30 +82,30 @@ impl Scene<'_> {
     }
 
     /// Returns the latest heartbeat data for the current attempt.
-    fn beat_of(&self, id: &RunId, record: &RunRecord) -> Option<&RunBeat> {
+    fn heartbeat_of(&self, id: &RunId, record: &RunRecord) -> Option<&RunBeat> {
         if record.state.is_final() {
             return None;
         }
-        let beat = self.observed.seen(record.node.as_ref()?)?.runs.get(id)?;
+        let beat = self.observations.observation(record.node.as_ref()?)?.runs.get(id)?;
         (beat.attempt == record.attempt).then_some(beat)
     }
 
     /// Returns the average progress of a split run's shards.
-    fn progress_of_parts(&self, whole: &RunRecord) -> Result<Progress, ViewError> {
+    fn shard_progress(&self, parent: &RunRecord) -> Result<Progress, StateError> {
         let mut sum = 0.0;
-        for part in whole.parts() {
-            let Some(record) = self.view.get_record::<Runs>(part)? else { continue };
-            let beat = self.beat_of(part, &record).map_or(0.0, |beat| beat.progress.value);
+        for shard in parent.shards() {
+            let Some(record) = self.view.get_record::<Runs>(shard)? else { continue };
+            let beat = self.heartbeat_of(shard, &record).map_or(0.0, |beat| beat.progress.value);
             sum += if record.state == RunState::Done { 1.0 } else { beat };
         }
-        let count = whole.parts().len();
+        let count = parent.shards().len();
         if count == 0 {
             return Ok(Progress::default());
         }
         Ok(Progress { value: sum / count as f64, label: format!("on {count} nodes at once") })
     }
 
-    fn waits_for(&self, record: &RunRecord) -> Result<String, ViewError> {
+    fn wait_reason(&self, record: &RunRecord) -> Result<String, StateError> {
         for input in &record.inputs {
             let material = self.view.get_record::<Materials>(input)?;
             if material.is_none_or(|material| material.blake3.is_none()) {

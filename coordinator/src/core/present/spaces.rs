@@ -1,36 +1,36 @@
 //! API representations of spaces and their files.
 
-use super::{PresentError, Scene, page};
+use super::{ClusterSnapshot, PresentError, page};
 use crate::core::{
     access::{self, Principal, SpaceRights},
-    keys,
-    tables::{Keys, MaterialRecord, Materials, SpaceTotals, Spaces},
-    view::{Table, Typed as _, ViewError},
+    key_encoding,
+    state_reader::{StateError, Table, TableReader as _},
+    tables::{FilesByKey, MaterialRecord, Materials, SpaceTotals, Spaces},
 };
 use microtome_proto::{
     MaterialId,
     limits::FILE_KEY_LEN_MAX,
     page::{Page, PageQuery},
-    space::{DescribeSpace, FilesQuery, Space, SpaceFile, SpaceFiles},
+    space::{FilesQuery, Space, SpaceFile, SpaceFiles, SpaceSettings},
 };
 
 /// Maximum number of spaces scanned per page. There are far fewer spaces than materials.
 const SPACES_MAX: usize = 20_000;
 
-impl Scene<'_> {
+impl ClusterSnapshot<'_> {
     /// Returns a space as visible with `rights`. `None` if it is empty and was never configured.
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn space(&self, name: &str, rights: SpaceRights) -> Result<Option<Space>, ViewError> {
+    pub fn space(&self, name: &str, rights: SpaceRights) -> Result<Option<Space>, StateError> {
         let key = name.to_owned();
-        let held = self.view.get_record::<SpaceTotals>(&key)?;
+        let totals = self.view.get_record::<SpaceTotals>(&key)?;
         let is_described = self.view.get_record::<Spaces>(&key)?.is_some();
-        if held.is_none() && !is_described {
+        if totals.is_none() && !is_described {
             return Ok(None);
         }
-        let (held, record) = (held.unwrap_or_default(), access::space(self.view, name)?);
-        let description = DescribeSpace {
+        let (totals, record) = (totals.unwrap_or_default(), access::space(self.view, name)?);
+        let description = SpaceSettings {
             visibility: record.visibility,
             members: if rights.manage { record.members } else { Default::default() },
             quota_bytes: record.quota_bytes,
@@ -39,7 +39,7 @@ impl Scene<'_> {
             idle_expires_in_s: record.idle_expires_in_s,
             former_addresses: record.former_addresses,
         };
-        let (created_at, materials, bytes) = (record.created_at, held.replicas, held.bytes);
+        let (created_at, materials, bytes) = (record.created_at, totals.replicas, totals.bytes);
         Ok(Some(Space { name: key, description, created_at, materials, bytes }))
     }
 
@@ -47,11 +47,11 @@ impl Scene<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read or the query is invalid.
-    pub fn spaces_for(&self, asker: &Principal, query: &PageQuery) -> Result<Page<Space>, PresentError> {
+    pub fn spaces_for(&self, caller: &Principal, query: &PageQuery) -> Result<Page<Space>, PresentError> {
         let (limit, after) = (page::limit(query.limit)?, page::after::<Spaces>(&[], query)?);
         let mut described = self.view.scan_keys::<Spaces>(&[], after.as_ref()).peekable();
         let mut used = self.view.scan_keys::<SpaceTotals>(&[], after.as_ref()).peekable();
-        let (mut items, mut looks, mut last) = (Vec::new(), 0, None);
+        let (mut items, mut scanned, mut last) = (Vec::new(), 0, None);
         loop {
             let next = match (described.peek(), used.peek()) {
                 (None, None) => return Ok(Page { items, next_cursor: None }),
@@ -66,15 +66,15 @@ impl Scene<'_> {
                     }
                 },
             };
-            if items.len() == limit || looks == SPACES_MAX {
+            if items.len() == limit || scanned == SPACES_MAX {
                 return Ok(Page { items, next_cursor: last.as_ref().map(page::cursor_at::<Spaces>) });
             }
             let Some(name) = next.transpose()? else { continue };
-            let rights = asker.rights_in(self.view, &name)?;
+            let rights = caller.rights_in(self.view, &name)?;
             if rights != SpaceRights::default() {
                 items.extend(self.space(&name, rights)?);
             }
-            (last, looks) = (Some(name), looks + 1);
+            (last, scanned) = (Some(name), scanned + 1);
         }
     }
 
@@ -82,8 +82,10 @@ impl Scene<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn under_key(&self, space: &str, key: &str) -> Result<Option<(MaterialId, MaterialRecord)>, ViewError> {
-        let Some(id) = self.view.get_record::<Keys>(&(space.to_owned(), key.to_owned()))? else { return Ok(None) };
+    pub fn under_key(&self, space: &str, key: &str) -> Result<Option<(MaterialId, MaterialRecord)>, StateError> {
+        let Some(id) = self.view.get_record::<FilesByKey>(&(space.to_owned(), key.to_owned()))? else {
+            return Ok(None);
+        };
         Ok(self.view.get_record::<Materials>(&id)?.map(|record| (id, record)))
     }
 
@@ -96,18 +98,24 @@ impl Scene<'_> {
         let limit = page::limit(query.limit)?;
         let prefix = query.prefix.as_deref().unwrap_or_default();
         if prefix.len() > FILE_KEY_LEN_MAX {
-            return Err(page::refused(format!("prefix has {} bytes: the maximum is {FILE_KEY_LEN_MAX}", prefix.len())));
+            return Err(page::bad_query(format!(
+                "prefix has {} bytes: the maximum is {FILE_KEY_LEN_MAX}",
+                prefix.len()
+            )));
         }
-        let divides = match query.delimiter.as_deref() {
+        let has_delimiter = match query.delimiter.as_deref() {
             None | Some("") => false,
             Some("/") => true,
-            Some(other) => return Err(page::refused(format!("delimiter is '{other}': only '/' is supported"))),
+            Some(other) => return Err(page::bad_query(format!("delimiter is '{other}': only '/' is supported"))),
         };
-        let stored = |rest: &[u8]| [&[Keys::TAG], keys::text(space).as_slice(), rest].concat();
+        let stored = |rest: &[u8]| [&[FilesByKey::TAG], key_encoding::text(space).as_slice(), rest].concat();
         let within = stored(prefix.as_bytes());
         // Position after the last entry: an encoded key, or the upper limit of a common prefix.
-        let mut end =
-            query.cursor.as_deref().map(|cursor| page::from_hex(cursor).ok_or_else(page::foreign)).transpose()?;
+        let mut end = query
+            .cursor
+            .as_deref()
+            .map(|cursor| page::from_hex(cursor).ok_or_else(page::invalid_cursor))
+            .transpose()?;
         let mut files = SpaceFiles::default();
         loop {
             let after = end.as_ref().map(|end| stored(end));
@@ -116,9 +124,9 @@ impl Scene<'_> {
                 files.next_cursor = end.as_deref().map(page::to_hex);
                 return Ok(files);
             }
-            let (found, _) = entry.map_err(PresentError::View)?;
-            let Some((_, key)) = Keys::decode(&found[1..]) else { return Err(page::foreign()) };
-            let common = key.get(prefix.len()..).and_then(|rest| rest.find('/')).filter(|_| divides);
+            let (found, _) = entry.map_err(PresentError::State)?;
+            let Some((_, key)) = FilesByKey::decode(&found[1..]) else { return Err(page::invalid_cursor()) };
+            let common = key.get(prefix.len()..).and_then(|rest| rest.find('/')).filter(|_| has_delimiter);
             if let Some(at) = common {
                 let common = key[..=prefix.len() + at].to_owned();
                 // 0xff never occurs in UTF-8.
@@ -126,7 +134,7 @@ impl Scene<'_> {
                 files.prefixes.push(common);
                 continue;
             }
-            end = Some(keys::text(&key));
+            end = Some(key_encoding::text(&key));
             if let Some((material, record)) = self.under_key(space, &key)? {
                 let MaterialRecord { size, blake3, media_type, created_at, .. } = record;
                 let etag = blake3.unwrap_or_default();
@@ -138,5 +146,5 @@ impl Scene<'_> {
 
 /// Returns the cursor that continues a list of files after a key, or after all keys in a folder.
 pub fn files_cursor_after(name: &str, is_folder: bool) -> String {
-    page::to_hex(&if is_folder { [name.as_bytes(), &[0xff]].concat() } else { keys::text(name) })
+    page::to_hex(&if is_folder { [name.as_bytes(), &[0xff]].concat() } else { key_encoding::text(name) })
 }

@@ -1,7 +1,7 @@
 //! Tables for users, sessions, teams, cases, revoked tokens and the audit log.
 
 use super::is_default;
-use crate::core::{keys, view::Table};
+use crate::core::{key_encoding, state_reader::Table};
 pub use microtome_proto::account::TeamRole;
 use microtome_proto::{CaseId, InvitationId, MaterialId, SessionId, TeamId, Timestamp, UserId, material::Owner};
 use serde::{Deserialize, Serialize};
@@ -10,9 +10,9 @@ use std::{collections::BTreeMap, fmt, ops::Not};
 /// A password hash, redacted in debug output.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct Hidden(pub String);
+pub struct StoredPasswordHash(pub String);
 
-impl fmt::Debug for Hidden {
+impl fmt::Debug for StoredPasswordHash {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("…")
     }
@@ -33,7 +33,7 @@ pub struct UserRecord {
     pub disabled: bool,
     /// Argon2id hash in PHC string format. `None` if the user has no password login.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub password: Option<Hidden>,
+    pub password: Option<StoredPasswordHash>,
     /// The `Idempotency-Key` that they were created with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<String>,
@@ -44,7 +44,7 @@ pub struct UserRecord {
     pub email: Option<String>,
     /// The linked identity provider user. Such an account has no password.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub identity: Option<Identity>,
+    pub identity: Option<ProviderIdentity>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_login_at: Option<Timestamp>,
     /// When they were last active, to the hour.
@@ -65,9 +65,9 @@ impl UserRecord {
     }
 
     /// Returns the last known activity, but no earlier than `tracked_since`, when tracking started.
-    pub fn unused_since(&self, followed_since: Timestamp) -> Timestamp {
-        let known = [self.last_active_at, self.last_login_at, Some(self.created_at)];
-        known.into_iter().flatten().fold(followed_since, Timestamp::max)
+    pub fn unused_since(&self, tracked_since: Timestamp) -> Timestamp {
+        let times = [self.last_active_at, self.last_login_at, Some(self.created_at)];
+        times.into_iter().flatten().fold(tracked_since, Timestamp::max)
     }
 
     /// Returns all owner values that this user's files can have.
@@ -79,7 +79,7 @@ impl UserRecord {
 
 /// A user of an identity provider.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Identity {
+pub struct ProviderIdentity {
     /// The provider.
     pub issuer: String,
     /// The provider's name for the user.
@@ -122,11 +122,13 @@ pub struct SessionRecord {
     pub refresh: Option<String>,
     /// BLAKE3 of the previous refresh token. Reusing it indicates theft and ends the session.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub refreshed: Option<String>,
+    #[serde(rename = "refreshed")]
+    pub previous_refresh: Option<String>,
     /// BLAKE3 of the token that a retried refresh superseded. If it is presented, the first response did arrive and the
     /// retry came from another party.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub overtaken: Option<String>,
+    #[serde(rename = "overtaken")]
+    pub superseded_refresh: Option<String>,
     /// When the previous token was used. A client that missed the response may retry once, which resets this to `None`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refreshed_at: Option<Timestamp>,
@@ -191,7 +193,7 @@ pub struct AuditRecord {
 
 table!(
     /// All users, oldest first.
-    Users, b'U', UserId => UserRecord, |id| keys::numbered(id.as_str()), |bytes| keys::whole(keys::take_id(bytes))
+    Users, b'U', UserId => UserRecord, |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes))
 );
 table!(
     /// Index: users by their names in lower case.
@@ -201,51 +203,51 @@ table!(
 table!(
     /// All sessions that have not ended.
     Sessions, b'S', SessionId => SessionRecord,
-    |id| keys::numbered(id.as_str()), |bytes| keys::whole(keys::take_id(bytes))
+    |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes))
 );
 table!(
     /// Index: the sessions of a user.
     SessionsOfUser, b's', (UserId, SessionId) => (),
-    |key| [keys::numbered(key.0.as_str()), keys::numbered(key.1.as_str())].concat(), |bytes| keys::take_ids(bytes)
+    |key| [key_encoding::numbered(key.0.as_str()), key_encoding::numbered(key.1.as_str())].concat(), |bytes| key_encoding::take_ids(bytes)
 );
 table!(
     /// Index: sessions by expiry time.
-    SessionsByEnd, b'e', (Timestamp, SessionId) => (),
-    |key| [keys::time(key.0), keys::numbered(key.1.as_str())].concat(),
+    SessionsByExpiry, b'e', (Timestamp, SessionId) => (),
+    |key| [key_encoding::time(key.0), key_encoding::numbered(key.1.as_str())].concat(),
     |bytes| {
-        let (at, rest) = keys::take_time(bytes)?;
-        Some((at, keys::whole(keys::take_id(rest))?))
+        let (at, rest) = key_encoding::take_time(bytes)?;
+        Some((at, key_encoding::exact(key_encoding::take_id(rest))?))
     }
 );
 table!(
     /// All teams, oldest first.
-    Teams, b'T', TeamId => TeamRecord, |id| keys::numbered(id.as_str()), |bytes| keys::whole(keys::take_id(bytes))
+    Teams, b'T', TeamId => TeamRecord, |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes))
 );
 table!(
     /// Index: the teams of a user.
     TeamsOfUser, b'y', (UserId, TeamId) => TeamRole,
-    |key| [keys::numbered(key.0.as_str()), keys::numbered(key.1.as_str())].concat(), |bytes| keys::take_ids(bytes)
+    |key| [key_encoding::numbered(key.0.as_str()), key_encoding::numbered(key.1.as_str())].concat(), |bytes| key_encoding::take_ids(bytes)
 );
 table!(
     /// All cases, oldest first.
-    Cases, b'C', CaseId => CaseRecord, |id| keys::numbered(id.as_str()), |bytes| keys::whole(keys::take_id(bytes))
+    Cases, b'C', CaseId => CaseRecord, |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes))
 );
 table!(
     /// Index: the cases of a team, deleted ones left out.
     CasesOfTeam, b'c', (TeamId, CaseId) => (),
-    |key| [keys::numbered(key.0.as_str()), keys::numbered(key.1.as_str())].concat(), |bytes| keys::take_ids(bytes)
+    |key| [key_encoding::numbered(key.0.as_str()), key_encoding::numbered(key.1.as_str())].concat(), |bytes| key_encoding::take_ids(bytes)
 );
 table!(
     /// Index: cases that were deleted and have materials left.
-    EndingCases, b'd', CaseId => (), |id| keys::numbered(id.as_str()), |bytes| keys::whole(keys::take_id(bytes))
+    DeletedCases, b'd', CaseId => (), |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes))
 );
 table!(
     /// Index: the materials of a case, the newest first, deleted ones left out.
-    InCase, b'k', (CaseId, u64) => MaterialId,
-    |key| [keys::numbered(key.0.as_str()), keys::newest_first(key.1)].concat(),
+    MaterialsByCase, b'k', (CaseId, u64) => MaterialId,
+    |key| [key_encoding::numbered(key.0.as_str()), key_encoding::newest_first(key.1)].concat(),
     |bytes| {
-        let (case, rest) = keys::take_id(bytes)?;
-        Some((case, keys::decode_newest_first(rest)?))
+        let (case, rest) = key_encoding::take_id(bytes)?;
+        Some((case, key_encoding::decode_newest_first(rest)?))
     }
 );
 table!(
@@ -256,7 +258,7 @@ table!(
 table!(
     /// The audit log, newest first.
     Audit, b'A', u64 => AuditRecord,
-    |sequence| keys::newest_first(*sequence), |bytes| keys::decode_newest_first(bytes)
+    |sequence| key_encoding::newest_first(*sequence), |bytes| key_encoding::decode_newest_first(bytes)
 );
 table!(
     /// Index: identity provider users by the [encoded owner](super::owner_text) of their uploads.
@@ -266,14 +268,14 @@ table!(
 table!(
     /// Index: users by their e-mail address in lower case. Several may have the same one.
     UsersByEmail, b'3', (String, UserId) => (),
-    |key| [keys::text(&key.0), keys::numbered(key.1.as_str())].concat(),
+    |key| [key_encoding::text(&key.0), key_encoding::numbered(key.1.as_str())].concat(),
     |bytes| {
-        let (email, rest) = keys::take_text(bytes)?;
-        Some((email, keys::whole(keys::take_id(rest))?))
+        let (email, rest) = key_encoding::take_text(bytes)?;
+        Some((email, key_encoding::exact(key_encoding::take_id(rest))?))
     }
 );
 table!(
     /// All invitations that were not accepted yet.
     Invitations, b'4', InvitationId => InvitationRecord,
-    |id| keys::numbered(id.as_str()), |bytes| keys::whole(keys::take_id(bytes))
+    |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes))
 );

@@ -1,7 +1,7 @@
 //! Tables for batches, schedules and notifications.
 
 use super::is_default;
-use crate::core::{keys, view::Table};
+use crate::core::{key_encoding, state_reader::Table};
 use microtome_proto::{
     BatchId, RunId, ScheduleId, Timestamp,
     batch::{BatchState, CreateSchedule, Tally},
@@ -34,7 +34,8 @@ pub struct BatchRecord {
     pub schedule: Option<ScheduleId>,
     /// Hash of the request.
     #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub asked: String,
+    #[serde(rename = "asked")]
+    pub request_hash: String,
     /// The `Idempotency-Key` that it was submitted with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<String>,
@@ -48,7 +49,8 @@ pub struct BatchRecord {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct ScheduleRecord {
     /// The request that created the schedule.
-    pub wanted: CreateSchedule,
+    #[serde(rename = "wanted")]
+    pub definition: CreateSchedule,
     /// The creator, who also owns its batches. `None` for an administrator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
@@ -98,9 +100,9 @@ impl Trigger<'_> {
 impl ScheduleRecord {
     /// Returns the triggering event, or `None` for a cron schedule.
     pub fn trigger(&self) -> Option<Trigger<'_>> {
-        match (&self.wanted.after, &self.wanted.batch.space) {
+        match (&self.definition.after, &self.definition.batch.space) {
             (Some(schedule), _) => Some(Trigger::EndOf(schedule)),
-            (None, Some(space)) if self.wanted.on_arrival => Some(Trigger::ArrivalIn(space)),
+            (None, Some(space)) if self.definition.on_arrival => Some(Trigger::ArrivalIn(space)),
             _ => None,
         }
     }
@@ -109,7 +111,7 @@ impl ScheduleRecord {
 /// The subject of a notification.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "about", content = "id", rename_all = "snake_case")]
-pub enum Subject {
+pub enum NotificationSubject {
     /// A run has ended.
     Run(RunId),
     /// A batch has ended.
@@ -138,10 +140,10 @@ pub enum Subject {
 
 /// A queued notification.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MessageRecord {
+pub struct NotificationRecord {
     /// The recipient.
     pub to: String,
-    pub subject: Subject,
+    pub subject: NotificationSubject,
     /// Number of delivery attempts.
     #[serde(default, skip_serializing_if = "is_default")]
     pub tries: u32,
@@ -152,42 +154,42 @@ pub struct MessageRecord {
 table!(
     /// All batches, the newest first.
     Batches, b'B', BatchId => BatchRecord,
-    |id| keys::newest_numbered(id.as_str()), |bytes| keys::take_newest_numbered(bytes)
+    |id| key_encoding::newest_numbered(id.as_str()), |bytes| key_encoding::take_newest_numbered(bytes)
 );
 table!(
     /// The runs of a batch, including previous runs whose results it reused.
-    InBatch, b'b', (BatchId, RunId) => (),
-    |key| [keys::numbered(key.0.as_str()), keys::run(&key.1)].concat(), |bytes| keys::take_ids(bytes)
+    RunsByBatch, b'b', (BatchId, RunId) => (),
+    |key| [key_encoding::numbered(key.0.as_str()), key_encoding::run(&key.1)].concat(), |bytes| key_encoding::take_ids(bytes)
 );
 table!(
     /// The latest batch run for each deduplication key.
-    Deeds, b'D', String => RunId, |deed| deed.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok()
+    RunsByDedupKey, b'D', String => RunId, |key| key.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok()
 );
 table!(
     /// All schedules, oldest first.
     Schedules, b'F', ScheduleId => ScheduleRecord,
-    |id| keys::numbered(id.as_str()), |bytes| keys::whole(keys::take_id(bytes))
+    |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes))
 );
 table!(
     /// Index: enabled schedules by due time.
     DueSchedules, b'f', (Timestamp, ScheduleId) => (),
-    |key| [keys::time(key.0), keys::numbered(key.1.as_str())].concat(),
+    |key| [key_encoding::time(key.0), key_encoding::numbered(key.1.as_str())].concat(),
     |bytes| {
-        let (at, rest) = keys::take_time(bytes)?;
-        Some((at, keys::whole(keys::take_id(rest))?))
+        let (at, rest) = key_encoding::take_time(bytes)?;
+        Some((at, key_encoding::exact(key_encoding::take_id(rest))?))
     }
 );
 table!(
     /// Index: event-triggered schedules by trigger.
     TriggeredSchedules, b'l', (String, ScheduleId) => (),
-    |key| [keys::text(&key.0), keys::numbered(key.1.as_str())].concat(),
+    |key| [key_encoding::text(&key.0), key_encoding::numbered(key.1.as_str())].concat(),
     |bytes| {
-        let (trigger, rest) = keys::take_text(bytes)?;
-        Some((trigger, keys::whole(keys::take_id(rest))?))
+        let (trigger, rest) = key_encoding::take_text(bytes)?;
+        Some((trigger, key_encoding::exact(key_encoding::take_id(rest))?))
     }
 );
 table!(
     /// Queued notifications, oldest first.
-    Messages, b'M', u64 => MessageRecord,
+    Notifications, b'M', u64 => NotificationRecord,
     |number| number.to_be_bytes().to_vec(), |bytes| bytes.try_into().ok().map(u64::from_be_bytes)
 );

@@ -1,14 +1,14 @@
 //! An index for listing the records that a caller may see without scanning all others.
 
 use super::owner_text;
-use crate::core::{keys, view::Table};
+use crate::core::{key_encoding, state_reader::Table};
 use microtome_proto::{BatchId, MaterialId, RunId, TeamId, material::Owner, space::Member};
 use serde::{Deserialize, Serialize};
 use unicode_normalization::UnicodeNormalization as _;
 
 /// A subset of records that can be listed.
 #[derive(Debug, Clone, Copy)]
-pub enum Scope<'a> {
+pub enum ListScope<'a> {
     /// The materials of an owner in any space, except those in a case.
     MaterialsOf(&'a Owner),
     /// The materials of all cases of a team.
@@ -30,10 +30,10 @@ pub enum Scope<'a> {
     /// The spaces of which a user or team is a member.
     SpacesOf(&'a Member),
     /// The spaces whose visibility is not private.
-    SpacesOfAll,
+    NonPrivateSpaces,
 }
 
-impl Scope<'_> {
+impl ListScope<'_> {
     /// Returns the key prefix of the scope's entries.
     pub fn text(self) -> String {
         match self {
@@ -51,7 +51,7 @@ impl Scope<'_> {
             Self::RunsOfTeam(team) => format!("runs of team {team}"),
             Self::BatchesOf(owner) => format!("batches of {}", owner_text(owner)),
             Self::SpacesOf(member) => format!("spaces of {member}"),
-            Self::SpacesOfAll => "spaces of all".to_owned(),
+            Self::NonPrivateSpaces => "spaces of all".to_owned(),
         }
     }
 }
@@ -82,6 +82,6 @@ table!(
     /// Index: materials, runs, batches and spaces by [`ListScope`], in listing order. Maintained from protocol version
     /// [`microtome_proto::protocol::RECOVERY`] on.
     InScope, b'>', (String, Vec<u8>) => String,
-    |key| [keys::text(&key.0), key.1.clone()].concat(),
-    |bytes| keys::take_text(bytes).map(|(scope, order)| (scope, order.to_vec()))
+    |key| [key_encoding::text(&key.0), key.1.clone()].concat(),
+    |bytes| key_encoding::take_text(bytes).map(|(scope, order)| (scope, order.to_vec()))
 );

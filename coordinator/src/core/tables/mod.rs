@@ -32,29 +32,29 @@ macro_rules! table {
 
 mod accounts;
 mod batches;
-mod deleted;
-mod life;
 mod listing;
 mod pipelines;
+mod retention;
 mod runs;
 mod spaces;
+mod tombstones;
 
 pub use accounts::*;
 pub use batches::*;
-pub use deleted::*;
-pub use life::*;
 pub use listing::*;
 pub use pipelines::*;
+pub use retention::*;
 pub use runs::*;
 pub use spaces::*;
+pub use tombstones::*;
 
-use super::{keys, view::Table};
+use super::{key_encoding, state_reader::Table};
 use microtome_proto::{
     BatchId, CaseId, ClusterId, Generation, MaterialId, NodeId, PipelineId, RunId, ScheduleId, TeamId, Timestamp,
     UserId,
-    internal::Belonging,
+    internal::UploadContext,
     limits::MATERIAL_SIZE_MAX,
-    material::{CheckResult, Origin, Owner, ReplicaState, Terms},
+    material::{CheckResult, Origin, Owner, ReplicaState, StorageOptions},
     node::{Lifecycle, MACHINE_LABEL, Scheduling},
     protocol,
     recovery::MaterialDescription,
@@ -121,12 +121,12 @@ pub struct MetaRecord {
 
 /// How long expiry is suspended after a restore. The state lacks later extensions and reads, and operators need time to
 /// check.
-const NOTHING_ENDS_MS: u64 = 7 * 86_400_000;
+const EXPIRY_SUSPENSION_MS: u64 = 7 * 86_400_000;
 
 impl MetaRecord {
     /// Returns whether expiry is suspended because of a recent restore.
-    pub fn was_restored_lately(&self, at: Timestamp) -> bool {
-        self.restored_at.is_some_and(|restored_at| at < restored_at.plus_millis(NOTHING_ENDS_MS))
+    pub fn was_restored_recently(&self, at: Timestamp) -> bool {
+        self.restored_at.is_some_and(|restored_at| at < restored_at.plus_millis(EXPIRY_SUSPENSION_MS))
     }
 
     /// Returns the cluster's protocol version. Commands that need a higher one are not proposed.
@@ -167,7 +167,7 @@ pub struct NodeRecord {
 
 impl NodeRecord {
     /// Returns the node's zone, or its machine if no zone is set.
-    pub fn place(&self) -> Option<&String> {
+    pub fn failure_domain(&self) -> Option<&String> {
         self.zone.as_ref().or_else(|| self.labels.get(MACHINE_LABEL))
     }
 }
@@ -204,7 +204,7 @@ impl ReplicaRecord {
 /// A material's role in a concatenation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "is", rename_all = "snake_case")]
-pub enum Concat {
+pub enum ConcatRole {
     /// A partial upload. It is hidden, has one replica, and is deleted with the concatenation that claims it.
     Partial {
         /// The pending concatenation that has an exclusive claim on this part.
@@ -216,7 +216,8 @@ pub enum Concat {
         /// The parts in order. Empty once complete.
         parts: Vec<MaterialId>,
         /// The `Upload-Concat` header as received.
-        given: String,
+        #[serde(rename = "given")]
+        upload_concat_header: String,
     },
 }
 
@@ -234,7 +235,8 @@ pub struct MaterialRecord {
     pub media_type: String,
     /// The hash declared by the uploader.
     #[serde(default)]
-    pub announced: Option<String>,
+    #[serde(rename = "announced")]
+    pub expected_blake3: Option<String>,
     /// Set when the first replica is verified.
     #[serde(default)]
     pub blake3: Option<String>,
@@ -245,13 +247,13 @@ pub struct MaterialRecord {
     pub origin: Option<Origin>,
     /// Set for partial uploads and concatenated materials.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub concat: Option<Concat>,
+    pub concat: Option<ConcatRole>,
     /// The uploader. `None` for an administrator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
     /// Location and expiry.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub terms: Terms,
+    pub terms: StorageOptions,
     /// Address to notify when the upload completes or is rejected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub notify: Option<String>,
@@ -284,7 +286,7 @@ impl MaterialRecord {
     }
 
     /// Returns whether a replica of this size can belong to the material.
-    pub(crate) fn may_have(&self, size: u64) -> bool {
+    pub(crate) fn accepts_size(&self, size: u64) -> bool {
         size == self.size || (self.lacks_size() && size <= MATERIAL_SIZE_MAX)
     }
 
@@ -314,22 +316,22 @@ impl MaterialRecord {
 
     /// Returns whether this is a partial upload, which is hidden from users.
     pub fn is_partial(&self) -> bool {
-        matches!(self.concat, Some(Concat::Partial { .. }))
+        matches!(self.concat, Some(ConcatRole::Partial { .. }))
     }
 
     /// Returns the pending concatenation that has claimed this part.
     pub fn taken_by(&self) -> Option<&MaterialId> {
         match &self.concat {
-            Some(Concat::Partial { taken_by }) => taken_by.as_ref(),
+            Some(ConcatRole::Partial { taken_by }) => taken_by.as_ref(),
             _ => None,
         }
     }
 
     /// Returns the parts of an accepted but unfinished concatenation. `None` for a complete, deleted or ordinary
     /// material.
-    pub fn joining(&self) -> Option<&[MaterialId]> {
+    pub fn pending_parts(&self) -> Option<&[MaterialId]> {
         match &self.concat {
-            Some(Concat::Final { parts, .. }) if self.blake3.is_none() && !self.is_deleted() => Some(parts),
+            Some(ConcatRole::Final { parts, .. }) if self.blake3.is_none() && !self.is_deleted() => Some(parts),
             _ => None,
         }
     }
@@ -342,29 +344,29 @@ impl MaterialRecord {
             created_at: self.created_at,
             population: self.population,
             owner: self.owner.clone(),
-            terms: Terms { condition: None, ..self.terms.clone() },
+            terms: StorageOptions { condition: None, ..self.terms.clone() },
             origin: self.origin.clone(),
             package_of: self.package_of.clone(),
         }
     }
 
     /// Returns the context that the receiving node passes to the upload check.
-    pub fn belonging(&self) -> Belonging {
-        let Terms { space, case, .. } = self.terms.clone();
-        Belonging { space, case, is_output: self.origin.is_some() }
+    pub fn upload_context(&self) -> UploadContext {
+        let StorageOptions { space, case, .. } = self.terms.clone();
+        UploadContext { space, case, is_output: self.origin.is_some() }
     }
 
     /// Returns the `Upload-Concat` header for upload responses.
     pub fn concat_header(&self) -> Option<String> {
         match &self.concat {
-            Some(Concat::Partial { .. }) => Some(tus::PARTIAL.to_owned()),
-            Some(Concat::Final { given, .. }) => Some(given.clone()),
+            Some(ConcatRole::Partial { .. }) => Some(tus::PARTIAL.to_owned()),
+            Some(ConcatRole::Final { upload_concat_header, .. }) => Some(upload_concat_header.clone()),
             None => None,
         }
     }
 
     /// Returns whether the material has exactly the target number of replicas, all verified.
-    pub fn is_settled(&self) -> bool {
+    pub fn is_fully_replicated(&self) -> bool {
         !self.is_deleted()
             && self.replicas.len() == self.population as usize
             && self.verified().count() == self.replicas.len()
@@ -373,7 +375,7 @@ impl MaterialRecord {
 
 /// A replica that is being transferred to a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ArrivingRecord {
+pub struct IncomingReplicaRecord {
     pub generation: Generation,
     /// Size of the material in bytes.
     pub size: u64,
@@ -401,7 +403,7 @@ table!(
 );
 table!(
     /// All nodes ever registered, in the order of their registration.
-    Nodes, b'n', NodeId => NodeRecord, |id| keys::node(id), |bytes| keys::whole(keys::take_node(bytes))
+    Nodes, b'n', NodeId => NodeRecord, |id| key_encoding::node(id), |bytes| key_encoding::exact(key_encoding::take_node(bytes))
 );
 table!(
     /// Node ids by instance id.
@@ -410,43 +412,43 @@ table!(
 );
 table!(
     /// Storage totals by node.
-    Totals, b't', NodeId => TotalsRecord, |id| keys::node(id), |bytes| keys::whole(keys::take_node(bytes))
+    NodeTotals, b't', NodeId => TotalsRecord, |id| key_encoding::node(id), |bytes| key_encoding::exact(key_encoding::take_node(bytes))
 );
 table!(
     /// All materials. Deleted ones remain until their last replica is gone.
     Materials, b'm', MaterialId => MaterialRecord,
-    |id| keys::material(id), |bytes| keys::whole(keys::take_material(bytes))
+    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes))
 );
 table!(
     /// Index: materials by their counter, the newest first, without [parts](MaterialRecord::is_partial).
     MaterialsByAge, b'a', u64 => MaterialId,
-    |sequence| keys::newest_first(*sequence), |bytes| keys::decode_newest_first(bytes)
+    |sequence| key_encoding::newest_first(*sequence), |bytes| key_encoding::decode_newest_first(bytes)
 );
 table!(
     /// Index: replicas by node, in any state.
-    OnNode, b'o', (NodeId, MaterialId) => (), |key| pair(&key.0, &key.1), |bytes| take_pair(bytes)
+    ReplicasByNode, b'o', (NodeId, MaterialId) => (), |key| pair(&key.0, &key.1), |bytes| take_pair(bytes)
 );
 table!(
     /// Index: uploads and clones in progress, by node.
-    Arriving, b'+', (NodeId, MaterialId) => ArrivingRecord, |key| pair(&key.0, &key.1), |bytes| take_pair(bytes)
+    IncomingReplicas, b'+', (NodeId, MaterialId) => IncomingReplicaRecord, |key| pair(&key.0, &key.1), |bytes| take_pair(bytes)
 );
 table!(
     /// Index: replicas that a node has to delete.
-    Leaving, b'-', (NodeId, MaterialId) => Generation, |key| pair(&key.0, &key.1), |bytes| take_pair(bytes)
+    ReplicasToDelete, b'-', (NodeId, MaterialId) => Generation, |key| pair(&key.0, &key.1), |bytes| take_pair(bytes)
 );
 table!(
     /// Index: damaged replicas by node.
-    Damaged, b'!', (NodeId, MaterialId) => Generation, |key| pair(&key.0, &key.1), |bytes| take_pair(bytes)
+    DamagedReplicas, b'!', (NodeId, MaterialId) => Generation, |key| pair(&key.0, &key.1), |bytes| take_pair(bytes)
 );
 table!(
     /// Index: materials for which [`MaterialRecord::is_fully_replicated`] is false.
-    Unsettled, b'u', MaterialId => (),
-    |id| keys::material(id), |bytes| keys::whole(keys::take_material(bytes))
+    NotFullyReplicated, b'u', MaterialId => (),
+    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes))
 );
 table!(
     /// Index: pending concatenations, see [`MaterialRecord::pending_parts`].
-    Joining, b'j', MaterialId => (),
-    |id| keys::material(id), |bytes| keys::whole(keys::take_material(bytes))
+    PendingConcatenations, b'j', MaterialId => (),
+    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes))
 );
 table!(
     /// Created objects by `Idempotency-Key`. An entry is removed with its object.
@@ -455,10 +457,10 @@ table!(
 );
 
 fn pair(node: &NodeId, material: &MaterialId) -> Vec<u8> {
-    [keys::node(node), keys::material(material)].concat()
+    [key_encoding::node(node), key_encoding::material(material)].concat()
 }
 
 fn take_pair(bytes: &[u8]) -> Option<(NodeId, MaterialId)> {
-    let (node, rest) = keys::take_node(bytes)?;
-    Some((node, keys::whole(keys::take_material(rest))?))
+    let (node, rest) = key_encoding::take_node(bytes)?;
+    Some((node, key_encoding::exact(key_encoding::take_material(rest))?))
 }

@@ -1,6 +1,6 @@
 //! Pipelines installed from packages.
 
-use crate::core::{keys, view::Table};
+use crate::core::{key_encoding, state_reader::Table};
 use microtome_proto::{MaterialId, PipelineId, RunId, Timestamp, pipeline::Installed};
 use serde::{Deserialize, Serialize};
 
@@ -23,5 +23,5 @@ pub struct PipelineRecord {
 table!(
     /// All packaged pipelines, oldest first.
     Pipelines, b'L', PipelineId => PipelineRecord,
-    |id| keys::numbered(id.as_str()), |bytes| keys::whole(keys::take_id(bytes))
+    |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes))
 );

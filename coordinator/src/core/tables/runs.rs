@@ -1,12 +1,12 @@
 //! Tables for runs and their queues.
 
 use super::is_default;
-use crate::core::{keys, view::Table};
+use crate::core::{key_encoding, state_reader::Table};
 use microtome_proto::{
     BatchId, Generation, MaterialId, NodeId, PipelineId, RunId, Timestamp,
     internal::{DatabaseFile, InputFolder},
     material::Owner,
-    run::{Destination, Output, RunState, Share, Tails},
+    run::{Destination, Output, RunState, Shard, Tails},
 };
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
@@ -14,7 +14,7 @@ use std::ops::Not;
 /// Run options, introduced with [`microtome_proto::protocol::PIPELINES`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Manner {
+pub struct RunOptions {
     /// Higher priorities run first.
     #[serde(skip_serializing_if = "is_default")]
     pub priority: i8,
@@ -26,7 +26,8 @@ pub struct Manner {
     pub databases: Vec<DatabaseFile>,
     /// Maximum number of shards. 0 and 1 disable splitting.
     #[serde(skip_serializing_if = "is_default")]
-    pub parts_max: u32,
+    #[serde(rename = "parts_max")]
+    pub shards_max: u32,
     /// Recipients to notify when the run finishes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notify: Vec<String>,
@@ -35,7 +36,8 @@ pub struct Manner {
     pub batch: Option<BatchId>,
     /// Identifies the computation, so that batches do not repeat it.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub deed: Option<String>,
+    #[serde(rename = "deed")]
+    pub dedup_key: Option<String>,
     /// Destination of the outputs. `None` stores them with the inputs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub to: Option<Destination>,
@@ -47,17 +49,22 @@ pub struct Manner {
 /// A run's role when a slide is processed on several nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "is", rename_all = "snake_case")]
-pub enum Parting {
+pub enum RunSplit {
     /// A split run, which waits for its shards and then merges their outputs.
-    Whole {
+    #[serde(rename = "whole")]
+    Parent {
         /// One run per shard, in order.
-        parts: Vec<RunId>,
+        #[serde(rename = "parts")]
+        shards: Vec<RunId>,
     },
     /// A shard. It is not listed, and ends when its parent does.
-    Part {
+    #[serde(rename = "part")]
+    Shard {
         /// The parent run.
-        of: RunId,
-        share: Share,
+        #[serde(rename = "of")]
+        parent: RunId,
+        #[serde(rename = "share")]
+        shard: Shard,
     },
 }
 
@@ -72,14 +79,17 @@ pub struct RunRecord {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
     #[serde(default, skip_serializing_if = "is_default")]
-    pub manner: Manner,
+    #[serde(rename = "manner")]
+    pub options: RunOptions,
     /// Set for split runs and their shards.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub parting: Option<Parting>,
+    #[serde(rename = "parting")]
+    pub split: Option<RunSplit>,
     pub state: RunState,
     /// For a run paused on a node, whether its program had started.
     #[serde(default, skip_serializing_if = "Not::not")]
-    pub held_running: bool,
+    #[serde(rename = "held_running")]
+    pub started_before_pause: bool,
     /// The node of the current or last attempt. `None` while waiting.
     #[serde(default)]
     pub node: Option<NodeId>,
@@ -90,7 +100,8 @@ pub struct RunRecord {
     pub attempts: u32,
     /// Materials created by the current attempt. Those that it does not publish are deleted when it ends.
     #[serde(default)]
-    pub made: Vec<MaterialId>,
+    #[serde(rename = "made")]
+    pub created_materials: Vec<MaterialId>,
     /// The published outputs.
     #[serde(default)]
     pub outputs: Vec<Output>,
@@ -133,14 +144,14 @@ impl RunRecord {
             inputs: inputs.to_vec(),
             parameters: parameters.clone(),
             owner: None,
-            manner: Manner::default(),
-            parting: None,
+            options: RunOptions::default(),
+            split: None,
             state: RunState::Waiting,
-            held_running: false,
+            started_before_pause: false,
             node: None,
             attempt: NO_ATTEMPT,
             attempts: 0,
-            made: Vec::new(),
+            created_materials: Vec::new(),
             outputs: Vec::new(),
             result: None,
             reason: None,
@@ -154,29 +165,29 @@ impl RunRecord {
     }
 
     /// Returns the parent run and the shard, if this run is a shard.
-    pub fn part_of(&self) -> Option<(&RunId, Share)> {
-        match &self.parting {
-            Some(Parting::Part { of, share }) => Some((of, *share)),
+    pub fn shard_of(&self) -> Option<(&RunId, Shard)> {
+        match &self.split {
+            Some(RunSplit::Shard { parent, shard }) => Some((parent, *shard)),
             _ => None,
         }
     }
 
     /// Returns the shards of a split run.
-    pub fn parts(&self) -> &[RunId] {
-        match &self.parting {
-            Some(Parting::Whole { parts }) => parts,
+    pub fn shards(&self) -> &[RunId] {
+        match &self.split {
+            Some(RunSplit::Parent { shards }) => shards,
             _ => &[],
         }
     }
 
     /// Returns the priority in the queue. Split runs and shards go first, because they have already waited once.
-    pub fn urgency(&self) -> i8 {
-        if self.parting.is_some() { i8::MAX } else { self.manner.priority }
+    pub fn queue_priority(&self) -> i8 {
+        if self.split.is_some() { i8::MAX } else { self.options.priority }
     }
 
     /// Returns whether the run needs a node that supports [`microtome_proto::protocol::PIPELINES`].
-    pub fn is_particular(&self) -> bool {
-        self.pipeline != "tissue" || self.manner.package.is_some() || self.parting.is_some()
+    pub fn needs_pipelines_protocol(&self) -> bool {
+        self.pipeline != "tissue" || self.options.package.is_some() || self.split.is_some()
     }
 }
 
@@ -185,27 +196,27 @@ pub const NO_ATTEMPT: Generation = Generation(0);
 
 table!(
     /// All runs, the newest first.
-    Runs, b'r', RunId => RunRecord, |id| keys::run_newest_first(id), |bytes| keys::decode_run_newest_first(bytes)
+    Runs, b'r', RunId => RunRecord, |id| key_encoding::run_newest_first(id), |bytes| key_encoding::decode_run_newest_first(bytes)
 );
 table!(
     /// Index: runs waiting for a node, by descending priority and then oldest first.
     WaitingRuns, b'w', (i8, RunId) => (),
-    |key| [keys::urgency(key.0), keys::run(&key.1)].concat(),
+    |key| [key_encoding::urgency(key.0), key_encoding::run(&key.1)].concat(),
     |bytes| {
-        let (priority, rest) = keys::take_urgency(bytes)?;
-        Some((priority, keys::whole(keys::take_run(rest))?))
+        let (priority, rest) = key_encoding::take_urgency(bytes)?;
+        Some((priority, key_encoding::exact(key_encoding::take_run(rest))?))
     }
 );
 table!(
     /// Index: unfinished runs that are neither queued nor on a node, because they were paused while waiting, or split.
-    HeldRuns, b'h', RunId => (), |id| keys::run(id), |bytes| keys::whole(keys::take_run(bytes))
+    SuspendedRuns, b'h', RunId => (), |id| key_encoding::run(id), |bytes| key_encoding::exact(key_encoding::take_run(bytes))
 );
 table!(
     /// Index: runs assigned to a node, including paused ones, with their attempts.
     RunsOnNode, b'x', (NodeId, RunId) => Generation,
-    |key| [keys::node(&key.0), keys::run(&key.1)].concat(),
+    |key| [key_encoding::node(&key.0), key_encoding::run(&key.1)].concat(),
     |bytes| {
-        let (node, rest) = keys::take_node(bytes)?;
-        Some((node, keys::whole(keys::take_run(rest))?))
+        let (node, rest) = key_encoding::take_node(bytes)?;
+        Some((node, key_encoding::exact(key_encoding::take_run(rest))?))
     }
 );

@@ -1,7 +1,7 @@
 //! Tables for spaces and their files.
 
 use super::TotalsRecord;
-use crate::core::{keys, view::Table};
+use crate::core::{key_encoding, state_reader::Table};
 use microtome_proto::{
     MaterialId, Timestamp,
     material::Owner,
@@ -61,28 +61,28 @@ table!(
 table!(
     /// Totals by space and owner.
     OwnerTotals, b'W', (String, String) => TotalsRecord,
-    |key| keys::texts(&key.0, &key.1), |bytes| keys::take_texts(bytes)
+    |key| key_encoding::texts(&key.0, &key.1), |bytes| key_encoding::take_texts(bytes)
 );
 table!(
     /// Index: the materials in a space, the newest first.
-    InSpace, b'I', (String, u64) => MaterialId,
-    |key| [keys::text(&key.0), keys::newest_first(key.1)].concat(),
+    MaterialsBySpace, b'I', (String, u64) => MaterialId,
+    |key| [key_encoding::text(&key.0), key_encoding::newest_first(key.1)].concat(),
     |bytes| {
-        let (space, rest) = keys::take_text(bytes)?;
-        Some((space, keys::decode_newest_first(rest)?))
+        let (space, rest) = key_encoding::take_text(bytes)?;
+        Some((space, key_encoding::decode_newest_first(rest)?))
     }
 );
 table!(
     /// The current material for each space and key.
-    Keys, b'K', (String, String) => MaterialId, |key| keys::texts(&key.0, &key.1), |bytes| keys::take_texts(bytes)
+    FilesByKey, b'K', (String, String) => MaterialId, |key| key_encoding::texts(&key.0, &key.1), |bytes| key_encoding::take_texts(bytes)
 );
 table!(
     /// Index for deduplication: verified materials by space (empty for none) and hash.
-    ByHash, b'H', (String, String, MaterialId) => (),
-    |key| [keys::texts(&key.0, &key.1), keys::material(&key.2)].concat(),
+    MaterialsByHash, b'H', (String, String, MaterialId) => (),
+    |key| [key_encoding::texts(&key.0, &key.1), key_encoding::material(&key.2)].concat(),
     |bytes| {
-        let (space, rest) = keys::take_text(bytes)?;
-        let (hash, rest) = keys::take_text(rest)?;
-        Some((space, hash, keys::whole(keys::take_material(rest))?))
+        let (space, rest) = key_encoding::take_text(bytes)?;
+        let (hash, rest) = key_encoding::take_text(rest)?;
+        Some((space, hash, key_encoding::exact(key_encoding::take_material(rest))?))
     }
 );

@@ -5,20 +5,20 @@ use super::{
     virtual_node::{Holders, VirtualNode},
 };
 use crate::core::{
-    command::{Command, Life, Outcome, RecoveryCommand},
-    joins,
-    observed::Observed,
-    orders::Told,
+    command::{Command, Outcome, RecoveryCommand, RetentionCommand},
+    concatenation,
+    idle_expiry::touch_before_removal,
+    node_status::NodeStatuses,
+    observations::Observations,
+    orders::NodeOrders,
     placement::candidates_of_part,
-    roster::Roster,
-    standing::Standing,
+    replica_summary::ReplicaSummary,
+    state_reader::{MemoryState, TableReader},
     tables::{DeletedMaterials, MaterialRecord, Materials, NodeRecord, Nodes},
-    uses::before_leaving,
-    view::{Memory, Typed},
 };
 use microtome_proto::{
     Generation, MaterialId, NodeId, Timestamp,
-    internal::Held,
+    internal::InventoryEntry,
     material::ReplicaState,
     node::Scheduling,
     recovery::FoundMaterial,
@@ -27,9 +27,9 @@ use microtome_proto::{
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) struct Simulation {
-    pub(super) world: World,
+    pub(super) world: TestCluster,
     pub(super) nodes: Vec<VirtualNode>,
-    born: usize,
+    nodes_created: usize,
     /// Acknowledged uploads that have not been deleted.
     pub(super) acknowledged: BTreeSet<MaterialId>,
     /// Acknowledged uploads whose last replica was on a wiped disk.
@@ -39,51 +39,51 @@ pub(super) struct Simulation {
     /// Parts that were uploaded.
     parts: Vec<MaterialId>,
     /// Number of expired materials.
-    pub(super) ended: usize,
+    pub(super) expired: usize,
     /// Time and node of each material's last read.
     reads: BTreeMap<MaterialId, (Timestamp, NodeId)>,
     /// Whether the coordinators were restored from an older copy of their state.
-    was_set_back: bool,
+    was_restored: bool,
 }
 
 impl Simulation {
     pub(super) fn new(nodes: usize) -> Self {
         let mut simulation = Self {
-            world: World::new(),
+            world: TestCluster::new(),
             nodes: Vec::new(),
-            born: 0,
+            nodes_created: 0,
             acknowledged: BTreeSet::new(),
             lost_with_disks: BTreeSet::new(),
             moved_bytes: 0,
             parts: Vec::new(),
-            ended: 0,
+            expired: 0,
             reads: BTreeMap::new(),
-            was_set_back: false,
+            was_restored: false,
         };
         for _ in 0..nodes {
-            simulation.join();
+            simulation.add_node();
         }
         simulation
     }
 
     /// A node with an empty disk joins.
-    pub(super) fn join(&mut self) {
-        self.born += 1;
-        let name = format!("node-{}", self.born);
+    pub(super) fn add_node(&mut self) {
+        self.nodes_created += 1;
+        let name = format!("node-{}", self.nodes_created);
         let Outcome::Node { node } = self.world.accept(register(&name, None)) else { panic!() };
         self.nodes.push(VirtualNode::new(name, node));
     }
 
     /// Simulates a leader change, which discards all observations.
     pub(super) fn fail_over(&mut self) {
-        self.world.observed = Observed::new(self.world.now_ms);
+        self.world.observations = Observations::new(self.world.now_ms);
     }
 
     /// The coordinators are restored from an older copy of their state; nodes register again.
-    pub(super) fn set_back(&mut self, earlier: Memory) {
+    pub(super) fn restore(&mut self, earlier: MemoryState) {
         self.world.view = earlier;
-        self.world.agenda = Default::default();
-        self.was_set_back = true;
+        self.world.cache = Default::default();
+        self.was_restored = true;
         self.fail_over();
         self.nodes.iter_mut().for_each(|node| node.is_new = true);
     }
@@ -91,7 +91,7 @@ impl Simulation {
     /// Recovers unknown materials as an administrator would. Returns their number.
     pub(super) fn recover(&mut self) -> usize {
         let view = &self.world.view;
-        let is_known = |held: &Held| {
+        let is_known = |held: &InventoryEntry| {
             let (id, deleted) = (&held.material, view.get_record::<DeletedMaterials>(&held.material).unwrap());
             view.get_record::<Materials>(id).unwrap().is_some()
                 || deleted.is_some_and(|deleted| deleted.covers(id, &held.blake3, held.generation))
@@ -113,59 +113,59 @@ impl Simulation {
 
     /// Destroys a node and its disk, and adds a new node.
     pub(super) fn wipe(&mut self, nth: usize) {
-        let dead = self.take_out(nth);
+        let dead = self.remove_disk(nth);
         self.world.apply(Command::RemoveNode { node: dead, force: true });
-        self.join();
+        self.add_node();
     }
 
     /// Removes a disk. Materials without an intact replica elsewhere are lost.
-    fn take_out(&mut self, nth: usize) -> NodeId {
+    fn remove_disk(&mut self, nth: usize) -> NodeId {
         let gone = self.nodes.remove(nth);
         self.reads.retain(|_, (_, node)| *node != gone.id);
         for material in gone.disk.keys() {
-            if self.is_on_no_disk(material) || self.is_trusted_wrongly(material) {
+            if self.is_on_no_disk(material) || self.has_only_undetected_damage(material) {
                 self.lost_with_disks.insert(material.clone());
-                self.lose_whole(material);
+                self.lose_concatenation(material);
             }
         }
         gone.id
     }
 
     /// Corrupts one replica of a material that has at least two intact ones.
-    pub(super) fn rot(&mut self, nth: usize) {
+    pub(super) fn corrupt(&mut self, nth: usize) {
         let Some(material) = self.acknowledged.iter().nth(nth % self.acknowledged.len().max(1)).cloned() else {
             return;
         };
         let record = self.world.material(&material);
         let counts =
             |node: &NodeId| record.replica(node).is_some_and(|replica| replica.state == ReplicaState::Verified);
-        let is_sound = |node: &VirtualNode| counts(&node.id) && node.sound().any(|it| *it == material);
+        let is_sound = |node: &VirtualNode| counts(&node.id) && node.intact().any(|it| *it == material);
         let mut holders: Vec<_> = self.nodes.iter_mut().filter(|node| is_sound(node)).collect();
         if holders.len() >= 2 && record.population >= 2 {
             let nth = nth / 7 % holders.len();
-            holders[nth].rot(&material);
+            holders[nth].corrupt(&material);
         }
     }
 
     /// Returns whether all counted replicas have undetected damage. In this double fault, an intact replica marked for
     /// deletion is still deleted.
-    fn is_trusted_wrongly(&self, material: &MaterialId) -> bool {
+    fn has_only_undetected_damage(&self, material: &MaterialId) -> bool {
         let Some(record) = self.world.view.get_record::<Materials>(material).unwrap() else { return false };
         let trusted = self.nodes.iter().filter(|node| record.verified().any(|replica| replica.node == node.id));
-        let mut sound = trusted.map(|node| node.sound().any(|sound| sound == material)).peekable();
+        let mut sound = trusted.map(|node| node.intact().any(|sound| sound == material)).peekable();
         sound.peek().is_some() && !sound.any(|is_sound| is_sound)
     }
 
     fn is_on_no_disk(&self, material: &MaterialId) -> bool {
-        !self.nodes.iter().any(|node| node.sound().any(|sound| sound == material))
+        !self.nodes.iter().any(|node| node.intact().any(|sound| sound == material))
     }
 
     /// Marks a pending concatenation and its other parts as lost along with `part`.
-    fn lose_whole(&mut self, part: &MaterialId) {
+    fn lose_concatenation(&mut self, part: &MaterialId) {
         let record = |id: &MaterialId| self.world.view.get_record::<Materials>(id).unwrap();
         let Some(whole) = record(part).and_then(|record| record.taken_by().cloned()) else { return };
         if self.is_on_no_disk(&whole) {
-            let parts = record(&whole).and_then(|record| record.joining().map(<[_]>::to_vec));
+            let parts = record(&whole).and_then(|record| record.pending_parts().map(<[_]>::to_vec));
             self.lost_with_disks.extend(parts.into_iter().flatten().chain([whole]));
         }
     }
@@ -182,7 +182,7 @@ impl Simulation {
     pub(super) fn upload_part(&mut self, size: u64, nth: usize) {
         let world = &mut self.world;
         let sent = (size, if nth.is_multiple_of(3) { "another" } else { "sender" });
-        let found = candidates_of_part(&world.view, &world.observed, sent, world.now_ms, &world.timing).unwrap();
+        let found = candidates_of_part(&world.view, &world.observations, sent, world.now_ms, &world.timing).unwrap();
         let Ok(candidates) = found else { return };
         let node = &candidates[0].node;
         let Outcome::Material { material, generation, .. } = world.accept(create_part(size, node)) else { panic!() };
@@ -191,17 +191,18 @@ impl Simulation {
     }
 
     /// Concatenates all complete parts. The result counts as acknowledged.
-    pub(super) fn join_parts(&mut self) {
+    pub(super) fn concatenate_parts(&mut self) {
         let world = &mut self.world;
         let is_whole = |id: &&MaterialId| {
             let record = world.view.get_record::<Materials>(id).unwrap();
             record.is_some_and(|it| it.blake3.is_some() && !it.is_deleted() && it.taken_by().is_none())
         };
         let parts: Vec<_> = self.parts.iter().filter(is_whole).cloned().collect();
-        let found = joins::candidates(&world.view, &world.observed, &parts, world.now_ms, &world.timing).unwrap();
+        let found =
+            concatenation::candidates(&world.view, &world.observations, &parts, world.now_ms, &world.timing).unwrap();
         let Some(Ok(candidates)) = found.filter(|_| !parts.is_empty()) else { return };
-        let made = world.accept(join(&parts, &candidates[0].node));
-        let Outcome::Material { material, .. } = made else { panic!() };
+        let created = world.accept(concatenate(&parts, &candidates[0].node));
+        let Outcome::Material { material, .. } = created else { panic!() };
         self.acknowledged.insert(material);
     }
 
@@ -209,7 +210,7 @@ impl Simulation {
         if let Some(node) = self.nodes.iter_mut().find(|other| other.id == *node && other.is_alive) {
             node.receive(material, generation, size);
         } else {
-            self.world.accept(gone(&material, node, generation));
+            self.world.accept(replica_gone(&material, node, generation));
         }
     }
 
@@ -228,7 +229,7 @@ impl Simulation {
     }
 
     /// Gives a material an expiry date or an idle timeout.
-    pub(super) fn limit(&mut self, nth: usize, seconds: u64, is_idle: bool) {
+    pub(super) fn set_expiry(&mut self, nth: usize, seconds: u64, is_idle: bool) {
         let Some(material) = self.acknowledged.iter().nth(nth % self.acknowledged.len().max(1)).cloned() else {
             return;
         };
@@ -236,14 +237,20 @@ impl Simulation {
             true => (None, Some(Some(seconds))),
             false => (Some(Some(self.world.at().plus_millis(seconds * 1_000))), None),
         };
-        self.world.apply(Command::Life(Life::Set { material, name: None, population: None, expires_at, idle_s }));
+        self.world.apply(Command::Retention(RetentionCommand::Set {
+            material,
+            name: None,
+            population: None,
+            expires_at,
+            idle_s,
+        }));
     }
 
     /// Reads a material on a connected node.
     pub(super) fn read(&mut self, nth: usize) {
         let Some(material) = self.acknowledged.iter().nth(nth % self.acknowledged.len().max(1)) else { return };
-        let hearing = self.nodes.iter_mut().filter(|node| node.hears());
-        for node in hearing {
+        let connected = self.nodes.iter_mut().filter(|node| node.is_connected());
+        for node in connected {
             if node.read(material) {
                 self.reads.insert(material.clone(), (self.world.at(), node.id.clone()));
                 return;
@@ -252,7 +259,7 @@ impl Simulation {
     }
 
     /// Asserts that each expiring material is past its date or was not read recently.
-    fn ends_rightly(&mut self, due: &[(MaterialId, Timestamp)]) {
+    fn assert_may_expire(&mut self, due: &[(MaterialId, Timestamp)]) {
         for (material, _) in due {
             let record = self.world.view.get_record::<Materials>(material).unwrap();
             let Some(record) = record.filter(|record| !record.is_deleted()) else { continue };
@@ -262,45 +269,45 @@ impl Simulation {
             assert!(is_old || self.reads.get(material).is_none_or(is_unread), "{material} was read: {record:?}");
             self.acknowledged.remove(material);
             self.lost_with_disks.remove(material);
-            self.ended += 1;
+            self.expired += 1;
         }
     }
 
     /// Advances by a second: nodes work and send heartbeats, and the leader plans.
-    pub(super) fn second(&mut self) {
+    pub(super) fn tick(&mut self) {
         self.world.now_ms += 1_000;
         for nth in 0..self.nodes.len() {
             if self.nodes[nth].is_alive {
                 let holders = self.holders();
                 self.nodes[nth].work(&holders);
             }
-            if self.nodes[nth].hears() {
-                self.talk(nth);
+            if self.nodes[nth].is_connected() {
+                self.communicate(nth);
             }
         }
         let world = &mut self.world;
-        world.observed.tick(world.now_ms, &world.timing, world.knobs.failure_pause_ms);
+        world.observations.tick(world.now_ms, &world.timing, world.limits.failure_pause_ms);
         for command in self.world.plan() {
             let moved = self.moves(&command);
-            let is_whole = self.drops_a_whole_copy(&command);
-            if let Command::Life(Life::End { due }) = &command {
-                self.ends_rightly(due);
+            let is_whole = self.deletes_verified_replica(&command);
+            if let Command::Retention(RetentionCommand::Expire { due }) = &command {
+                self.assert_may_expire(due);
             }
             // A rejection is fine: another command may have been applied since planning.
-            if let Outcome::Refused { .. } = self.world.apply(command.clone()) {
+            if let Outcome::Rejected { .. } = self.world.apply(command.clone()) {
                 continue;
             }
             self.moved_bytes += moved;
             if is_whole {
-                self.population_stands(&command);
+                self.assert_enough_replicas(&command);
             }
         }
-        self.nothing_is_lost();
+        self.assert_nothing_lost();
     }
 
     fn holders(&self) -> Holders {
         let alive = self.nodes.iter().filter(|node| node.is_alive);
-        alive.map(|node| (url(&node.name), node.sound().cloned().collect())).collect()
+        alive.map(|node| (url(&node.name), node.intact().cloned().collect())).collect()
     }
 
     fn moves(&self, command: &Command) -> u64 {
@@ -308,18 +315,18 @@ impl Simulation {
         self.world.material(material).size
     }
 
-    fn drops_a_whole_copy(&self, command: &Command) -> bool {
+    fn deletes_verified_replica(&self, command: &Command) -> bool {
         let Command::DropReplica { material, node, .. } = command else { return false };
         self.world.replica(material, node).is_some_and(|(state, _)| state == ReplicaState::Verified)
     }
 
     /// Asserts that after a verified replica is deleted, enough remain on nodes that are up and not draining.
-    fn population_stands(&self, command: &Command) {
+    fn assert_enough_replicas(&self, command: &Command) {
         let Command::DropReplica { material, .. } = command else { return };
         let (world, record) = (&self.world, self.world.material(material));
-        let roster = Roster::all(&world.view, &world.observed, world.now_ms, &world.timing).unwrap();
-        let standing = Standing::of(&record, &roster);
-        assert!(standing.counted_up >= record.population as usize, "too few of {record:?}");
+        let statuses = NodeStatuses::all(&world.view, &world.observations, world.now_ms, &world.timing).unwrap();
+        let summary = ReplicaSummary::of(&record, &statuses);
+        assert!(summary.counted_up >= record.population as usize, "too few of {record:?}");
     }
 
     /// Sets a node's scheduling state.
@@ -332,13 +339,13 @@ impl Simulation {
     pub(super) fn remove(&mut self, nth: usize) {
         let command = Command::RemoveNode { node: self.nodes[nth].id.clone(), force: false };
         if self.world.apply(command) == Outcome::Done {
-            self.take_out(nth);
-            self.join();
+            self.remove_disk(nth);
+            self.add_node();
         }
     }
 
     /// Runs one second of communication between a node and the coordinator.
-    fn talk(&mut self, nth: usize) {
+    fn communicate(&mut self, nth: usize) {
         if self.nodes[nth].is_new {
             self.register(nth);
         }
@@ -347,12 +354,13 @@ impl Simulation {
         }
         self.finish_runs(nth);
         let (world, node) = (&mut self.world, &mut self.nodes[nth]);
-        let again = world.hear(&node.id, &node.beat());
-        node.heard(&again);
-        let Told { orders, keeps_last } = world.told(&node.id);
-        orders.into_iter().for_each(|order| node.obey(order));
+        let again = world.receive_heartbeat(&node.id, &node.heartbeat());
+        node.retain_reads(&again);
+        let NodeOrders { orders, holds_last_replica: keeps_last } = world.node_orders(&node.id);
+        orders.into_iter().for_each(|order| node.execute(order));
         // The leader requests an inventory.
-        node.is_new |= keeps_last || world.observed.seen(&node.id).is_some_and(|seen| !seen.settled);
+        node.is_new |= keeps_last
+            || world.observations.observation(&node.id).is_some_and(|observation| !observation.inventory_reported);
     }
 
     fn register(&mut self, nth: usize) {
@@ -360,13 +368,13 @@ impl Simulation {
         node.is_new = false;
         let Outcome::Node { node: id } = world.accept(register(&node.name, None)) else { panic!() };
         // It keeps its id unless the state was restored to before it joined.
-        assert!(id == node.id || self.was_set_back);
+        assert!(id == node.id || self.was_restored);
         node.id = id;
-        world.observed.registered(&node.id, world.now_ms, world.at(), &node.report(), &world.timing);
+        world.observations.registered(&node.id, world.now_ms, world.at(), &node.report(), &world.timing);
         let inventory = node.inventory();
-        let dropped = world.settle(&node.id, &inventory);
-        world.observed.inventory_settled(&node.id);
-        dropped.iter().for_each(|material| node.free(material));
+        let dropped = world.reconcile(&node.id, &inventory);
+        world.observations.inventory_reconciled(&node.id);
+        dropped.iter().for_each(|material| node.delete_replica(material));
         for held in inventory.held.iter().filter(|held| !dropped.contains(&held.material)) {
             self.acknowledge(&held.material);
         }
@@ -374,7 +382,7 @@ impl Simulation {
 
     fn report(&mut self, nth: usize, report: Command) {
         if let Command::ReplicaGone { material, .. } = &report
-            && let Some(read) = before_leaving(&self.world.view, self.world.at(), [material]).unwrap()
+            && let Some(read) = touch_before_removal(&self.world.view, self.world.at(), [material]).unwrap()
         {
             self.world.accept(read);
         }
@@ -401,9 +409,9 @@ impl Simulation {
         let id = self.nodes[nth].id.clone();
         for (run, attempt) in self.nodes[nth].finished_runs() {
             self.world.apply(Command::RunStarted { run: run.clone(), attempt });
-            let made = self.world.apply(create_output(&run, attempt, &id));
-            let Outcome::Material { material, generation, .. } = made else { continue };
-            let held = held(&material, generation, 10);
+            let created = self.world.apply(create_output(&run, attempt, &id));
+            let Outcome::Material { material, generation, .. } = created else { continue };
+            let held = inventory_entry(&material, generation, 10);
             self.world.accept(verified(&material, &id, generation, 10));
             self.nodes[nth].disk.insert(material.clone(), held);
             self.world.accept(Command::RunDone {
@@ -418,10 +426,10 @@ impl Simulation {
     }
 
     /// Asserts that every acknowledged material is on a disk, unless its disks were wiped.
-    fn nothing_is_lost(&self) {
+    fn assert_nothing_lost(&self) {
         for material in self.acknowledged.difference(&self.lost_with_disks) {
             let record = self.world.view.get_record::<Materials>(material).unwrap();
-            let parts = record.as_ref().and_then(|record| record.joining());
+            let parts = record.as_ref().and_then(|record| record.pending_parts());
             let are_somewhere = parts.is_some_and(|parts| !parts.iter().any(|part| self.is_on_no_disk(part)));
             assert!(
                 are_somewhere || !self.is_on_no_disk(material),
@@ -433,12 +441,12 @@ impl Simulation {
 
     /// Returns `None` if every material is fully replicated and the disks match the state, or else a description of a
     /// difference.
-    pub(super) fn unrest(&self) -> Option<String> {
+    pub(super) fn pending_work(&self) -> Option<String> {
         let members = self.nodes.len();
         let mut on_disks = BTreeMap::<(NodeId, MaterialId), Generation>::new();
         for node in &self.nodes {
-            if let Some(unrest) = node.unrest(&self.lost_with_disks) {
-                return Some(unrest);
+            if let Some(pending_work) = node.pending_work(&self.lost_with_disks) {
+                return Some(pending_work);
             }
             on_disks.extend(node.disk.iter().map(|(id, held)| ((node.id.clone(), id.clone()), held.generation)));
         }
@@ -447,15 +455,15 @@ impl Simulation {
             if self.lost_with_disks.contains(&id) {
                 continue;
             }
-            if record.joining().is_some() {
+            if record.pending_parts().is_some() {
                 return Some(format!("{id} is not concatenated yet: {record:?}"));
             }
             if record.replicas.is_empty() {
                 continue;
             }
             for replica in &record.replicas {
-                let place = (replica.node.clone(), id.clone());
-                if replica.state != ReplicaState::Verified || on_disks.remove(&place) != Some(replica.generation) {
+                let key = (replica.node.clone(), id.clone());
+                if replica.state != ReplicaState::Verified || on_disks.remove(&key) != Some(replica.generation) {
                     return Some(format!("{id} on {} differs from the state: {record:?}", replica.node));
                 }
             }
@@ -464,18 +472,18 @@ impl Simulation {
             }
         }
         on_disks.retain(|(_, material), _| !self.lost_with_disks.contains(material));
-        on_disks.into_keys().next().map(|place| format!("{place:?} is an orphan"))
+        on_disks.into_keys().next().map(|key| format!("{key:?} is an orphan"))
     }
 
     /// Advances until the cluster has converged. Returns the number of seconds.
-    pub(super) fn settle_down(&mut self, seconds_max: usize) -> usize {
+    pub(super) fn converge(&mut self, seconds_max: usize) -> usize {
         for seconds in 0..seconds_max {
-            self.second();
-            if self.unrest().is_none() && self.world.plan().is_empty() {
+            self.tick();
+            if self.pending_work().is_none() && self.world.plan().is_empty() {
                 return seconds;
             }
         }
-        panic!("not converged after {seconds_max} s: {:?}; plan {:?}", self.unrest(), self.world.plan());
+        panic!("not converged after {seconds_max} s: {:?}; plan {:?}", self.pending_work(), self.world.plan());
     }
 
     pub(super) fn node_record(&self, id: &NodeId) -> NodeRecord {

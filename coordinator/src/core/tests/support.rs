@@ -1,10 +1,10 @@
 //! Builders for the commands and reports that tests pass to a [`TestCluster`].
 
-use crate::core::{command::Command, tables::Manner};
+use crate::core::{command::Command, tables::RunOptions};
 use microtome_proto::{
     Generation, MaterialId, NodeId, RunId, Timestamp,
-    internal::{Held, Inventory, RunBeat},
-    material::{Condition, Origin, Owner, Terms},
+    internal::{Inventory, InventoryEntry, RunBeat},
+    material::{Condition, Origin, Owner, StorageOptions},
     node::{NodeReport, Scheduling},
     protocol::PROTOCOL,
     recovery::{FoundMaterial, MaterialDescription},
@@ -13,7 +13,7 @@ use microtome_proto::{
 use proptest::prelude::ProptestConfig;
 use std::collections::BTreeMap;
 
-pub(super) use super::world::World;
+pub(super) use super::test_cluster::TestCluster;
 
 pub(super) const GIB: u64 = 1 << 30;
 
@@ -38,11 +38,11 @@ pub(super) fn add(material: &MaterialId, node: &NodeId) -> Command {
 }
 
 /// Counts the clones that these commands start.
-pub(super) fn copies(planned: &[Command]) -> usize {
+pub(super) fn count_clones(planned: &[Command]) -> usize {
     planned.iter().filter(|command| matches!(command, Command::AddReplica { .. })).count()
 }
 
-pub(super) fn want(material: &MaterialId, population: u32) -> Command {
+pub(super) fn set_population(material: &MaterialId, population: u32) -> Command {
     Command::UpdateMaterial { material: material.clone(), name: None, population: Some(population) }
 }
 
@@ -54,7 +54,7 @@ pub(super) fn remove(node: &NodeId, force: bool) -> Command {
     Command::RemoveNode { node: node.clone(), force }
 }
 
-pub(super) fn schedule(world: &mut World, node: &NodeId, scheduling: Scheduling) {
+pub(super) fn schedule(world: &mut TestCluster, node: &NodeId, scheduling: Scheduling) {
     world.accept(Command::ScheduleNode { node: node.clone(), scheduling });
 }
 
@@ -71,14 +71,14 @@ pub(super) fn create(size: u64, population: u32, node: &NodeId) -> Command {
         origin: None,
         partial: false,
         owner: None,
-        terms: Terms::default(),
+        terms: StorageOptions::default(),
         notify: None,
         node: node.clone(),
     }
 }
 
 /// The `Upload-Concat` header used in tests.
-pub(super) const GIVEN: &str = "final;/v1/uploads/m-1 /v1/uploads/m-2";
+pub(super) const CONCAT_HEADER: &str = "final;/v1/uploads/m-1 /v1/uploads/m-2";
 
 pub(super) fn create_part(size: u64, node: &NodeId) -> Command {
     let mut command = create(size, 1, node);
@@ -88,8 +88,8 @@ pub(super) fn create_part(size: u64, node: &NodeId) -> Command {
     command
 }
 
-pub(super) fn join(parts: &[MaterialId], node: &NodeId) -> Command {
-    Command::JoinParts {
+pub(super) fn concatenate(parts: &[MaterialId], node: &NodeId) -> Command {
+    Command::ConcatenateParts {
         id: None,
         request: None,
         name: "slide.svs".to_owned(),
@@ -97,9 +97,9 @@ pub(super) fn join(parts: &[MaterialId], node: &NodeId) -> Command {
         blake3: None,
         population: 1,
         parts: parts.to_vec(),
-        given: GIVEN.to_owned(),
+        upload_concat_header: CONCAT_HEADER.to_owned(),
         owner: None,
-        terms: Terms::default(),
+        terms: StorageOptions::default(),
         notify: None,
         node: node.clone(),
     }
@@ -111,25 +111,25 @@ pub(super) fn lab() -> Owner {
 }
 
 /// Sets the command's owner.
-pub(super) fn owned(whose: &Owner, mut command: Command) -> Command {
-    if let Command::CreateMaterial { owner, .. } | Command::JoinParts { owner, .. } = &mut command {
-        *owner = Some(whose.clone());
+pub(super) fn owned(new_owner: &Owner, mut command: Command) -> Command {
+    if let Command::CreateMaterial { owner, .. } | Command::ConcatenateParts { owner, .. } = &mut command {
+        *owner = Some(new_owner.clone());
     }
     command
 }
 
 /// Sets the command's space, key and precondition.
 pub(super) fn under(space: &str, key: &str, condition: Option<Condition>, mut command: Command) -> Command {
-    if let Command::CreateMaterial { terms, .. } | Command::JoinParts { terms, .. } = &mut command {
+    if let Command::CreateMaterial { terms, .. } | Command::ConcatenateParts { terms, .. } = &mut command {
         let key = (!key.is_empty()).then(|| key.to_owned());
-        *terms = Terms { space: Some(space.to_owned()), key, condition, ..Terms::default() };
+        *terms = StorageOptions { space: Some(space.to_owned()), key, condition, ..StorageOptions::default() };
     }
     command
 }
 
 /// Sets the command's `Idempotency-Key`.
 pub(super) fn with_key(key: &str, mut command: Command) -> Command {
-    if let Command::CreateMaterial { request, .. } | Command::JoinParts { request, .. } = &mut command {
+    if let Command::CreateMaterial { request, .. } | Command::ConcatenateParts { request, .. } = &mut command {
         *request = Some(key.to_owned());
     }
     command
@@ -148,7 +148,7 @@ pub(super) fn create_output(run: &RunId, attempt: Generation, node: &NodeId) -> 
         origin: Some(Origin { run: run.clone(), attempt }),
         partial: false,
         owner: None,
-        terms: Terms::default(),
+        terms: StorageOptions::default(),
         notify: None,
         node: node.clone(),
     }
@@ -162,7 +162,7 @@ pub(super) fn create_run(request: Option<&str>, inputs: Vec<MaterialId>) -> Comm
         inputs,
         parameters: serde_json::json!({}),
         owner: None,
-        manner: Manner::default(),
+        options: RunOptions::default(),
     }
 }
 
@@ -181,36 +181,36 @@ pub(super) fn verified(material: &MaterialId, node: &NodeId, generation: Generat
     }
 }
 
-pub(super) fn free(material: &MaterialId, node: &NodeId, generation: Generation) -> Command {
+pub(super) fn drop_replica(material: &MaterialId, node: &NodeId, generation: Generation) -> Command {
     Command::DropReplica { material: material.clone(), node: node.clone(), generation }
 }
 
-pub(super) fn gone(material: &MaterialId, node: &NodeId, generation: Generation) -> Command {
+pub(super) fn replica_gone(material: &MaterialId, node: &NodeId, generation: Generation) -> Command {
     Command::ReplicaGone { material: material.clone(), node: node.clone(), generation }
 }
 
 /// Builds a recovered material from an inventory entry.
-pub(super) fn found_material(held: &Held) -> FoundMaterial {
+pub(super) fn found_material(held: &InventoryEntry) -> FoundMaterial {
     let description = MaterialDescription {
         name: "slide.svs".to_owned(),
         media_type: "image/tiff".to_owned(),
         created_at: Timestamp::from_millis(1_700_000_000_000),
         population: 2,
         owner: None,
-        terms: Terms::default(),
+        terms: StorageOptions::default(),
         origin: None,
         package_of: None,
     };
-    let Held { material, size, blake3, .. } = held.clone();
+    let InventoryEntry { material, size, blake3, .. } = held.clone();
     FoundMaterial { material, size, blake3, description, copies: Vec::new() }
 }
 
-pub(super) fn held(material: &MaterialId, generation: Generation, size: u64) -> Held {
-    Held { material: material.clone(), generation, size, blake3: hash(material), description: None }
+pub(super) fn inventory_entry(material: &MaterialId, generation: Generation, size: u64) -> InventoryEntry {
+    InventoryEntry { material: material.clone(), generation, size, blake3: hash(material), description: None }
 }
 
 /// Builds a single-page inventory.
-pub(super) fn page(held: Vec<Held>) -> Inventory {
+pub(super) fn inventory_page(held: Vec<InventoryEntry>) -> Inventory {
     Inventory { after: None, held, last: true, incoming: Vec::new(), count: None }
 }
 
@@ -225,6 +225,6 @@ pub(super) fn run_beat(run: &RunId, attempt: Generation) -> RunBeat {
 
 /// Configures `cases` random histories, unless `PROPTEST_CASES` overrides it.
 pub(super) fn histories(cases: u32) -> ProptestConfig {
-    let asked = std::env::var("PROPTEST_CASES").ok().and_then(|cases| cases.parse().ok());
-    ProptestConfig { cases: asked.unwrap_or(cases), failure_persistence: None, ..ProptestConfig::default() }
+    let configured = std::env::var("PROPTEST_CASES").ok().and_then(|cases| cases.parse().ok());
+    ProptestConfig { cases: configured.unwrap_or(cases), failure_persistence: None, ..ProptestConfig::default() }
 }

@@ -4,7 +4,7 @@ use super::support::*;
 use crate::core::command::Command;
 use microtome_proto::{
     Generation, MaterialId, NodeId, RunId,
-    internal::{Heartbeat, Held, Incoming, Inventory, Order, Read, RunBeat, Uses},
+    internal::{Heartbeat, Incoming, Inventory, InventoryEntry, Order, Read, ReadsReport, RunBeat},
     node::NodeReport,
     protocol::PROTOCOL,
     run::Progress,
@@ -21,7 +21,7 @@ pub(super) const DISK: u64 = 10_000;
 
 /// A clone or upload in progress.
 #[derive(Debug)]
-struct Pull {
+struct Transfer {
     generation: Generation,
     offset: u64,
     size: u64,
@@ -29,7 +29,7 @@ struct Pull {
     sources: Vec<String>,
 }
 
-impl Pull {
+impl Transfer {
     fn new(generation: Generation, size: u64) -> Self {
         Self { generation, offset: 0, size, sources: Vec::new() }
     }
@@ -47,11 +47,11 @@ pub(super) struct VirtualNode {
     pub(super) is_cut_off: bool,
     /// Whether it still has to register and report its inventory.
     pub(super) is_new: bool,
-    pub(super) disk: BTreeMap<MaterialId, Held>,
+    pub(super) disk: BTreeMap<MaterialId, InventoryEntry>,
     /// Damaged replicas with the age of the damage in seconds. They are detected after a delay and repaired from
     /// another node.
-    rotten: BTreeMap<MaterialId, u64>,
-    incoming: BTreeMap<MaterialId, Pull>,
+    corrupted: BTreeMap<MaterialId, u64>,
+    incoming: BTreeMap<MaterialId, Transfer>,
     /// Each with its attempt and the seconds that it has left.
     runs: BTreeMap<RunId, (Generation, u32)>,
     /// Reports to deliver before the next orders.
@@ -72,7 +72,7 @@ impl VirtualNode {
             is_cut_off: false,
             is_new: true,
             disk: BTreeMap::new(),
-            rotten: BTreeMap::new(),
+            corrupted: BTreeMap::new(),
             incoming: BTreeMap::new(),
             runs: BTreeMap::new(),
             reports: Vec::new(),
@@ -97,35 +97,35 @@ impl VirtualNode {
         }
     }
 
-    pub(super) fn hears(&self) -> bool {
+    pub(super) fn is_connected(&self) -> bool {
         self.is_alive && !self.is_cut_off
     }
 
     /// Starts an upload.
     pub(super) fn receive(&mut self, material: MaterialId, generation: Generation, size: u64) {
-        self.incoming.insert(material, Pull::new(generation, size));
+        self.incoming.insert(material, Transfer::new(generation, size));
     }
 
     /// Does one second of work, whether connected or not.
     pub(super) fn work(&mut self, holders: &Holders) {
         self.up_s += 1;
         self.reads.values_mut().for_each(|ago_s| *ago_s += 1);
-        let mut whole = Vec::new();
-        for (material, pull) in &mut self.incoming {
+        let mut complete = Vec::new();
+        for (material, transfer) in &mut self.incoming {
             let holds = |url: &String| holders.get(url).is_some_and(|held| held.contains(material));
-            if pull.sources.is_empty() || pull.sources.iter().any(holds) {
-                pull.offset = pull.size.min(pull.offset + BYTES_PER_S);
+            if transfer.sources.is_empty() || transfer.sources.iter().any(holds) {
+                transfer.offset = transfer.size.min(transfer.offset + BYTES_PER_S);
             }
-            if pull.offset == pull.size {
-                whole.push(material.clone());
+            if transfer.offset == transfer.size {
+                complete.push(material.clone());
             }
         }
-        for material in whole {
-            let pull = self.incoming.remove(&material).unwrap();
-            self.reports.push(verified(&material, &self.id, pull.generation, pull.size));
-            self.disk.insert(material.clone(), held(&material, pull.generation, pull.size));
+        for material in complete {
+            let transfer = self.incoming.remove(&material).unwrap();
+            self.reports.push(verified(&material, &self.id, transfer.generation, transfer.size));
+            self.disk.insert(material.clone(), inventory_entry(&material, transfer.generation, transfer.size));
         }
-        self.rotten.retain(|material, since_s| {
+        self.corrupted.retain(|material, since_s| {
             *since_s += 1;
             let is_elsewhere = holders.values().any(|held| held.contains(material));
             self.disk.contains_key(material) && (*since_s <= FOUND_AFTER_S || !is_elsewhere)
@@ -136,13 +136,13 @@ impl VirtualNode {
     }
 
     /// Corrupts a replica silently.
-    pub(super) fn rot(&mut self, material: &MaterialId) {
-        self.rotten.insert(material.clone(), 0);
+    pub(super) fn corrupt(&mut self, material: &MaterialId) {
+        self.corrupted.insert(material.clone(), 0);
     }
 
     /// Returns the complete, undamaged replicas.
-    pub(super) fn sound(&self) -> impl Iterator<Item = &MaterialId> {
-        self.disk.keys().filter(|material| !self.rotten.contains_key(*material))
+    pub(super) fn intact(&self) -> impl Iterator<Item = &MaterialId> {
+        self.disk.keys().filter(|material| !self.corrupted.contains_key(*material))
     }
 
     /// Takes the pending reports.
@@ -156,11 +156,11 @@ impl VirtualNode {
         finished.map(|(run, (attempt, _))| (run, attempt)).collect()
     }
 
-    pub(super) fn beat(&self) -> Heartbeat {
-        let incoming = self.incoming.iter().map(|(material, pull)| Incoming {
+    pub(super) fn heartbeat(&self) -> Heartbeat {
+        let incoming = self.incoming.iter().map(|(material, transfer)| Incoming {
             material: material.clone(),
-            generation: pull.generation,
-            offset: pull.offset,
+            generation: transfer.generation,
+            offset: transfer.offset,
             check: None,
         });
         let runs = self.runs.iter().map(|(run, (attempt, _))| RunBeat {
@@ -182,7 +182,7 @@ impl VirtualNode {
     }
 
     fn damaged(&self) -> Vec<(MaterialId, Generation)> {
-        let found = self.rotten.iter().filter(|(_, since_s)| **since_s >= FOUND_AFTER_S);
+        let found = self.corrupted.iter().filter(|(_, since_s)| **since_s >= FOUND_AFTER_S);
         let held = found.filter_map(|(material, _)| self.disk.get(material));
         held.map(|held| (held.material.clone(), held.generation)).collect()
     }
@@ -197,44 +197,48 @@ impl VirtualNode {
     }
 
     /// Keeps only the reads that the leader wants reported again.
-    pub(super) fn heard(&mut self, again: &BTreeSet<MaterialId>) {
+    pub(super) fn retain_reads(&mut self, again: &BTreeSet<MaterialId>) {
         self.reads.retain(|material, _| again.contains(material));
     }
 
-    fn uses(&self) -> Uses {
+    fn uses(&self) -> ReadsReport {
         let read = |(material, ago_s): (&MaterialId, &u64)| Read { material: material.clone(), ago_ms: ago_s * 1_000 };
-        Uses { read: self.reads.iter().map(read).collect(), known_for_ms: self.up_s * 1_000, ..Uses::default() }
+        ReadsReport {
+            read: self.reads.iter().map(read).collect(),
+            known_for_ms: self.up_s * 1_000,
+            ..ReadsReport::default()
+        }
     }
 
     pub(super) fn inventory(&self) -> Inventory {
-        let incoming = self.incoming.iter().map(|(material, pull)| (material.clone(), pull.generation));
-        Inventory { incoming: incoming.collect(), ..page(self.disk.values().cloned().collect()) }
+        let incoming = self.incoming.iter().map(|(material, transfer)| (material.clone(), transfer.generation));
+        Inventory { incoming: incoming.collect(), ..inventory_page(self.disk.values().cloned().collect()) }
     }
 
     pub(super) fn report(&self) -> NodeReport {
         let stored = self.disk.values().map(|held| held.size).sum();
-        let arrived = self.incoming.values().map(|pull| pull.offset).sum::<u64>();
+        let arrived = self.incoming.values().map(|transfer| transfer.offset).sum::<u64>();
         NodeReport {
             disk_total: DISK,
             protocol: PROTOCOL,
             disk_free: DISK - stored - arrived,
-            disk_promised: self.incoming.values().map(|pull| pull.size - pull.offset).sum(),
+            disk_promised: self.incoming.values().map(|transfer| transfer.size - transfer.offset).sum(),
             stored,
             ..NodeReport::default()
         }
     }
 
-    pub(super) fn obey(&mut self, order: Order) {
+    pub(super) fn execute(&mut self, order: Order) {
         match order {
             Order::Copy { material, generation, size, sources, .. } => {
                 if self.disk.contains_key(&material) {
                     return;
                 }
-                let pull = self.incoming.entry(material).or_insert_with(|| Pull::new(generation, size));
-                if pull.generation < generation {
-                    *pull = Pull::new(generation, size);
+                let transfer = self.incoming.entry(material).or_insert_with(|| Transfer::new(generation, size));
+                if transfer.generation < generation {
+                    *transfer = Transfer::new(generation, size);
                 }
-                pull.sources = sources;
+                transfer.sources = sources;
             }
             Order::Join { wanted, parts } => {
                 let (material, generation) = (wanted.material, wanted.generation);
@@ -243,23 +247,28 @@ impl VirtualNode {
                         self.reports.push(verified(&material, &self.id, generation, wanted.size));
                     }
                 } else if parts.iter().all(|part| self.disk.contains_key(part)) {
-                    let joined = self.incoming.entry(material).or_insert_with(|| Pull::new(generation, wanted.size));
+                    let joined =
+                        self.incoming.entry(material).or_insert_with(|| Transfer::new(generation, wanted.size));
                     if joined.generation < generation {
-                        *joined = Pull::new(generation, wanted.size);
+                        *joined = Transfer::new(generation, wanted.size);
                     }
                 }
             }
             Order::Drop { material, generation, half, blake3, keeps_upload } => {
-                let is_it = |held: &Held| blake3.as_ref().is_none_or(|blake3| *blake3 == held.blake3);
+                let is_it = |held: &InventoryEntry| blake3.as_ref().is_none_or(|blake3| *blake3 == held.blake3);
                 if !half && self.disk.get(&material).is_some_and(|held| held.generation <= generation && is_it(held)) {
                     self.disk.remove(&material);
                 }
-                let stays = |pull: &Pull| keeps_upload && pull.sources.is_empty();
-                if self.incoming.get(&material).is_some_and(|pull| pull.generation <= generation && !stays(pull)) {
+                let stays = |transfer: &Transfer| keeps_upload && transfer.sources.is_empty();
+                if self
+                    .incoming
+                    .get(&material)
+                    .is_some_and(|transfer| transfer.generation <= generation && !stays(transfer))
+                {
                     self.incoming.remove(&material);
                 }
                 if !half {
-                    self.reports.push(gone(&material, &self.id, generation));
+                    self.reports.push(replica_gone(&material, &self.id, generation));
                 }
             }
             Order::Run { run, attempt, .. } => {
@@ -274,13 +283,13 @@ impl VirtualNode {
     }
 
     /// Deletes the replica and any transfer of a material.
-    pub(super) fn free(&mut self, material: &MaterialId) {
+    pub(super) fn delete_replica(&mut self, material: &MaterialId) {
         self.disk.remove(material);
         self.incoming.remove(material);
     }
 
     /// Describes the pending work, if any. Ignores clones of lost materials, whose source never returns.
-    pub(super) fn unrest(&self, lost: &BTreeSet<MaterialId>) -> Option<String> {
+    pub(super) fn pending_work(&self, lost: &BTreeSet<MaterialId>) -> Option<String> {
         let pulls = self.incoming.keys().any(|material| !lost.contains(material));
         let works = pulls || !self.runs.is_empty() || !self.reports.is_empty();
         works.then(|| format!("{} works: {:?} {:?} {:?}", self.name, self.incoming, self.runs, self.reports))

@@ -7,7 +7,7 @@ pub(super) use put::{create, with_bytes};
 
 use super::{
     App, Shared,
-    access::{By, denied},
+    access::{RequestActor, denied},
     condition::condition,
 };
 use crate::core::{
@@ -25,7 +25,7 @@ use microtome_proto::{
     space::{FilesQuery, SpaceFiles},
 };
 use microtome_server::{
-    auth::Asker,
+    auth::Caller,
     extract::{Path, Query},
 };
 
@@ -35,33 +35,33 @@ const TRIES_MAX: usize = 4;
 /// `GET /v1/spaces/{space}/files`.
 pub(super) async fn list(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
+    Extension(caller): Extension<Caller>,
     Path(space): Path<String>,
     Query(query): Query<FilesQuery>,
 ) -> Result<axum::Json<SpaceFiles>, Problem> {
     app.group.linearize().await?;
-    let space = app.stored_space(&asker, &space)?;
-    app.must_read_in(&asker, &space)?;
+    let space = app.stored_space(&caller, &space)?;
+    app.require_read_in(&caller, &space)?;
     app.files(&space, &query).map(axum::Json)
 }
 
 /// `GET /v1/spaces/{space}/files/{key}`: redirects to a node with the current version.
 pub(super) async fn read(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
+    Extension(caller): Extension<Caller>,
     OriginalUri(uri): OriginalUri,
     Path((space, key)): Path<(String, String)>,
 ) -> Result<Response, Problem> {
     app.group.linearize_by_lease().await?;
-    let space = app.stored_space(&asker, &space)?;
-    app.must_read_in(&asker, &space)?;
+    let space = app.stored_space(&caller, &space)?;
+    app.require_read_in(&caller, &space)?;
     let (id, _) = app.under_key(&space, &key)?;
     let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
     let at_node = Uri::try_from(format!("/v1/materials/{id}/file{query}"))
         .map_err(|_| Problem::new(Code::BadRequest, "the query cannot be forwarded"))?;
-    let mut response = app.to_holder(&id, &at_node).await?;
+    let mut response = app.redirect_to_replica(&id, &at_node).await?;
     if app.auth.is_on() {
-        app.auth.hand_on(&asker, &id, &mut response)?;
+        app.auth.add_redirect_token(&caller, &id, &mut response)?;
     }
     Ok(response)
 }
@@ -69,22 +69,22 @@ pub(super) async fn read(
 /// `DELETE /v1/spaces/{space}/files/{key}`.
 pub(super) async fn delete(
     State(app): Shared,
-    Extension(asker): Extension<Asker>,
+    Extension(caller): Extension<Caller>,
     Path((space, key)): Path<(String, String)>,
-    By(by): By,
+    RequestActor(by): RequestActor,
     headers: HeaderMap,
 ) -> Result<StatusCode, Problem> {
     let condition = condition(&headers)?;
     for _ in 0..TRIES_MAX {
         app.group.linearize().await?;
-        let space = app.stored_space(&asker, &space)?;
-        let (principal, in_space) = app.rights_in(&asker, &space)?;
+        let space = app.stored_space(&caller, &space)?;
+        let (principal, in_space) = app.rights_in(&caller, &space)?;
         if !in_space.read {
             return Err(denied(&principal, &format!("you may not read in the space '{space}'")));
         }
         let key = app.stored_key(&space, &key)?;
         let (material, record) = app.under_key(&space, &key)?;
-        if !app.books(|view| principal.rights_on(view, &material, &record))?.delete {
+        if !app.read_state(|view| principal.rights_on(view, &material, &record))?.delete {
             return Err(denied(&principal, &format!("you may not delete '{key}'")));
         }
         if condition.as_ref().is_some_and(|condition| !condition.holds(record.blake3.as_deref())) {
@@ -94,10 +94,10 @@ pub(super) async fn delete(
         let remove = SpaceCommand::RemoveFile { space: space.clone(), key: key.clone(), material };
         match app.group.propose_by(by.clone(), Command::Space(remove)).await? {
             // The file was just overwritten. Retry with the new version.
-            Outcome::Refused { code: Code::PreconditionFailed, .. } => {}
+            Outcome::Rejected { code: Code::PreconditionFailed, .. } => {}
             outcome => {
-                outcome.accepted()?;
-                app.control.prompt(record.replicas.iter().map(|replica| &replica.node));
+                outcome.into_result()?;
+                app.control.notify_nodes(record.replicas.iter().map(|replica| &replica.node));
                 return Ok(StatusCode::NO_CONTENT);
             }
         }
@@ -106,8 +106,8 @@ pub(super) async fn delete(
 }
 
 impl App {
-    pub(super) fn must_read_in(&self, asker: &Asker, space: &str) -> Result<(), Problem> {
-        let (principal, rights) = self.rights_in(asker, space)?;
+    pub(super) fn require_read_in(&self, caller: &Caller, space: &str) -> Result<(), Problem> {
+        let (principal, rights) = self.rights_in(caller, space)?;
         match rights.read {
             true => Ok(()),
             false => Err(denied(&principal, &format!("you may not read in the space '{space}'"))),
@@ -116,7 +116,7 @@ impl App {
 
     fn under_key(&self, space: &str, key: &str) -> Result<(MaterialId, MaterialRecord), Problem> {
         let stored = self.stored_key(space, key)?;
-        let found = self.glance(|scene| scene.under_key(space, &stored))?;
+        let found = self.read_local(|snapshot| snapshot.under_key(space, &stored))?;
         found.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no file '{key}' in the space '{space}'")))
     }
 }

@@ -5,13 +5,13 @@
 
 use crate::http::{
     App, Shared,
-    access::{By, forbidden},
-    check::{bad, digits},
+    access::{RequestActor, forbidden},
+    check::{bad_request, digits},
     leader::was_forwarded,
-    materials::Sending,
-    transfer::Transfer,
+    materials::UploadDetails,
     unicode::nfc,
-    uploads::place,
+    upload_proxy::ProxiedUpload,
+    uploads::upload_url,
 };
 use axum::{
     body::Body,
@@ -22,7 +22,7 @@ use axum::{
 };
 use microtome_proto::{Code, MaterialId, Problem, limits::NAME_LEN_MAX, material::CreateMaterial, proxy, tus};
 use microtome_server::{
-    auth::Asker,
+    auth::Caller,
     extract::{Path, Query},
 };
 use serde::Deserialize;
@@ -53,16 +53,16 @@ pub(in crate::http) async fn create(
     State(app): Shared,
     Path((space, key)): Path<(String, String)>,
     Query(query): Query<PutQuery>,
-    By(by): By,
+    RequestActor(by): RequestActor,
     request: Parts,
 ) -> Result<Response, Problem> {
     let headers = &request.headers;
-    let asker = Asker::of(&request.extensions)?;
-    let space = app.stored_space(asker, &space)?;
+    let caller = Caller::of(&request.extensions)?;
+    let space = app.stored_space(caller, &space)?;
     let key = app.stored_key(&space, &key)?;
     let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
     let size_deferred = text(tus::DEFER_LENGTH).is_some();
-    let wanted = CreateMaterial {
+    let params = CreateMaterial {
         name: name_of(&nfc(&key)),
         size: text(tus::LENGTH).and_then(digits).unwrap_or(0),
         media_type: text(header::CONTENT_TYPE.as_str()).filter(|sent| *sent != FORM).map(str::to_owned),
@@ -76,15 +76,22 @@ pub(in crate::http) async fn create(
         label: query.label,
         ..CreateMaterial::default()
     };
-    let terms = app.terms(asker, &wanted, headers)?;
+    let terms = app.storage_options(caller, &params, headers)?;
     if terms.space.as_ref() != Some(&space) {
         return Err(forbidden(&format!("you may not send files to the space '{space}'")));
     }
-    let sending =
-        Sending { size_deferred, owner: asker.owner(), terms, notify: app.address_of(asker), by, ..Sending::default() };
-    let (material, _) = app.create(headers, wanted, sending).await?;
-    let replaces = app.glance(|scene| scene.under_key(&space, &key))?.is_some_and(|(id, _)| id != material.id);
-    let mut response = (StatusCode::CREATED, [(header::LOCATION, place(&material)?)]).into_response();
+    let details = UploadDetails {
+        size_deferred,
+        owner: caller.owner(),
+        terms,
+        notify: app.notification_address(caller),
+        by,
+        ..UploadDetails::default()
+    };
+    let (material, _) = app.create(headers, params, details).await?;
+    let replaces =
+        app.read_local(|snapshot| snapshot.under_key(&space, &key))?.is_some_and(|(id, _)| id != material.id);
+    let mut response = (StatusCode::CREATED, [(header::LOCATION, upload_url(&material)?)]).into_response();
     if replaces {
         response.headers_mut().insert(REPLACES, HeaderValue::from_static("1"));
     }
@@ -114,12 +121,16 @@ pub(in crate::http) async fn with_bytes(State(app): Shared, request: Request, ne
 async fn receive(app: &Arc<App>, request: Request, next: Next) -> Result<Response, Problem> {
     let (mut parts, body) = request.into_parts();
     if parts.headers.contains_key(header::CONTENT_RANGE) {
-        return Err(bad("Content-Range is not supported: send the entire file"));
+        return Err(bad_request("Content-Range is not supported: send the entire file"));
     }
     let length = match parts.headers.remove(header::CONTENT_LENGTH) {
-        Some(length) => {
-            Some(length.to_str().ok().and_then(digits).ok_or_else(|| bad("Content-Length must be a number of bytes"))?)
-        }
+        Some(length) => Some(
+            length
+                .to_str()
+                .ok()
+                .and_then(digits)
+                .ok_or_else(|| bad_request("Content-Length must be a number of bytes"))?,
+        ),
         None => None,
     };
     for name in [IDEMPOTENCY_KEY, tus::LENGTH, tus::DEFER_LENGTH] {
@@ -142,7 +153,8 @@ async fn receive(app: &Arc<App>, request: Request, next: Next) -> Result<Respons
         .and_then(|id| id.parse().ok())
         .ok_or_else(|| Problem::new(Code::Internal, "the upload URL is invalid"))?;
     let is_new = !created.headers().contains_key(REPLACES);
-    let transfer = Transfer { app: Arc::clone(app), url: format!("{upload}{query}"), token, id: id.clone(), length };
+    let transfer =
+        ProxiedUpload { app: Arc::clone(app), url: format!("{upload}{query}"), token, id: id.clone(), length };
     // Spawned so that the upload is completed or aborted even if the client disconnects.
     let sent = tokio::spawn(transfer.run(body.into_data_stream()));
     let etag = sent.await.map_err(|_| Problem::new(Code::Internal, "forwarding the upload failed"))??;

@@ -6,9 +6,9 @@
 
 use super::super::App;
 use crate::core::{
-    keys,
-    tables::{Instances, Nodes, OnNode},
-    view::Typed as _,
+    key_encoding,
+    state_reader::TableReader as _,
+    tables::{Instances, Nodes, ReplicasByNode},
 };
 use microtome_proto::{
     Code, NodeId, Problem,
@@ -18,12 +18,12 @@ use microtome_proto::{
 use std::{error::Error, io, time::Duration};
 
 /// Probe timeout. The node abandons its registration after 5 s.
-const ANSWER_WITHIN: Duration = Duration::from_secs(2);
-const ANSWER_LEN_MAX: usize = 4 << 10;
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
+const RESPONSE_LEN_MAX: usize = 4 << 10;
 
 /// Result of probing an address.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Answer {
+enum ProbeResult {
     /// A node of this version.
     Node(NodeIdentity),
     /// The connection was refused.
@@ -34,7 +34,7 @@ enum Answer {
 
 /// Whether a process may take over a node's identity.
 #[derive(Debug, PartialEq, Eq)]
-enum Claim {
+enum IdentityClaim {
     Accepted,
     /// Another process is running with the same identity.
     Taken,
@@ -47,28 +47,28 @@ impl App {
     /// [`microtome_proto::protocol::RECOVERY`] cannot be probed.
     pub(super) async fn check_identity(&self, node: &Register) -> Result<(), Problem> {
         let Some(start) = &node.start else { return Ok(()) };
-        let before = self.address_before(node)?;
-        let asked_before = async {
+        let before = self.previous_address(node)?;
+        let old_probe = async {
             match &before {
-                Some((_, url)) => Some(self.who_answers(url).await),
+                Some((_, url)) => Some(self.probe_identity(url).await),
                 None => None,
             }
         };
-        let (now, at_old_address) = tokio::join!(self.who_answers(&node.url), asked_before);
+        let (now, at_old_address) = tokio::join!(self.probe_identity(&node.url), old_probe);
         match &now {
-            Answer::Node(answer) if answer.start == *start => {}
-            Answer::Node(answer) if answer.instance == node.instance => return Err(identity_taken(&node.url)),
+            ProbeResult::Node(probe) if probe.start == *start => {}
+            ProbeResult::Node(probe) if probe.instance == node.instance => return Err(identity_taken(&node.url)),
             other => return Err(wrong_address(&node.url, other)),
         }
-        let (Some((id, url)), Some(answer)) = (before, at_old_address) else { return Ok(()) };
+        let (Some((id, url)), Some(probe)) = (before, at_old_address) else { return Ok(()) };
         let (now_ms, timing) = (self.control.now_ms(), *self.control.timing());
-        let (is_known, is_down) = self.control.hear(|observed| {
-            (observed.seen(&id).is_some(), observed.availability(&id, now_ms, &timing) == Availability::Down)
+        let (is_known, is_down) = self.control.observe(|observed| {
+            (observed.observation(&id).is_some(), observed.availability(&id, now_ms, &timing) == Availability::Down)
         });
-        match claim(&node.instance, start, &answer, is_known, is_down) {
-            Claim::Accepted => Ok(()),
-            Claim::Taken => Err(identity_taken(&url)),
-            Claim::Undecided => {
+        match claim(&node.instance, start, &probe, is_known, is_down) {
+            IdentityClaim::Accepted => Ok(()),
+            IdentityClaim::Taken => Err(identity_taken(&url)),
+            IdentityClaim::Undecided => {
                 let detail = format!(
                     "{id} was at {url} until now and may come back there; this node replaces it once it has been \
                      unreachable for {} s",
@@ -80,8 +80,8 @@ impl App {
     }
 
     /// Returns the node's id and stored address if that differs from the new one.
-    fn address_before(&self, node: &Register) -> Result<Option<(NodeId, String)>, Problem> {
-        self.books(|view| {
+    fn previous_address(&self, node: &Register) -> Result<Option<(NodeId, String)>, Problem> {
+        self.read_state(|view| {
             let Some(id) = view.get_record::<Instances>(&node.instance)? else { return Ok(None) };
             let record = view.get_record::<Nodes>(&id)?;
             let other = record.filter(|record| record.lifecycle == Lifecycle::Member && record.url != node.url);
@@ -91,11 +91,12 @@ impl App {
 
     /// Returns a warning for a new node if an unreachable node with the same name or address holds files. Its disk may
     /// not be mounted. This is not an error, because a replaced disk looks the same.
-    pub(super) fn silent_namesake(&self, node: &Register) -> Result<Option<String>, Problem> {
+    pub(super) fn unmounted_disk_warning(&self, node: &Register) -> Result<Option<String>, Problem> {
         let (now_ms, timing) = (self.control.now_ms(), *self.control.timing());
-        let is_up =
-            |id: &NodeId| self.control.hear(|observed| observed.availability(id, now_ms, &timing)) == Availability::Up;
-        let found = self.books(|view| {
+        let is_up = |id: &NodeId| {
+            self.control.observe(|observed| observed.availability(id, now_ms, &timing)) == Availability::Up
+        };
+        let found = self.read_state(|view| {
             let mut found = Vec::new();
             if view.get_record::<Instances>(&node.instance)?.is_some() {
                 return Ok(found);
@@ -105,7 +106,7 @@ impl App {
                 let is_namesake = other.name == node.name || other.url == node.url;
                 if other.lifecycle == Lifecycle::Member
                     && is_namesake
-                    && view.scan_keys::<OnNode>(&keys::node(&id), None).next().transpose()?.is_some()
+                    && view.scan_keys::<ReplicasByNode>(&key_encoding::node(&id), None).next().transpose()?.is_some()
                 {
                     found.push((id, other));
                 }
@@ -123,27 +124,29 @@ impl App {
     }
 
     /// Requests the identity at an address. Sends no token, since the server is not trusted yet.
-    async fn who_answers(&self, url: &str) -> Answer {
-        let request = self.group.peers().pass_on(reqwest::Method::GET, &format!("{url}/internal/v1/identity"));
-        let asked = async {
-            let mut answer = request.send().await?;
+    async fn probe_identity(&self, url: &str) -> ProbeResult {
+        let request = self.group.peers().proxy_request(reqwest::Method::GET, &format!("{url}/internal/v1/identity"));
+        let fetch = async {
+            let mut response = request.send().await?;
             let mut body = Vec::new();
-            while let Some(part) = answer.chunk().await? {
+            while let Some(part) = response.chunk().await? {
                 body.extend_from_slice(&part);
-                if body.len() > ANSWER_LEN_MAX {
+                if body.len() > RESPONSE_LEN_MAX {
                     break;
                 }
             }
-            Ok::<_, reqwest::Error>((answer.status(), body))
+            Ok::<_, reqwest::Error>((response.status(), body))
         };
-        match tokio::time::timeout(ANSWER_WITHIN, asked).await {
-            Err(_) => Answer::Unclear("there was no response within 2 s"),
-            Ok(Err(error)) => why_not(&error),
+        match tokio::time::timeout(RESPONSE_TIMEOUT, fetch).await {
+            Err(_) => ProbeResult::Unclear("there was no response within 2 s"),
+            Ok(Err(error)) => classify_error(&error),
             Ok(Ok((status, _))) if status.is_redirection() => {
-                Answer::Unclear("a server responded with a redirect, which is not followed")
+                ProbeResult::Unclear("a server responded with a redirect, which is not followed")
             }
-            Ok(Ok((_, body))) => serde_json::from_slice(&body)
-                .map_or(Answer::Unclear("the server there is not a storage node of this version"), Answer::Node),
+            Ok(Ok((_, body))) => serde_json::from_slice(&body).map_or(
+                ProbeResult::Unclear("the server there is not a storage node of this version"),
+                ProbeResult::Node,
+            ),
         }
     }
 }
@@ -158,45 +161,47 @@ pub(super) fn identity_taken(url: &str) -> Problem {
     Problem { way_out: way_out.to_owned(), ..Problem::new(Code::WrongCluster, detail) }
 }
 
-fn wrong_address(url: &str, answer: &Answer) -> Problem {
-    let what = match answer {
-        Answer::Node(NodeIdentity { node: Some(id), .. }) => format!("the node {id} responded"),
-        Answer::Node(_) => "another node responded".to_owned(),
-        Answer::Refused => "nothing listens there".to_owned(),
-        Answer::Unclear(what) => (*what).to_owned(),
+fn wrong_address(url: &str, probe: &ProbeResult) -> Problem {
+    let what = match probe {
+        ProbeResult::Node(NodeIdentity { node: Some(id), .. }) => format!("the node {id} responded"),
+        ProbeResult::Node(_) => "another node responded".to_owned(),
+        ProbeResult::Refused => "nothing listens there".to_owned(),
+        ProbeResult::Unclear(what) => (*what).to_owned(),
     };
     Problem::new(Code::WrongAddress, format!("the coordinator called {url}, and {what}"))
 }
 
 /// Decides a claim from the probe of the node's old address. `is_known` means that the node has contacted the current
 /// leader, and `is_down` that its heartbeats have timed out.
-fn claim(instance: &str, start: &str, answer: &Answer, is_known: bool, is_down: bool) -> Claim {
-    match answer {
-        Answer::Node(other) if other.instance == instance && other.start != start => Claim::Taken,
+fn claim(instance: &str, start: &str, probe: &ProbeResult, is_known: bool, is_down: bool) -> IdentityClaim {
+    match probe {
+        ProbeResult::Node(other) if other.instance == instance && other.start != start => IdentityClaim::Taken,
         // The same process under another name.
-        Answer::Node(other) if other.start == start => Claim::Accepted,
+        ProbeResult::Node(other) if other.start == start => IdentityClaim::Accepted,
         // After a power failure all servers start at once, so give the one at the old address time to start.
-        Answer::Node(_) | Answer::Refused if is_known || is_down => Claim::Accepted,
-        Answer::Unclear(_) if is_down => Claim::Accepted,
-        _ => Claim::Undecided,
+        ProbeResult::Node(_) | ProbeResult::Refused if is_known || is_down => IdentityClaim::Accepted,
+        ProbeResult::Unclear(_) if is_down => IdentityClaim::Accepted,
+        _ => IdentityClaim::Undecided,
     }
 }
 
-fn why_not(error: &reqwest::Error) -> Answer {
+fn classify_error(error: &reqwest::Error) -> ProbeResult {
     let mut cause: Option<&(dyn Error + 'static)> = Some(error);
     while let Some(error) = cause {
         match error.downcast_ref::<io::Error>().map(io::Error::kind) {
-            Some(io::ErrorKind::ConnectionRefused) => return Answer::Refused,
+            Some(io::ErrorKind::ConnectionRefused) => return ProbeResult::Refused,
             Some(io::ErrorKind::InvalidData) => {
-                return Answer::Unclear("the server there has no certificate of this cluster");
+                return ProbeResult::Unclear("the server there has no certificate of this cluster");
             }
             _ => cause = error.source(),
         }
     }
     match error {
-        error if error.is_timeout() => Answer::Unclear("the request timed out"),
-        error if error.is_connect() => Answer::Unclear("the connection failed: the host name or the route is wrong"),
-        _ => Answer::Unclear("the server there does not speak HTTP"),
+        error if error.is_timeout() => ProbeResult::Unclear("the request timed out"),
+        error if error.is_connect() => {
+            ProbeResult::Unclear("the connection failed: the host name or the route is wrong")
+        }
+        _ => ProbeResult::Unclear("the server there does not speak HTTP"),
     }
 }
 
@@ -207,20 +212,20 @@ mod tests {
     #[test]
     fn an_identity_is_taken_over_only_if_its_process_is_gone() {
         let node = |instance: &str, start: &str| {
-            Answer::Node(NodeIdentity { instance: instance.to_owned(), start: start.to_owned(), node: None })
+            ProbeResult::Node(NodeIdentity { instance: instance.to_owned(), start: start.to_owned(), node: None })
         };
-        let unclear = Answer::Unclear("nothing answered");
-        for (answer, is_known, is_down, expected) in [
-            (node("a", "1"), true, true, Claim::Taken),
-            (node("a", "2"), false, false, Claim::Accepted),
-            (node("b", "3"), true, false, Claim::Accepted),
-            (Answer::Refused, true, false, Claim::Accepted),
-            (Answer::Refused, false, false, Claim::Undecided),
-            (Answer::Refused, false, true, Claim::Accepted),
-            (unclear.clone(), true, false, Claim::Undecided),
-            (unclear, true, true, Claim::Accepted),
+        let unclear = ProbeResult::Unclear("nothing answered");
+        for (probe, is_known, is_down, expected) in [
+            (node("a", "1"), true, true, IdentityClaim::Taken),
+            (node("a", "2"), false, false, IdentityClaim::Accepted),
+            (node("b", "3"), true, false, IdentityClaim::Accepted),
+            (ProbeResult::Refused, true, false, IdentityClaim::Accepted),
+            (ProbeResult::Refused, false, false, IdentityClaim::Undecided),
+            (ProbeResult::Refused, false, true, IdentityClaim::Accepted),
+            (unclear.clone(), true, false, IdentityClaim::Undecided),
+            (unclear, true, true, IdentityClaim::Accepted),
         ] {
-            assert_eq!(claim("a", "2", &answer, is_known, is_down), expected, "{answer:?} {is_known} {is_down}");
+            assert_eq!(claim("a", "2", &probe, is_known, is_down), expected, "{probe:?} {is_known} {is_down}");
         }
     }
 }

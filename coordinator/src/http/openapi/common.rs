@@ -1,6 +1,6 @@
 //! Parameters and responses shared by many operations.
 
-use super::words::{Form, Link, Operation, Parameter};
+use super::builder::{Link, Operation, Parameter, SchemaRef};
 use microtome_proto::{
     Code, CoordinatorId, MaterialId, NodeId, RunId, UserId,
     limits::{LIFE_S_MAX, PAGE_ITEMS_DEFAULT, PAGE_ITEMS_MAX, POPULATION_MAX},
@@ -8,15 +8,15 @@ use microtome_proto::{
 use serde_json::{Value, json};
 
 pub(super) fn material() -> Parameter {
-    Parameter::path("id", "The material.", Form::of::<MaterialId>(), "m-0123456789")
+    Parameter::path("id", "The material.", SchemaRef::of::<MaterialId>(), "m-0123456789")
 }
 
 pub(super) fn node() -> Parameter {
-    Parameter::path("id", "The node.", Form::of::<NodeId>(), "n-1")
+    Parameter::path("id", "The node.", SchemaRef::of::<NodeId>(), "n-1")
 }
 
 pub(super) fn run() -> Parameter {
-    Parameter::path("id", "The run.", Form::of::<RunId>(), "r-1")
+    Parameter::path("id", "The run.", SchemaRef::of::<RunId>(), "r-1")
 }
 
 /// Links to an operation on the resource in the response.
@@ -25,11 +25,11 @@ pub(super) fn link(name: &'static str, operation: &'static str) -> Link {
 }
 
 pub(super) fn user() -> Parameter {
-    Parameter::path("id", "The user.", Form::of::<UserId>(), "u-1")
+    Parameter::path("id", "The user.", SchemaRef::of::<UserId>(), "u-1")
 }
 
 pub(super) fn coordinator() -> Parameter {
-    Parameter::path("id", "The coordinator id.", Form::of::<CoordinatorId>(), 4)
+    Parameter::path("id", "The coordinator id.", SchemaRef::of::<CoordinatorId>(), 4)
 }
 
 /// Pagination parameters.
@@ -39,8 +39,8 @@ pub(super) fn page() -> [Parameter; 2] {
     });
     let cursor = json!({ "type": "string", "pattern": "^([0-9a-f]{2})*$" });
     [
-        Parameter::query("limit", "Maximum number of entries.", Form::Given(limit)),
-        Parameter::query("cursor", "The `next_cursor` of the previous page.", Form::Given(cursor)),
+        Parameter::query("limit", "Maximum number of entries.", SchemaRef::Inline(limit)),
+        Parameter::query("cursor", "The `next_cursor` of the previous page.", SchemaRef::Inline(cursor)),
     ]
 }
 
@@ -51,12 +51,16 @@ pub(super) fn next(list: &'static str) -> Link {
 
 pub(super) fn idempotency_key() -> Parameter {
     let text = "A retry with the same key creates nothing new. Reusing the key for a different request is an error.";
-    Parameter::header("Idempotency-Key", text, Form::Given(json!({ "type": "string", "pattern": "^[!-~]{1,128}$" })))
+    Parameter::header(
+        "Idempotency-Key",
+        text,
+        SchemaRef::Inline(json!({ "type": "string", "pattern": "^[!-~]{1,128}$" })),
+    )
 }
 
 pub(super) fn dry_run() -> Parameter {
-    let form = json!({ "type": "boolean", "default": false });
-    Parameter::query("dry_run", "Reports the effect without changing anything.", Form::Given(form))
+    let schema = json!({ "type": "boolean", "default": false });
+    Parameter::query("dry_run", "Reports the effect without changing anything.", SchemaRef::Inline(schema))
 }
 
 /// Preconditions for writing to a key.
@@ -64,21 +68,25 @@ pub(super) fn conditions() -> [Parameter; 2] {
     let tags = json!({ "type": "string", "pattern": r#"^(\*|(W/)?"[!#-+.-~-]*"( *, *(W/)?"[!#-+.-~-]*"){0,15})$"# });
     let none = json!({ "type": "string", "const": "*" });
     [
-        Parameter::header("If-Match", "`*`, or a list of `ETag`s, one of which must match the current file.", Form::Given(tags)),
-        Parameter::header("If-None-Match", "`*`: the key must not exist.", Form::Given(none)),
+        Parameter::header(
+            "If-Match",
+            "`*`, or a list of `ETag`s, one of which must match the current file.",
+            SchemaRef::Inline(tags),
+        ),
+        Parameter::header("If-None-Match", "`*`: the key must not exist.", SchemaRef::Inline(none)),
     ]
 }
 
 pub(super) fn population() -> Parameter {
-    let form = json!({ "type": "integer", "minimum": 1, "maximum": POPULATION_MAX });
-    Parameter::query("population", "Number of replicas. Defaults to the cluster's setting.", Form::Given(form))
+    let schema = json!({ "type": "integer", "minimum": 1, "maximum": POPULATION_MAX });
+    Parameter::query("population", "Number of replicas. Defaults to the cluster's setting.", SchemaRef::Inline(schema))
 }
 
 pub(super) fn time_to_live() -> [Parameter; 2] {
-    let form = || Form::Given(json!({ "type": "integer", "minimum": 1, "maximum": LIFE_S_MAX }));
+    let schema = || SchemaRef::Inline(json!({ "type": "integer", "minimum": 1, "maximum": LIFE_S_MAX }));
     [
-        Parameter::query("expires_in_s", "Seconds until the file is deleted, regardless of use.", form()),
-        Parameter::query("idle_expires_in_s", "Seconds without a read after which the file is deleted.", form()),
+        Parameter::query("expires_in_s", "Seconds until the file is deleted, regardless of use.", schema()),
+        Parameter::query("idle_expires_in_s", "Seconds without a read after which the file is deleted.", schema()),
     ]
 }
 
@@ -99,18 +107,19 @@ pub(super) fn location(text: &'static str) -> (&'static str, &'static str, Value
 impl Operation {
     /// Adds the redirect to a server that has the data.
     pub(super) fn on_nodes(self) -> Self {
-        self.gives_nothing(307, "Redirect to a server that has the data. The query is preserved.")
-            .always([location("The same path and query on that server.")])
-            .led()
-            .fails(&[Code::NotFound])
+        self.returns_empty(307, "Redirect to a server that has the data. The query is preserved.")
+            .required_headers([location("The same path and query on that server.")])
+            .needs_leader()
+            .errors(&[Code::NotFound])
     }
 
     /// Adds `ETag` and conditional requests.
-    pub(super) fn tagged(self) -> Self {
+    pub(super) fn with_etag(self) -> Self {
         let tag = || ("ETag", "Identifies this exact content.", json!({ "type": "string", "pattern": "^\"[^\"]+\"$" }));
-        let known = Parameter::header("If-None-Match", "The `ETag` of the client's cached copy.", Form::Given(text()));
-        let expected = Parameter::header("If-Match", "The required `ETag`, or `*`.", Form::Given(text()));
-        let operation = self.always([tag()]).with([known, expected]);
-        operation.gives_nothing(304, "Not modified.").always([tag()]).fails(&[Code::PreconditionFailed])
+        let cached =
+            Parameter::header("If-None-Match", "The `ETag` of the client's cached copy.", SchemaRef::Inline(text()));
+        let expected = Parameter::header("If-Match", "The required `ETag`, or `*`.", SchemaRef::Inline(text()));
+        let operation = self.required_headers([tag()]).with([cached, expected]);
+        operation.returns_empty(304, "Not modified.").required_headers([tag()]).errors(&[Code::PreconditionFailed])
     }
 }

@@ -1,7 +1,7 @@
 //! Builds the OpenAPI 3.1 document.
 
-use super::words::{Answer, Body, Form, Operation, Parameter, Theme};
-use microtome_proto::{Code, Problem, token::may_be_for_all};
+use super::builder::{ApiTag, BodySpec, Operation, Parameter, ResponseSpec, SchemaRef};
+use microtome_proto::{Code, Problem, token::may_be_anonymous};
 use schemars::{
     SchemaGenerator,
     generate::{Contract, SchemaSettings},
@@ -18,8 +18,8 @@ const ABOUT: &str = "Microtome stores whole-slide images on storage nodes and pr
 
 /// Schema generators. Requests and responses need separate ones, because different fields are optional.
 struct Schemas {
-    read: SchemaGenerator,
-    written: SchemaGenerator,
+    request: SchemaGenerator,
+    response: SchemaGenerator,
 }
 
 impl Schemas {
@@ -32,44 +32,44 @@ impl Schemas {
             });
             settings.into_generator()
         };
-        Self { read: generator(Contract::Deserialize), written: generator(Contract::Serialize) }
+        Self { request: generator(Contract::Deserialize), response: generator(Contract::Serialize) }
     }
 
-    fn read(&mut self, form: &Form) -> Value {
-        of(&mut self.read, form)
+    fn request(&mut self, source: &SchemaRef) -> Value {
+        resolve(&mut self.request, source)
     }
 
-    fn written(&mut self, form: &Form) -> Value {
-        of(&mut self.written, form)
+    fn response(&mut self, source: &SchemaRef) -> Value {
+        resolve(&mut self.response, source)
     }
 
     fn into_all(mut self) -> Map<String, Value> {
-        let mut all = self.read.take_definitions(true);
-        all.extend(self.written.take_definitions(true));
+        let mut all = self.request.take_definitions(true);
+        all.extend(self.response.take_definitions(true));
         all
     }
 }
 
-fn of(generator: &mut SchemaGenerator, form: &Form) -> Value {
-    match form {
-        Form::Of(schema) => schema(generator).to_value(),
-        Form::Given(schema) => schema.clone(),
+fn resolve(generator: &mut SchemaGenerator, source: &SchemaRef) -> Value {
+    match source {
+        SchemaRef::Derived(schema) => schema(generator).to_value(),
+        SchemaRef::Inline(schema) => schema.clone(),
     }
 }
 
 /// Builds the document. It has no security requirements if authentication is off.
-pub(super) fn document(themes: &[Theme], checks_tokens: bool) -> Value {
+pub(super) fn document(api_tags: &[ApiTag], checks_tokens: bool) -> Value {
     let mut schemas = Schemas::new();
     let mut responses = Map::new();
     let mut paths: BTreeMap<&str, Map<String, Value>> = BTreeMap::new();
-    for theme in themes {
-        for operation in &theme.operations {
-            let described = described(theme, operation, checks_tokens, &mut schemas, &mut responses);
-            paths.entry(operation.path).or_default().insert(operation.method.to_owned(), described);
+    for tag in api_tags {
+        for operation in &tag.operations {
+            let operation_json = operation_json(tag, operation, checks_tokens, &mut schemas, &mut responses);
+            paths.entry(operation.path).or_default().insert(operation.method.to_owned(), operation_json);
         }
     }
-    let tags: Vec<_> = themes.iter().map(|theme| json!({ "name": theme.name, "description": theme.text })).collect();
-    let security = if checks_tokens { ways() } else { Vec::new() };
+    let tags: Vec<_> = api_tags.iter().map(|tag| json!({ "name": tag.name, "description": tag.text })).collect();
+    let security = if checks_tokens { security_requirements() } else { Vec::new() };
     let mut document = json!({
         "openapi": OPENAPI,
         "info": {
@@ -107,20 +107,20 @@ pub(super) fn document(themes: &[Theme], checks_tokens: bool) -> Value {
             },
         },
     });
-    bound(&mut document);
+    add_integer_limits(&mut document);
     document
 }
 
 /// The alternative authentication schemes.
-fn ways() -> Vec<Value> {
+fn security_requirements() -> Vec<Value> {
     vec![json!({ "bearer": [] }), json!({ "query": [] }), json!({ "cookie": [] })]
 }
 
 /// Adds `maximum` to unsigned integers, since `format` is only an annotation in JSON Schema.
-fn bound(value: &mut Value) {
+fn add_integer_limits(value: &mut Value) {
     let fields = match value {
         Value::Object(fields) => fields,
-        Value::Array(items) => return items.iter_mut().for_each(bound),
+        Value::Array(items) => return items.iter_mut().for_each(add_integer_limits),
         _ => return,
     };
     let largest = match fields.get("format").and_then(Value::as_str) {
@@ -131,41 +131,41 @@ fn bound(value: &mut Value) {
     if let Some(largest) = largest {
         fields.entry("maximum").or_insert(largest.into());
     }
-    fields.values_mut().for_each(bound);
+    fields.values_mut().for_each(add_integer_limits);
 }
 
-fn described(
-    theme: &Theme,
+fn operation_json(
+    tag: &ApiTag,
     operation: &Operation,
     checks_tokens: bool,
     schemas: &mut Schemas,
     shared: &mut Map<String, Value>,
 ) -> Value {
-    let mut described = Map::from_iter([
+    let mut operation_json = Map::from_iter([
         ("operationId".to_owned(), json!(operation.id)),
         ("summary".to_owned(), json!(operation.summary)),
-        ("tags".to_owned(), json!([theme.name])),
+        ("tags".to_owned(), json!([tag.name])),
     ]);
-    let mut add = |name: &str, value: Value| described.insert(name.to_owned(), value);
+    let mut add = |name: &str, value: Value| operation_json.insert(name.to_owned(), value);
     if !operation.text.is_empty() {
         add("description", json!(operation.text));
     }
     if operation.is_open {
         add("security", json!([]));
-    } else if checks_tokens && is_for_all(operation) {
+    } else if checks_tokens && allows_anonymous(operation) {
         // An empty requirement makes authentication optional.
-        add("security", iter::once(json!({})).chain(ways()).collect());
+        add("security", iter::once(json!({})).chain(security_requirements()).collect());
     }
-    let parameters: Vec<_> = operation.parameters.iter().map(|given| parameter(given, schemas)).collect();
+    let parameters: Vec<_> = operation.parameters.iter().map(|spec| parameter(spec, schemas)).collect();
     if !parameters.is_empty() {
         add("parameters", parameters.into());
     }
-    if let Some(given) = &operation.body {
-        add("requestBody", body(given, schemas));
+    if let Some(spec) = &operation.body {
+        add("requestBody", body(spec, schemas));
     }
-    let mut answers = Map::new();
-    for given in &operation.answers {
-        answers.insert(given.status.to_string(), answer(given, schemas));
+    let mut responses = Map::new();
+    for spec in &operation.responses {
+        responses.insert(spec.status.to_string(), response_json(spec, schemas));
     }
     for (status, codes) in by_status(&operation.codes, checks_tokens) {
         let name = codes.iter().map(|code| format!("{code:?}")).collect::<String>();
@@ -174,15 +174,15 @@ fn described(
         if !shared.contains_key(&name) {
             shared.insert(name.clone(), problem(status, &codes, operation.method == "head", schemas));
         }
-        answers.insert(status.to_string(), json!({ "$ref": format!("#/components/responses/{name}") }));
+        responses.insert(status.to_string(), json!({ "$ref": format!("#/components/responses/{name}") }));
     }
-    add("responses", answers.into());
-    described.into()
+    add("responses", responses.into());
+    operation_json.into()
 }
 
 /// Whether the operation allows anonymous access to public spaces.
-fn is_for_all(operation: &Operation) -> bool {
-    operation.method.to_uppercase().parse().is_ok_and(|method| may_be_for_all(&method, operation.path))
+fn allows_anonymous(operation: &Operation) -> bool {
+    operation.method.to_uppercase().parse().is_ok_and(|method| may_be_anonymous(&method, operation.path))
 }
 
 /// Groups error codes by status. Omits 401 if authentication is off.
@@ -196,51 +196,51 @@ pub(super) fn by_status(codes: &[Code], checks_tokens: bool) -> BTreeMap<u16, Ve
     all
 }
 
-fn parameter(given: &Parameter, schemas: &mut Schemas) -> Value {
-    let mut told = json!({
-        "name": given.name,
-        "in": given.place.name(),
-        "description": given.text,
-        "required": given.is_required,
-        "schema": schemas.read(&given.form),
+fn parameter(spec: &Parameter, schemas: &mut Schemas) -> Value {
+    let mut object = json!({
+        "name": spec.name,
+        "in": spec.location.name(),
+        "description": spec.text,
+        "required": spec.is_required,
+        "schema": schemas.request(&spec.schema),
     });
-    if let Some(example) = &given.example {
-        told["example"] = example.clone();
+    if let Some(example) = &spec.example {
+        object["example"] = example.clone();
     }
-    told
+    object
 }
 
-fn body(given: &Body, schemas: &mut Schemas) -> Value {
-    let mut content = json!({ "schema": schemas.read(&given.form) });
-    if let Some(example) = &given.example {
+fn body(spec: &BodySpec, schemas: &mut Schemas) -> Value {
+    let mut content = json!({ "schema": schemas.request(&spec.schema) });
+    if let Some(example) = &spec.example {
         content["example"] = example.clone();
     }
-    json!({ "required": given.is_required, "content": { given.media_type: content } })
+    json!({ "required": spec.is_required, "content": { spec.media_type: content } })
 }
 
-fn answer(given: &Answer, schemas: &mut Schemas) -> Value {
-    let mut told = json!({ "description": given.text });
-    let form = content(schemas.written(&given.form));
-    if !given.media_types.is_empty() {
-        let media_types = given.media_types.iter().map(|media_type| ((*media_type).to_owned(), form.clone()));
-        told["content"] = Map::from_iter(media_types).into();
+fn response_json(spec: &ResponseSpec, schemas: &mut Schemas) -> Value {
+    let mut object = json!({ "description": spec.text });
+    let body_schema = content(schemas.response(&spec.schema));
+    if !spec.media_types.is_empty() {
+        let media_types = spec.media_types.iter().map(|media_type| ((*media_type).to_owned(), body_schema.clone()));
+        object["content"] = Map::from_iter(media_types).into();
     }
-    if !given.headers.is_empty() {
-        let headers = given.headers.iter().map(|header| {
-            let told = json!({ "description": header.text, "required": header.is_required, "schema": header.form });
-            (header.name.to_owned(), told)
+    if !spec.headers.is_empty() {
+        let headers = spec.headers.iter().map(|header| {
+            let object = json!({ "description": header.text, "required": header.is_required, "schema": header.schema });
+            (header.name.to_owned(), object)
         });
-        told["headers"] = Map::from_iter(headers).into();
+        object["headers"] = Map::from_iter(headers).into();
     }
-    if !given.links.is_empty() {
-        let links = given.links.iter().map(|link| {
+    if !spec.links.is_empty() {
+        let links = spec.links.iter().map(|link| {
             let parameters = link.parameters.iter().map(|(name, from)| ((*name).to_owned(), json!(from)));
-            let told = json!({ "operationId": link.operation, "parameters": Map::from_iter(parameters) });
-            (link.name.to_owned(), told)
+            let object = json!({ "operationId": link.operation, "parameters": Map::from_iter(parameters) });
+            (link.name.to_owned(), object)
         });
-        told["links"] = Map::from_iter(links).into();
+        object["links"] = Map::from_iter(links).into();
     }
-    told
+    object
 }
 
 /// Builds a media type object. Raw bytes have no schema.
@@ -251,35 +251,40 @@ fn content(schema: Value) -> Value {
 /// Builds the error response for one status and its codes.
 fn problem(status: u16, codes: &[Code], has_no_body: bool, schemas: &mut Schemas) -> Value {
     let each: Vec<_> = codes.iter().map(|code| format!("`{code}`: {}.", code.title())).collect();
-    let mut told = json!({ "description": each.join(" ") });
+    let mut object = json!({ "description": each.join(" ") });
     if !has_no_body {
-        let form = Form::Of(|generator| generator.subschema_for::<Problem>());
-        let of_these = json!({ "status": { "const": status }, "code": { "enum": codes } });
-        told["content"] = json!({ "application/problem+json": {
-            "schema": { "allOf": [schemas.written(&form), { "properties": of_these }] },
+        let body_schema = SchemaRef::Derived(|generator| generator.subschema_for::<Problem>());
+        let constraints = json!({ "status": { "const": status }, "code": { "enum": codes } });
+        object["content"] = json!({ "application/problem+json": {
+            "schema": { "allOf": [schemas.response(&body_schema), { "properties": constraints }] },
         } });
     }
-    let header = |text: &str, form: Value| json!({ "description": text, "required": true, "schema": form });
+    let header =
+        |text: &str, body_schema: Value| json!({ "description": text, "required": true, "schema": body_schema });
     if status == 401 {
-        told["headers"] = json!({ "WWW-Authenticate": header("The authentication scheme.", json!({ "type": "string" })) });
+        object["headers"] =
+            json!({ "WWW-Authenticate": header("The authentication scheme.", json!({ "type": "string" })) });
     }
     if Problem::new(codes.first().copied().unwrap_or(Code::Internal), "").retry_after_s.is_some() {
         let seconds = json!({ "type": "integer", "minimum": 1 });
-        told["headers"] = json!({ "Retry-After": header("Seconds to wait before retrying.", seconds) });
+        object["headers"] = json!({ "Retry-After": header("Seconds to wait before retrying.", seconds) });
     }
-    told
+    object
 }
 
 /// Returns the schemas used in both requests and responses, so that a test can compare them.
 #[cfg(test)]
-pub(super) fn names_in_both(themes: &[Theme]) -> Vec<(String, Value, Value)> {
+pub(super) fn names_in_both(api_tags: &[ApiTag]) -> Vec<(String, Value, Value)> {
     let mut schemas = Schemas::new();
     let mut responses = Map::new();
-    for theme in themes {
-        for operation in &theme.operations {
-            let _ = described(theme, operation, true, &mut schemas, &mut responses);
+    for tag in api_tags {
+        for operation in &tag.operations {
+            let _ = operation_json(tag, operation, true, &mut schemas, &mut responses);
         }
     }
-    let (read, written) = (schemas.read.take_definitions(true), schemas.written.take_definitions(true));
-    read.into_iter().filter_map(|(name, schema)| Some((name.clone(), schema, written.get(&name)?.clone()))).collect()
+    let (request, response) = (schemas.request.take_definitions(true), schemas.response.take_definitions(true));
+    request
+        .into_iter()
+        .filter_map(|(name, schema)| Some((name.clone(), schema, response.get(&name)?.clone())))
+        .collect()
 }

@@ -4,12 +4,12 @@
 //! Rust types. The description is separate from the router, so a cluster test requests every described route and
 //! searches the sources for undescribed ones.
 
+mod builder;
 mod common;
 mod document;
-mod forms;
 mod page;
-mod themes;
-mod words;
+mod schemas;
+mod tags;
 
 #[cfg(test)]
 mod tests;
@@ -28,42 +28,42 @@ const CONTENT_SECURITY: HeaderValue =
     HeaderValue::from_static("default-src 'none'; style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'");
 
 /// Renders a document. The argument is whether authentication is on.
-type Make = fn(bool) -> String;
+type Render = fn(bool) -> String;
 
 /// A document that is rendered on first request.
-struct Sent {
+struct LazyDocument {
     media_type: &'static str,
-    make: Make,
+    render: Render,
     checks_tokens: bool,
-    made: OnceLock<(Bytes, HeaderValue)>,
+    rendered: OnceLock<(Bytes, HeaderValue)>,
 }
 
 /// These routes require no token.
 pub(super) fn routes(checks_tokens: bool) -> Router {
-    let json = |checks_tokens| document::document(&themes::all(), checks_tokens).to_string();
-    let docs = |_| page::operations(&themes::all());
-    let all: [(&str, &str, Make); 3] = [
+    let json = |checks_tokens| document::document(&tags::all(), checks_tokens).to_string();
+    let docs = |_| page::operations(&tags::all());
+    let all: [(&str, &str, Render); 3] = [
         ("/openapi.json", "application/json", json),
         ("/docs", "text/html; charset=utf-8", docs),
         ("/docs/problems", "text/html; charset=utf-8", |_| page::problems()),
     ];
-    all.into_iter().fold(Router::new(), |router, (path, media_type, make)| {
-        let sent = Arc::new(Sent { media_type, make, checks_tokens, made: OnceLock::new() });
-        let answer = move |headers: HeaderMap| async move { sent.answer(&headers) };
-        router.route(path, get(answer))
+    all.into_iter().fold(Router::new(), |router, (path, media_type, render)| {
+        let lazy = Arc::new(LazyDocument { media_type, render, checks_tokens, rendered: OnceLock::new() });
+        let handler = move |headers: HeaderMap| async move { lazy.respond(&headers) };
+        router.route(path, get(handler))
     })
 }
 
-impl Sent {
-    fn answer(&self, asked: &HeaderMap) -> Response {
-        let (bytes, tag) = self.made.get_or_init(|| {
-            let text = (self.make)(self.checks_tokens);
+impl LazyDocument {
+    fn respond(&self, request_headers: &HeaderMap) -> Response {
+        let (bytes, tag) = self.rendered.get_or_init(|| {
+            let text = (self.render)(self.checks_tokens);
             let tag = format!("\"{}\"", &blake3::hash(text.as_bytes()).to_hex()[..16]);
             (Bytes::from(text), HeaderValue::try_from(tag).unwrap_or(HeaderValue::from_static("\"none\"")))
         });
-        let known = asked.get_all(header::IF_NONE_MATCH).into_iter().any(|value| {
+        let cached = request_headers.get_all(header::IF_NONE_MATCH).into_iter().any(|value| {
             let mut tags = value.as_bytes().split(|byte| *byte == b',').map(<[u8]>::trim_ascii);
-            tags.any(|known| known == b"*" || known.strip_prefix(b"W/").unwrap_or(known) == tag.as_bytes())
+            tags.any(|cached| cached == b"*" || cached.strip_prefix(b"W/").unwrap_or(cached) == tag.as_bytes())
         });
         let headers: [(HeaderName, HeaderValue); 5] = [
             (header::CONTENT_TYPE, HeaderValue::from_static(self.media_type)),
@@ -72,7 +72,7 @@ impl Sent {
             (header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff")),
             (header::CONTENT_SECURITY_POLICY, CONTENT_SECURITY),
         ];
-        match known {
+        match cached {
             true => (StatusCode::NOT_MODIFIED, headers).into_response(),
             false => (headers, bytes.clone()).into_response(),
         }

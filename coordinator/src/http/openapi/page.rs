@@ -1,9 +1,9 @@
 //! Renders the API description as self-contained HTML pages.
 
 use super::{
+    builder::{ApiTag, Operation, ParameterLocation},
     document::{by_status, document},
-    forms::{self, kind, plain},
-    words::{Operation, Place, Theme},
+    schemas::{self, kind, plain},
 };
 use microtome_proto::Code;
 use serde_json::Value;
@@ -16,11 +16,11 @@ use std::{
 const STYLE: &str = include_str!("page.css");
 
 /// `/docs`.
-pub(super) fn operations(themes: &[Theme]) -> String {
-    let document = document(themes, true);
+pub(super) fn operations(tags: &[ApiTag]) -> String {
+    let document = document(tags, true);
     let schemas = document["components"]["schemas"].as_object();
     page("Microtome: the API", |out| {
-        let (version, count) = (env!("CARGO_PKG_VERSION"), themes.iter().map(|theme| theme.operations.len()).sum());
+        let (version, count) = (env!("CARGO_PKG_VERSION"), tags.iter().map(|tag| tag.operations.len()).sum());
         let count: usize = count;
         write!(
             out,
@@ -30,19 +30,19 @@ pub(super) fn operations(themes: &[Theme]) -> String {
              a solution. If authentication is on, send a token as <code>Authorization: Bearer …</code>, as \
              <code>?token=…</code>, or, for reads, in the cookie <code>microtome_token</code>.</p><nav>"
         )?;
-        for theme in themes {
-            write!(out, "<a href=\"#{}\">{}</a>", anchor(theme.name), escaped(theme.name))?;
+        for tag in tags {
+            write!(out, "<a href=\"#{}\">{}</a>", anchor(tag.name), escaped(tag.name))?;
         }
         out.write_str("<a href=\"#forms\">Schemas</a></nav>")?;
-        for theme in themes {
-            let (anchor, name, text) = (anchor(theme.name), escaped(theme.name), escaped(theme.text));
+        for tag in tags {
+            let (anchor, name, text) = (anchor(tag.name), escaped(tag.name), escaped(tag.text));
             write!(out, "<h2 id=\"{anchor}\">{name}</h2><p class=\"muted\">{text}</p>")?;
-            for operation in &theme.operations {
-                tell(out, operation, &document["paths"][operation.path][operation.method])?;
+            for operation in &tag.operations {
+                render_operation(out, operation, &document["paths"][operation.path][operation.method])?;
             }
         }
         out.write_str("<h2 id=\"forms\">Schemas</h2><p class=\"muted\">Types used in requests and responses.</p>")?;
-        schemas.map_or(Ok(()), |schemas| forms::tell(out, schemas))
+        schemas.map_or(Ok(()), |schemas| schemas::render(out, schemas))
     })
 }
 
@@ -64,8 +64,8 @@ pub(super) fn problems() -> String {
                 out,
                 "<section class=\"told\" id=\"{code}\"><code>{code}</code> <span class=\"muted\">{status}</span> \
                  <strong>{title}</strong><dl><dt>Cause</dt><dd>{}</dd><dt>Solution</dt><dd>{}</dd></dl></section>",
-                marked(code.cause()),
-                marked(code.way_out()),
+                inline_html(code.cause()),
+                inline_html(code.way_out()),
             )?;
         }
         Ok(())
@@ -84,7 +84,7 @@ fn page(title: &str, fill: impl FnOnce(&mut String) -> fmt::Result) -> String {
 }
 
 /// Renders an operation. `spec` is its entry in the OpenAPI document.
-fn tell(out: &mut String, operation: &Operation, described: &Value) -> fmt::Result {
+fn render_operation(out: &mut String, operation: &Operation, spec: &Value) -> fmt::Result {
     let Operation { method, path, id, summary, text, .. } = operation;
     let (path, summary) = (escaped(path), escaped(summary));
     write!(
@@ -94,36 +94,36 @@ fn tell(out: &mut String, operation: &Operation, described: &Value) -> fmt::Resu
         method.to_uppercase()
     )?;
     if !text.is_empty() {
-        write!(out, "<p>{}</p>", marked(text))?;
+        write!(out, "<p>{}</p>", inline_html(text))?;
     }
     if !operation.parameters.is_empty() {
         out.write_str("<table><tr><th>Parameter</th><th>In</th><th>Type</th><th></th></tr>")?;
         for (at, parameter) in operation.parameters.iter().enumerate() {
-            let needed = if parameter.is_required { "" } else { " <span class=\"muted\">(optional)</span>" };
+            let optional = if parameter.is_required { "" } else { " <span class=\"muted\">(optional)</span>" };
             write!(
                 out,
-                "<tr><td><code>{}</code></td><td>{}</td><td>{}</td><td>{}{needed}</td></tr>",
+                "<tr><td><code>{}</code></td><td>{}</td><td>{}</td><td>{}{optional}</td></tr>",
                 escaped(parameter.name),
-                parameter.place.name(),
-                kind(&described["parameters"][at]["schema"]),
-                marked(parameter.text)
+                parameter.location.name(),
+                kind(&spec["parameters"][at]["schema"]),
+                inline_html(parameter.text)
             )?;
         }
         out.write_str("</table>")?;
     }
     if let Some(body) = &operation.body {
-        let form = &described["requestBody"]["content"][body.media_type]["schema"];
-        let form = if body.example.is_some() { kind(form) } else { "bytes".to_owned() };
-        let needed = if body.is_required { "" } else { " <span class=\"muted\">(optional)</span>" };
-        write!(out, "<p>Body: {form} <span class=\"muted\">{}</span>{needed}</p>", body.media_type)?;
+        let schema = &spec["requestBody"]["content"][body.media_type]["schema"];
+        let schema = if body.example.is_some() { kind(schema) } else { "bytes".to_owned() };
+        let optional = if body.is_required { "" } else { " <span class=\"muted\">(optional)</span>" };
+        write!(out, "<p>Body: {schema} <span class=\"muted\">{}</span>{optional}</p>", body.media_type)?;
     }
     out.write_str("<table><tr><th>Status</th><th>Response</th></tr>")?;
-    for answer in &operation.answers {
-        let media_types = answer.media_types.join(", ");
-        let (status, text) = (answer.status, marked(answer.text));
-        let content = described["responses"][status.to_string()]["content"].as_object();
-        let form = content.and_then(|content| content.values().next()?.get("schema")).map(kind).unwrap_or_default();
-        write!(out, "<tr><td>{status}</td><td>{text} {form} <span class=\"muted\">{media_types}</span></td></tr>")?;
+    for response in &operation.responses {
+        let media_types = response.media_types.join(", ");
+        let (status, text) = (response.status, inline_html(response.text));
+        let content = spec["responses"][status.to_string()]["content"].as_object();
+        let schema = content.and_then(|content| content.values().next()?.get("schema")).map(kind).unwrap_or_default();
+        write!(out, "<tr><td>{status}</td><td>{text} {schema} <span class=\"muted\">{media_types}</span></td></tr>")?;
     }
     for (status, codes) in by_status(&operation.codes, true) {
         let links: Vec<_> = codes.iter().map(|code| format!("<a href=\"/docs/problems#{code}\">{code}</a>")).collect();
@@ -137,12 +137,12 @@ fn curl(operation: &Operation) -> String {
     let (mut path, mut query, mut rest) = (operation.path.to_owned(), String::new(), String::new());
     for parameter in &operation.parameters {
         let Some(example) = parameter.example.as_ref().map(plain) else { continue };
-        match parameter.place {
-            Place::Path => path = path.replace(&format!("{{{}}}", parameter.name), &example),
-            Place::Query => {
+        match parameter.location {
+            ParameterLocation::Path => path = path.replace(&format!("{{{}}}", parameter.name), &example),
+            ParameterLocation::Query => {
                 let _ = write!(query, "{}{}={example}", if query.is_empty() { '?' } else { '&' }, parameter.name);
             }
-            Place::Header => {
+            ParameterLocation::HeaderSpec => {
                 let _ = write!(rest, " \\\n  -H '{}: {example}'", parameter.name);
             }
         }
@@ -165,7 +165,7 @@ fn anchor(name: &str) -> String {
 }
 
 /// Escapes the text and renders backtick spans as `<code>`.
-pub(super) fn marked(text: &str) -> String {
+pub(super) fn inline_html(text: &str) -> String {
     let parts = escaped(text);
     let mut is_code = false;
     let mut out = String::with_capacity(parts.len());
@@ -195,7 +195,7 @@ mod tests {
 
     #[test]
     fn text_is_html_escaped() {
-        assert_eq!(marked("`a<b` & \"c\""), "<code>a&lt;b</code> &amp; &quot;c&quot;");
-        assert_eq!(marked("an `open end"), "an <code>open end</code>");
+        assert_eq!(inline_html("`a<b` & \"c\""), "<code>a&lt;b</code> &amp; &quot;c&quot;");
+        assert_eq!(inline_html("an `open end"), "an <code>open end</code>");
     }
 }

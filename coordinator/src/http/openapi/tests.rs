@@ -2,7 +2,7 @@
 
 use super::{
     document::{document, names_in_both},
-    page, themes,
+    page, tags,
 };
 use microtome_proto::Code;
 use serde_json::Value;
@@ -13,49 +13,50 @@ const BETWEEN_SERVERS: &[Code] = &[Code::WrongCluster, Code::WrongAddress, Code:
 
 #[test]
 fn operations_are_unique_and_consistent() {
-    let themes = themes::all();
-    let operations: Vec<_> = themes.iter().flat_map(|theme| &theme.operations).collect();
+    let all_tags = tags::all();
+    let operations: Vec<_> = all_tags.iter().flat_map(|tag| &tag.operations).collect();
     let ids: BTreeSet<_> = operations.iter().map(|operation| operation.id).collect();
     let addresses: BTreeSet<_> = operations.iter().map(|operation| (operation.method, operation.path)).collect();
     assert_eq!((ids.len(), addresses.len()), (operations.len(), operations.len()));
     for operation in &operations {
-        let places = operation.path.matches('{').count();
-        let named = operation.parameters.iter().filter(|given| operation.path.contains(&format!("{{{}}}", given.name)));
-        assert_eq!(named.count(), places, "{}", operation.path);
-        for link in operation.answers.iter().flat_map(|answer| &answer.links) {
+        let placeholders = operation.path.matches('{').count();
+        let named =
+            operation.parameters.iter().filter(|parameter| operation.path.contains(&format!("{{{}}}", parameter.name)));
+        assert_eq!(named.count(), placeholders, "{}", operation.path);
+        for link in operation.responses.iter().flat_map(|response| &response.links) {
             assert!(ids.contains(link.operation), "{} leads to {}", operation.id, link.operation);
         }
-        let statuses: BTreeSet<_> = operation.answers.iter().map(|answer| answer.status).collect();
-        assert_eq!(statuses.len(), operation.answers.len(), "{}: duplicate response status", operation.id);
+        let statuses: BTreeSet<_> = operation.responses.iter().map(|response| response.status).collect();
+        assert_eq!(statuses.len(), operation.responses.len(), "{}: duplicate response status", operation.id);
     }
 }
 
 #[test]
 fn each_error_code_is_listed_by_an_operation() {
-    let themes = themes::all();
-    let told: Vec<_> =
-        themes.iter().flat_map(|theme| &theme.operations).flat_map(|operation| &operation.codes).collect();
+    let all_tags = tags::all();
+    let listed: Vec<_> =
+        all_tags.iter().flat_map(|tag| &tag.operations).flat_map(|operation| &operation.codes).collect();
     let missing: Vec<_> =
-        Code::ALL.iter().filter(|code| !told.contains(code) && !BETWEEN_SERVERS.contains(code)).collect();
+        Code::ALL.iter().filter(|code| !listed.contains(code) && !BETWEEN_SERVERS.contains(code)).collect();
     assert!(missing.is_empty(), "no operation lists {missing:?}");
 }
 
 /// The document has one schema per name, so a type must have the same schema in requests and responses.
 #[test]
 fn request_and_response_schemas_agree() {
-    for (name, read, written) in names_in_both(&themes::all()) {
+    for (name, read, written) in names_in_both(&tags::all()) {
         assert_eq!(read, written, "{name}");
     }
 }
 
 #[test]
 fn texts_are_for_users_of_the_api() {
-    let text = document(&themes::all(), true).to_string();
+    let text = document(&tags::all(), true).to_string();
     assert!(!text.contains("[`") && !text.contains("crate::"), "a link into the sources is in the description");
     for code in Code::ALL {
         assert!(page::problems().contains(&format!("id=\"{code}\"")), "{code}");
     }
-    let pages = page::operations(&themes::all());
+    let pages = page::operations(&tags::all());
     assert!(pages.contains("href=\"/docs/problems#no_space\""));
     for reference in pages.split("href=\"#").skip(1).filter_map(|rest| rest.split('"').next()) {
         assert!(pages.contains(&format!("id=\"{reference}\"")), "#{reference} leads nowhere");
@@ -65,7 +66,7 @@ fn texts_are_for_users_of_the_api() {
 
 #[test]
 fn integers_have_a_maximum() {
-    let document = document(&themes::all(), true);
+    let document = document(&tags::all(), true);
     let id = document.pointer("/paths/~1v1~1coordinators~1{id}/delete/parameters/0/schema/maximum");
     assert_eq!(id.and_then(Value::as_u64), Some(u64::MAX));
     let own = document.pointer("/components/schemas/CreateMaterial/properties/size/maximum");
@@ -85,7 +86,7 @@ fn all_references_resolve() {
         }
     }
     for checks_tokens in [true, false] {
-        let document = document(&themes::all(), checks_tokens);
+        let document = document(&tags::all(), checks_tokens);
         let mut found = BTreeMap::new();
         references(&document, &mut found);
         assert!(found.len() > 20, "{found:?}");

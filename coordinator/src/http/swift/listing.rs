@@ -3,7 +3,7 @@
 use super::{SwiftRequest, space_path};
 use crate::{
     core::present::files_cursor_after,
-    http::{former::encoded, unicode::nfc},
+    http::{legacy_urls::encoded, unicode::nfc},
 };
 use axum::{
     Json,

@@ -7,8 +7,8 @@ mod checksum;
 mod listing;
 mod objects;
 
-use super::{check::bad, former::encoded};
-use crate::raft::Group;
+use super::{check::bad_request, legacy_urls::encoded};
+use crate::raft::RaftGroup;
 use axum::{
     Router,
     body::Body,
@@ -22,7 +22,7 @@ use axum::{
     routing::get,
 };
 use microtome_proto::{Code, Problem, proxy};
-use microtome_server::{Peer, Scheme};
+use microtome_server::{ClientIp, Scheme};
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
 use tower::ServiceExt as _;
@@ -45,15 +45,15 @@ const MODIFICATION_TIME: &str = "x-object-meta-mtime";
 #[derive(Clone)]
 struct SwiftState {
     native_api: Router,
-    group: Arc<Group>,
+    group: Arc<RaftGroup>,
 }
 
-pub(super) fn routes(native_api: Router, group: Arc<Group>) -> Router {
+pub(super) fn routes(native_api: Router, group: Arc<RaftGroup>) -> Router {
     Router::new()
         .route("/swift/v1", get(listing::containers))
         .route("/swift/v1/{container}", get(listing::objects).put(listing::ensure_container))
         .route("/swift/v1/{container}/{*object}", get(objects::get).put(objects::put).delete(objects::delete))
-        .route_layer(middleware::from_fn(super::never_kept))
+        .route_layer(middleware::from_fn(super::no_store))
         .with_state(SwiftState { native_api, group })
 }
 
@@ -70,7 +70,9 @@ impl FromRequestParts<SwiftState> for SwiftRequest {
         let is_unsupported =
             |name: &&str| *name != MODIFICATION_TIME && UNSUPPORTED_HEADERS.iter().any(|start| name.starts_with(start));
         match parts.headers.keys().map(HeaderName::as_str).find(is_unsupported) {
-            Some(name) => Err(bad(format!("the Swift header '{name}' is not supported: send the request without it"))),
+            Some(name) => {
+                Err(bad_request(format!("the Swift header '{name}' is not supported: send the request without it")))
+            }
             None => Ok(Self { native_api: state.native_api.clone(), parts: parts.clone() }),
         }
     }
@@ -87,7 +89,7 @@ impl SwiftRequest {
         if let Some(token) = self.header(AUTH_TOKEN) {
             request = request.header(header::AUTHORIZATION, format!("Bearer {token}"));
         }
-        if let Some(peer) = self.parts.extensions.get::<Peer>() {
+        if let Some(peer) = self.parts.extensions.get::<ClientIp>() {
             request = request.extension(*peer);
         }
         for (name, value) in &select_headers(&self.parts.headers, headers) {
@@ -98,7 +100,7 @@ impl SwiftRequest {
 
     /// Sends a native request. An error response becomes its problem.
     async fn send(&self, request: Builder, body: Body) -> Result<Response, Problem> {
-        let request = request.body(body).map_err(|error| bad(format!("invalid Swift request: {error}")))?;
+        let request = request.body(body).map_err(|error| bad_request(format!("invalid Swift request: {error}")))?;
         let Ok(response) = self.native_api.clone().oneshot(request).await;
         if response.status().as_u16() < 400 { Ok(response) } else { Err(read_json(response).await?) }
     }

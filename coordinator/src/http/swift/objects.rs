@@ -2,8 +2,8 @@
 
 use super::{SwiftRequest, SwiftState, checksum::Md5Check, select_headers, space_path};
 use crate::http::{
-    check::{bad, digits},
-    former::encoded,
+    check::{bad_request, digits},
+    legacy_urls::encoded,
 };
 use axum::{
     body::Body,
@@ -39,7 +39,7 @@ pub(super) async fn get(
     let url = redirect.headers().get(header::LOCATION).and_then(|url| url.to_str().ok()).ok_or_else(unavailable)?;
     // With `If-Match`, a client that resumes a download fails instead of joining two versions of a file.
     let conditions = [header::RANGE, header::IF_RANGE, header::IF_MATCH, header::IF_MODIFIED_SINCE];
-    let download = state.group.peers().pass_on(request.parts.method.clone(), url);
+    let download = state.group.peers().proxy_request(request.parts.method.clone(), url);
     let download = download.headers(select_headers(&request.parts.headers, &conditions)).send();
     let response = tokio::time::timeout(NODE_TIMEOUT, download).await.ok().and_then(Result::ok);
     let response = response.filter(|response| response.status() != StatusCode::TEMPORARY_REDIRECT);
@@ -61,7 +61,7 @@ pub(super) async fn put(
         .query()
         .is_some_and(|query| query.contains("multipart-manifest") || query.contains("extract-archive"))
     {
-        return Err(bad(
+        return Err(bad_request(
             "segmented objects and archives to extract are not supported: upload each file in one request",
         ));
     }

@@ -1,12 +1,12 @@
 //! Test helpers: in-process coordinators, fake nodes and polling with a deadline.
 
-#![allow(dead_code, clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs, unreachable_pub)]
+#![allow(dead_code, clippy::unwrap_used, clippy::expect_used, clippy::panic, unreachable_pub)]
 
-mod books;
 mod node;
+mod seed_state;
 
-pub use books::Books;
 pub use node::{FakeNode, report};
+pub use seed_state::SeedState;
 
 use axum::Router;
 use microtome_coordinator::{Config, CoordinatorError, Tuning, run_tuned};
@@ -28,16 +28,16 @@ use tokio::{sync::oneshot, task::JoinHandle};
 use tokio_util::sync::CancellationToken;
 
 /// Generous enough for a busy machine.
-pub const PATIENCE: Duration = Duration::from_secs(240);
+pub const TIMEOUT: Duration = Duration::from_secs(240);
 
 /// Polls until the closure returns a value.
-pub async fn eventually<T, F: Future<Output = Option<T>>>(what: &str, mut ask: impl FnMut() -> F) -> T {
-    let begin = Instant::now();
+pub async fn eventually<T, F: Future<Output = Option<T>>>(what: &str, mut poll: impl FnMut() -> F) -> T {
+    let started = Instant::now();
     loop {
-        if let Some(answer) = ask().await {
-            return answer;
+        if let Some(value) = poll().await {
+            return value;
         }
-        assert!(begin.elapsed() < PATIENCE, "{what}: not within {PATIENCE:?}");
+        assert!(started.elapsed() < TIMEOUT, "{what}: not within {TIMEOUT:?}");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
@@ -81,10 +81,10 @@ impl Server {
     /// Starts a single coordinator in a temporary folder and waits until it is ready.
     pub async fn alone() -> Self {
         let root = tempfile::tempdir().unwrap();
-        Self::of_its_own(alone(root.path().join("one")), root).await
+        Self::start_in(alone(root.path().join("one")), root).await
     }
 
-    async fn of_its_own(config: Config, root: tempfile::TempDir) -> Self {
+    async fn start_in(config: Config, root: tempfile::TempDir) -> Self {
         let mut server = Self::start(config, Tuning::default()).await.unwrap();
         server.root = Some(root);
         server.ready().await;
@@ -93,11 +93,11 @@ impl Server {
 
     pub async fn start(config: Config, tuning: Tuning) -> Result<Self, CoordinatorError> {
         let mut server = Self { config, url: String::new(), tuning, root: None, running: None };
-        server.start_again().await?;
+        server.restart().await?;
         Ok(server)
     }
 
-    pub async fn start_again(&mut self) -> Result<(), CoordinatorError> {
+    pub async fn restart(&mut self) -> Result<(), CoordinatorError> {
         let stop = CancellationToken::new();
         let (ready, listening) = oneshot::channel::<SocketAddr>();
         let run = run_tuned(self.config.clone(), self.tuning, Router::new(), stop.clone(), ready);
@@ -122,7 +122,7 @@ impl Server {
     /// Waits for the coordinator to fail and returns the error.
     pub async fn ended(&mut self) -> CoordinatorError {
         let (_, task) = self.running.take().unwrap();
-        tokio::time::timeout(PATIENCE, task).await.expect("the coordinator is still running").unwrap().unwrap_err()
+        tokio::time::timeout(TIMEOUT, task).await.expect("the coordinator is still running").unwrap().unwrap_err()
     }
 
     pub fn is_running(&self) -> bool {
@@ -131,8 +131,8 @@ impl Server {
 
     pub async fn ready(&self) {
         eventually("a leader", || async {
-            let answer = http().get(format!("{}/readyz", self.url)).send().await.ok()?;
-            answer.status().is_success().then_some(())
+            let response = http().get(format!("{}/readyz", self.url)).send().await.ok()?;
+            response.status().is_success().then_some(())
         })
         .await;
     }
@@ -160,25 +160,25 @@ impl Server {
 /// Sends a request and retries on 503, which can occur during an election or a leadership check.
 pub async fn send(request: RequestBuilder) -> Response {
     eventually("an answer", || async {
-        let answer = request.try_clone().unwrap().send().await.unwrap();
-        (answer.status() != StatusCode::SERVICE_UNAVAILABLE).then_some(answer)
+        let response = request.try_clone().unwrap().send().await.unwrap();
+        (response.status() != StatusCode::SERVICE_UNAVAILABLE).then_some(response)
     })
     .await
 }
 
 /// Checks the status and reads the body.
-pub async fn read<T: DeserializeOwned>(answer: Response, status: StatusCode) -> T {
-    let found = answer.status();
-    let text = answer.text().await.unwrap();
+pub async fn read<T: DeserializeOwned>(response: Response, status: StatusCode) -> T {
+    let found = response.status();
+    let text = response.text().await.unwrap();
     assert_eq!(found, status, "{text}");
     serde_json::from_str(&text).unwrap_or_else(|error| panic!("{error}: {text}"))
 }
 
 /// A problem's code, after its status was checked.
-pub async fn code(answer: Response) -> String {
-    let status = answer.status().as_u16();
-    assert_eq!(answer.headers()["content-type"], "application/problem+json");
-    let problem: serde_json::Value = answer.json().await.unwrap();
+pub async fn code(response: Response) -> String {
+    let status = response.status().as_u16();
+    assert_eq!(response.headers()["content-type"], "application/problem+json");
+    let problem: serde_json::Value = response.json().await.unwrap();
     assert_eq!(problem["status"], status);
     problem["code"].as_str().unwrap().to_owned()
 }
@@ -224,7 +224,7 @@ impl Cluster {
     }
 
     /// Waits until all running coordinators have applied the same index, greater than `least`.
-    pub async fn level(&self, least: u64) {
+    pub async fn wait_in_sync(&self, least: u64) {
         eventually("all at the same entry", || async {
             let mut applied = Vec::new();
             for server in self.servers.iter().filter(|server| server.is_running()) {
@@ -276,27 +276,27 @@ pub fn alone(data_dir: PathBuf) -> Config {
     }
 }
 
-pub async fn tell<T: DeserializeOwned>(coordinator: &Server, path: &str, body: &impl Serialize) -> T {
+pub async fn post_as_server<T: DeserializeOwned>(coordinator: &Server, path: &str, body: &impl Serialize) -> T {
     let request = coordinator.as_server(http().post(format!("{}{path}", coordinator.url)));
     read(send(request.json(body)).await, StatusCode::OK).await
 }
 
 /// Sends a request to create a material.
 pub async fn create(coordinator: &Server, name: &str, key: &str) -> Response {
-    let wanted = json!({ "name": name, "size": 1000 });
-    let request = http().post(format!("{}/v1/materials", coordinator.url)).json(&wanted);
+    let body = json!({ "name": name, "size": 1000 });
+    let request = http().post(format!("{}/v1/materials", coordinator.url)).json(&body);
     request.header("idempotency-key", key).send().await.unwrap()
 }
 
 /// Creates a material, retrying on 503 with the same idempotency key.
 pub async fn created(coordinator: &Server, name: &str, key: &str) -> Material {
     eventually("a new material", || async {
-        let answer = create(coordinator, name, key).await;
-        if answer.status() == StatusCode::SERVICE_UNAVAILABLE {
+        let response = create(coordinator, name, key).await;
+        if response.status() == StatusCode::SERVICE_UNAVAILABLE {
             return None;
         }
-        assert!(answer.status().is_success(), "{}", answer.text().await.unwrap());
-        Some(answer.json().await.unwrap())
+        assert!(response.status().is_success(), "{}", response.text().await.unwrap());
+        Some(response.json().await.unwrap())
     })
     .await
 }
@@ -305,8 +305,8 @@ pub async fn created(coordinator: &Server, name: &str, key: &str) -> Material {
 pub async fn created_on(node: &FakeNode, coordinator: &Server, name: &str, key: &str) -> Material {
     eventually("a new material", || async {
         node.beat(coordinator).await;
-        let answer = create(coordinator, name, key).await;
-        (answer.status() != StatusCode::SERVICE_UNAVAILABLE).then_some(())
+        let response = create(coordinator, name, key).await;
+        (response.status() != StatusCode::SERVICE_UNAVAILABLE).then_some(())
     })
     .await;
     created(coordinator, name, key).await

@@ -1,6 +1,6 @@
 //! A minimal fake storage node.
 
-use super::{PATIENCE, Server, eventually, http, send, tell};
+use super::{Server, TIMEOUT, eventually, http, post_as_server, send};
 use axum::{
     Router,
     http::StatusCode,
@@ -9,8 +9,8 @@ use axum::{
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId, Problem,
     internal::{
-        Counting, Heartbeat, HeartbeatAnswer, Held, Incoming, Inventory, Order, Register, Registered, Reserve, RunBeat,
-        Settled,
+        Heartbeat, HeartbeatResponse, Incoming, Inventory, InventoryEntry, InventoryResponse, InventoryTicket, Order,
+        Register, Registered, Reserve, RunBeat,
     },
     node::NodeReport,
     protocol::PROTOCOL,
@@ -33,13 +33,13 @@ pub struct FakeNode {
     pub url: String,
     pub instance: String,
     pub reserved: Arc<Mutex<Vec<Reserve>>>,
-    held: Mutex<BTreeMap<MaterialId, Held>>,
+    held: Mutex<BTreeMap<MaterialId, InventoryEntry>>,
     /// Unknown replicas, sorted by material id.
     pub unknown: Arc<Mutex<Vec<UnknownCopy>>>,
     /// Number of requests for a page of unknown replicas.
-    pub pages_asked: Arc<AtomicUsize>,
-    prompts: watch::Sender<usize>,
-    answer: Arc<Mutex<Result<StatusCode, Problem>>>,
+    pub page_requests: Arc<AtomicUsize>,
+    notifications: watch::Sender<usize>,
+    response: Arc<Mutex<Result<StatusCode, Problem>>>,
     server: JoinHandle<()>,
 }
 
@@ -54,22 +54,22 @@ impl FakeNode {
     pub async fn join(coordinator: &Server, name: &str) -> Self {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
-        let (reserved, answer) = (Arc::new(Mutex::new(Vec::new())), Arc::new(Mutex::new(Ok(StatusCode::NO_CONTENT))));
-        let (kept, given) = (Arc::clone(&reserved), Arc::clone(&answer));
-        let prompts = watch::Sender::new(0);
-        let counted = prompts.clone();
+        let (reserved, response) = (Arc::new(Mutex::new(Vec::new())), Arc::new(Mutex::new(Ok(StatusCode::NO_CONTENT))));
+        let (reservations, scripted) = (Arc::clone(&reserved), Arc::clone(&response));
+        let notifications = watch::Sender::new(0);
+        let counted = notifications.clone();
         let reserve = post(move |axum::Json(reserve): axum::Json<Reserve>| async move {
-            kept.lock().unwrap().push(reserve);
-            given.lock().unwrap().clone()
+            reservations.lock().unwrap().push(reserve);
+            scripted.lock().unwrap().clone()
         });
         let orders_due = post(move || async move {
-            counted.send_modify(|prompts| *prompts += 1);
+            counted.send_modify(|notifications| *notifications += 1);
             StatusCode::NO_CONTENT
         });
-        let (unknown, pages_asked) = (Arc::new(Mutex::new(Vec::new())), Arc::new(AtomicUsize::new(0)));
-        let (copies, asked) = (Arc::clone(&unknown), Arc::clone(&pages_asked));
+        let (unknown, page_requests) = (Arc::new(Mutex::new(Vec::new())), Arc::new(AtomicUsize::new(0)));
+        let (copies, requests) = (Arc::clone(&unknown), Arc::clone(&page_requests));
         let list = get(move |Query(page): Query<PageAfter>| async move {
-            asked.fetch_add(1, Ordering::Relaxed);
+            requests.fetch_add(1, Ordering::Relaxed);
             axum::Json(page_of(&copies.lock().unwrap(), &page))
         });
         let router = Router::new()
@@ -90,38 +90,38 @@ impl FakeNode {
             start: None,
             report: report(),
         };
-        let registered: Registered = tell(coordinator, "/internal/v1/nodes", &register).await;
+        let registered: Registered = post_as_server(coordinator, "/internal/v1/nodes", &register).await;
         let (id, held) = (registered.node, Mutex::default());
-        let node = Self { id, url, instance, reserved, held, unknown, pages_asked, prompts, answer, server };
+        let node = Self { id, url, instance, reserved, held, unknown, page_requests, notifications, response, server };
         node.inventory(coordinator).await;
         node
     }
 
     /// Sets the response to reservations.
-    pub fn answer(&self, status: StatusCode) {
-        *self.answer.lock().unwrap() = Ok(status);
+    pub fn respond_with(&self, status: StatusCode) {
+        *self.response.lock().unwrap() = Ok(status);
     }
 
     /// Rejects reservations from now on.
-    pub fn refuse(&self, code: Code) {
-        *self.answer.lock().unwrap() = Err(Problem::new(code, "as the test wants it"));
+    pub fn reject(&self, code: Code) {
+        *self.response.lock().unwrap() = Err(Problem::new(code, "as the test wants it"));
     }
 
     /// Stops the node's server.
-    pub async fn go_away(&mut self) {
+    pub async fn shut_down(&mut self) {
         self.server.abort();
         (&mut self.server).await.unwrap_err();
     }
 
     /// Waits for more than `before` order notifications and returns their count.
-    pub async fn prompted(&self, before: usize) -> usize {
-        let mut prompts = self.prompts.subscribe();
-        let told = timeout(PATIENCE, prompts.wait_for(|prompts| *prompts > before)).await;
-        *told.expect("no call that orders are due").unwrap()
+    pub async fn wait_for_notification(&self, before: usize) -> usize {
+        let mut notifications = self.notifications.subscribe();
+        let notified = timeout(TIMEOUT, notifications.wait_for(|notifications| *notifications > before)).await;
+        *notified.expect("no call that orders are due").unwrap()
     }
 
-    pub async fn begin_inventory(&self, coordinator: &Server) -> Counting {
-        tell(coordinator, &format!("/internal/v1/nodes/{}/inventory/begin", self.id), &()).await
+    pub async fn begin_inventory(&self, coordinator: &Server) -> InventoryTicket {
+        post_as_server(coordinator, &format!("/internal/v1/nodes/{}/inventory/begin", self.id), &()).await
     }
 
     /// Reports the full inventory.
@@ -131,10 +131,11 @@ impl FakeNode {
         let incoming = reserved.filter(|upload| !held.contains_key(&upload.material));
         let incoming = incoming.map(|upload| (upload.material, upload.generation)).collect();
         let page = Inventory { after: None, held: held.into_values().collect(), last: true, incoming, count: None };
-        let _: Settled = tell(coordinator, &format!("/internal/v1/nodes/{}/inventory", self.id), &page).await;
+        let _: InventoryResponse =
+            post_as_server(coordinator, &format!("/internal/v1/nodes/{}/inventory", self.id), &page).await;
     }
 
-    pub async fn beat(&self, coordinator: &Server) -> HeartbeatAnswer {
+    pub async fn beat(&self, coordinator: &Server) -> HeartbeatResponse {
         self.beat_with(coordinator, vec![], vec![]).await
     }
 
@@ -143,15 +144,15 @@ impl FakeNode {
         coordinator: &Server,
         incoming: Vec<Incoming>,
         runs: Vec<RunBeat>,
-    ) -> HeartbeatAnswer {
+    ) -> HeartbeatResponse {
         let report = NodeReport { unknown_copies: self.unknown.lock().unwrap().len() as u64, ..report() };
         let beat = Heartbeat { instance: self.instance.clone(), report, incoming, runs, ..Heartbeat::default() };
-        let answer: HeartbeatAnswer =
-            tell(coordinator, &format!("/internal/v1/nodes/{}/heartbeat", self.id), &beat).await;
-        if answer.inventory_wanted {
+        let response: HeartbeatResponse =
+            post_as_server(coordinator, &format!("/internal/v1/nodes/{}/heartbeat", self.id), &beat).await;
+        if response.inventory_wanted {
             self.inventory(coordinator).await;
         }
-        answer
+        response
     }
 
     /// Sends heartbeats, also for `others`, until a matching order arrives.
@@ -160,13 +161,13 @@ impl FakeNode {
         coordinator: &Server,
         what: &str,
         others: &[&FakeNode],
-        is_it: impl Fn(&Order) -> bool,
+        is_match: impl Fn(&Order) -> bool,
     ) -> Order {
         eventually(what, || async {
             for other in others {
                 other.beat(coordinator).await;
             }
-            self.beat(coordinator).await.orders.into_iter().find(&is_it)
+            self.beat(coordinator).await.orders.into_iter().find(&is_match)
         })
         .await
     }
@@ -181,7 +182,7 @@ impl FakeNode {
     }
 
     /// Waits for a delete order, reports it as done and returns the material id.
-    pub async fn frees(&self, coordinator: &Server, others: &[&FakeNode]) -> MaterialId {
+    pub async fn handle_delete_order(&self, coordinator: &Server, others: &[&FakeNode]) -> MaterialId {
         let is_drop = |order: &Order| matches!(order, Order::Drop { .. });
         match self.ordered(coordinator, "an order to free", others, is_drop).await {
             Order::Drop { material, generation, half: false, .. } => {
@@ -203,15 +204,15 @@ impl FakeNode {
         let blake3 = "ab".repeat(32);
         let report = json!({ "report": "verified", "generation": generation, "size": size, "blake3": blake3 });
         self.replica(coordinator, material, &report).await;
-        let held = Held { material: material.clone(), generation, size, blake3, description: None };
+        let held = InventoryEntry { material: material.clone(), generation, size, blake3, description: None };
         self.held.lock().unwrap().insert(material.clone(), held);
     }
 
     async fn replica(&self, coordinator: &Server, material: &MaterialId, report: &serde_json::Value) {
         let url = format!("{}/internal/v1/nodes/{}/replicas/{material}", coordinator.url, self.id);
-        let answer = send(coordinator.as_server(http().post(url)).json(report)).await;
-        let status = answer.status();
-        assert_eq!(status, StatusCode::NO_CONTENT, "{}", answer.text().await.unwrap());
+        let response = send(coordinator.as_server(http().post(url)).json(report)).await;
+        let status = response.status();
+        assert_eq!(status, StatusCode::NO_CONTENT, "{}", response.text().await.unwrap());
     }
 }
 

@@ -17,15 +17,15 @@ pub(super) fn base(headers: &HeaderMap, scheme: Scheme, own: &str) -> String {
 mod tests {
     use super::*;
 
-    fn seen(host: &str) -> String {
+    fn base_for(host: &str) -> String {
         let headers = [(header::HOST, host.parse().unwrap())];
         base(&HeaderMap::from_iter(headers), Scheme::Http, "http://own:7500")
     }
 
     #[test]
     fn the_base_url_uses_the_host_header() {
-        assert_eq!(seen("127.0.0.1:7500"), "http://127.0.0.1:7500");
-        assert_eq!(seen("[::1]:80"), "http://[::1]:80");
+        assert_eq!(base_for("127.0.0.1:7500"), "http://127.0.0.1:7500");
+        assert_eq!(base_for("[::1]:80"), "http://[::1]:80");
     }
 
     #[test]
@@ -34,7 +34,7 @@ mod tests {
         for host in
             ["", "a b", "a/b", "a\"b", "user@host", "a,b", "a?b", "a#b", "<b>", ":80", "a:b:c", "[::1", "h%41", &long]
         {
-            assert_eq!(seen(host), "http://own:7500", "{host}");
+            assert_eq!(base_for(host), "http://own:7500", "{host}");
         }
         assert_eq!(base(&HeaderMap::new(), Scheme::Http, "http://own:7500"), "http://own:7500");
         assert_eq!(base(&HeaderMap::new(), Scheme::Https, "http://own:7500"), "https://own:7500");

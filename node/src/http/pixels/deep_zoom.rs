@@ -3,13 +3,13 @@
 //! Viewers append the descriptor's query to each tile URL, which passes on the tile size and overlap.
 
 use super::{
-    Icc, Refusal, bad_request, held, number, opened, read, reply, srgb,
-    tagged::{NATIVE, RENDERED, Tagged},
-    tile_name,
+    Icc, ImageRequestError, bad_request, check_read, number, open_slide, reply, require_replica,
+    response::{ImageResponder, NATIVE, RENDERED},
+    srgb_transform, tile_name,
 };
 use crate::{
     Node,
-    pixels::{Format, Picture},
+    pixels::{ImageEncoding, ImageSpec},
 };
 use axum::{
     extract::{OriginalUri, State},
@@ -34,7 +34,7 @@ const OVERLAP_MAX: u32 = 64;
 
 /// The requested tile grid. Defaults to the file's tile size without overlap.
 #[derive(Debug, Clone, Copy, Default, Deserialize)]
-pub(super) struct Grid {
+pub(super) struct DeepZoomParams {
     tile_size: Option<u32>,
     #[serde(default)]
     overlap: u32,
@@ -42,8 +42,8 @@ pub(super) struct Grid {
     icc: Option<Icc>,
 }
 
-impl Grid {
-    fn checked(self) -> Result<Self, Problem> {
+impl DeepZoomParams {
+    fn validated(self) -> Result<Self, Problem> {
         if let Some(size) = self.tile_size.filter(|size| !TILE_SIZE_RANGE.contains(size)) {
             let (min, max) = TILE_SIZE_RANGE.into_inner();
             return Err(bad_request(format!("tile_size must be {min} to {max} pixels, not {size}")));
@@ -58,32 +58,32 @@ impl Grid {
 
 /// A tile's address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Address<'a> {
+pub(super) struct DeepZoomAddress<'a> {
     pub(super) id: &'a str,
     pub(super) level: usize,
     pub(super) column: u32,
     pub(super) row: u32,
-    pub(super) format: Format,
+    pub(super) format: ImageEncoding,
 }
 
-impl<'a> Address<'a> {
+impl<'a> DeepZoomAddress<'a> {
     /// Parses a path without percent-decoding it.
     pub(super) fn parse(path: &'a str) -> Option<Self> {
         let (name, rest) = path.strip_prefix("/dzi/")?.split_once('/')?;
         let (level, tile) = rest.split_once('/')?;
-        Self::of([name, level, tile])
+        Self::from_segments([name, level, tile])
     }
 
     /// Parses the path segments `ID_files`, `LEVEL` and `COLUMN_ROW.FORMAT`.
-    fn of([name, level, tile]: [&'a str; 3]) -> Option<Self> {
+    fn from_segments([name, level, tile]: [&'a str; 3]) -> Option<Self> {
         let id = name.strip_suffix("_files")?;
         let (column, row, suffix) = tile_name(tile)?;
-        Some(Self { id, level: number(level)? as usize, column, row, format: Format::of_suffix(suffix)? })
+        Some(Self { id, level: number(level)? as usize, column, row, format: ImageEncoding::from_extension(suffix)? })
     }
 
     /// Identifies the tile among all images of its file, for the ETag.
-    pub(super) fn name(self, grid: Grid) -> impl fmt::Display {
-        let (Grid { tile_size, overlap, icc }, Self { level, column, row, format, .. }) = (grid, self);
+    pub(super) fn name(self, grid: DeepZoomParams) -> impl fmt::Display {
+        let (DeepZoomParams { tile_size, overlap, icc }, Self { level, column, row, format, .. }) = (grid, self);
         let (tile_size, suffix, icc) = (tile_size.unwrap_or(0), format.suffix(), Icc::tag(icc));
         fmt::from_fn(move |f| write!(f, "dz-{tile_size}-{overlap}-{level}-{column}-{row}-{suffix}{icc}"))
     }
@@ -92,62 +92,76 @@ impl<'a> Address<'a> {
 pub(super) async fn descriptor(
     State(node): State<Arc<Node>>,
     Path(name): Path<String>,
-    Query(grid): Query<Grid>,
+    Query(grid): Query<DeepZoomParams>,
     OriginalUri(uri): OriginalUri,
     headers: HeaderMap,
 ) -> Response {
     reply(&node, &uri, describe(&node, &name, grid, &headers).await).await
 }
 
-async fn describe(node: &Node, name: &str, grid: Grid, headers: &HeaderMap) -> Result<Response, Refusal> {
+async fn describe(
+    node: &Node,
+    name: &str,
+    grid: DeepZoomParams,
+    headers: &HeaderMap,
+) -> Result<Response, ImageRequestError> {
     let id =
         name.strip_suffix(".dzi").ok_or_else(|| Problem::new(Code::NotFound, format!("'{name}' is not ID.dzi")))?;
-    let Grid { tile_size, overlap, .. } = grid.checked()?;
-    let blob = held(node, id)?;
-    let tagged =
-        Tagged::new(&blob.manifest().blake3, format_args!("dzi-{}-{overlap}", tile_size.unwrap_or(0)), headers)?;
+    let DeepZoomParams { tile_size, overlap, .. } = grid.validated()?;
+    let blob = require_replica(node, id)?;
+    let tagged = ImageResponder::new(
+        &blob.manifest().blake3,
+        format_args!("dzi-{}-{overlap}", tile_size.unwrap_or(0)),
+        headers,
+    )?;
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    let slide = opened(node, &blob).await?;
-    let xml = slide.zoom_in(tile_size, overlap).descriptor("jpg");
-    Ok(tagged.picture("application/xml", Bytes::from(xml)))
+    let slide = open_slide(node, &blob).await?;
+    let xml = slide.deep_zoom(tile_size, overlap).descriptor("jpg");
+    Ok(tagged.image("application/xml", Bytes::from(xml)))
 }
 
 pub(super) async fn tile(
     State(node): State<Arc<Node>>,
     Path((name, level, tile)): Path<(String, String, String)>,
-    Query(grid): Query<Grid>,
+    Query(grid): Query<DeepZoomParams>,
     OriginalUri(uri): OriginalUri,
     headers: HeaderMap,
 ) -> Response {
-    reply(&node, &uri, cut(&node, [&name, &level, &tile], grid, &headers).await).await
+    reply(&node, &uri, serve_tile(&node, [&name, &level, &tile], grid, &headers).await).await
 }
 
-async fn cut(node: &Node, parts: [&str; 3], grid: Grid, headers: &HeaderMap) -> Result<Response, Refusal> {
-    let nonsense =
+async fn serve_tile(
+    node: &Node,
+    parts: [&str; 3],
+    grid: DeepZoomParams,
+    headers: &HeaderMap,
+) -> Result<Response, ImageRequestError> {
+    let malformed =
         || bad_request(format!("'{}' is not ID_files/LEVEL/COLUMN_ROW.jpg (or .jpeg, .png)", parts.join("/")));
-    let address = Address::of(parts).ok_or_else(nonsense)?;
-    let grid = grid.checked()?;
-    let blob = held(node, address.id)?;
-    let tagged = Tagged::new(&blob.manifest().blake3, address.name(grid), headers)?;
+    let address = DeepZoomAddress::from_segments(parts).ok_or_else(malformed)?;
+    let grid = grid.validated()?;
+    let blob = require_replica(node, address.id)?;
+    let tagged = ImageResponder::new(&blob.manifest().blake3, address.name(grid), headers)?;
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    let slide = opened(node, &blob).await?;
+    let slide = open_slide(node, &blob).await?;
     node.tiles_served.fetch_add(1, Ordering::Relaxed);
-    let to_srgb = srgb(node, &blob, &slide, grid.icc).await?;
-    let (Grid { tile_size, overlap, .. }, Address { level, column, row, format, .. }) = (grid, address);
+    let to_srgb = srgb_transform(node, &blob, &slide, grid.icc).await?;
+    let (DeepZoomParams { tile_size, overlap, .. }, DeepZoomAddress { level, column, row, format, .. }) =
+        (grid, address);
     // Tiles with an overlap are never native, so skip the lookup.
-    if format == Format::Jpeg
+    if format == ImageEncoding::Jpeg
         && to_srgb.is_none()
         && overlap == 0
-        && let Some((level, column, row)) = slide.zoom_in(tile_size, overlap).native(level, column, row)
-        && let Some(tile) = read(&blob, node.pixels.native(&slide, level, column, row).await)?
+        && let Some((level, column, row)) = slide.deep_zoom(tile_size, overlap).native(level, column, row)
+        && let Some(tile) = check_read(&blob, node.pixels.native(&slide, level, column, row).await)?
     {
         return Ok(tagged.tile(format.media_type(), tile, NATIVE));
     }
-    let picture = Picture::DeepZoom { tile_size, overlap, level, column, row, format };
-    let tile = read(&blob, node.pixels.picture(&slide, picture, to_srgb).await)?;
+    let image = ImageSpec::DeepZoom { tile_size, overlap, level, column, row, format };
+    let tile = check_read(&blob, node.pixels.image(&slide, image, to_srgb).await)?;
     Ok(tagged.tile(format.media_type(), tile, RENDERED))
 }

@@ -4,10 +4,11 @@
 //! [`microtome_slide::iiif`] interprets.
 
 use super::{
-    Colours, Icc, Refusal, address, held, opened, read, reply, srgb,
-    tagged::{NATIVE, RENDERED, Tagged},
+    ColourParams, Icc, ImageRequestError, address, check_read, open_slide, reply, require_replica,
+    response::{ImageResponder, NATIVE, RENDERED},
+    srgb_transform,
 };
-use crate::{Node, blobs::Blob, pixels::Picture};
+use crate::{Node, blobs::Blob, pixels::ImageSpec};
 use axum::{
     body::Body,
     extract::{OriginalUri, State},
@@ -26,15 +27,20 @@ const JSON_LD: &str = "application/ld+json";
 const JSON_LD_3: &str = "application/ld+json;profile=\"http://iiif.io/api/image/3/context.json\"";
 
 /// The image service for one replica and API version.
-struct Service {
+struct IiifService {
     version: Version,
     blob: Arc<Blob>,
     /// Base URI as the client sees it.
     uri: String,
 }
 
-impl Service {
-    fn find(node: &Node, (version, id): (&str, &str), scheme: Scheme, headers: &HeaderMap) -> Result<Self, Refusal> {
+impl IiifService {
+    fn find(
+        node: &Node,
+        (version, id): (&str, &str),
+        scheme: Scheme,
+        headers: &HeaderMap,
+    ) -> Result<Self, ImageRequestError> {
         let (version, name) = match version {
             "2" => (Version::V2, '2'),
             "3" => (Version::V3, '3'),
@@ -42,7 +48,7 @@ impl Service {
         };
         // The specification requires 404 for an invalid identifier.
         let id: MaterialId = id.parse().map_err(|_| not_found(format!("'{id}' is not a valid material id")))?;
-        let blob = held(node, id.as_str())?;
+        let blob = require_replica(node, id.as_str())?;
         let uri = format!("{}/iiif/{name}/{id}", address::base(headers, scheme, &node.url));
         Ok(Self { version, blob, uri })
     }
@@ -55,12 +61,13 @@ pub(super) async fn base(
     scheme: Scheme,
     headers: HeaderMap,
 ) -> Response {
-    let answer = Service::find(&node, (&version, &id), scheme, &headers).and_then(|service| to_info(&service, &uri));
-    reply(&node, &uri, answer).await
+    let result =
+        IiifService::find(&node, (&version, &id), scheme, &headers).and_then(|service| to_info(&service, &uri));
+    reply(&node, &uri, result).await
 }
 
-fn to_info(service: &Service, asked: &Uri) -> Result<Response, Refusal> {
-    let query = asked.query().map(|query| format!("?{query}")).unwrap_or_default();
+fn to_info(service: &IiifService, request_uri: &Uri) -> Result<Response, ImageRequestError> {
+    let query = request_uri.query().map(|query| format!("?{query}")).unwrap_or_default();
     let mut response = Response::new(Body::empty());
     *response.status_mut() = StatusCode::SEE_OTHER;
     let headers = response.headers_mut();
@@ -77,27 +84,27 @@ pub(super) async fn info(
     scheme: Scheme,
     headers: HeaderMap,
 ) -> Response {
-    let service = Service::find(&node, (&version, &id), scheme, &headers);
-    let answer = match service {
+    let service = IiifService::find(&node, (&version, &id), scheme, &headers);
+    let result = match service {
         Ok(service) => describe(&node, service, &headers).await,
-        Err(refusal) => Err(refusal),
+        Err(error) => Err(error),
     };
-    reply(&node, &uri, answer).await
+    reply(&node, &uri, result).await
 }
 
 async fn describe(
     node: &Node,
-    Service { version, blob, uri }: Service,
+    IiifService { version, blob, uri }: IiifService,
     headers: &HeaderMap,
-) -> Result<Response, Refusal> {
+) -> Result<Response, ImageRequestError> {
     let media_type = media_type(version, headers);
     let form = if media_type == JSON { "json" } else { "ld" };
-    let tagged = Tagged::new(&blob.manifest().blake3, format_args!("iiif-{uri}-{form}"), headers)?;
+    let tagged = ImageResponder::new(&blob.manifest().blake3, format_args!("iiif-{uri}-{form}"), headers)?;
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    let slide = opened(node, &blob).await?;
-    let mut response = tagged.picture(media_type, Bytes::from(info_json(version, &slide.slide, &uri)));
+    let slide = open_slide(node, &blob).await?;
+    let mut response = tagged.image(media_type, Bytes::from(info_json(version, &slide.slide, &uri)));
     let headers = response.headers_mut();
     headers.insert(header::VARY, HeaderValue::from_static("accept, host, x-forwarded-proto"));
     if media_type == JSON {
@@ -111,56 +118,56 @@ async fn describe(
 /// Negotiates the media type of `info.json`. Version 3 defaults to JSON-LD and version 2 to JSON.
 fn media_type(version: Version, headers: &HeaderMap) -> &'static str {
     let accept = headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
-    let wanted: Vec<_> = accept
+    let accepted: Vec<_> = accept
         .flat_map(|value| value.split(','))
         .filter_map(|part| {
             let mut parts = part.split(';').map(str::trim);
             let media_type = parts.next()?.to_ascii_lowercase();
-            let refused = parts.filter_map(|part| part.strip_prefix("q=")).any(|q| q.parse() == Ok(0.0));
-            (!refused).then_some(media_type)
+            let is_excluded = parts.filter_map(|part| part.strip_prefix("q=")).any(|q| q.parse() == Ok(0.0));
+            (!is_excluded).then_some(media_type)
         })
         .collect();
-    let takes = |media_type: &str| wanted.iter().any(|wanted| wanted == media_type);
+    let accepts = |media_type: &str| accepted.iter().any(|accepted| accepted == media_type);
     match version {
-        Version::V2 if takes(JSON_LD) => JSON_LD,
+        Version::V2 if accepts(JSON_LD) => JSON_LD,
         Version::V2 => JSON,
-        Version::V3 if takes(JSON) && !takes(JSON_LD) => JSON,
+        Version::V3 if accepts(JSON) && !accepts(JSON_LD) => JSON,
         Version::V3 => JSON_LD_3,
     }
 }
 
-pub(super) async fn picture(
+pub(super) async fn image(
     State(node): State<Arc<Node>>,
     Path((version, id, region, size, rotation, last)): Path<(String, String, String, String, String, String)>,
-    Query(colours): Query<Colours>,
+    Query(colours): Query<ColourParams>,
     OriginalUri(uri): OriginalUri,
     scheme: Scheme,
     headers: HeaderMap,
 ) -> Response {
     let parts = [&region, &size, &rotation, &last].map(String::as_str);
-    let answer = match Service::find(&node, (&version, &id), scheme, &headers) {
-        Ok(service) => draw(&node, &service, parts, colours.icc, &headers).await,
-        Err(refusal) => Err(refusal),
+    let result = match IiifService::find(&node, (&version, &id), scheme, &headers) {
+        Ok(service) => serve_image(&node, &service, parts, colours.icc, &headers).await,
+        Err(error) => Err(error),
     };
-    reply(&node, &uri, answer).await
+    reply(&node, &uri, result).await
 }
 
-async fn draw(
+async fn serve_image(
     node: &Node,
-    service: &Service,
+    service: &IiifService,
     [region, size, rotation, last]: [&str; 4],
     icc: Option<Icc>,
     headers: &HeaderMap,
-) -> Result<Response, Refusal> {
-    let Service { version, blob, uri } = service;
-    let request = Request::parse(*version, region, size, rotation, last).map_err(refused)?;
-    let slide = opened(node, blob).await?;
-    let plan = Plan::new(&slide.slide, &request).map_err(refused)?;
+) -> Result<Response, ImageRequestError> {
+    let IiifService { version, blob, uri } = service;
+    let request = Request::parse(*version, region, size, rotation, last).map_err(rejected)?;
+    let slide = open_slide(node, blob).await?;
+    let plan = Plan::new(&slide.slide, &request).map_err(rejected)?;
     let canonical = plan.canonical(&slide.slide, *version);
     let (suffix, query) = (Icc::tag(icc), if icc.is_some() { "?icc=srgb" } else { "" });
     // Commas separate ETags in a list.
     let tag = canonical.replace(',', ".");
-    let tagged = Tagged::new(&blob.manifest().blake3, format_args!("iiif-{tag}{suffix}"), headers)?;
+    let tagged = ImageResponder::new(&blob.manifest().blake3, format_args!("iiif-{tag}{suffix}"), headers)?;
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
@@ -169,10 +176,10 @@ async fn draw(
         Format::Jpeg => "image/jpeg",
         Format::Png => "image/png",
     };
-    let to_srgb = srgb(node, blob, &slide, icc).await?;
+    let to_srgb = srgb_transform(node, blob, &slide, icc).await?;
     let native = match plan.native(&slide.slide) {
         Some((level, column, row)) if to_srgb.is_none() => {
-            read(blob, node.pixels.native(&slide, level, column, row).await)?
+            check_read(blob, node.pixels.native(&slide, level, column, row).await)?
         }
         _ => None,
     };
@@ -180,7 +187,7 @@ async fn draw(
         Some(tile) => tagged.tile(media_type, tile, NATIVE),
         None => tagged.tile(
             media_type,
-            read(blob, node.pixels.picture(&slide, Picture::Iiif(plan), to_srgb).await)?,
+            check_read(blob, node.pixels.image(&slide, ImageSpec::Iiif(plan), to_srgb).await)?,
             RENDERED,
         ),
     };
@@ -189,14 +196,14 @@ async fn draw(
     Ok(response)
 }
 
-fn refused(refused: Refused) -> Refusal {
-    match refused {
+fn rejected(rejected: Refused) -> ImageRequestError {
+    match rejected {
         Refused::Bad(detail) => Problem::new(Code::BadRequest, detail).into(),
         Refused::NotImplemented(detail) => Problem::new(Code::NotImplemented, detail).into(),
     }
 }
 
-fn not_found(detail: String) -> Refusal {
+fn not_found(detail: String) -> ImageRequestError {
     Problem::new(Code::NotFound, detail).into()
 }
 

@@ -1,9 +1,11 @@
 //! The slide's description, its ICC profile, and its associated images.
 
-use super::{Icc, Refusal, held, opened, read, reply, srgb, tagged::Tagged};
+use super::{
+    Icc, ImageRequestError, check_read, open_slide, reply, require_replica, response::ImageResponder, srgb_transform,
+};
 use crate::{
     Node,
-    pixels::{Format, Picture},
+    pixels::{ImageEncoding, ImageSpec},
 };
 use axum::{
     extract::{OriginalUri, State},
@@ -22,10 +24,10 @@ use serde::Deserialize;
 use std::sync::Arc;
 
 /// The only associated image that the ICC profile applies to. The others come from a separate camera.
-const SCANNED_ALIKE: &str = "thumbnail";
+const PROFILED_IMAGE: &str = "thumbnail";
 
 /// Percent-encoding set for a path segment.
-const PLAIN: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
+const PATH_SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
 
 pub(super) async fn slide(
     State(node): State<Arc<Node>>,
@@ -35,14 +37,14 @@ pub(super) async fn slide(
     reply(&node, &uri, describe(&node, &id).await).await
 }
 
-async fn describe(node: &Node, id: &str) -> Result<Response, Refusal> {
-    let blob = held(node, id)?;
-    let slide = opened(node, &blob).await?;
+async fn describe(node: &Node, id: &str) -> Result<Response, ImageRequestError> {
+    let blob = require_replica(node, id)?;
+    let slide = open_slide(node, &blob).await?;
     let mut info = info(&slide.slide, &blob.manifest().material, &blob.name());
     // A damaged profile must not hide the slide. The profile's route reports the error.
     let profile = match node.pixels.icc_profile(&slide).await {
         Err(problem) if problem.code == Code::DamagedSlide => None,
-        profile => read(&blob, profile)?,
+        profile => check_read(&blob, profile)?,
     };
     info.icc = profile.map(|profile| IccProfile {
         size: profile.len() as u64,
@@ -74,7 +76,7 @@ pub(crate) fn info(slide: &Slide, id: &MaterialId, name: &str) -> SlideInfo {
         name: image.name.clone(),
         width: image.width,
         height: image.height,
-        url: format!("/v1/materials/{id}/associated/{}", utf8_percent_encode(&image.name, PLAIN)),
+        url: format!("/v1/materials/{id}/associated/{}", utf8_percent_encode(&image.name, PATH_SEGMENT)),
     });
     SlideInfo {
         id: id.clone(),
@@ -104,44 +106,51 @@ pub(super) async fn icc_profile(
     reply(&node, &uri, profile(&node, &id, &headers).await).await
 }
 
-async fn profile(node: &Node, id: &str, headers: &HeaderMap) -> Result<Response, Refusal> {
-    let blob = held(node, id)?;
-    let tagged = Tagged::new(&blob.manifest().blake3, format_args!("icc"), headers)?;
+async fn profile(node: &Node, id: &str, headers: &HeaderMap) -> Result<Response, ImageRequestError> {
+    let blob = require_replica(node, id)?;
+    let tagged = ImageResponder::new(&blob.manifest().blake3, format_args!("icc"), headers)?;
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    let slide = opened(node, &blob).await?;
-    match read(&blob, node.pixels.icc_profile(&slide).await)? {
-        Some(profile) => Ok(tagged.picture("application/vnd.iccprofile", Bytes::from(profile))),
+    let slide = open_slide(node, &blob).await?;
+    match check_read(&blob, node.pixels.icc_profile(&slide).await)? {
+        Some(profile) => Ok(tagged.image("application/vnd.iccprofile", Bytes::from(profile))),
         None => Err(Problem::new(Code::NoIccProfile, format!("{id} has no ICC profile")).into()),
     }
 }
 
 /// Query parameters of an associated image request.
 #[derive(Debug, Clone, Copy, Deserialize)]
-pub(super) struct Colours {
+pub(super) struct AssociatedImageParams {
     icc: Option<Icc>,
 }
 
 pub(super) async fn associated(
     State(node): State<Arc<Node>>,
     Path((id, name)): Path<(String, String)>,
-    Query(colours): Query<Colours>,
+    Query(colours): Query<AssociatedImageParams>,
     OriginalUri(uri): OriginalUri,
     headers: HeaderMap,
 ) -> Response {
     reply(&node, &uri, image(&node, &id, &name, colours.icc, &headers).await).await
 }
 
-async fn image(node: &Node, id: &str, name: &str, icc: Option<Icc>, headers: &HeaderMap) -> Result<Response, Refusal> {
-    let blob = held(node, id)?;
-    let slide = opened(node, &blob).await?;
-    let by_suffix = || name.rsplit_once('.').and_then(|(stem, suffix)| Some((stem, Format::of_suffix(suffix)?)));
-    let there = |name: &str| slide.slide.associated().iter().position(|image| image.name == name);
-    let accepted = if wants_png(headers) { Format::Png } else { Format::Jpeg };
-    let found = match there(name) {
+async fn image(
+    node: &Node,
+    id: &str,
+    name: &str,
+    icc: Option<Icc>,
+    headers: &HeaderMap,
+) -> Result<Response, ImageRequestError> {
+    let blob = require_replica(node, id)?;
+    let slide = open_slide(node, &blob).await?;
+    let by_suffix =
+        || name.rsplit_once('.').and_then(|(stem, suffix)| Some((stem, ImageEncoding::from_extension(suffix)?)));
+    let index_of = |name: &str| slide.slide.associated().iter().position(|image| image.name == name);
+    let accepted = if wants_png(headers) { ImageEncoding::Png } else { ImageEncoding::Jpeg };
+    let found = match index_of(name) {
         Some(index) => Some((name, index, accepted)),
-        None => by_suffix().and_then(|(stem, format)| Some((stem, there(stem)?, format))),
+        None => by_suffix().and_then(|(stem, format)| Some((stem, index_of(stem)?, format))),
     };
     let Some((name, index, format)) = found else {
         let names: Vec<_> = slide.slide.associated().iter().map(|image| image.name.as_str()).collect();
@@ -149,16 +158,17 @@ async fn image(node: &Node, id: &str, name: &str, icc: Option<Icc>, headers: &He
         let detail = format!("{id} has no associated image '{name}'; it has {has}");
         return Err(Problem::new(Code::OutsideSlide, detail).into());
     };
-    let icc = icc.filter(|_| name == SCANNED_ALIKE);
+    let icc = icc.filter(|_| name == PROFILED_IMAGE);
     let colours = Icc::tag(icc);
-    let tagged = Tagged::new(&blob.manifest().blake3, format_args!("a-{index}-{}{colours}", format.suffix()), headers)?;
+    let tagged =
+        ImageResponder::new(&blob.manifest().blake3, format_args!("a-{index}-{}{colours}", format.suffix()), headers)?;
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    let picture = Picture::Associated { name: name.to_owned(), format };
-    let to_srgb = srgb(node, &blob, &slide, icc).await?;
-    let bytes = read(&blob, node.pixels.picture(&slide, picture, to_srgb).await)?;
-    let mut response = tagged.picture(format.media_type(), bytes);
+    let spec = ImageSpec::Associated { name: name.to_owned(), format };
+    let to_srgb = srgb_transform(node, &blob, &slide, icc).await?;
+    let bytes = check_read(&blob, node.pixels.image(&slide, spec, to_srgb).await)?;
+    let mut response = tagged.image(format.media_type(), bytes);
     response.headers_mut().insert(header::VARY, HeaderValue::from_static("accept"));
     Ok(response)
 }
@@ -166,10 +176,10 @@ async fn image(node: &Node, id: &str, name: &str, icc: Option<Icc>, headers: &He
 /// Whether the client accepts PNG but not JPEG or a wildcard.
 fn wants_png(headers: &HeaderMap) -> bool {
     let accept = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    let takes = |media_type: &str| {
+    let accepts = |media_type: &str| {
         accept.split(',').any(|part| part.split(';').next().unwrap_or_default().trim().eq_ignore_ascii_case(media_type))
     };
-    takes("image/png") && !["image/jpeg", "image/*", "*/*"].into_iter().any(takes)
+    accepts("image/png") && !["image/jpeg", "image/*", "*/*"].into_iter().any(accepts)
 }
 
 #[cfg(test)]

@@ -1,9 +1,12 @@
 //! `/regions/{id}?level=&x=&y=&w=&h=&format=jpg|png|raw&icc=srgb`.
 
-use super::{Icc, Refusal, bad_request, held, opened, read, reply, srgb, tagged::Tagged};
+use super::{
+    Icc, ImageRequestError, bad_request, check_read, open_slide, reply, require_replica, response::ImageResponder,
+    srgb_transform,
+};
 use crate::{
     Node,
-    pixels::{Format, Picture, Region},
+    pixels::{ImageEncoding, ImageSpec, RegionSpec},
 };
 use axum::{
     extract::{OriginalUri, State},
@@ -23,7 +26,7 @@ const JPEG_SIDE_MAX: u32 = 65_535;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-enum Wanted {
+enum RegionEncoding {
     #[default]
     #[serde(alias = "jpeg")]
     Jpg,
@@ -33,7 +36,7 @@ enum Wanted {
 
 /// Query parameters of a region request.
 #[derive(Debug, Clone, Copy, Deserialize)]
-pub(crate) struct Cut {
+pub(crate) struct RegionParams {
     #[serde(default)]
     level: usize,
     #[serde(default)]
@@ -43,52 +46,60 @@ pub(crate) struct Cut {
     w: u32,
     h: u32,
     #[serde(default)]
-    format: Wanted,
+    format: RegionEncoding,
     icc: Option<Icc>,
 }
 
-impl Cut {
+impl RegionParams {
     /// Returns the region if it is non-empty and within the limits.
-    pub(crate) fn checked(self) -> Result<Region, Problem> {
+    pub(crate) fn validated(self) -> Result<RegionSpec, Problem> {
         let Self { level, x, y, w: width, h: height, format, .. } = self;
         let format = match format {
-            Wanted::Jpg => Some(Format::Jpeg),
-            Wanted::Png => Some(Format::Png),
-            Wanted::Raw => None,
+            RegionEncoding::Jpg => Some(ImageEncoding::Jpeg),
+            RegionEncoding::Png => Some(ImageEncoding::Png),
+            RegionEncoding::Raw => None,
         };
         if width == 0 || height == 0 {
             return Err(bad_request(format!("a region of {width} × {height} pixels is empty")));
         }
         let too_large = |limit: String| {
-            Problem::new(Code::TooLarge, format!("a region of {width} × {height} pixels is too large: the limit is {limit}"))
+            Problem::new(
+                Code::TooLarge,
+                format!("a region of {width} × {height} pixels is too large: the limit is {limit}"),
+            )
         };
         if u64::from(width) * u64::from(height) > REGION_PIXELS_MAX {
             return Err(too_large(format!("{REGION_PIXELS_MAX} pixels in total")));
         }
-        if format == Some(Format::Jpeg) && width.max(height) > JPEG_SIDE_MAX {
+        if format == Some(ImageEncoding::Jpeg) && width.max(height) > JPEG_SIDE_MAX {
             return Err(too_large(format!("{JPEG_SIDE_MAX} pixels per side for JPEG; request png or raw instead")));
         }
-        Ok(Region { x, y, level, width, height, format })
+        Ok(RegionSpec { x, y, level, width, height, format })
     }
 }
 
 pub(super) async fn region(
     State(node): State<Arc<Node>>,
     Path(id): Path<String>,
-    Query(cut): Query<Cut>,
+    Query(params): Query<RegionParams>,
     OriginalUri(uri): OriginalUri,
     headers: HeaderMap,
 ) -> Response {
-    reply(&node, &uri, answer(&node, &id, cut, &headers).await).await
+    reply(&node, &uri, serve_region(&node, &id, params, &headers).await).await
 }
 
-async fn answer(node: &Node, id: &str, cut: Cut, headers: &HeaderMap) -> Result<Response, Refusal> {
-    let region = cut.checked()?;
-    let blob = held(node, id)?;
-    let Region { x, y, level, width, height, format } = region;
-    let suffix = format.map_or("raw", Format::suffix);
-    let colours = Icc::tag(cut.icc);
-    let tagged = Tagged::new(
+async fn serve_region(
+    node: &Node,
+    id: &str,
+    params: RegionParams,
+    headers: &HeaderMap,
+) -> Result<Response, ImageRequestError> {
+    let region = params.validated()?;
+    let blob = require_replica(node, id)?;
+    let RegionSpec { x, y, level, width, height, format } = region;
+    let suffix = format.map_or("raw", ImageEncoding::suffix);
+    let colours = Icc::tag(params.icc);
+    let tagged = ImageResponder::new(
         &blob.manifest().blake3,
         format_args!("r-{level}-{x}-{y}-{width}-{height}-{suffix}{colours}"),
         headers,
@@ -96,15 +107,15 @@ async fn answer(node: &Node, id: &str, cut: Cut, headers: &HeaderMap) -> Result<
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    let slide = opened(node, &blob).await?;
+    let slide = open_slide(node, &blob).await?;
     let levels = slide.slide.levels().len();
     if level >= levels {
         let detail = format!("{id} has levels 0 to {}, not {level}", levels.saturating_sub(1));
         return Err(Problem::new(Code::OutsideSlide, detail).into());
     }
-    let to_srgb = srgb(node, &blob, &slide, cut.icc).await?;
-    let bytes = read(&blob, node.pixels.picture(&slide, Picture::Region(region), to_srgb).await)?;
-    let mut response = tagged.picture(format.map_or("application/octet-stream", Format::media_type), bytes);
+    let to_srgb = srgb_transform(node, &blob, &slide, params.icc).await?;
+    let bytes = check_read(&blob, node.pixels.image(&slide, ImageSpec::Region(region), to_srgb).await)?;
+    let mut response = tagged.image(format.map_or("application/octet-stream", ImageEncoding::media_type), bytes);
     response.headers_mut().insert(WIDTH, HeaderValue::from(width));
     response.headers_mut().insert(HEIGHT, HeaderValue::from(height));
     Ok(response)

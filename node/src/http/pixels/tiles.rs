@@ -2,13 +2,13 @@
 //! performance-critical.
 
 use super::{
-    Colours, Icc, Refusal, bad_request, held, number, opened, read, reply, srgb,
-    tagged::{NATIVE, RENDERED, Tagged},
-    tile_name,
+    ColourParams, Icc, ImageRequestError, bad_request, check_read, number, open_slide, reply, require_replica,
+    response::{ImageResponder, NATIVE, RENDERED},
+    srgb_transform, tile_name,
 };
 use crate::{
     Node,
-    pixels::{Format, Picture},
+    pixels::{ImageEncoding, ImageSpec},
 };
 use axum::{
     extract::{OriginalUri, State},
@@ -25,14 +25,14 @@ pub(super) const ROUTE: &str = "/tiles/{id}/{level}/{tile}";
 
 /// A tile's address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Address<'a> {
+pub(super) struct NativeTileAddress<'a> {
     pub(super) id: &'a str,
     pub(super) level: usize,
     pub(super) column: u32,
     pub(super) row: u32,
 }
 
-impl<'a> Address<'a> {
+impl<'a> NativeTileAddress<'a> {
     /// Parses the path manually, because this is the most frequent request and needs no percent-decoding.
     pub(super) fn parse(path: &'a str) -> Option<Self> {
         let (id, rest) = path.strip_prefix("/tiles/")?.split_once('/')?;
@@ -50,33 +50,38 @@ impl<'a> Address<'a> {
 
 pub(super) async fn tile(
     State(node): State<Arc<Node>>,
-    Query(colours): Query<Colours>,
+    Query(colours): Query<ColourParams>,
     OriginalUri(uri): OriginalUri,
     headers: HeaderMap,
 ) -> Response {
-    reply(&node, &uri, answer(&node, uri.path(), colours.icc, &headers).await).await
+    reply(&node, &uri, serve_tile(&node, uri.path(), colours.icc, &headers).await).await
 }
 
-async fn answer(node: &Node, path: &str, icc: Option<Icc>, headers: &HeaderMap) -> Result<Response, Refusal> {
-    let nonsense = || bad_request(format!("'{path}' is not /tiles/ID/LEVEL/COLUMN_ROW.jpg"));
-    let address = Address::parse(path).ok_or_else(nonsense)?;
-    let blob = held(node, address.id)?;
-    let tagged = Tagged::new(&blob.manifest().blake3, address.name(icc), headers)?;
+async fn serve_tile(
+    node: &Node,
+    path: &str,
+    icc: Option<Icc>,
+    headers: &HeaderMap,
+) -> Result<Response, ImageRequestError> {
+    let malformed = || bad_request(format!("'{path}' is not /tiles/ID/LEVEL/COLUMN_ROW.jpg"));
+    let address = NativeTileAddress::parse(path).ok_or_else(malformed)?;
+    let blob = require_replica(node, address.id)?;
+    let tagged = ImageResponder::new(&blob.manifest().blake3, address.name(icc), headers)?;
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    let slide = opened(node, &blob).await?;
+    let slide = open_slide(node, &blob).await?;
     node.tiles_served.fetch_add(1, Ordering::Relaxed);
-    let to_srgb = srgb(node, &blob, &slide, icc).await?;
-    let Address { level, column, row, .. } = address;
+    let to_srgb = srgb_transform(node, &blob, &slide, icc).await?;
+    let NativeTileAddress { level, column, row, .. } = address;
     if to_srgb.is_none()
-        && let Some(tile) = read(&blob, node.pixels.native(&slide, level, column, row).await)?
+        && let Some(tile) = check_read(&blob, node.pixels.native(&slide, level, column, row).await)?
     {
-        return Ok(tagged.tile(Format::Jpeg.media_type(), tile, NATIVE));
+        return Ok(tagged.tile(ImageEncoding::Jpeg.media_type(), tile, NATIVE));
     }
-    let picture = Picture::Tile { level, column, row };
-    let tile = read(&blob, node.pixels.picture(&slide, picture, to_srgb).await)?;
-    Ok(tagged.tile(Format::Jpeg.media_type(), tile, RENDERED))
+    let image = ImageSpec::Tile { level, column, row };
+    let tile = check_read(&blob, node.pixels.image(&slide, image, to_srgb).await)?;
+    Ok(tagged.tile(ImageEncoding::Jpeg.media_type(), tile, RENDERED))
 }
 
 #[cfg(test)]
@@ -85,11 +90,11 @@ mod tests {
 
     #[test]
     fn addresses_are_parsed() {
-        let address = Address::parse("/tiles/m-1/0/12_3.jpg").unwrap();
-        assert_eq!(address, Address { id: "m-1", level: 0, column: 12, row: 3 });
+        let address = NativeTileAddress::parse("/tiles/m-1/0/12_3.jpg").unwrap();
+        assert_eq!(address, NativeTileAddress { id: "m-1", level: 0, column: 12, row: 3 });
         assert_eq!(address.name(Some(Icc::Srgb)).to_string(), "0-12-3-srgb");
         for path in ["/tiles/m-1/0/1_2.png", "/tiles/m-1/x/1_2.jpg", "/tiles/m-1/0/1_2.jpg/", "/tiles/m-1/1_2.jpg"] {
-            assert_eq!(Address::parse(path), None, "{path}");
+            assert_eq!(NativeTileAddress::parse(path), None, "{path}");
         }
     }
 }

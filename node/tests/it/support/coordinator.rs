@@ -1,8 +1,8 @@
 //! A fake coordinator with configurable responses that records its requests.
 
 use super::{
-    HANGS_AFTER,
-    runs::{self, SeenOfRuns},
+    TEST_TIMEOUT,
+    runs::{self, FakeRunState},
 };
 use axum::{
     Json, Router,
@@ -14,8 +14,8 @@ use axum::{
 use microtome_proto::{
     ClusterId, Code, MaterialId, NodeId, Problem,
     internal::{
-        Counting, Heartbeat, HeartbeatAnswer, Inventory, Located, Order, Reader, Register, Registered, ReplicaReport,
-        Settled,
+        Heartbeat, HeartbeatResponse, Inventory, InventoryResponse, InventoryTicket, Located, Order, Reader, Register,
+        Registered, ReplicaReport,
     },
     protocol::PROTOCOL,
 };
@@ -27,15 +27,15 @@ use tokio::{sync::Notify, task::JoinHandle};
 
 /// Recorded requests and configured responses.
 #[derive(Default)]
-pub struct Seen {
+pub struct FakeCoordinatorState {
     pub registered: Vec<Register>,
     pub inventories: Vec<Inventory>,
-    pub beats: u64,
-    pub last_beat: Option<Heartbeat>,
+    pub heartbeats: u64,
+    pub last_heartbeat: Option<Heartbeat>,
     pub reports: Vec<(MaterialId, ReplicaReport)>,
     pub deleted: Vec<MaterialId>,
     /// Rejects all deletions with this code.
-    pub refuses_deletions: Option<Code>,
+    pub rejects_deletions: Option<Code>,
     /// Repeated in every heartbeat response.
     pub orders: Vec<Order>,
     pub to_be_dropped: Vec<MaterialId>,
@@ -44,21 +44,21 @@ pub struct Seen {
     pub located: BTreeMap<MaterialId, Located>,
     /// Read permissions, by material and token subject.
     pub readers: Vec<(MaterialId, String)>,
-    pub runs: SeenOfRuns,
+    pub runs: FakeRunState,
     /// Rejects all replica reports with this code.
-    pub refuses_reports: Option<Code>,
+    pub rejects_reports: Option<Code>,
     /// Rejects all registrations with this code.
-    pub refuses: Option<Code>,
+    pub rejects_registrations: Option<Code>,
     /// Heartbeat interval. Defaults to 20 ms.
     pub heartbeat_ms: Option<u64>,
 }
 
 pub struct FakeCoordinator {
     url: String,
-    seen: Mutex<Seen>,
+    seen: Mutex<FakeCoordinatorState>,
     changed: Notify,
     /// Holding the write lock blocks inventory requests.
-    pub hears_inventories: tokio::sync::RwLock<()>,
+    pub inventory_gate: tokio::sync::RwLock<()>,
     serving: Mutex<Option<JoinHandle<()>>>,
 }
 
@@ -71,7 +71,7 @@ impl FakeCoordinator {
             url: format!("http://{}", listener.local_addr().unwrap()),
             seen: Mutex::default(),
             changed: Notify::new(),
-            hears_inventories: tokio::sync::RwLock::default(),
+            inventory_gate: tokio::sync::RwLock::default(),
             serving: Mutex::default(),
         });
         let router = Router::new()
@@ -99,12 +99,12 @@ impl FakeCoordinator {
         &self.url
     }
 
-    pub fn seen(&self) -> MutexGuard<'_, Seen> {
+    pub fn seen(&self) -> MutexGuard<'_, FakeCoordinatorState> {
         self.seen.lock().unwrap()
     }
 
-    pub fn beats(&self) -> u64 {
-        self.seen().beats
+    pub fn heartbeats(&self) -> u64 {
+        self.seen().heartbeats
     }
 
     pub fn order(&self, order: Order) {
@@ -119,40 +119,40 @@ impl FakeCoordinator {
     }
 
     /// Waits until the state satisfies `condition`.
-    pub async fn wait(&self, what: &str, wanted: impl Fn(&Seen) -> bool) {
+    pub async fn wait(&self, what: &str, condition: impl Fn(&FakeCoordinatorState) -> bool) {
         let waiting = async {
             loop {
                 let changed = self.changed.notified();
-                if wanted(&self.seen()) {
+                if condition(&self.seen()) {
                     return;
                 }
                 changed.await;
             }
         };
-        tokio::time::timeout(HANGS_AFTER, waiting).await.unwrap_or_else(|_| panic!("timed out waiting for {what}"));
+        tokio::time::timeout(TEST_TIMEOUT, waiting).await.unwrap_or_else(|_| panic!("timed out waiting for {what}"));
     }
 
-    pub async fn wait_for_report(&self, id: &MaterialId, wanted: impl Fn(&ReplicaReport) -> bool) {
-        self.wait("a report", |seen| seen.reports.iter().any(|(material, report)| material == id && wanted(report)))
+    pub async fn wait_for_report(&self, id: &MaterialId, condition: impl Fn(&ReplicaReport) -> bool) {
+        self.wait("a report", |seen| seen.reports.iter().any(|(material, report)| material == id && condition(report)))
             .await;
     }
 
-    pub async fn wait_for_beats(&self, more: u64) {
-        let until = self.beats() + more;
-        self.wait("heartbeats", |seen| seen.beats >= until).await;
+    pub async fn wait_for_heartbeats(&self, more: u64) {
+        let until = self.heartbeats() + more;
+        self.wait("heartbeats", |seen| seen.heartbeats >= until).await;
     }
 
-    pub(super) fn note(&self, note: impl FnOnce(&mut Seen)) {
-        note(&mut self.seen());
+    pub(super) fn update(&self, update: impl FnOnce(&mut FakeCoordinatorState)) {
+        update(&mut self.seen());
         self.changed.notify_waiters();
     }
 }
 
 async fn register(State(fake): Fake, Json(register): Json<Register>) -> Response {
-    let refuses = fake.seen().refuses;
+    let rejection = fake.seen().rejects_registrations;
     let heartbeat_ms = fake.seen().heartbeat_ms;
-    fake.note(|seen| seen.registered.push(register));
-    if let Some(code) = refuses {
+    fake.update(|seen| seen.registered.push(register));
+    if let Some(code) = rejection {
         return Problem::new(code, "the test wants it").into_response();
     }
     Json(Registered {
@@ -166,25 +166,25 @@ async fn register(State(fake): Fake, Json(register): Json<Register>) -> Response
     .into_response()
 }
 
-async fn begin_inventory(State(fake): Fake) -> Json<Counting> {
-    Json(Counting { count: fake.beats() })
+async fn begin_inventory(State(fake): Fake) -> Json<InventoryTicket> {
+    Json(InventoryTicket { count: fake.heartbeats() })
 }
 
-async fn inventory(State(fake): Fake, Json(page): Json<Inventory>) -> Json<Settled> {
-    let _heard = fake.hears_inventories.read().await;
+async fn inventory(State(fake): Fake, Json(page): Json<Inventory>) -> Json<InventoryResponse> {
+    let _gate = fake.inventory_gate.read().await;
     let drop = fake.seen().to_be_dropped.clone();
-    fake.note(|seen| seen.inventories.push(page));
-    Json(Settled { drop, ..Settled::default() })
+    fake.update(|seen| seen.inventories.push(page));
+    Json(InventoryResponse { drop, ..InventoryResponse::default() })
 }
 
-async fn heartbeat(State(fake): Fake, Json(beat): Json<Heartbeat>) -> Json<HeartbeatAnswer> {
+async fn heartbeat(State(fake): Fake, Json(beat): Json<Heartbeat>) -> Json<HeartbeatResponse> {
     let orders = fake.seen().orders.clone();
-    fake.note(|seen| {
-        seen.beats += 1;
-        seen.last_beat = Some(beat);
+    fake.update(|seen| {
+        seen.heartbeats += 1;
+        seen.last_heartbeat = Some(beat);
     });
     let reads_due = fake.seen().reads_due.clone();
-    Json(HeartbeatAnswer {
+    Json(HeartbeatResponse {
         public: Default::default(),
         coordinators: vec![fake.url.clone()],
         leader: 1,
@@ -203,9 +203,9 @@ async fn report(
     Path((_, material)): Path<(String, MaterialId)>,
     Json(report): Json<ReplicaReport>,
 ) -> Response {
-    let refuses = fake.seen().refuses_reports;
-    fake.note(|seen| seen.reports.push((material, report)));
-    match refuses {
+    let rejection = fake.seen().rejects_reports;
+    fake.update(|seen| seen.reports.push((material, report)));
+    match rejection {
         Some(code) => Problem::new(code, "the test wants it").into_response(),
         None => StatusCode::NO_CONTENT.into_response(),
     }
@@ -226,9 +226,9 @@ async fn read(State(fake): Fake, Path(id): Path<MaterialId>, Json(reader): Json<
 }
 
 async fn remove(State(fake): Fake, Path(id): Path<MaterialId>) -> Response {
-    if let Some(code) = fake.seen().refuses_deletions {
+    if let Some(code) = fake.seen().rejects_deletions {
         return Problem::new(code, "the test wants it").into_response();
     }
-    fake.note(|seen| seen.deleted.push(id));
+    fake.update(|seen| seen.deleted.push(id));
     StatusCode::ACCEPTED.into_response()
 }

@@ -6,12 +6,12 @@ pub mod coordinator;
 pub mod runs;
 pub mod small_disk;
 
-pub use coordinator::{FakeCoordinator, Seen};
+pub use coordinator::{FakeCoordinator, FakeCoordinatorState};
 
-use microtome_node::{Config, NodeError, Programs, run};
+use microtome_node::{Config, NodeError, ProgramSettings, run};
 use microtome_proto::{
     Generation, MaterialId,
-    internal::{Belonging, Reserve},
+    internal::{Reserve, UploadContext},
     token::Settings,
 };
 use reqwest::{Body, Client, Method, RequestBuilder, Response, StatusCode, redirect::Policy};
@@ -28,7 +28,7 @@ use tokio::{sync::oneshot, task::JoinHandle};
 use tokio_util::sync::CancellationToken;
 
 /// No step of a test takes this long unless it hangs.
-pub const HANGS_AFTER: Duration = Duration::from_secs(240);
+pub const TEST_TIMEOUT: Duration = Duration::from_secs(240);
 
 pub struct TestNode {
     pub url: String,
@@ -54,7 +54,7 @@ pub fn config(folder: &Path, coordinator: &str) -> Config {
         reserve_bytes: Some(0),
         uploads_expire_after: None,
         checks: None,
-        programs: Programs::default(),
+        programs: ProgramSettings::default(),
         runs_max: 1,
         scrub_bytes_per_s: 0,
         scrub_every: Duration::from_secs(86_400),
@@ -70,10 +70,10 @@ impl TestNode {
 
     /// Starts a node on `folder` and waits for its first heartbeat.
     pub async fn start_on(folder: Arc<tempfile::TempDir>, coordinator: Arc<FakeCoordinator>) -> Self {
-        let beats = coordinator.beats();
+        let beats = coordinator.heartbeats();
         let config = config(folder.path(), coordinator.url());
         let node = Self::start_with(config, folder, Arc::clone(&coordinator)).await;
-        coordinator.wait("a heartbeat", |seen| seen.beats > beats).await;
+        coordinator.wait("a heartbeat", |seen| seen.heartbeats > beats).await;
         node
     }
 
@@ -91,7 +91,7 @@ impl TestNode {
     pub async fn stop(self) -> (Arc<tempfile::TempDir>, Arc<FakeCoordinator>) {
         self.stop.cancel();
         drop(self.http);
-        tokio::time::timeout(HANGS_AFTER, self.running).await.expect("it stops").unwrap().unwrap();
+        tokio::time::timeout(TEST_TIMEOUT, self.running).await.expect("it stops").unwrap().unwrap();
         (self.folder, self.coordinator)
     }
 
@@ -166,7 +166,7 @@ pub fn reserve(id: &MaterialId, size: u64) -> Reserve {
         concat: None,
         owner: None,
         metadata: None,
-        belonging: Belonging::default(),
+        belonging: UploadContext::default(),
         gives_back: false,
         description: None,
     }

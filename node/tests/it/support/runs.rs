@@ -1,6 +1,6 @@
 //! Run routes of the fake coordinator. It records reports and assigns output uploads to the node under test.
 
-use super::{FakeCoordinator, coordinator::Seen, material};
+use super::{FakeCoordinator, coordinator::FakeCoordinatorState, material};
 use axum::{
     Json, Router,
     extract::{Path, State},
@@ -10,21 +10,21 @@ use axum::{
 };
 use microtome_proto::{
     Code, Generation, MaterialId, Problem, RunId, Timestamp,
-    internal::{Belonging, Order, Particulars, Reserve, RunReport},
-    material::{CreateMaterial, Material, MaterialState, Terms},
+    internal::{Order, Reserve, RunDetails, RunReport, UploadContext},
+    material::{CreateMaterial, Material, MaterialState, StorageOptions},
 };
 use std::sync::Arc;
 
 /// Recorded requests and configured responses for runs.
 #[derive(Default)]
-pub struct SeenOfRuns {
+pub struct FakeRunState {
     pub reports: Vec<(RunId, RunReport)>,
     /// Number of rejected reports.
-    pub refused: u64,
+    pub rejected: u64,
     /// Rejects run reports with this code.
-    pub refuses: Option<Code>,
+    pub rejects_reports: Option<Code>,
     /// Rejects material creation with this code.
-    pub refuses_materials: Option<Code>,
+    pub rejects_materials: Option<Code>,
     /// Number of material creations to reject with `gone`.
     pub gone: u64,
     /// Idempotency key, request and id of each created material.
@@ -45,38 +45,39 @@ pub fn tissue(run: u64, attempt: u64, inputs: &[&MaterialId]) -> Order {
         pipeline: "tissue".to_owned(),
         inputs: inputs.iter().map(|&id| id.clone()).collect(),
         parameters: serde_json::json!({}),
-        particulars: Particulars::default(),
+        particulars: RunDetails::default(),
     }
 }
 
 impl FakeCoordinator {
     /// Waits for a run report that satisfies `condition`, and returns it.
-    pub async fn run_report(&self, what: &str, wanted: impl Fn(&RunReport) -> bool) -> RunReport {
-        let find =
-            |seen: &Seen| seen.runs.reports.iter().map(|(_, report)| report).find(|report| wanted(report)).cloned();
+    pub async fn run_report(&self, what: &str, condition: impl Fn(&RunReport) -> bool) -> RunReport {
+        let find = |seen: &FakeCoordinatorState| {
+            seen.runs.reports.iter().map(|(_, report)| report).find(|report| condition(report)).cloned()
+        };
         self.wait(what, |seen| find(seen).is_some()).await;
         find(&self.seen()).unwrap()
     }
 }
 
 async fn report(State(fake): Fake, Path((_, run)): Path<(String, RunId)>, Json(report): Json<RunReport>) -> Response {
-    let refuses = fake.seen().runs.refuses;
-    if let Some(code) = refuses {
-        fake.note(|seen| seen.runs.refused += 1);
+    let rejection = fake.seen().runs.rejects_reports;
+    if let Some(code) = rejection {
+        fake.update(|seen| seen.runs.rejected += 1);
         return Problem::new(code, "the test wants it").into_response();
     }
-    fake.note(|seen| seen.runs.reports.push((run, report)));
+    fake.update(|seen| seen.runs.reports.push((run, report)));
     StatusCode::NO_CONTENT.into_response()
 }
 
-async fn create(State(fake): Fake, headers: HeaderMap, Json(wanted): Json<CreateMaterial>) -> Response {
-    let refuses = fake.seen().runs.refuses_materials;
-    if let Some(code) = refuses {
+async fn create(State(fake): Fake, headers: HeaderMap, Json(request): Json<CreateMaterial>) -> Response {
+    let rejection = fake.seen().runs.rejects_materials;
+    if let Some(code) = rejection {
         return Problem::new(code, "the test wants it").into_response();
     }
     let gone = fake.seen().runs.gone;
     if let Some(left) = gone.checked_sub(1) {
-        fake.note(|seen| seen.runs.gone = left);
+        fake.update(|seen| seen.runs.gone = left);
         return Problem::new(Code::Gone, "the test wants it").into_response();
     }
     let key = headers["idempotency-key"].to_str().unwrap().to_owned();
@@ -90,41 +91,41 @@ async fn create(State(fake): Fake, headers: HeaderMap, Json(wanted): Json<Create
         let reserve = Reserve {
             material: id.clone(),
             generation: Generation(1),
-            size: wanted.size,
-            name: wanted.name.clone(),
-            media_type: wanted.media_type.clone().unwrap(),
-            blake3: wanted.blake3.clone(),
+            size: request.size,
+            name: request.name.clone(),
+            media_type: request.media_type.clone().unwrap(),
+            blake3: request.blake3.clone(),
             concat: None,
             owner: None,
             metadata: None,
-            belonging: Belonging::default(),
+            belonging: UploadContext::default(),
             gives_back: false,
             description: None,
         };
         let http = reqwest::Client::builder().no_proxy().tls_certs_only([]).build().unwrap();
         let reserved = http.post(format!("{node}/internal/v1/uploads")).json(&reserve).send().await.unwrap();
         assert_eq!(reserved.status(), StatusCode::NO_CONTENT);
-        fake.note(|seen| seen.runs.created.push((key, wanted.clone(), id.clone())));
+        fake.update(|seen| seen.runs.created.push((key, request.clone(), id.clone())));
     }
-    let made = Material {
-        name: wanted.name,
-        size: wanted.size,
+    let created = Material {
+        name: request.name,
+        size: request.size,
         size_unknown: false,
-        media_type: wanted.media_type.unwrap(),
-        blake3: wanted.blake3,
+        media_type: request.media_type.unwrap(),
+        blake3: request.blake3,
         state: if known { MaterialState::Ready } else { MaterialState::Receiving },
         population: 1,
         population_live: 0,
         replicas: Vec::new(),
         created_at: Timestamp::now(),
-        terms: Terms::default(),
+        terms: StorageOptions::default(),
         owner: None,
         used_at: None,
         check: None,
-        origin: wanted.origin,
+        origin: request.origin,
         upload_url: (!known).then(|| format!("{node}/v1/uploads/{id}")),
         view: format!("/view/{id}"),
         id,
     };
-    (StatusCode::CREATED, Json(made)).into_response()
+    (StatusCode::CREATED, Json(created)).into_response()
 }

@@ -7,12 +7,12 @@ use landlock::{
 use std::path::PathBuf;
 
 /// The tested ABI (Linux 6.12). Older kernels enforce a subset.
-const TRIED: ABI = ABI::V6;
+const TESTED_ABI: ABI = ABI::V6;
 
 /// Restricts this thread and its descendants. Returns a warning if enforcement is incomplete. TCP is allowed only with
 /// a private loopback.
 pub(super) fn restrict(read: &[PathBuf], write: &[PathBuf], has_loopback: bool) -> Option<String> {
-    match restricted(read, write, has_loopback) {
+    match apply_ruleset(read, write, has_loopback) {
         Ok(RulesetStatus::FullyEnforced) => None,
         Ok(RulesetStatus::PartiallyEnforced) => {
             Some("this system's Landlock is older than Linux 6.12 and enforces fewer restrictions".to_owned())
@@ -24,15 +24,15 @@ pub(super) fn restrict(read: &[PathBuf], write: &[PathBuf], has_loopback: bool) 
     }
 }
 
-fn restricted(read: &[PathBuf], write: &[PathBuf], has_loopback: bool) -> Result<RulesetStatus, RulesetError> {
-    let mut ruleset = Ruleset::default().handle_access(AccessFs::from_all(TRIED))?;
+fn apply_ruleset(read: &[PathBuf], write: &[PathBuf], has_loopback: bool) -> Result<RulesetStatus, RulesetError> {
+    let mut ruleset = Ruleset::default().handle_access(AccessFs::from_all(TESTED_ABI))?;
     if !has_loopback {
-        ruleset = ruleset.handle_access(AccessNet::from_all(TRIED))?;
+        ruleset = ruleset.handle_access(AccessNet::from_all(TESTED_ABI))?;
     }
     let ruleset = ruleset
-        .scope(Scope::from_all(TRIED))?
+        .scope(Scope::from_all(TESTED_ABI))?
         .create()?
-        .add_rules(path_beneath_rules(read, AccessFs::from_read(TRIED)))?
-        .add_rules(path_beneath_rules(write, AccessFs::from_all(TRIED)))?;
+        .add_rules(path_beneath_rules(read, AccessFs::from_read(TESTED_ABI)))?
+        .add_rules(path_beneath_rules(write, AccessFs::from_all(TESTED_ABI)))?;
     ruleset.restrict_self().map(|status| status.ruleset)
 }

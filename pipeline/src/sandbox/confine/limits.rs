@@ -14,13 +14,13 @@ pub(in crate::sandbox) const SPARE_PROCESSES: u64 = 500;
 pub(in crate::sandbox) const SPARE_DISK_MB: u64 = 1024;
 
 /// Sets the limits for this process and its descendants. Returns a warning if one cannot be enforced.
-pub(super) fn set(resources: &Resources, is_first: bool) -> Result<Option<String>, Errno> {
+pub(super) fn set(resources: &Resources, is_init: bool) -> Result<Option<String>, Errno> {
     lower(Resource::Core, 0)?;
     lower(Resource::Nofile, resources.files.into())?;
     lower(Resource::Fsize, resources.disk_mb.saturating_add(SPARE_DISK_MB).saturating_mul(1 << 20))?;
     lower(Resource::Cpu, resources.cpu_s.saturating_add(1))?;
     // Otherwise the limit would count all processes of the node's user.
-    if is_first && counts_by_namespace(&uname().release().to_string_lossy()) {
+    if is_init && counts_by_namespace(&uname().release().to_string_lossy()) {
         lower(Resource::Nproc, u64::from(resources.processes) + SPARE_PROCESSES)?;
         return Ok(None);
     }

@@ -12,8 +12,8 @@ pub(super) use limits::{SPARE_DISK_MB, SPARE_PROCESSES};
 pub(super) use syscalls::profile;
 
 use super::{
-    orders::{Orders, Said},
-    processes::{Family, send},
+    launcher_protocol::{LaunchRequest, LauncherEvent},
+    processes::{ProcessTree, send},
     relay,
 };
 use close_fds::set_fds_cloexec;
@@ -35,15 +35,15 @@ use std::{
 pub const CONFINE: &str = "confine";
 
 /// Maximum size of a launch request, which holds the command, the environment and a few paths per input.
-const ORDERS_LEN_MAX: u64 = 64 << 20;
+const REQUEST_LEN_MAX: u64 = 64 << 20;
 /// Programs run at a lower priority than the node, which keeps serving reads.
 const NICE: i32 = 5;
 
 /// Confines and runs the program that the parent process describes on standard input. Call this before starting any
 /// threads. Returns only on failure.
 pub fn confine() -> io::Error {
-    if let Some(words) = relay::further_words() {
-        return relay::carry_out(words);
+    if let Some(words) = relay::subcommand_args() {
+        return relay::run_subcommand(words);
     }
     match serve() {
         Ok(()) => process::exit(0),
@@ -53,39 +53,41 @@ pub fn confine() -> io::Error {
 
 fn serve() -> io::Result<()> {
     let mut node = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
-    let mut heard = BufReader::new(node.try_clone()?);
+    let mut reader = BufReader::new(node.try_clone()?);
     // As init of a PID namespace, this process takes all others with it when it exits.
-    let is_first = getpid().is_init();
-    if !is_first {
+    let is_init = getpid().is_init();
+    if !is_init {
         setsid()?;
         set_child_subreaper(Some(getpid()))?;
     }
-    say(&mut node, &Said::Ready)?;
-    let mut orders = String::new();
-    heard.by_ref().take(ORDERS_LEN_MAX).read_line(&mut orders)?;
-    if orders.is_empty() {
+    report(&mut node, &LauncherEvent::Ready)?;
+    let mut request = String::new();
+    reader.by_ref().take(REQUEST_LEN_MAX).read_line(&mut request)?;
+    if request.is_empty() {
         return Ok(());
     }
-    let orders: Orders = serde_json::from_str(&orders)?;
+    let request: LaunchRequest = serde_json::from_str(&request)?;
 
-    match relay::listen(&orders.ports) {
+    match relay::listen(&request.ports) {
         Ok(listening) if listening.is_empty() => {}
         Ok(listening) => drop(thread::spawn(|| relay::serve(listening))),
-        Err(error) => return say(&mut node, &Said::Failed(format!("its loopback cannot be used: {error}"))),
+        Err(error) => {
+            return report(&mut node, &LauncherEvent::Failed(format!("its loopback cannot be used: {error}")));
+        }
     }
     // Confine only a helper thread. The program inherits its restrictions.
-    let started = thread::scope(|scope| scope.spawn(|| start(&orders, is_first)).join());
+    let started = thread::scope(|scope| scope.spawn(|| start(&request, is_init)).join());
     let program = match started.unwrap_or_else(|_| Err("its launcher failed".to_owned())) {
         Ok((program, missing)) => {
-            say(&mut node, &Said::Started(missing))?;
+            report(&mut node, &LauncherEvent::Started(missing))?;
             program
         }
-        Err(why) => return say(&mut node, &Said::Failed(why)),
+        Err(reason) => return report(&mut node, &LauncherEvent::Failed(reason)),
     };
     thread::spawn(move || {
         // The node sends nothing more. EOF means that it has exited or wants the program stopped.
-        let _ = io::copy(&mut heard, &mut io::sink());
-        if is_first {
+        let _ = io::copy(&mut reader, &mut io::sink());
+        if is_init {
             process::exit(1);
         }
         send(program, Signal::KILL);
@@ -93,30 +95,30 @@ fn serve() -> io::Result<()> {
     loop {
         match wait(WaitOptions::empty()) {
             Ok(Some((pid, status))) if pid.as_raw_nonzero().get() == program => {
-                let most = orders.resources.processes.into();
-                let said = match status.terminating_signal() {
-                    _ if Family::of(own(), false, most).threads > most => Said::TooManyProcesses,
-                    Some(signal) => Said::Signal(signal),
-                    None => Said::Code(status.exit_status().unwrap_or_default()),
+                let max = request.resources.processes.into();
+                let event = match status.terminating_signal() {
+                    _ if ProcessTree::scan(own_pid(), false, max).threads > max => LauncherEvent::TooManyProcesses,
+                    Some(signal) => LauncherEvent::Signal(signal),
+                    None => LauncherEvent::Code(status.exit_status().unwrap_or_default()),
                 };
                 // The node may be gone.
-                let _ = say(&mut node, &said);
+                let _ = report(&mut node, &event);
                 break;
             }
             Ok(_) | Err(Errno::INTR) => {}
             Err(error) => return Err(error.into()),
         }
     }
-    if !is_first {
-        end_all();
+    if !is_init {
+        kill_descendants();
     }
     Ok(())
 }
 
 /// Starts the confined program. Returns its pid and the restrictions that this machine cannot enforce.
-fn start(orders: &Orders, is_first: bool) -> Result<(i32, Vec<String>), String> {
-    let (program, arguments) = orders.command.split_first().ok_or("there is no program")?;
-    env::set_current_dir(&orders.folder).map_err(|error| format!("{}: {error}", orders.folder.display()))?;
+fn start(request: &LaunchRequest, is_init: bool) -> Result<(i32, Vec<String>), String> {
+    let (program, arguments) = request.command.split_first().ok_or("there is no program")?;
+    env::set_current_dir(&request.folder).map_err(|error| format!("{}: {error}", request.folder.display()))?;
     let mut missing = Vec::new();
     // Make the OOM killer prefer the program.
     if let Err(error) = fs::write("/proc/self/oom_score_adj", "1000") {
@@ -126,17 +128,17 @@ fn start(orders: &Orders, is_first: bool) -> Result<(i32, Vec<String>), String> 
     set_dumpable_behavior(DumpableBehavior::NotDumpable).map_err(|error| error.to_string())?;
     let _ = nice(NICE);
     missing.extend(
-        limits::set(&orders.resources, is_first).map_err(|error| format!("its limits cannot be set: {error}"))?,
+        limits::set(&request.resources, is_init).map_err(|error| format!("its limits cannot be set: {error}"))?,
     );
-    missing.extend(files::restrict(&orders.read, &orders.write, orders.has_loopback));
-    syscalls::restrict(orders.has_loopback)
+    missing.extend(files::restrict(&request.read, &request.write, request.has_loopback));
+    syscalls::restrict(request.has_loopback)
         .map_err(|error| format!("its system calls cannot be restricted: {error}"))?;
     // Do not leak descriptors inherited from the node.
     set_fds_cloexec(3, &[]);
     let child = Command::new(program)
         .args(arguments)
         .env_clear()
-        .envs(orders.environment.iter().map(|(name, value)| (name, value)))
+        .envs(request.environment.iter().map(|(name, value)| (name, value)))
         .stdin(Stdio::null())
         .spawn()
         .map_err(|error| match error.kind() {
@@ -146,21 +148,21 @@ fn start(orders: &Orders, is_first: bool) -> Result<(i32, Vec<String>), String> 
     Ok((child.id().cast_signed(), missing))
 }
 
-fn say(node: &mut UnixStream, said: &Said) -> io::Result<()> {
-    let mut line = serde_json::to_vec(said)?;
+fn report(node: &mut UnixStream, event: &LauncherEvent) -> io::Result<()> {
+    let mut line = serde_json::to_vec(event)?;
     line.push(b'\n');
     node.write_all(&line)
 }
 
 /// Returns this process's pid in its own namespace.
-fn own() -> i32 {
+fn own_pid() -> i32 {
     getpid().as_raw_nonzero().get()
 }
 
 /// Kills all descendants. Needed when there is no PID namespace.
-fn end_all() {
+fn kill_descendants() {
     loop {
-        Family::of(own(), false, u64::MAX).counted().iter().for_each(|pid| send(*pid, Signal::KILL));
+        ProcessTree::scan(own_pid(), false, u64::MAX).counted().iter().for_each(|pid| send(*pid, Signal::KILL));
         match wait(WaitOptions::empty()) {
             Err(Errno::INTR) | Ok(_) => {}
             Err(_) => return,

@@ -67,10 +67,10 @@ const UNIX_SOCKETS: u64 = 1;
 /// `AF_INET` and `AF_INET6`, allowed only with a private loopback.
 const IP_SOCKETS: [u64; 2] = [2, 10];
 /// `TIOCSTI` and `TIOCLINUX`, which inject terminal input.
-const TYPING: &[u64] = &[0x5412, 0x541c];
+const TERMINAL_INJECTION: &[u64] = &[0x5412, 0x541c];
 
-const NOT_PERMITTED: u32 = 1;
-const NOT_THERE: u32 = 38;
+const EPERM: u32 = 1;
+const ENOSYS: u32 = 38;
 
 /// Restricts this thread and its descendants.
 pub(super) fn restrict(has_loopback: bool) -> io::Result<()> {
@@ -79,7 +79,7 @@ pub(super) fn restrict(has_loopback: bool) -> io::Result<()> {
         apply_filter(filter).map_err(io::Error::other)?;
     }
     if ARCH == "x86_64" {
-        apply_filter(&OF_X32).map_err(io::Error::other)?;
+        apply_filter(&X32_FILTER).map_err(io::Error::other)?;
     }
     Ok(())
 }
@@ -92,25 +92,25 @@ fn filters(has_loopback: bool) -> seccompiler::Result<BpfMap> {
     let sockets = [UNIX_SOCKETS].into_iter().chain(IP_SOCKETS.into_iter().filter(|_| has_loopback));
     let others = sockets.map(|kind| json!({"index": 0, "type": "dword", "op": "ne", "val": kind}));
     denied.push(json!({"syscall": "socket", "args": others.collect::<Vec<_>>()}));
-    denied.extend(TYPING.iter().map(|request| with("ioctl", 1, json!("eq"), *request)));
+    denied.extend(TERMINAL_INJECTION.iter().map(|request| with("ioctl", 1, json!("eq"), *request)));
     let absent: Vec<Value> = ABSENT.iter().map(rule).collect();
     let filter = |number: u32, rules: Vec<Value>| json!({"mismatch_action": "allow", "match_action": {"errno": number}, "filter": rules});
-    let all = json!({"denied": filter(NOT_PERMITTED, denied), "absent": filter(NOT_THERE, absent)});
+    let all = json!({"denied": filter(EPERM, denied), "absent": filter(ENOSYS, absent)});
     compile_from_json(all.to_string().as_bytes(), ARCH.try_into()?)
 }
 
 /// Blocks x32 calls, which would bypass the filters above: they have the same architecture but numbers from 2³⁰. The
 /// program loads the number, allows it if it is lower, and otherwise returns `ENOSYS`.
-const OF_X32: [sock_filter; 4] = [
+const X32_FILTER: [sock_filter; 4] = [
     sock_filter { code: 0x20, jt: 0, jf: 0, k: 0 },
     sock_filter { code: 0x35, jt: 1, jf: 0, k: 0x4000_0000 },
     sock_filter { code: 0x06, jt: 0, jf: 0, k: 0x7fff_0000 },
-    sock_filter { code: 0x06, jt: 0, jf: 0, k: 0x0005_0000 | NOT_THERE },
+    sock_filter { code: 0x06, jt: 0, jf: 0, k: 0x0005_0000 | ENOSYS },
 ];
 
 /// Applies the same restrictions to `base`, the container runtime's default allowlist profile.
-pub(in crate::sandbox) fn profile(mut usual: Value) -> Option<Value> {
-    let rules = usual.get_mut("syscalls")?.as_array_mut()?;
+pub(in crate::sandbox) fn profile(mut base: Value) -> Option<Value> {
+    let rules = base.get_mut("syscalls")?.as_array_mut()?;
     for rule in rules.iter_mut() {
         let allows = *rule.get("action")? == "SCMP_ACT_ALLOW";
         let ours = |name: &str| {
@@ -125,7 +125,7 @@ pub(in crate::sandbox) fn profile(mut usual: Value) -> Option<Value> {
     };
     rules.extend([UNIX_SOCKETS].into_iter().chain(IP_SOCKETS).map(|kind| allowed("socket", "SCMP_CMP_EQ", kind, 0)));
     rules.push(allowed("clone", "SCMP_CMP_MASKED_EQ", NEW_NAMESPACES.iter().sum(), 0));
-    Some(usual)
+    Some(base)
 }
 
 #[cfg(test)]
@@ -140,12 +140,12 @@ mod tests {
     #[test]
     fn denied_calls_are_removed_from_the_container_profile() {
         let rule = |names: Value, action: &str| json!({"names": names, "action": action, "args": []});
-        let usual = json!({"defaultAction": "SCMP_ACT_ERRNO", "syscalls": [
+        let base = json!({"defaultAction": "SCMP_ACT_ERRNO", "syscalls": [
             rule(json!(["read", "mount", "clone", "clone3"]), "SCMP_ACT_ALLOW"),
             rule(json!(["bpf"]), "SCMP_ACT_ERRNO"),
             rule(json!(["socket"]), "SCMP_ACT_ALLOW"),
         ]});
-        let profile = profile(usual).unwrap();
+        let profile = profile(base).unwrap();
         let names: Vec<_> = profile["syscalls"].as_array().unwrap().iter().map(|rule| rule["names"].clone()).collect();
         let socket = || json!(["socket"]);
         assert_eq!(names, [json!(["read"]), json!(["bpf"]), socket(), socket(), socket(), json!(["clone"])]);

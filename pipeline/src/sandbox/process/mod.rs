@@ -5,21 +5,21 @@
 //! socket closes, so nothing outlives a killed node. bubblewrap's `--die-with-parent` would not work: it tracks the
 //! spawning thread, and runtime threads come and go.
 
-mod group;
-mod view;
+mod cgroup;
+mod visibility;
 
 use super::{
-    Control, Ended, Limit, SandboxError, Settings, Task,
+    ExceededLimit, ProgramControl, ProgramExit, SandboxError, SandboxSettings, SandboxTask,
     confine::{CONFINE, SPARE_PROCESSES},
-    find,
-    orders::{Orders, Said},
-    outputs::{Outputs, judged},
-    places::Places,
-    processes::Family,
-    watch::{First, Watch},
+    find_executable,
+    launcher_protocol::{LaunchRequest, LauncherEvent},
+    layout::SandboxLayout,
+    outputs::{OutputCapture, check_final_disk_usage},
+    processes::ProcessTree,
+    watchdog::{RootProcess, Watchdog},
 };
 use crate::Log;
-use group::Group;
+use cgroup::Cgroup;
 use microtome_proto::pipeline::{Paths, Resources};
 use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 use std::{
@@ -35,7 +35,7 @@ use tokio::{
 };
 
 /// Hint shown when namespaces are unavailable.
-const NAMESPACES: &str = "it needs user namespaces: use 'sysctl' to set user.max_user_namespaces above 0 and, if they exist, \
+const NAMESPACES_HINT: &str = "it needs user namespaces: use 'sysctl' to set user.max_user_namespaces above 0 and, if they exist, \
      kernel.unprivileged_userns_clone=1 and kernel.apparmor_restrict_unprivileged_userns=0; if the node runs in a \
      container, allow the container to create namespaces";
 
@@ -49,8 +49,8 @@ pub(super) struct Launcher {
     read: Vec<PathBuf>,
 }
 
-struct Start<'a> {
-    places: &'a Places,
+struct Invocation<'a> {
+    layout: &'a SandboxLayout,
     command: &'a [String],
     environment: &'a [(String, String)],
     resources: Resources,
@@ -63,49 +63,49 @@ impl Launcher {
     ///
     /// # Errors
     /// Returns the cause and the fix if programs cannot run.
-    pub(super) async fn examine(settings: &Settings) -> Result<(Self, Vec<String>), String> {
-        let Some(program) = find(&settings.launcher) else {
+    pub(super) async fn probe(settings: &SandboxSettings) -> Result<(Self, Vec<String>), String> {
+        let Some(program) = find_executable(&settings.launcher) else {
             return Err(format!("programs cannot be started: {} was not found", settings.launcher.display()));
         };
-        let mut launcher = Self { program, bwrap: find(&settings.bwrap), read: settings.read.clone() };
-        let tried = match &launcher.bwrap {
-            Some(bwrap) => launcher.try_out(settings).await.map_err(|why| {
-                format!("{} cannot create a sandbox on this machine: {why}; {NAMESPACES}", bwrap.display())
+        let mut launcher = Self { program, bwrap: find_executable(&settings.bwrap), read: settings.read.clone() };
+        let result = match &launcher.bwrap {
+            Some(bwrap) => launcher.run_probe(settings).await.map_err(|reason| {
+                format!("{} cannot create a sandbox on this machine: {reason}; {NAMESPACES_HINT}", bwrap.display())
             }),
             None => Err("programs need bubblewrap: install the package 'bubblewrap'".to_owned()),
         };
-        match tried {
-            Err(why) if settings.unconfined => {
+        match result {
+            Err(reason) if settings.unconfined => {
                 launcher.bwrap = None;
-                let mut notes = launcher.try_out(settings).await?;
-                notes.insert(0, format!("programs run unconfined, as the configuration allows: {why}"));
-                Ok((launcher, notes))
+                let mut warnings = launcher.run_probe(settings).await?;
+                warnings.insert(0, format!("programs run unconfined, as the configuration allows: {reason}"));
+                Ok((launcher, warnings))
             }
-            tried => tried.map(|notes| (launcher, notes)),
+            result => result.map(|warnings| (launcher, warnings)),
         }
     }
 
     /// Runs `true` in the sandbox.
-    async fn try_out(&self, settings: &Settings) -> Result<Vec<String>, String> {
+    async fn run_probe(&self, settings: &SandboxSettings) -> Result<Vec<String>, String> {
         let folder = settings.folder.join("examination");
-        let tried = async {
-            let places = Places::bare(&folder, &folder, &Paths::default())?;
-            let start = Start {
-                places: &places,
+        let result = async {
+            let layout = SandboxLayout::bare(&folder, &folder, &Paths::default())?;
+            let invocation = Invocation {
+                layout: &layout,
                 command: &["true".to_owned()],
                 environment: &[],
                 resources: Resources::default(),
                 stdout: Log::create(&folder.join("stdout"))?,
                 stderr: Log::create(&folder.join("stderr"))?,
             };
-            self.run(start, &Control::default()).await
+            self.run(invocation, &ProgramControl::default()).await
         };
-        let tried = Box::pin(tried).await;
-        if let Err(error) = crate::clear(&folder) {
+        let result = Box::pin(result).await;
+        if let Err(error) = crate::remove_tree(&folder) {
             tracing::warn!(%error, folder = %folder.display(), "a folder cannot be removed");
         }
-        match tried {
-            Ok((Ended::Code(0), missing)) => Ok(missing),
+        match result {
+            Ok((ProgramExit::Code(0), missing)) => Ok(missing),
             Ok((ended, _)) => Err(ended.to_string()),
             Err(error) => Err(error.to_string()),
         }
@@ -115,26 +115,34 @@ impl Launcher {
         self.bwrap.is_some()
     }
 
-    pub(super) async fn carry_out(&self, task: &Task<'_>, control: &Control) -> Result<Ended, SandboxError> {
-        let start = Start {
-            places: &Places::of(task)?,
+    pub(super) async fn execute(
+        &self,
+        task: &SandboxTask<'_>,
+        control: &ProgramControl,
+    ) -> Result<ProgramExit, SandboxError> {
+        let invocation = Invocation {
+            layout: &SandboxLayout::for_task(task)?,
             command: task.command,
             environment: &task.environment,
             resources: task.resources,
             stdout: task.stdout.clone(),
             stderr: task.stderr.clone(),
         };
-        self.run(start, control).await.map(|(ended, _)| ended)
+        self.run(invocation, control).await.map(|(ended, _)| ended)
     }
 
     /// Runs a program. Also returns the restrictions that were not enforced.
-    async fn run(&self, start: Start<'_>, control: &Control) -> Result<(Ended, Vec<String>), SandboxError> {
+    async fn run(
+        &self,
+        invocation: Invocation<'_>,
+        control: &ProgramControl,
+    ) -> Result<(ProgramExit, Vec<String>), SandboxError> {
         let (node, launcher) = net::UnixStream::pair()?;
         node.set_nonblocking(true)?;
         let mut launch = match &self.bwrap {
             Some(bwrap) => {
                 let mut bwrap = Command::new(bwrap);
-                bwrap.args(view::namespaces(&self.program, &self.read, start.places)?);
+                bwrap.args(visibility::bwrap_args(&self.program, &self.read, invocation.layout)?);
                 bwrap
             }
             None => Command::new(&self.program),
@@ -144,91 +152,96 @@ impl Launcher {
         let mut child = launch.spawn()?;
         // The command holds the launcher's end of the socket, which would otherwise stay open.
         drop(launch);
-        let outputs = Outputs::of(&mut child, &start.stdout, &start.stderr);
+        let outputs = OutputCapture::new(&mut child, &invocation.stdout, &invocation.stderr);
 
         // The cgroup can only be removed after its processes have exited.
         let mut group = None;
-        let ended = self.converse(UnixStream::from_std(node)?, child.id(), &start, control, &mut group).await;
+        let ended = self.supervise(UnixStream::from_std(node)?, child.id(), &invocation, control, &mut group).await;
         child.wait().await?;
         drop(group);
-        outputs.heard().await;
+        outputs.drain().await;
         match ended? {
-            Some((ended, missing)) => Ok((judged(ended, start.places, start.resources.disk_mb).await?, missing)),
-            None => Err(io::Error::other(start.stderr.last_lines()).into()),
+            Some((ended, missing)) => {
+                Ok((check_final_disk_usage(ended, invocation.layout, invocation.resources.disk_mb).await?, missing))
+            }
+            None => Err(io::Error::other(invocation.stderr.last_lines()).into()),
         }
     }
 
     /// Sends the launch request and waits for the program to exit. All its processes are killed on return. Returns
     /// `None` if the launcher exited early; the reason is then in the stderr log.
-    async fn converse(
+    async fn supervise(
         &self,
         launcher: UnixStream,
         started: Option<u32>,
-        start: &Start<'_>,
-        control: &Control,
-        group: &mut Option<Group>,
-    ) -> Result<Option<(Ended, Vec<String>)>, SandboxError> {
+        invocation: &Invocation<'_>,
+        control: &ProgramControl,
+        group: &mut Option<Cgroup>,
+    ) -> Result<Option<(ProgramExit, Vec<String>)>, SandboxError> {
         let mut launcher = BufReader::new(launcher);
-        let Some(Said::Ready) = hear(&mut launcher).await? else { return Ok(None) };
-        let Some(first) = self.first(started) else { return Ok(None) };
+        let Some(LauncherEvent::Ready) = read_event(&mut launcher).await? else { return Ok(None) };
+        let Some(first) = self.launcher_pid(started) else { return Ok(None) };
         // Without namespaces, killing the launcher would orphan the others. It kills them when its socket closes.
-        let _end = self.bwrap.as_ref().map(|_| End::of(first)).transpose()?;
-        let processes = u64::from(start.resources.processes) + SPARE_PROCESSES;
-        let unbounded = match group::is_needed().then(|| Group::around(first, processes)).transpose() {
-            Ok(made) => {
-                *group = made;
+        let _end = self.bwrap.as_ref().map(|_| KillOnDrop::new(first)).transpose()?;
+        let processes = u64::from(invocation.resources.processes) + SPARE_PROCESSES;
+        let cgroup_error = match cgroup::is_needed().then(|| Cgroup::create_for(first, processes)).transpose() {
+            Ok(created) => {
+                *group = created;
                 None
             }
             Err(error) => Some(error),
         };
-        let orders = match &self.bwrap {
-            Some(_) => view::orders_inside(start),
-            None => view::orders_here(start, &self.read)?,
+        let request = match &self.bwrap {
+            Some(_) => visibility::namespaced_request(invocation),
+            None => visibility::unconfined_request(invocation, &self.read)?,
         };
-        let mut line = serde_json::to_vec(&orders).map_err(io::Error::from)?;
+        let mut line = serde_json::to_vec(&request).map_err(io::Error::from)?;
         line.push(b'\n');
         launcher.write_all(&line).await?;
-        let mut missing = match hear(&mut launcher).await? {
-            Some(Said::Started(missing)) => missing,
-            Some(Said::Failed(why)) => return Err(SandboxError::Program(why)),
+        let mut missing = match read_event(&mut launcher).await? {
+            Some(LauncherEvent::Started(missing)) => missing,
+            Some(LauncherEvent::Failed(reason)) => return Err(SandboxError::Program(reason)),
             _ => return Ok(None),
         };
-        if let Some(error) = unbounded {
-            missing.push(format!("{}: {error}", group::UNBOUNDED));
+        if let Some(error) = cgroup_error {
+            missing.push(format!("{}: {error}", cgroup::NO_CGROUP_WARNING));
         }
-        let watch = Watch::new(First::Launcher(first), start.resources, start.places.written());
-        let ended = match watch.until(hear(&mut launcher), control).await {
-            Ok(Ok(Some(Said::Code(code)))) => Ended::Code(code),
-            Ok(Ok(Some(Said::TooManyProcesses))) => Ended::Limit(Limit::Processes(start.resources.processes)),
-            Ok(Ok(Some(Said::Signal(signal)))) => Ended::by_signal(signal, &start.resources),
+        let watch =
+            Watchdog::new(RootProcess::Launcher(first), invocation.resources, invocation.layout.writable_folders());
+        let ended = match watch.supervise(read_event(&mut launcher), control).await {
+            Ok(Ok(Some(LauncherEvent::Code(code)))) => ProgramExit::Code(code),
+            Ok(Ok(Some(LauncherEvent::TooManyProcesses))) => {
+                ProgramExit::Limit(ExceededLimit::Processes(invocation.resources.processes))
+            }
+            Ok(Ok(Some(LauncherEvent::Signal(signal)))) => ProgramExit::from_signal(signal, &invocation.resources),
             // The launcher itself was killed.
-            Ok(_) => Ended::Signal(Signal::KILL.as_raw()),
+            Ok(_) => ProgramExit::Signal(Signal::KILL.as_raw()),
             Err(ended) => ended,
         };
         Ok(Some((ended, missing)))
     }
 
     /// Returns the launcher's host pid. With bubblewrap, it is the only child.
-    fn first(&self, started: Option<u32>) -> Option<i32> {
+    fn launcher_pid(&self, started: Option<u32>) -> Option<i32> {
         let started = started?.cast_signed();
         match &self.bwrap {
-            Some(_) => Family::of(started, true, u64::MAX).pids.get(1).copied(),
+            Some(_) => ProcessTree::scan(started, true, u64::MAX).pids.get(1).copied(),
             None => Some(started),
         }
     }
 }
 
 /// Kills a namespace's init, and thus the whole namespace, when dropped.
-struct End(OwnedFd);
+struct KillOnDrop(OwnedFd);
 
-impl End {
-    fn of(first: i32) -> io::Result<Self> {
+impl KillOnDrop {
+    fn new(first: i32) -> io::Result<Self> {
         let first = Pid::from_raw(first).ok_or(io::ErrorKind::NotFound)?;
         Ok(Self(pidfd_open(first, PidfdFlags::empty())?))
     }
 }
 
-impl Drop for End {
+impl Drop for KillOnDrop {
     fn drop(&mut self) {
         // It may have exited already.
         let _ = pidfd_send_signal(&self.0, Signal::KILL);
@@ -236,7 +249,7 @@ impl Drop for End {
 }
 
 /// Reads the next event. Returns `None` if the launcher has exited.
-async fn hear(launcher: &mut BufReader<UnixStream>) -> io::Result<Option<Said>> {
+async fn read_event(launcher: &mut BufReader<UnixStream>) -> io::Result<Option<LauncherEvent>> {
     let mut line = String::new();
     match launcher.read_line(&mut line).await? {
         0 => Ok(None),

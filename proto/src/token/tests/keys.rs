@@ -16,7 +16,7 @@ fn unusable_keys_are_skipped() {
     let forge = Forge::shared();
     let rsa = forge.jwk(Kind::Rs256);
     let short = "x".repeat(172);
-    for (jwk, why) in [
+    for (jwk, reason) in [
         (changed(rsa.clone(), "use", json!("enc")), "not for signatures"),
         (changed(rsa.clone(), "key_ops", json!(["encrypt", "wrapKey"])), "not for checking"),
         (changed(rsa.clone(), "alg", json!("PS256")), "only RS256"),
@@ -37,7 +37,7 @@ fn unusable_keys_are_skipped() {
     ] {
         let set = read(&[jwk.clone(), forge.jwk(Kind::Es256)]);
         assert_eq!(set.keys.len(), 1, "{jwk}");
-        assert!(set.left_out[0].starts_with("key 1: ") && set.left_out[0].contains(why), "{:?}", set.left_out);
+        assert!(set.left_out[0].starts_with("key 1: ") && set.left_out[0].contains(reason), "{:?}", set.left_out);
     }
     let twice = read(&[forge.jwk(Kind::Es256), forge.jwk(Kind::Es256)]);
     assert_eq!((twice.keys.len(), twice.left_out.len()), (1, 1));
@@ -48,7 +48,7 @@ fn unusable_keys_are_skipped() {
 fn an_invalid_key_set_is_rejected() {
     let private = changed(Forge::shared().jwk(Kind::EdDsa), "d", json!("secret"));
     let many = vec![Forge::shared().jwk(Kind::EdDsa); JWKS_KEYS_MAX + 1];
-    for (text, why) in [
+    for (text, reason) in [
         ("<html>".to_owned(), "not a JWKS"),
         ("{}".to_owned(), "not a JWKS"),
         ("{\"keys\":{}}".to_owned(), "not a JWKS"),
@@ -57,7 +57,7 @@ fn an_invalid_key_set_is_rejected() {
         (format!("{{\"keys\":[]}}{}", " ".repeat(JWKS_LEN_MAX)), "at most"),
     ] {
         let error = Jwks::read(text.as_bytes()).err().unwrap().to_string();
-        assert!(error.contains(why), "{error}");
+        assert!(error.contains(reason), "{error}");
     }
 }
 
@@ -70,19 +70,19 @@ fn a_token_without_a_key_id_needs_an_unambiguous_key() {
     assert!(alone.check(&token, NOW).is_ok());
     let both: Vec<Key> = keys(forge).into_iter().chain(keys(other)).collect();
     let ring = alone.with_provider(0, both);
-    assert_eq!(ring.check(&token, NOW), Err(Refused::UnknownKey { provider: Some(0) }));
+    assert_eq!(ring.check(&token, NOW), Err(TokenError::UnknownKey { provider: Some(0) }));
     assert!(ring.check(&forge.sign(Kind::Es256, &claims(&json!({}))), NOW).is_ok());
 }
 
 #[test]
 fn unfetched_keys_are_distinguished_from_an_unknown_key() {
     let forge = Forge::shared();
-    let unheard = KeyRing::new(vec![Key::from_secret(SECRET).unwrap()], [policy(ISSUER)]);
+    let unfetched = KeyRing::new(vec![Key::from_secret(SECRET).unwrap()], [policy(ISSUER)]);
     let token = forge.sign(Kind::Es256, &claims(&json!({})));
-    let refused = unheard.check(&token, NOW).unwrap_err();
-    assert_eq!((refused.clone(), refused.code()), (Refused::KeysNotThere { provider: 0 }, crate::Code::NotReady));
-    let empty = unheard.with_provider(0, Vec::new());
-    assert_eq!(empty.check(&token, NOW), Err(Refused::UnknownKey { provider: Some(0) }));
+    let rejected = unfetched.check(&token, NOW).unwrap_err();
+    assert_eq!((rejected.clone(), rejected.code()), (TokenError::KeysNotThere { provider: 0 }, crate::Code::NotReady));
+    let empty = unfetched.with_provider(0, Vec::new());
+    assert_eq!(empty.check(&token, NOW), Err(TokenError::UnknownKey { provider: Some(0) }));
 }
 
 /// All servers first accept both secrets, then sign with the new one, then drop the old one.
@@ -103,7 +103,7 @@ fn a_secret_is_rotated_without_a_gap() {
             assert_eq!(other.ring().unwrap().check(&sign(one), NOW).unwrap().role, Role::Server);
         }
     }
-    assert_eq!(stages[3].ring().unwrap().check(&sign(&stages[0]), NOW), Err(Refused::Signature));
+    assert_eq!(stages[3].ring().unwrap().check(&sign(&stages[0]), NOW), Err(TokenError::Signature));
 }
 
 #[test]
@@ -119,7 +119,10 @@ fn the_signing_key_replaces_the_secret_and_can_be_rotated() {
     let ring = settings(&before).ring().unwrap();
     assert_eq!(ring.check(&sign(&old), NOW).unwrap().role, Role::Server);
     let unknown = ring.check(&sign(&new), NOW).unwrap_err();
-    assert!(unknown == Refused::UnknownKey { provider: None } && !unknown.to_string().contains("issuer"), "{unknown}");
+    assert!(
+        unknown == TokenError::UnknownKey { provider: None } && !unknown.to_string().contains("issuer"),
+        "{unknown}"
+    );
     // Tokens signed with the secret are still accepted.
     assert!(ring.check(&sign(&Signer::from_secret(SECRET).unwrap()), NOW).is_ok());
     let both = ring.with_own(settings(&before).own_keys().unwrap().into_iter().chain(public(&new)).collect());
@@ -138,19 +141,21 @@ fn a_keys_id_is_its_thumbprint() {
 
 #[test]
 fn invalid_settings_are_rejected_with_a_remedy() {
-    let refusal = |settings: Settings| settings.check().unwrap_err().to_string();
-    assert!(refusal(Settings::of_secret("short")).contains("openssl rand"));
-    assert!(refusal(Settings { signing_key: Some(Secret::new("no key")), ..Settings::default() }).contains("genpkey"));
+    let rejection = |settings: Settings| settings.check().unwrap_err().to_string();
+    assert!(rejection(Settings::of_secret("short")).contains("openssl rand"));
+    assert!(
+        rejection(Settings { signing_key: Some(Secret::new("no key")), ..Settings::default() }).contains("genpkey")
+    );
     let at = |url: &str| Provider { policy: policy(ISSUER), keys: KeysAt::Url(url.to_owned()) };
     let with = |url: &str| Settings { providers: vec![at(url)], ..Settings::of_secret(SECRET) };
     for url in ["http://login.lab.example/keys", "ftp://x/y", "https://", "nonsense", "https://a:b@login/keys"] {
-        assert!(refusal(with(url)).contains("https://HOST/PATH"), "{url}");
+        assert!(rejection(with(url)).contains("https://HOST/PATH"), "{url}");
     }
     for url in ["https://login.lab.example/keys", "http://127.0.0.1:8080/keys", "http://[::1]/", "http://localhost:1"] {
         assert_eq!(with(url).check(), Ok(()), "{url}");
     }
     assert!(
-        refusal(Settings { secret: None, ..with("https://login/keys") }).contains("'secret' or 'signing_key_file'")
+        rejection(Settings { secret: None, ..with("https://login/keys") }).contains("'secret' or 'signing_key_file'")
     );
     assert!(!format!("{:?}", Settings::of_secret(SECRET)).contains("a secret"));
 }

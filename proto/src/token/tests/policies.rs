@@ -2,12 +2,12 @@
 
 use super::{forge::*, *};
 
-fn of(policy: Policy, changes: &Value) -> Result<Bearer, Refused> {
+fn of(policy: Policy, changes: &Value) -> Result<Bearer, TokenError> {
     let ring = KeyRing::new(Vec::new(), [policy]).with_provider(0, keys(Forge::shared()));
     ring.check(&Forge::shared().sign(Kind::EdDsa, &claims(changes)), NOW)
 }
 
-fn own(changes: &Value) -> Result<Bearer, Refused> {
+fn own(changes: &Value) -> Result<Bearer, TokenError> {
     let ring = KeyRing::new(vec![Key::from_secret(SECRET).unwrap()], []);
     let mut claims = claims(changes);
     for foreign in ["iss", "aud"] {
@@ -24,15 +24,15 @@ fn any_space_claim_grants_the_uploader_role() {
             assert_eq!((bearer.role, bearer.space.as_deref()), (Role::Uploader, Some("lab/a")), "{name}");
         }
         for wrong in [json!(""), json!("x".repeat(256)), json!("a\u{7}"), json!(["lab"]), json!(7)] {
-            for refused in [of(policy(ISSUER), &json!({ "sub": "bob", name: wrong })), own(&json!({ name: wrong }))] {
-                assert!(matches!(refused, Err(Refused::NoRights(_))), "{name} {wrong}");
+            for rejected in [of(policy(ISSUER), &json!({ "sub": "bob", name: wrong })), own(&json!({ name: wrong }))] {
+                assert!(matches!(rejected, Err(TokenError::NoRights(_))), "{name} {wrong}");
             }
         }
     }
     for (one, two) in [("space", "goup_path"), ("space", "goup-path"), ("goup_path", "goup-path")] {
         let both = |other: &str| own(&json!({ one: "lab", two: other }));
         assert!(both("lab").is_ok());
-        assert!(matches!(both("other"), Err(Refused::NoRights(_))), "{one} {two}");
+        assert!(matches!(both("other"), Err(TokenError::NoRights(_))), "{one} {two}");
     }
 }
 
@@ -52,12 +52,12 @@ fn the_operator_names_another_claim_for_the_space() {
 
 #[test]
 fn a_token_without_a_role_is_rejected_with_a_hint() {
-    for refused in
+    for rejected in
         [of(policy(ISSUER), &json!({ "sub": "bob" })), of(policy(ISSUER), &json!({ "sub": null })), own(&json!({}))]
     {
-        let refused = refused.unwrap_err();
-        assert_eq!(refused.code(), crate::Code::NoRights, "{refused}");
-        assert!(refused.to_string().contains("goup_path"), "{refused}");
+        let rejected = rejected.unwrap_err();
+        assert_eq!(rejected.code(), crate::Code::NoRights, "{rejected}");
+        assert!(rejected.to_string().contains("goup_path"), "{rejected}");
     }
 }
 
@@ -104,8 +104,8 @@ fn the_role_claim_distinguishes_members_from_uploaders() {
     );
     // Members need no space: they have an account.
     assert_eq!(role(&json!({ "groups": ["microtome-member"] })), Ok(Role::Member));
-    assert!(matches!(role(&json!({ "sub": "", "groups": ["microtome-member"] })), Err(Refused::NoRights(_))));
-    assert!(matches!(role(&json!({ "groups": ["other"] })), Err(Refused::NoRights(_))));
+    assert!(matches!(role(&json!({ "sub": "", "groups": ["microtome-member"] })), Err(TokenError::NoRights(_))));
+    assert!(matches!(role(&json!({ "groups": ["other"] })), Err(TokenError::NoRights(_))));
 }
 
 #[test]
@@ -144,15 +144,15 @@ fn a_token_in_a_link_serves_its_purpose_and_nothing_else() {
     let link = Link { proof: Some("00".to_owned()), ..Link::new(Purpose::PasswordReset, "u-7", NOW, 3_600) };
     let token = signer.sign_link(&link).unwrap();
     assert_eq!(ring.check_link(&token, Purpose::PasswordReset, NOW), Ok(link));
-    assert_eq!(ring.check_link(&token, Purpose::Registration, NOW), Err(Refused::Audience));
-    assert_eq!(ring.check(&token, NOW), Err(Refused::Audience), "a link token is not an access token");
-    assert!(matches!(ring.check_link(&token, Purpose::PasswordReset, NOW + 3_700), Err(Refused::Expired(_))));
+    assert_eq!(ring.check_link(&token, Purpose::Registration, NOW), Err(TokenError::Audience));
+    assert_eq!(ring.check(&token, NOW), Err(TokenError::Audience), "a link token is not an access token");
+    assert!(matches!(ring.check_link(&token, Purpose::PasswordReset, NOW + 3_700), Err(TokenError::Expired(_))));
     // Access tokens and provider tokens are not link tokens.
     let access = signer.sign(&Claims::new("u-7", Role::Administrator, NOW, 60)).unwrap();
-    assert_eq!(ring.check_link(&access, Purpose::PasswordReset, NOW), Err(Refused::Audience));
+    assert_eq!(ring.check_link(&access, Purpose::PasswordReset, NOW), Err(TokenError::Audience));
     let theirs = claims(&json!({ "aud": "microtome-password-reset", "sub": "u-7" }));
     let theirs = Forge::shared().sign(Kind::EdDsa, &theirs);
-    assert_eq!(ring.check_link(&theirs, Purpose::PasswordReset, NOW), Err(Refused::Audience));
+    assert_eq!(ring.check_link(&theirs, Purpose::PasswordReset, NOW), Err(TokenError::Audience));
 }
 
 #[test]
@@ -176,7 +176,7 @@ fn cluster_tokens_carry_their_role() {
         json!({ "role": "viewer" }),
         json!({ "role": "viewer", "material": "../x" }),
     ] {
-        assert!(matches!(role(&wrong), Err(Refused::NoRights(_))), "{wrong}");
+        assert!(matches!(role(&wrong), Err(TokenError::NoRights(_))), "{wrong}");
     }
 }
 
@@ -194,8 +194,8 @@ fn a_trailing_slash_in_the_issuer_is_ignored() {
 fn omitted_groups_are_explained_in_the_error() {
     let elsewhere = json!({ "sub": "bob", "_claim_names": { "groups": "src1" }, "_claim_sources": { "src1": {} } });
     for claims in [elsewhere, json!({ "sub": "bob", "hasgroups": true })] {
-        let refused = of(by_claim("groups"), &claims).unwrap_err().to_string();
-        assert!(refused.contains("too many"), "{refused}");
+        let rejected = of(by_claim("groups"), &claims).unwrap_err().to_string();
+        assert!(rejected.contains("too many"), "{rejected}");
     }
     let listed = of(by_claim("groups"), &json!({ "sub": "bob", "groups": ["a", "b"] })).unwrap_err().to_string();
     assert!(!listed.contains("too many"), "{listed}");

@@ -2,14 +2,14 @@
 
 #[path = "../../../../proto/src/token/tests/forge.rs"]
 mod forge;
-mod provider;
+mod mock_provider;
 mod providers;
 
 use super::*;
 
 const SECRET: &str = "a secret of some length";
 
-async fn ask(auth: &Auth, request: &str, token: Option<&str>) -> Result<Asker, Problem> {
+async fn authenticate(auth: &Auth, request: &str, token: Option<&str>) -> Result<Caller, Problem> {
     let (method, uri) = request.split_once(' ').unwrap();
     let bearer = token.map(|token| (header::AUTHORIZATION, format!("Bearer {token}").parse().unwrap()));
     let headers = HeaderMap::from_iter(bearer);
@@ -18,50 +18,52 @@ async fn ask(auth: &Auth, request: &str, token: Option<&str>) -> Result<Asker, P
 }
 
 async fn code(auth: &Auth, token: &str) -> Option<Code> {
-    ask(auth, "GET /v1/cluster", Some(token)).await.err().map(|problem| problem.code)
+    authenticate(auth, "GET /v1/cluster", Some(token)).await.err().map(|problem| problem.code)
 }
 
 #[tokio::test]
 async fn a_secret_makes_tokens_mandatory() {
     let auth = Auth::new(&Settings::of_secret(SECRET)).unwrap();
     let server = auth.server_token("node").unwrap();
-    let refused =
-        async |request: &str, token: Option<&str>| ask(&auth, request, token).await.err().map(|problem| problem.code);
-    assert_eq!(refused("POST /internal/v1/uploads", Some(&server)).await, None);
-    assert_eq!(refused(&format!("GET /x?a=b&token={server}"), None).await, None);
-    assert_eq!(refused("GET /x", None).await, Some(Code::Unauthorized));
-    assert_eq!(refused("GET /x", Some("x.y.z")).await, Some(Code::Unauthorized));
+    let rejected = async |request: &str, token: Option<&str>| {
+        authenticate(&auth, request, token).await.err().map(|problem| problem.code)
+    };
+    assert_eq!(rejected("POST /internal/v1/uploads", Some(&server)).await, None);
+    assert_eq!(rejected(&format!("GET /x?a=b&token={server}"), None).await, None);
+    assert_eq!(rejected("GET /x", None).await, Some(Code::Unauthorized));
+    assert_eq!(rejected("GET /x", Some("x.y.z")).await, Some(Code::Unauthorized));
     let claims = Claims::new("somebody", Role::Administrator, now_s(), 60);
     let person = Signer::from_secret(SECRET).unwrap().sign(&claims).unwrap();
-    assert_eq!(refused("GET /v1/cluster", Some(&person)).await, None);
-    assert_eq!(refused("POST /internal/v1/uploads", Some(&person)).await, Some(Code::Forbidden));
+    assert_eq!(rejected("GET /v1/cluster", Some(&person)).await, None);
+    assert_eq!(rejected("POST /internal/v1/uploads", Some(&person)).await, Some(Code::Forbidden));
     // Internal routes need a server token regardless of their path.
     let uri = Uri::from_static("/other");
     let headers = HeaderMap::from_iter([(header::AUTHORIZATION, format!("Bearer {person}").parse().unwrap())]);
     assert!(auth.check(Role::Server, &Method::GET, &uri, &headers).await.is_err());
     let old = Signer::from_secret(SECRET).unwrap().sign(&Claims::new("old", Role::Administrator, 1_000, 60)).unwrap();
-    assert_eq!(refused("GET /v1/cluster", Some(&old)).await, Some(Code::TokenExpired));
+    assert_eq!(rejected("GET /v1/cluster", Some(&old)).await, Some(Code::TokenExpired));
 }
 
 #[tokio::test]
 async fn a_material_token_passes_the_fast_path_once_verified() {
     let auth = Auth::new(&Settings::of_secret(SECRET)).unwrap();
-    let asker = ask(&auth, "POST /v1/materials/m-1/tokens", auth.server_token("page").as_deref()).await.unwrap();
-    let made = auth.material_token(&asker, &"m-1".parse().unwrap(), 300).unwrap();
-    assert!((290_000..=300_000).contains(&made.expires_at.millis_since(Timestamp::now())));
-    let uri: Uri = format!("/tiles/m-1/0/0_0.jpg?token={}", made.token).parse().unwrap();
+    let caller =
+        authenticate(&auth, "POST /v1/materials/m-1/tokens", auth.server_token("page").as_deref()).await.unwrap();
+    let issued = auth.material_token(&caller, &"m-1".parse().unwrap(), 300).unwrap();
+    assert!((290_000..=300_000).contains(&issued.expires_at.millis_since(Timestamp::now())));
+    let uri: Uri = format!("/tiles/m-1/0/0_0.jpg?token={}", issued.token).parse().unwrap();
     let nothing = HeaderMap::new();
-    assert!(!auth.at_hand(&Method::GET, &uri, &nothing));
+    assert!(!auth.allows_fast_path(&Method::GET, &uri, &nothing));
     let viewer = auth.check(Role::Administrator, &Method::GET, &uri, &nothing).await.unwrap();
     assert_eq!((viewer.name(), viewer.bearer().unwrap().role), ("page", Role::Viewer));
-    assert!(auth.at_hand(&Method::GET, &uri, &nothing));
-    let other: Uri = format!("/tiles/m-2/0/0_0.jpg?token={}", made.token).parse().unwrap();
-    assert!(!auth.at_hand(&Method::GET, &other, &nothing));
+    assert!(auth.allows_fast_path(&Method::GET, &uri, &nothing));
+    let other: Uri = format!("/tiles/m-2/0/0_0.jpg?token={}", issued.token).parse().unwrap();
+    assert!(!auth.allows_fast_path(&Method::GET, &other, &nothing));
     assert_eq!(
         auth.check(Role::Administrator, &Method::GET, &other, &nothing).await.unwrap_err().code,
         Code::Forbidden
     );
-    let open = Auth::default().material_token(&Asker::everybody(), &"m-1".parse().unwrap(), 300);
+    let open = Auth::default().material_token(&Caller::unrestricted(), &"m-1".parse().unwrap(), 300);
     assert_eq!(open.err().unwrap().code, Code::Conflict);
 }
 
@@ -71,21 +73,21 @@ async fn a_redirect_token_does_not_outlive_the_callers_token() {
     let auth = Auth::new(&Settings::of_secret(SECRET)).unwrap();
     let material: MaterialId = "m-1".parse().unwrap();
     // The last token has expired but is within the leeway.
-    for (left_s, wanted_s) in [(3600, MATERIAL_TOKEN_S.cast_signed()), (100, 100), (-20, -20)] {
+    for (left_s, expected_s) in [(3600, MATERIAL_TOKEN_S.cast_signed()), (100, 100), (-20, -20)] {
         let now = now_s();
         let until_s = now.saturating_add_signed(left_s);
         let claims = Claims { material: Some(material.clone()), ..Claims::new("ada", Role::Viewer, until_s, 0) };
         let claims = Claims { iat: now.min(until_s), ..claims };
         let token = Signer::from_secret(SECRET).unwrap().sign(&claims).unwrap();
-        let asker = ask(&auth, "GET /v1/materials/m-1/file", Some(&token)).await.unwrap();
+        let caller = authenticate(&auth, "GET /v1/materials/m-1/file", Some(&token)).await.unwrap();
         let mut response = Response::default();
         response.headers_mut().insert(header::LOCATION, HeaderValue::from_static("http://node/v1/materials/m-1/file"));
-        auth.hand_on(&asker, &material, &mut response).unwrap();
+        auth.add_redirect_token(&caller, &material, &mut response).unwrap();
         let location = response.headers()[header::LOCATION].to_str().unwrap();
         let (_, given) = location.split_once("?token=").unwrap();
         let ends_s = auth.bearer(given).await.unwrap().validity.until_s;
-        let wanted_s = now.saturating_add_signed(wanted_s);
-        assert!((wanted_s..wanted_s + 5).contains(&ends_s), "{left_s}: {ends_s} instead of {wanted_s}");
+        let expected_s = now.saturating_add_signed(expected_s);
+        assert!((expected_s..expected_s + 5).contains(&ends_s), "{left_s}: {ends_s} instead of {expected_s}");
     }
 }
 
@@ -96,7 +98,7 @@ async fn a_server_with_a_wrong_clock_can_only_register_and_send_heartbeats() {
     let an_hour_off = |now_s| Signer::from_secret(SECRET).unwrap().sign(&Claims::new("node", Role::Server, now_s, 300));
     for token in [an_hour_off(now_s() - 3600).unwrap(), an_hour_off(now_s() + 3600).unwrap()] {
         for request in ["POST /internal/v1/nodes", "POST /internal/v1/nodes/n-1/heartbeat"] {
-            assert!(ask(&auth, request, Some(&token)).await.is_ok(), "{request}");
+            assert!(authenticate(&auth, request, Some(&token)).await.is_ok(), "{request}");
         }
         for request in [
             "POST /internal/v1/nodes/n-1/inventory",
@@ -106,7 +108,7 @@ async fn a_server_with_a_wrong_clock_can_only_register_and_send_heartbeats() {
             "DELETE /v1/materials/m-1",
             "GET /v1/materials/m-1/file",
         ] {
-            assert!(ask(&auth, request, Some(&token)).await.is_err(), "{request}");
+            assert!(authenticate(&auth, request, Some(&token)).await.is_err(), "{request}");
         }
         assert!(auth.bearer(&token).await.is_err());
     }
@@ -116,17 +118,17 @@ async fn a_server_with_a_wrong_clock_can_only_register_and_send_heartbeats() {
 #[tokio::test]
 async fn anonymous_requests_are_limited_to_reads_on_coordinators() {
     let closed = Auth::new(&Settings::of_secret(SECRET)).unwrap();
-    let asking = closed.clone().asking_the_books();
-    let asker = ask(&asking, "GET /v1/materials/m-1/file", None).await.unwrap();
-    assert!(asker.is_by_books() && asker.bearer().is_none() && asker.owner().is_none());
+    let coordinator = closed.clone().allow_anonymous_reads();
+    let caller = authenticate(&coordinator, "GET /v1/materials/m-1/file", None).await.unwrap();
+    assert!(caller.needs_permission_check() && caller.bearer().is_none() && caller.owner().is_none());
     for request in ["DELETE /v1/materials/m-1", "GET /v1/materials", "GET /metrics", "POST /internal/v1/uploads"] {
-        assert_eq!(ask(&asking, request, None).await.unwrap_err().code, Code::Unauthorized, "{request}");
+        assert_eq!(authenticate(&coordinator, request, None).await.unwrap_err().code, Code::Unauthorized, "{request}");
     }
-    let wrong = ask(&asking, "GET /v1/materials/m-1/file", Some("x.y.z")).await.unwrap_err();
+    let wrong = authenticate(&coordinator, "GET /v1/materials/m-1/file", Some("x.y.z")).await.unwrap_err();
     assert_eq!(wrong.code, Code::Unauthorized, "an invalid token is not treated as anonymous");
-    assert_eq!(ask(&closed, "GET /v1/materials/m-1/file", None).await.unwrap_err().code, Code::Unauthorized);
+    assert_eq!(authenticate(&closed, "GET /v1/materials/m-1/file", None).await.unwrap_err().code, Code::Unauthorized);
     let uri = Uri::from_static("/v1/materials/m-1/file");
-    assert!(!asking.at_hand(&Method::GET, &uri, &HeaderMap::new()));
+    assert!(!coordinator.allows_fast_path(&Method::GET, &uri, &HeaderMap::new()));
 }
 
 #[test]
@@ -142,8 +144,8 @@ fn a_servers_token_is_used_more_than_once() {
 async fn pages_of_other_origins_change_nothing_in_an_open_cluster() {
     let may = async |auth: &Auth, role: Role, method: Method, origin: Option<&'static str>| {
         let origin = origin.map(|origin| (header::ORIGIN, HeaderValue::from_static(origin)));
-        let refused = auth.check(role, &method, &Uri::from_static("/x"), &HeaderMap::from_iter(origin)).await.err();
-        refused.is_none_or(|problem| problem.code != Code::Forbidden)
+        let rejected = auth.check(role, &method, &Uri::from_static("/x"), &HeaderMap::from_iter(origin)).await.err();
+        rejected.is_none_or(|problem| problem.code != Code::Forbidden)
     };
     let open = Auth::default();
     for own in [None, Some("http://127.0.0.1:7400"), Some("http://localhost:5173"), Some("http://[::1]:7400")] {
@@ -172,17 +174,20 @@ async fn a_revoked_token_is_rejected_even_if_it_was_cached() {
     let auth = Auth::new(&Settings::of_secret(SECRET)).unwrap();
     let signer = Signer::from_secret(SECRET).unwrap();
     let token = |name: &str| signer.sign(&Claims::new(name, Role::Administrator, now_s(), 60)).unwrap();
-    let (taken_back, other) = (token("ada"), token("bob"));
+    let (revoked, other) = (token("ada"), token("bob"));
     let check = async |token: &str| {
         let uri = Uri::try_from(format!("/v1/cluster?token={token}")).unwrap();
         let checked = auth.check(Role::Administrator, &Method::GET, &uri, &HeaderMap::new()).await;
-        (checked.map(|_| ()).map_err(|problem| problem.code), auth.at_hand(&Method::GET, &uri, &HeaderMap::new()))
+        (
+            checked.map(|_| ()).map_err(|problem| problem.code),
+            auth.allows_fast_path(&Method::GET, &uri, &HeaderMap::new()),
+        )
     };
-    assert_eq!(check(&taken_back).await, (Ok(()), true));
-    auth.revoke(1, vec![token_hash(&taken_back)]);
+    assert_eq!(check(&revoked).await, (Ok(()), true));
+    auth.revoke(1, vec![token_hash(&revoked)]);
     assert_eq!(auth.revoked_version(), 1);
     for _ in 0..2 {
-        assert_eq!(check(&taken_back).await, (Err(Code::TokenRevoked), false));
+        assert_eq!(check(&revoked).await, (Err(Code::TokenRevoked), false));
         assert_eq!(check(&other).await, (Ok(()), true));
     }
     // Revoking a session revokes its tokens.
@@ -190,17 +195,17 @@ async fn a_revoked_token_is_rejected_even_if_it_was_cached() {
     claims.session = Some("s-1".parse().unwrap());
     let user = signer.sign(&claims).unwrap();
     assert_eq!(check(&user).await.0, Ok(()));
-    auth.revoke(2, vec![token_hash(&taken_back), "s-1".to_owned()]);
+    auth.revoke(2, vec![token_hash(&revoked), "s-1".to_owned()]);
     for _ in 0..2 {
         assert_eq!(check(&user).await, (Err(Code::TokenRevoked), false));
         assert_eq!(check(&other).await, (Ok(()), true));
     }
     // The same claims under another signature are the same token.
-    let (signed, _) = taken_back.rsplit_once('.').unwrap();
+    let (signed, _) = revoked.rsplit_once('.').unwrap();
     assert_eq!(check(&format!("{signed}.AAAA")).await.0, Err(Code::TokenRevoked));
     // An older version is ignored.
     auth.revoke(0, Vec::new());
-    assert_eq!(check(&taken_back).await.0, Err(Code::TokenRevoked));
+    assert_eq!(check(&revoked).await.0, Err(Code::TokenRevoked));
     auth.revoke(3, Vec::new());
-    assert_eq!(check(&taken_back).await, (Ok(()), true));
+    assert_eq!(check(&revoked).await, (Ok(()), true));
 }

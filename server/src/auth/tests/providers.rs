@@ -2,7 +2,7 @@
 
 use super::{
     forge::{Forge, Kind},
-    provider::{Does, Fake},
+    mock_provider::{MockProvider, ProviderBehaviour},
     *,
 };
 use axum::http::StatusCode;
@@ -17,8 +17,8 @@ use std::{
 const ISSUER: &str = "https://login.lab.example";
 const HOUR: Duration = Duration::from_secs(3600);
 
-fn auth(fake: &Fake, pace: Pace) -> Auth {
-    Auth::paced(&settings(KeysAt::Url(fake.url.clone())), pace).unwrap()
+fn auth(fake: &MockProvider, intervals: RefreshIntervals) -> Auth {
+    Auth::with_intervals(&settings(KeysAt::Url(fake.url.clone())), intervals).unwrap()
 }
 
 fn settings(keys: KeysAt) -> Settings {
@@ -32,13 +32,13 @@ fn settings(keys: KeysAt) -> Settings {
 }
 
 /// No periodic refresh. Every unknown key triggers a fetch.
-fn eager() -> Pace {
-    Pace { every: HOUR, again_after: Duration::ZERO, within: Duration::from_secs(10), files_every: HOUR }
+fn eager() -> RefreshIntervals {
+    RefreshIntervals { refresh: HOUR, retry: Duration::ZERO, timeout: Duration::from_secs(10), files: HOUR }
 }
 
 /// As in production, fetches for unknown keys are rate-limited.
-fn calm() -> Pace {
-    Pace { again_after: HOUR, ..eager() }
+fn rate_limited() -> RefreshIntervals {
+    RefreshIntervals { retry: HOUR, ..eager() }
 }
 
 fn token_of(forge: &Forge, kind: Kind) -> String {
@@ -48,55 +48,55 @@ fn token_of(forge: &Forge, kind: Kind) -> String {
 
 #[tokio::test]
 async fn a_providers_keys_are_fetched_when_the_first_token_comes() {
-    let fake = Fake::start(Does::Tells(Forge::shared().jwks())).await;
-    let auth = auth(&fake, calm());
+    let fake = MockProvider::start(ProviderBehaviour::ServesKeys(Forge::shared().jwks())).await;
+    let auth = auth(&fake, rate_limited());
     for kind in Kind::ALL {
         assert_eq!(code(&auth, &token_of(Forge::shared(), kind)).await, None, "{kind:?}");
     }
-    assert_eq!(fake.asked(), 1);
+    assert_eq!(fake.requests(), 1);
 }
 
 #[tokio::test]
 async fn forged_key_ids_do_not_flood_the_provider() {
-    let fake = Fake::start(Does::Tells(Forge::shared().jwks())).await;
-    let auth = auth(&fake, calm());
+    let fake = MockProvider::start(ProviderBehaviour::ServesKeys(Forge::shared().jwks())).await;
+    let auth = auth(&fake, rate_limited());
     assert_eq!(code(&auth, &token_of(Forge::shared(), Kind::EdDsa)).await, None);
     for _ in 0..50 {
         assert_eq!(code(&auth, &token_of(Forge::other(), Kind::EdDsa)).await, Some(Code::Unauthorized));
     }
-    assert_eq!(fake.asked(), 1);
+    assert_eq!(fake.requests(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_requests_share_one_fetch() {
-    let fake = Fake::start(Does::Tells(Forge::shared().jwks())).await;
-    let auth = auth(&fake, calm());
+    let fake = MockProvider::start(ProviderBehaviour::ServesKeys(Forge::shared().jwks())).await;
+    let auth = auth(&fake, rate_limited());
     let token = token_of(Forge::shared(), Kind::EdDsa);
-    let asking = (0..20).map(|_| {
+    let tasks = (0..20).map(|_| {
         let (auth, token) = (auth.clone(), token.clone());
         tokio::spawn(async move { code(&auth, &token).await })
     });
-    for asked in asking.collect::<Vec<_>>() {
-        assert_eq!(asked.await.unwrap(), None);
+    for task in tasks.collect::<Vec<_>>() {
+        assert_eq!(task.await.unwrap(), None);
     }
-    assert_eq!(fake.asked(), 1);
+    assert_eq!(fake.requests(), 1);
 }
 
 #[tokio::test]
 async fn a_provider_rotates_its_keys_without_a_gap() {
     let (old, new) = (Forge::shared(), Forge::other());
-    let fake = Fake::start(Does::Tells(old.jwks())).await;
+    let fake = MockProvider::start(ProviderBehaviour::ServesKeys(old.jwks())).await;
     let auth = auth(&fake, eager());
     let (before, after) = (token_of(old, Kind::Es256), token_of(new, Kind::Es256));
     assert_eq!(code(&auth, &before).await, None);
     let both = [old.jwk(Kind::Es256), new.jwk(Kind::Es256)];
-    fake.now(Does::Tells(json!({ "keys": both })));
+    fake.set_behaviour(ProviderBehaviour::ServesKeys(json!({ "keys": both })));
     // The first token with the new key is accepted, and old tokens still work.
     assert_eq!(code(&auth, &after).await, None);
     assert_eq!(code(&auth, &before).await, None);
-    fake.now(Does::Tells(new.jwks()));
+    fake.set_behaviour(ProviderBehaviour::ServesKeys(new.jwks()));
     let stop = CancellationToken::new();
-    let following = tokio::spawn(auth.clone().keep_up(stop.clone()));
+    let following = tokio::spawn(auth.clone().refresh_keys(stop.clone()));
     // Tokens of a removed key leave the cache.
     while code(&auth, &before).await.is_none() {
         tokio::task::yield_now().await;
@@ -109,24 +109,24 @@ async fn a_provider_rotates_its_keys_without_a_gap() {
 
 #[tokio::test]
 async fn the_last_keys_stay_while_their_provider_misbehaves() {
-    let fake = Fake::start(Does::Tells(Forge::shared().jwks())).await;
-    let auth = auth(&fake, Pace { within: Duration::from_millis(300), ..eager() });
+    let fake = MockProvider::start(ProviderBehaviour::ServesKeys(Forge::shared().jwks())).await;
+    let auth = auth(&fake, RefreshIntervals { timeout: Duration::from_millis(300), ..eager() });
     let known = token_of(Forge::shared(), Kind::Rs256);
     assert_eq!(code(&auth, &known).await, None);
     let unknown = token_of(Forge::other(), Kind::Rs256);
-    for does in [
-        Does::Hangs,
-        Does::SendsMuch,
-        Does::Redirects,
-        Does::Says(StatusCode::INTERNAL_SERVER_ERROR, "down"),
-        Does::Says(StatusCode::OK, "<html>sign in</html>"),
-        Does::Says(StatusCode::OK, ""),
-        Does::Says(StatusCode::NO_CONTENT, ""),
+    for behaviour in [
+        ProviderBehaviour::Hangs,
+        ProviderBehaviour::SendsTooMuch,
+        ProviderBehaviour::Redirects,
+        ProviderBehaviour::Responds(StatusCode::INTERNAL_SERVER_ERROR, "down"),
+        ProviderBehaviour::Responds(StatusCode::OK, "<html>sign in</html>"),
+        ProviderBehaviour::Responds(StatusCode::OK, ""),
+        ProviderBehaviour::Responds(StatusCode::NO_CONTENT, ""),
     ] {
-        fake.now(does);
-        let (begin, asked) = (Instant::now(), fake.asked());
+        fake.set_behaviour(behaviour);
+        let (begin, requests) = (Instant::now(), fake.requests());
         assert_eq!(code(&auth, &unknown).await, Some(Code::Unauthorized));
-        assert_eq!(fake.asked(), asked + 1);
+        assert_eq!(fake.requests(), requests + 1);
         assert!(begin.elapsed() < Duration::from_secs(5));
         assert_eq!(code(&auth, &known).await, None);
     }
@@ -137,13 +137,13 @@ async fn the_last_keys_stay_while_their_provider_misbehaves() {
 
 #[tokio::test]
 async fn an_unavailable_provider_gives_not_ready_until_it_recovers() {
-    let fake = Fake::start(Does::Says(StatusCode::BAD_GATEWAY, "")).await;
+    let fake = MockProvider::start(ProviderBehaviour::Responds(StatusCode::BAD_GATEWAY, "")).await;
     let auth = auth(&fake, eager());
     let token = token_of(Forge::shared(), Kind::Es256);
     assert_eq!(code(&auth, &token).await, Some(Code::NotReady));
     // The cluster's own tokens are not affected.
     assert_eq!(code(&auth, &auth.server_token("node").unwrap()).await, None);
-    fake.now(Does::Tells(Forge::shared().jwks()));
+    fake.set_behaviour(ProviderBehaviour::ServesKeys(Forge::shared().jwks()));
     assert_eq!(code(&auth, &token).await, None);
 }
 
@@ -155,14 +155,14 @@ async fn files_with_keys_are_read_again_when_they_change() {
     write(&providers, Forge::shared());
     write(&own, Forge::shared());
     let settings = Settings { verifying_keys: Some(own.clone()), ..settings(KeysAt::File(providers.clone())) };
-    let pace = Pace { files_every: Duration::from_millis(10), ..calm() };
-    let auth = Auth::paced(&settings, pace).unwrap();
+    let intervals = RefreshIntervals { files: Duration::from_millis(10), ..rate_limited() };
+    let auth = Auth::with_intervals(&settings, intervals).unwrap();
     let claims = json!({ "sub": "node", "role": "server", "iat": now_s(), "exp": now_s() + 300 });
     let tokens = |forge: &Forge| [token_of(forge, Kind::EdDsa), forge.sign(Kind::EdDsa, &claims)];
     for token in tokens(Forge::shared()) {
         assert_eq!(code(&auth, &token).await, None);
     }
-    let following = tokio::spawn(auth.clone().keep_up(CancellationToken::new()));
+    let following = tokio::spawn(auth.clone().refresh_keys(CancellationToken::new()));
     write(&providers, Forge::other());
     write(&own, Forge::other());
     for (old, new) in tokens(Forge::shared()).into_iter().zip(tokens(Forge::other())) {

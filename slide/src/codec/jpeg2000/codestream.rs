@@ -1,7 +1,7 @@
 //! Validates the headers of a JPEG 2000 codestream (ISO/IEC 15444-1, annex A) before decoding, because the decoder
 //! allocates whatever they declare.
 
-use super::super::Pixels;
+use super::super::TileSize;
 
 const SOC: u16 = 0xff4f;
 const SIZ: u16 = 0xff51;
@@ -20,8 +20,8 @@ const PRECINCT_LEN: u64 = 600;
 const BLOCK_LEN: u64 = 160;
 const LAYER_LEN: u64 = 24;
 /// Budget in bytes per sample for these structs, in addition to [`OVERHEAD_BASE`].
-const KEPT_PER_SAMPLE_MAX: u64 = 8;
-const KEPT_START: u64 = 4 << 20;
+const OVERHEAD_PER_SAMPLE_MAX: u64 = 8;
+const OVERHEAD_BASE: u64 = 4 << 20;
 /// Maximum number of layers that the decoder supports.
 const LAYERS_MAX: u64 = 32;
 
@@ -52,8 +52,8 @@ pub(super) fn find(bytes: &[u8]) -> Result<&[u8], String> {
 
 /// Codestream parameters, validated against the tile size and the decoder's memory budget.
 #[derive(Debug)]
-pub(super) struct Claims {
-    size: Pixels,
+pub(super) struct CodestreamHeader {
+    size: TileSize,
     /// Horizontal and vertical subsampling factors of each component.
     pub(super) components: Vec<(usize, usize)>,
     /// Number of decomposition levels, if all components use the same irreversible wavelet in a single tile at the
@@ -63,9 +63,9 @@ pub(super) struct Claims {
     mixed: bool,
 }
 
-impl Claims {
+impl CodestreamHeader {
     /// Parses the main header and all tile-part headers.
-    pub(super) fn read(codestream: &[u8], size: Pixels) -> Result<Self, String> {
+    pub(super) fn read(codestream: &[u8], size: TileSize) -> Result<Self, String> {
         let mut rest = codestream;
         if take_u16(&mut rest)? != SOC {
             return Err("it does not start with SOC".into());
@@ -73,16 +73,16 @@ impl Claims {
         if take_u16(&mut rest)? != SIZ {
             return Err("SIZ does not follow SOC".into());
         }
-        let mut claims = Self::sizes(segment(&mut rest)?, size)?;
+        let mut header = Self::parse_siz(segment(&mut rest)?, size)?;
         let mut parts = 0;
         let mut part_end = None;
         loop {
             match take_u16(&mut rest)? {
                 COD => match segment(&mut rest)? {
                     &[flags, _, l1, l0, _, ref style @ ..] => {
-                        claims.check_style(flags, style, u16::from_be_bytes([l1, l0]).into())?;
-                        claims.wavelet = match style {
-                            &[levels, _, _, _, 0, ..] if !claims.mixed => Some(levels),
+                        header.check_style(flags, style, u16::from_be_bytes([l1, l0]).into())?;
+                        header.wavelet = match style {
+                            &[levels, _, _, _, 0, ..] if !header.mixed => Some(levels),
                             _ => None,
                         };
                     }
@@ -91,8 +91,8 @@ impl Claims {
                 // With so few components, the component index is one byte. The layer count is set per image.
                 COC => match segment(&mut rest)? {
                     &[_, flags, ref style @ ..] => {
-                        claims.check_style(flags, style, LAYERS_MAX)?;
-                        (claims.wavelet, claims.mixed) = (None, true);
+                        header.check_style(flags, style, LAYERS_MAX)?;
+                        (header.wavelet, header.mixed) = (None, true);
                     }
                     _ => return Err(STYLE_SHORT.into()),
                 },
@@ -114,10 +114,10 @@ impl Claims {
                     rest = &rest[len..];
                     // Some writers omit EOC after the last tile-part.
                     if rest.len() < 2 {
-                        return Ok(claims);
+                        return Ok(header);
                     }
                 }
-                EOC => return Ok(claims),
+                EOC => return Ok(header),
                 // These markers have no segment.
                 0xff30..=0xff3f => {}
                 0xff00.. => {
@@ -128,7 +128,7 @@ impl Claims {
         }
     }
 
-    fn sizes(siz: &[u8], size: Pixels) -> Result<Self, String> {
+    fn parse_siz(siz: &[u8], size: TileSize) -> Result<Self, String> {
         let number = |at: usize| {
             let bytes = siz.get(at..at + 4).and_then(|bytes| bytes.try_into().ok());
             bytes.map(|bytes| u64::from(u32::from_be_bytes(bytes))).ok_or("its SIZ segment is truncated")
@@ -169,7 +169,7 @@ impl Claims {
         let samples = self.size.count() as u64;
         // Precinct and band boundaries split blocks, so there are more than the area suggests.
         let block = (1u64 << (width + 2)) * (1 << (height + 2));
-        let mut kept = (samples / block) * (BLOCK_LEN + layers * LAYER_LEN);
+        let mut overhead = (samples / block) * (BLOCK_LEN + layers * LAYER_LEN);
         for step in 0..=steps {
             let (across, down) = match precincts.get(step as usize) {
                 Some(exponents) if flags & 1 != 0 => (exponents & 15, exponents >> 4),
@@ -179,9 +179,9 @@ impl Claims {
             let side = |pixels: usize| (pixels as u64 >> (steps - step)) + 1;
             let count = ((side(self.size.width) >> across) + 2) * ((side(self.size.height) >> down) + 2);
             // Each precinct holds at least part of one block per band.
-            kept += count * (PRECINCT_LEN + 3 * (BLOCK_LEN + layers * LAYER_LEN));
+            overhead += count * (PRECINCT_LEN + 3 * (BLOCK_LEN + layers * LAYER_LEN));
         }
-        match kept <= KEPT_START + samples * KEPT_PER_SAMPLE_MAX {
+        match overhead <= OVERHEAD_BASE + samples * OVERHEAD_PER_SAMPLE_MAX {
             true => Ok(()),
             false => Err("it has too many precincts and blocks for its size".into()),
         }

@@ -9,10 +9,10 @@ mod codestream;
 mod tests;
 mod wavelet;
 
-use super::{Pixels, room_for, with_count};
-use codestream::Claims;
+use super::{TileSize, check_expansion, with_count};
+use codestream::CodestreamHeader;
 use hayro_jpeg2000::{ComponentData, DecodeSettings, DecoderContext, Image};
-use wavelet::Excess;
+use wavelet::WaveletCorrection;
 
 /// JP2 boxes that declare the codestream as sRGB. Without them the decoder treats subsampled components as YCbCr and
 /// converts them with different rounding than other readers.
@@ -22,10 +22,10 @@ const EOC: [u8; 2] = [0xff, 0xd9];
 
 /// Decodes a tile to `count` 8-bit samples per pixel. Subsampled components are upsampled by repetition, as in other
 /// readers.
-pub(super) fn decode(packed: &[u8], size: Pixels, count: usize) -> Result<Vec<u8>, String> {
-    let codestream = codestream::find(packed)?;
-    let claims = Claims::read(codestream, size)?;
-    room_for(codestream.len(), size)?;
+pub(super) fn decode(compressed: &[u8], size: TileSize, count: usize) -> Result<Vec<u8>, String> {
+    let codestream = codestream::find(compressed)?;
+    let header = CodestreamHeader::read(codestream, size)?;
+    check_expansion(codestream.len(), size)?;
     let mut file = Vec::with_capacity(BOXES.len() + codestream.len() + EOC.len());
     file.extend(BOXES);
     file.extend(codestream);
@@ -41,18 +41,19 @@ pub(super) fn decode(packed: &[u8], size: Pixels, count: usize) -> Result<Vec<u8
     let mut context = DecoderContext::default();
     let decoded = image.decode(&mut context).map_err(|error| error.to_string())?;
     let count_decoded = decoded.components().len();
-    if count_decoded != claims.components.len() {
+    if count_decoded != header.components.len() {
         return Err("the number of components does not match the header".into());
     }
     let mut samples = vec![0; size.count() * count_decoded];
-    let Some(levels) = claims.wavelet else {
+    let Some(levels) = header.wavelet else {
         decoded.store_u8_into(&mut samples);
         return with_count(samples, count_decoded, count);
     };
-    let mut excess = Excess::default();
-    for (index, (component, &steps)) in decoded.components().iter().zip(&claims.components).enumerate() {
+    let mut excess = WaveletCorrection::default();
+    for (index, (component, &steps)) in decoded.components().iter().zip(&header.components).enumerate() {
         let out = samples.iter_mut().skip(index).step_by(count_decoded);
-        store(component, size, steps, (levels, &mut excess), out).ok_or("a component's size does not match the header")?;
+        store(component, size, steps, (levels, &mut excess), out)
+            .ok_or("a component's size does not match the header")?;
     }
     with_count(samples, count_decoded, count)
 }
@@ -61,9 +62,9 @@ pub(super) fn decode(packed: &[u8], size: Pixels, count: usize) -> Result<Vec<u8
 /// computed on the original samples, not on the decoder's repeated ones.
 fn store<'a>(
     component: &ComponentData,
-    size: Pixels,
+    size: TileSize,
     steps: (usize, usize),
-    (levels, excess): (u8, &mut Excess),
+    (levels, excess): (u8, &mut WaveletCorrection),
     out: impl Iterator<Item = &'a mut u8>,
 ) -> Option<()> {
     let (across, down) = steps;
@@ -72,17 +73,17 @@ fn store<'a>(
     if whole.len() != size.count() {
         return None;
     }
-    let sample = |(value, more): (&f32, &f32)| ((value - more) * (255.0 / full) + 0.5) as u8;
+    let sample = |(value, correction): (&f32, &f32)| ((value - correction) * (255.0 / full) + 0.5) as u8;
     if steps == (1, 1) {
-        let excess = excess.of(whole, size.width, levels);
+        let excess = excess.compute(whole, size.width, levels);
         out.zip(whole.iter().zip(excess)).for_each(|(out, value)| *out = sample(value));
         return Some(());
     }
     let rows = whole.chunks_exact(size.width).step_by(down);
-    let few: Vec<f32> = rows.flat_map(|row| row.iter().step_by(across)).copied().collect();
+    let subsampled: Vec<f32> = rows.flat_map(|row| row.iter().step_by(across)).copied().collect();
     let width = size.width.div_ceil(across);
-    let few: Vec<u8> = few.iter().zip(excess.of(&few, width, levels)).map(sample).collect();
-    let places = (0..size.height).flat_map(|y| (0..size.width).map(move |x| y / down * width + x / across));
-    out.zip(places).for_each(|(out, place)| *out = few.get(place).copied().unwrap_or_default());
+    let subsampled: Vec<u8> = subsampled.iter().zip(excess.compute(&subsampled, width, levels)).map(sample).collect();
+    let indices = (0..size.height).flat_map(|y| (0..size.width).map(move |x| y / down * width + x / across));
+    out.zip(indices).for_each(|(out, index)| *out = subsampled.get(index).copied().unwrap_or_default());
     Some(())
 }

@@ -1,13 +1,13 @@
 #[path = "../../../tests/it/common/jpeg2000.rs"]
 mod streams;
 
-use super::{super::Pixels, BOXES, decode};
-use crate::codec::{Alpha, Color, Layout, Samples};
+use super::{super::TileSize, BOXES, decode};
+use crate::codec::{Alpha, ColorModel, PixelFormat, TileEncoding};
 use crate::{Compression, tiff::ByteOrder};
 use std::time::{Duration, Instant};
 use streams::{GREY, HEIGHT, LOSSY, LOSSY_SAMPLES, PLAIN, RGB, SUBSAMPLED, WIDTH, bytes, picture, pixel};
 
-const SIZE: Pixels = Pixels { width: WIDTH as usize, height: HEIGHT as usize };
+const SIZE: TileSize = TileSize { width: WIDTH as usize, height: HEIGHT as usize };
 
 #[test]
 fn lossless_streams_from_openjpeg_decode_exactly() {
@@ -24,7 +24,7 @@ fn lossless_streams_from_openjpeg_decode_exactly() {
 /// With the standard's exact wavelet, two of these samples would be lower by 1.
 #[test]
 fn lossy_streams_decode_exactly_as_in_openjpeg() {
-    let size = Pixels { width: 32, height: 24 };
+    let size = TileSize { width: 32, height: 24 };
     assert_eq!(decode(&bytes(LOSSY), size, 1).unwrap(), bytes(LOSSY_SAMPLES));
 }
 
@@ -45,8 +45,8 @@ fn subsampled_components_are_repeated_after_wavelet_correction() {
     stream[style + 13] = 0;
     let have = decode(&stream, SIZE, 3).unwrap();
     let at = |x: u32, y: u32| &have[((y * WIDTH + x) * 3) as usize..][..3];
-    let mut places = (0..HEIGHT).flat_map(|y| (0..WIDTH).map(move |x| (x, y)));
-    assert!(places.all(|(x, y)| at(x, y)[1..] == at(x & !1, y & !1)[1..]));
+    let mut positions = (0..HEIGHT).flat_map(|y| (0..WIDTH).map(move |x| (x, y)));
+    assert!(positions.all(|(x, y)| at(x, y)[1..] == at(x & !1, y & !1)[1..]));
     assert!((0..WIDTH).any(|x| at(x, 1)[0] != at(x & !1, 0)[0]));
     assert!((0..WIDTH).any(|x| at(x, 0)[1] != at(0, 0)[1]));
 }
@@ -64,7 +64,7 @@ fn jp2_boxes_and_a_missing_eoc_are_accepted() {
 
 #[test]
 fn a_wrong_size_and_truncation_are_errors() {
-    let why = decode(&bytes(RGB), Pixels { height: 13, ..SIZE }, 3).unwrap_err();
+    let why = decode(&bytes(RGB), TileSize { height: 13, ..SIZE }, 3).unwrap_err();
     assert!(why.contains("an image of 16 × 12 pixels in a tile of 16 × 13"), "{why}");
     for stream in [RGB, GREY, SUBSAMPLED].map(bytes) {
         for len in 0..stream.len() - 2 {
@@ -75,8 +75,9 @@ fn a_wrong_size_and_truncation_are_errors() {
 
 #[test]
 fn changed_bytes_neither_panic_nor_hang() {
-    let samples = Samples { count: 3, bits: 8, order: ByteOrder::Big, color: Color::Rgb, alpha: Alpha::Ignored };
-    let layout = Layout { compression: Compression::Jpeg2000, predicted: false, lowest_first: false, samples };
+    let samples =
+        PixelFormat { count: 3, bits: 8, order: ByteOrder::Big, color: ColorModel::Rgb, alpha: Alpha::Ignored };
+    let layout = TileEncoding { compression: Compression::Jpeg2000, predicted: false, lsb_first: false, samples };
     let mut changed_pixels = 0;
     for stream in [RGB, PLAIN, SUBSAMPLED].map(bytes) {
         for at in 0..stream.len() {
@@ -104,38 +105,38 @@ fn patched(marker: u8, at: usize, with: &[u8]) -> Vec<u8> {
 fn oversized_headers_are_rejected_before_allocating() {
     const SIZ: u8 = 0x51;
     const COD: u8 = 0x52;
-    let refused = |stream: Vec<u8>, part: &str| {
+    let assert_rejected = |stream: Vec<u8>, part: &str| {
         let why = decode(&stream, SIZE, 3).unwrap_err();
         assert!(why.contains(part), "{why}");
     };
-    refused(patched(SIZ, 6, &[0, 0, 0xff, 0xf0]), "in a tile of 16 × 12");
-    refused(patched(SIZ, 22, &[0, 0, 0, 0]), "more than 1024 tiles");
-    refused(patched(SIZ, 41, &[2]), "the first is subsampled");
-    refused(patched(COD, 9, &[33]), "coding style");
+    assert_rejected(patched(SIZ, 6, &[0, 0, 0xff, 0xf0]), "in a tile of 16 × 12");
+    assert_rejected(patched(SIZ, 22, &[0, 0, 0, 0]), "more than 1024 tiles");
+    assert_rejected(patched(SIZ, 41, &[2]), "the first is subsampled");
+    assert_rejected(patched(COD, 9, &[33]), "coding style");
     // Declare 8 Mi pixels in a few bytes, first as one tile and then as many.
-    let large = Pixels { width: 4096, height: 2048 };
+    let large = TileSize { width: 4096, height: 2048 };
     let sizes = |stream: &mut [u8], tile: u32| {
         for (at, side) in [(8, 4096), (12, 2048), (24, tile), (28, tile)] {
             stream[at..at + 4].copy_from_slice(&u32::to_be_bytes(side));
         }
     };
-    let large_refused = |mut stream: Vec<u8>, tile: u32, part: &str| {
+    let assert_large_rejected = |mut stream: Vec<u8>, tile: u32, part: &str| {
         sizes(&mut stream, tile);
         let why = decode(&stream, large, 3).unwrap_err();
         assert!(why.contains(part), "{why}");
     };
-    large_refused(bytes(RGB), 4096, "cannot hold");
-    large_refused(bytes(RGB), 16, "more than 1024 tiles");
+    assert_large_rejected(bytes(RGB), 4096, "cannot hold");
+    assert_large_rejected(bytes(RGB), 16, "more than 1024 tiles");
     // Blocks of 4 × 4 samples in 32 layers.
     let mut blocks = patched(COD, 6, &[0, 32]);
     let cod = blocks.windows(2).position(|pair| pair == [0xff, COD]).unwrap();
     blocks[cod + 10..cod + 12].copy_from_slice(&[0, 0]);
-    large_refused(blocks, 4096, "too many precincts and blocks");
+    assert_large_rejected(blocks, 4096, "too many precincts and blocks");
     // Precincts of one sample, for each of the resolutions.
     let mut precincts = patched(COD, 4, &[1]);
     let levels = usize::from(precincts[cod + 9]);
     precincts[cod + 3] += levels as u8 + 1;
     let end = cod + 14;
     precincts.splice(end..end, vec![0; levels + 1]);
-    large_refused(precincts, 4096, "too many precincts and blocks");
+    assert_large_rejected(precincts, 4096, "too many precincts and blocks");
 }

@@ -41,12 +41,12 @@ fn row_of(image: &Rgb, left: usize, y: usize) -> [u8; SIDE * 3] {
     let pixels = &image.data[y * row_len..][left * 3..row_len];
     match pixels.first_chunk() {
         Some(pixels) => *pixels,
-        None => filled(pixels),
+        None => padded(pixels),
     }
 }
 
 /// Pads a short row by repeating its last pixel.
-fn filled(pixels: &[u8]) -> [u8; SIDE * 3] {
+fn padded(pixels: &[u8]) -> [u8; SIDE * 3] {
     let mut row = [0; SIDE * 3];
     let (here, beyond) = row.split_at_mut(pixels.len());
     here.copy_from_slice(pixels);

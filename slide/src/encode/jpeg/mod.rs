@@ -11,25 +11,25 @@ mod tests;
 mod writer;
 
 use crate::Rgb;
-use fdct::Block;
+use fdct::QuantizedBlock;
 use fearless_simd::{Level, Simd, dispatch};
 use mcu::{Mcu, SIDE};
 use tables::{AC, AC_CODES, AC_SHORT, DC, DC_CODES, Quantization};
-use writer::Writer;
+use writer::ScanWriter;
 
 /// Encodes `image`, which must be non-empty, at most 65,535 pixels per side, and have a buffer of matching length.
 /// `quality` is on libjpeg's scale.
 pub(super) fn encode(image: &Rgb, quality: u8) -> Vec<u8> {
     let quantizations = tables::quantizations(quality);
     let mut out = Vec::with_capacity(image.data.len() / 6 + 1024);
-    head(image, &quantizations, &mut out);
-    dispatch!(Level::new(), simd => scan(simd, image, &quantizations, &mut out));
+    write_header(image, &quantizations, &mut out);
+    dispatch!(Level::new(), simd => write_scan(simd, image, &quantizations, &mut out));
     out.extend([0xff, 0xd9]);
     out
 }
 
 /// Writes all segments before the scan data.
-fn head(image: &Rgb, quantizations: &[Quantization; 2], out: &mut Vec<u8>) {
+fn write_header(image: &Rgb, quantizations: &[Quantization; 2], out: &mut Vec<u8>) {
     // JFIF 1.1, square pixels.
     out.extend(b"\xff\xd8\xff\xe0\0\x10JFIF\0\x01\x01\0\0\x01\0\x01\0\0");
     let mut segment = |marker: u8, parts: &[&[u8]]| {
@@ -52,10 +52,10 @@ fn head(image: &Rgb, quantizations: &[Quantization; 2], out: &mut Vec<u8>) {
 }
 
 #[inline(always)]
-fn scan<S: Simd>(simd: S, image: &Rgb, quantizations: &[Quantization; 2], out: &mut Vec<u8>) {
+fn write_scan<S: Simd>(simd: S, image: &Rgb, quantizations: &[Quantization; 2], out: &mut Vec<u8>) {
     let mut mcu = Mcu::new();
-    let mut writer = Writer::new(out);
-    let mut block = Block([0; 64]);
+    let mut writer = ScanWriter::new(out);
+    let mut block = QuantizedBlock([0; 64]);
     let mut last_dc = [0; 3];
     for top in (0..image.height as usize).step_by(SIDE) {
         for left in (0..image.width as usize).step_by(SIDE) {
@@ -66,9 +66,9 @@ fn scan<S: Simd>(simd: S, image: &Rgb, quantizations: &[Quantization; 2], out: &
             // Sample offset, table index and component of each block.
             for (start, kind, component) in [(0, 0, 0), (8, 0, 0), (128, 0, 0), (136, 0, 0), (256, 1, 1), (264, 1, 2)] {
                 let factors = &quantizations[kind].factors;
-                let places = fdct::quantized(simd, &mcu.samples()[start..], factors, &mut block);
+                let nonzero = fdct::quantized(simd, &mcu.samples()[start..], factors, &mut block);
                 let ac = (&AC_CODES[kind], &AC_SHORT[kind]);
-                writer.block(&block.0, places, &mut last_dc[component], &DC_CODES[kind], ac);
+                writer.block(&block.0, nonzero, &mut last_dc[component], &DC_CODES[kind], ac);
             }
         }
     }

@@ -16,22 +16,22 @@ const CHROMA: [u16; 64] = [
 ];
 
 /// A Huffman table in DHT form: the number of codes of each length, and the symbols.
-pub(super) struct Definition {
+pub(super) struct HuffmanSpec {
     pub(super) counts: [u8; 16],
     pub(super) symbols: &'static [u8],
 }
 
 /// K.3 and K.4: DC of luminance and of chrominance.
-pub(super) const DC: [Definition; 2] = [
-    Definition { counts: [0, 1, 5, 1, 1, 1, 1, 1, 1, 0, 0, 0, 0, 0, 0, 0], symbols: &DC_SYMBOLS },
-    Definition { counts: [0, 3, 1, 1, 1, 1, 1, 1, 1, 1, 1, 0, 0, 0, 0, 0], symbols: &DC_SYMBOLS },
+pub(super) const DC: [HuffmanSpec; 2] = [
+    HuffmanSpec { counts: [0, 1, 5, 1, 1, 1, 1, 1, 1, 0, 0, 0, 0, 0, 0, 0], symbols: &DC_SYMBOLS },
+    HuffmanSpec { counts: [0, 3, 1, 1, 1, 1, 1, 1, 1, 1, 1, 0, 0, 0, 0, 0], symbols: &DC_SYMBOLS },
 ];
 const DC_SYMBOLS: [u8; 12] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11];
 
 /// K.5 and K.6: AC of luminance and of chrominance.
-pub(super) const AC: [Definition; 2] = [
-    Definition { counts: [0, 2, 1, 3, 3, 2, 4, 3, 5, 5, 4, 4, 0, 0, 1, 125], symbols: &AC_LUMA_SYMBOLS },
-    Definition { counts: [0, 2, 1, 2, 4, 4, 3, 4, 7, 5, 4, 4, 0, 1, 2, 119], symbols: &AC_CHROMA_SYMBOLS },
+pub(super) const AC: [HuffmanSpec; 2] = [
+    HuffmanSpec { counts: [0, 2, 1, 3, 3, 2, 4, 3, 5, 5, 4, 4, 0, 0, 1, 125], symbols: &AC_LUMA_SYMBOLS },
+    HuffmanSpec { counts: [0, 2, 1, 2, 4, 4, 3, 4, 7, 5, 4, 4, 0, 1, 2, 119], symbols: &AC_CHROMA_SYMBOLS },
 ];
 const AC_LUMA_SYMBOLS: [u8; 162] = [
     0x01, 0x02, 0x03, 0x00, 0x04, 0x11, 0x05, 0x12, 0x21, 0x31, 0x41, 0x06, 0x13, 0x51, 0x61, 0x07, 0x22, 0x71, 0x14,
@@ -58,22 +58,22 @@ const AC_CHROMA_SYMBOLS: [u8; 162] = [
 
 /// A Huffman code, shifted left by the number of value bits (the symbol's low nibble).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Code {
+pub(super) struct HuffmanCode {
     pub(super) bits: u32,
     /// Total length of the code and the value bits.
     pub(super) len: u32,
 }
 
-impl Definition {
+impl HuffmanSpec {
     /// The code of each symbol (T.81, annex C).
-    const fn codes(&self) -> [Code; 256] {
-        let mut codes = [Code { bits: 0, len: 0 }; 256];
+    const fn codes(&self) -> [HuffmanCode; 256] {
+        let mut codes = [HuffmanCode { bits: 0, len: 0 }; 256];
         let (mut bits, mut index, mut len) = (0, 0, 1);
         while len <= 16 {
             let mut count = self.counts[len as usize - 1];
             while count > 0 {
                 let (symbol, value_len) = (self.symbols[index], self.symbols[index] & 15);
-                codes[symbol as usize] = Code { bits: bits << value_len, len: (len + value_len) as u32 };
+                codes[symbol as usize] = HuffmanCode { bits: bits << value_len, len: (len + value_len) as u32 };
                 (bits, index, count) = (bits + 1, index + 1, count - 1);
             }
             (bits, len) = (bits << 1, len + 1);
@@ -81,58 +81,58 @@ impl Definition {
         codes
     }
 
-    const fn shorts(&self) -> [Short; 1024] {
-        let (codes, mut shorts, mut index) = (self.codes(), [Short(0); 1024], 0);
+    const fn packed_codes(&self) -> [PackedCode; 1024] {
+        let (codes, mut packed_codes, mut index) = (self.codes(), [PackedCode(0); 1024], 0);
         while index < 1024 {
             let value = (index as i32 & 63) - SHORT_MAX;
             let size = i32::BITS - value.unsigned_abs().leading_zeros();
             let code = codes[(index >> 6 << 4) | size as usize];
-            shorts[index] = Short((code.len << 27) | code.bits | extra(value, size));
+            packed_codes[index] = PackedCode((code.len << 27) | code.bits | value_bits(value, size));
             index += 1;
         }
-        shorts
+        packed_codes
     }
 }
 
-pub(super) static DC_CODES: [[Code; 256]; 2] = [DC[0].codes(), DC[1].codes()];
-pub(super) static AC_CODES: [[Code; 256]; 2] = [AC[0].codes(), AC[1].codes()];
+pub(super) static DC_CODES: [[HuffmanCode; 256]; 2] = [DC[0].codes(), DC[1].codes()];
+pub(super) static AC_CODES: [[HuffmanCode; 256]; 2] = [AC[0].codes(), AC[1].codes()];
 
 /// Returns the `size` value bits that follow a code. Negative values are encoded as `value - 1`.
-pub(super) const fn extra(value: i32, size: u32) -> u32 {
+pub(super) const fn value_bits(value: i32, size: u32) -> u32 {
     (value + (value >> 31)) as u32 & ((1 << size) - 1)
 }
 
 /// An AC code and its value bits in the low 27 bits, with their total length in the high bits.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Short(pub(super) u32);
+pub(super) struct PackedCode(pub(super) u32);
 
 /// Values in `-SHORT_MAX..SHORT_MAX` have a [`PackedCode`].
 pub(super) const SHORT_MAX: i32 = 32;
 
 /// Indexed by `zero_run * 64 + value + SHORT_MAX`.
-pub(super) static AC_SHORT: [[Short; 1024]; 2] = [AC[0].shorts(), AC[1].shorts()];
+pub(super) static AC_SHORT: [[PackedCode; 1024]; 2] = [AC[0].packed_codes(), AC[1].packed_codes()];
 
 /// Maps a zigzag index to a position in the DCT's column-major output.
-pub(super) static PLACES: [u8; 64] = {
-    let (mut places, mut k) = ([0; 64], 0);
+pub(super) static POSITIONS: [u8; 64] = {
+    let (mut positions, mut k) = ([0; 64], 0);
     while k < 64 {
-        places[k] = ZIGZAG[k] % 8 * 8 + ZIGZAG[k] / 8;
+        positions[k] = ZIGZAG[k] % 8 * 8 + ZIGZAG[k] / 8;
         k += 1;
     }
-    places
+    positions
 };
 /// Permutes a bit mask from column-major to zigzag order. Indexed by byte position and byte value.
-pub(super) static RANKS: [[u64; 256]; 8] = {
-    let (mut ranks, mut k) = ([[0; 256]; 8], 0);
+pub(super) static ZIGZAG_MASKS: [[u64; 256]; 8] = {
+    let (mut masks, mut k) = ([[0; 256]; 8], 0);
     while k < 64 {
-        let (byte, bit, mut value) = (PLACES[k] as usize / 8, PLACES[k] % 8, 0);
+        let (byte, bit, mut value) = (POSITIONS[k] as usize / 8, POSITIONS[k] % 8, 0);
         while value < 256 {
-            ranks[byte][value] |= ((value as u64 >> bit) & 1) << k;
+            masks[byte][value] |= ((value as u64 >> bit) & 1) << k;
             value += 1;
         }
         k += 1;
     }
-    ranks
+    masks
 };
 
 /// A quantisation table.
@@ -150,9 +150,10 @@ pub(super) fn quantizations(quality: u8) -> [Quantization; 2] {
     let make = |base: &[u16; 64]| {
         let quanta = base.map(|value| ((u32::from(value) * percent + 50) / 100).clamp(1, 255) as u8);
         let mut factors = [0.0; 64];
-        for (&place, quantum) in PLACES.iter().zip(quanta) {
-            let (column, row) = (usize::from(place / 8), usize::from(place % 8));
-            factors[usize::from(place)] = (1.0 / (f64::from(quantum) * LEFT[column] * LEFT[row] * 8.0)) as f32;
+        for (&position, quantum) in POSITIONS.iter().zip(quanta) {
+            let (column, row) = (usize::from(position / 8), usize::from(position % 8));
+            factors[usize::from(position)] =
+                (1.0 / (f64::from(quantum) * AAN_SCALE[column] * AAN_SCALE[row] * 8.0)) as f32;
         }
         Quantization { quanta, factors }
     };
@@ -160,5 +161,5 @@ pub(super) fn quantizations(quality: u8) -> [Quantization; 2] {
 }
 
 /// Output scaling of the DCT (libjpeg's jfdctflt.c): √2 · cos(kπ/16), and 1 for k = 0.
-const LEFT: [f64; 8] =
+const AAN_SCALE: [f64; 8] =
     [1.0, 1.387_039_845, 1.306_562_965, 1.175_875_602, 1.0, 0.785_694_958, 0.541_196_100, 0.275_899_379];

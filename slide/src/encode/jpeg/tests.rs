@@ -15,7 +15,7 @@ fn decoded(jpeg: &[u8]) -> Rgb {
     Rgb { width: width as u32, height: height as u32, data }
 }
 
-fn by_another(image: &Rgb, quality: u8) -> Vec<u8> {
+fn encode_reference(image: &Rgb, quality: u8) -> Vec<u8> {
     let mut out = Vec::new();
     let mut encoder = Encoder::new(&mut out, quality);
     encoder.set_sampling_factor(SamplingFactor::F_2_2);
@@ -24,7 +24,7 @@ fn by_another(image: &Rgb, quality: u8) -> Vec<u8> {
 }
 
 /// Tissue-like: smooth colours with some noise, of amplitude `noise`.
-fn picture(width: u32, height: u32, noise: u32) -> Rgb {
+fn test_image(width: u32, height: u32, noise: u32) -> Rgb {
     let sample = |x: u32, y: u32, channel: u32| {
         let wave = (f64::from(x) / (13.0 + f64::from(channel))).sin() + (f64::from(y + x) / 21.0).cos();
         let hash = (x.wrapping_mul(7919) ^ y.wrapping_mul(104_729) ^ channel).wrapping_mul(2_654_435_761) >> 16;
@@ -44,13 +44,13 @@ fn psnr(a: &Rgb, b: &Rgb) -> f64 {
 #[test]
 fn quality_and_size_match_the_reference_encoder() {
     for noise in [0, 20, 80] {
-        let image = picture(256, 240, noise);
+        let image = test_image(256, 240, noise);
         for quality in [30, 50, 75, 85, 95, 100] {
-            let (own, other) = (encode(&image, quality), by_another(&image, quality));
+            let (own, other) = (encode(&image, quality), encode_reference(&image, quality));
             let (good, goal) = (psnr(&decoded(&own), &image), psnr(&decoded(&other), &image));
             assert!(good > goal - 0.1, "noise {noise}, quality {quality}: {good}, not {goal}");
-            let most = other.len() as f64 * 1.03;
-            assert!((own.len() as f64) < most, "noise {noise}, quality {quality}: {} {}", own.len(), other.len());
+            let max_len = other.len() as f64 * 1.03;
+            assert!((own.len() as f64) < max_len, "noise {noise}, quality {quality}: {} {}", own.len(), other.len());
         }
     }
 }
@@ -59,7 +59,7 @@ fn quality_and_size_match_the_reference_encoder() {
 fn images_of_every_size_round_trip() {
     for width in [1, 2, 3, 7, 8, 15, 16, 17, 31, 33] {
         for height in [1, 2, 8, 9, 16, 23, 32, 33] {
-            let image = picture(width, height, 0);
+            let image = test_image(width, height, 0);
             let good = psnr(&decoded(&encode(&image, 95)), &image);
             assert!(good > 33.0, "{width} × {height}: {good}");
         }
@@ -72,9 +72,10 @@ fn extreme_images_are_encoded_accurately() {
     let data = (0..64).flat_map(|y| (0..64).flat_map(move |x| [checks(x, y); 3])).collect();
     let checks = Rgb { width: 64, height: 64, data };
     assert!(psnr(&decoded(&encode(&checks, 100)), &checks) > 45.0);
-    let noise = picture(64, 64, 60000);
+    let noise = test_image(64, 64, 60000);
     for quality in [0, 1, 50, 100, 255] {
-        let (own, other) = (decoded(&encode(&noise, quality)), decoded(&by_another(&noise, quality.clamp(1, 100))));
+        let (own, other) =
+            (decoded(&encode(&noise, quality)), decoded(&encode_reference(&noise, quality.clamp(1, 100))));
         assert!(psnr(&own, &noise) > psnr(&other, &noise) - 0.1, "{quality}");
     }
     for value in [0, 255] {

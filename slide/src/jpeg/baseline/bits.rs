@@ -1,27 +1,27 @@
 //! Bit reader for the entropy-coded data between two markers.
 
 use super::{
-    huffman::{Symbol, Table},
-    looks::LOOK_LEN_MAX,
+    huffman::{HuffmanTable, Symbol},
+    lookup::LOOKUP_LEN_MAX,
 };
 
 /// Padding that allows reads past the last byte.
-const AHEAD: usize = 8;
+const PADDING: usize = 8;
 /// Maximum buffer size in bytes that is kept for the next JPEG.
 const KEPT_LEN_MAX: usize = 1 << 20;
 
 /// Scan data up to the next marker, with byte stuffing removed.
 #[derive(Default)]
-pub(super) struct Stretch {
+pub(super) struct EntropySegment {
     bytes: Vec<u8>,
     len: usize,
 }
 
-impl Stretch {
+impl EntropySegment {
     /// Loads `scan` up to the next marker. Returns the offset of the marker's 0xff, or the length of `scan`.
     pub(super) fn fill(&mut self, scan: &[u8]) -> usize {
-        if self.bytes.len() < scan.len() + AHEAD {
-            self.bytes.resize(scan.len() + AHEAD, 0);
+        if self.bytes.len() < scan.len() + PADDING {
+            self.bytes.resize(scan.len() + PADDING, 0);
         }
         let (mut from, mut to) = (0, 0);
         let end = loop {
@@ -52,7 +52,7 @@ impl Stretch {
             to += 1;
         };
         self.len = to;
-        self.bytes[to..to + AHEAD].fill(0);
+        self.bytes[to..to + PADDING].fill(0);
         end
     }
 
@@ -63,91 +63,91 @@ impl Stretch {
         }
     }
 
-    pub(super) fn bits(&self) -> Bits<'_> {
-        Bits { rest: &self.bytes[..self.len + AHEAD], beyond: 0, held: 0, count: 0 }
+    pub(super) fn bits(&self) -> BitReader<'_> {
+        BitReader { rest: &self.bytes[..self.len + PADDING], overrun: 0, buffer: 0, count: 0 }
     }
 }
 
 /// Reads bits most significant first. Reads past the end yield zeros, which [`remaining`](Self::remaining) detects.
 #[derive(Clone, Copy)]
-pub(super) struct Bits<'a> {
+pub(super) struct BitReader<'a> {
     /// Unread bytes, including the padding.
     rest: &'a [u8],
     /// Number of bytes consumed beyond `rest`.
-    beyond: i64,
+    overrun: i64,
     /// Unconsumed bits, left-aligned. May hold more than `count` bits.
-    held: u64,
+    buffer: u64,
     count: u32,
 }
 
-impl Bits<'_> {
+impl BitReader<'_> {
     /// Buffers at least 56 bits.
     #[inline(always)]
     pub(super) fn refill(&mut self) {
         let bytes = (63 - self.count) >> 3 & 7;
         match self.rest.first_chunk() {
             Some(next) => {
-                self.held |= u64::from_be_bytes(*next) >> (self.count & 63);
+                self.buffer |= u64::from_be_bytes(*next) >> (self.count & 63);
                 self.rest = &self.rest[bytes as usize..];
             }
-            None => self.beyond += i64::from(bytes),
+            None => self.overrun += i64::from(bytes),
         }
         self.count |= 56;
     }
 
     /// Returns the buffered bits, left-aligned. Only the first `count` are guaranteed to be valid.
     #[inline(always)]
-    pub(super) fn next(&self) -> u64 {
-        self.held
+    pub(super) fn peek(&self) -> u64 {
+        self.buffer
     }
 
     #[inline(always)]
     pub(super) fn skip(&mut self, bits: u32) {
-        self.held <<= bits & 63;
+        self.buffer <<= bits & 63;
         self.count = self.count.wrapping_sub(bits);
     }
 
     /// Reads up to 16 bits.
     pub(super) fn take(&mut self, bits: u32) -> u32 {
         self.refill();
-        let taken = (self.held >> 1) >> (u64::BITS - 1 - bits);
+        let taken = (self.buffer >> 1) >> (u64::BITS - 1 - bits);
         self.skip(bits);
         taken as u32
     }
 
     /// Reads a Huffman code without its value bits.
-    pub(super) fn code(&mut self, table: &Table) -> Option<Symbol> {
+    pub(super) fn code(&mut self, table: &HuffmanTable) -> Option<Symbol> {
         self.refill();
-        let symbol = table.symbol(self.held)?;
+        let symbol = table.symbol(self.buffer)?;
         self.skip(symbol.len);
         Some(symbol)
     }
 
     /// Returns the number of unread bits, which is negative after an overrun.
-    pub(super) fn left(&self) -> i64 {
-        (self.rest.len() as i64 - AHEAD as i64 - self.beyond) * 8 + i64::from(self.count)
+    pub(super) fn remaining(&self) -> i64 {
+        (self.rest.len() as i64 - PADDING as i64 - self.overrun) * 8 + i64::from(self.count)
     }
 
     /// Reads a code of any length and returns its value and steps. Requires 31 buffered bits.
     #[inline]
-    pub(super) fn value(&mut self, table: &Table) -> Option<(i32, usize)> {
-        let symbol = table.symbol(self.held)?;
-        let value = symbol.value(self.held);
+    pub(super) fn value(&mut self, table: &HuffmanTable) -> Option<(i32, usize)> {
+        let symbol = table.symbol(self.buffer)?;
+        let value = symbol.value(self.buffer);
         self.skip(symbol.len + symbol.size);
         Some((value, symbol.steps))
     }
 }
 
-const _: () = assert!(LOOK_LEN_MAX + 31 <= 56, "one refill must cover a lookup and a long value");
+const _: () = assert!(LOOKUP_LEN_MAX + 31 <= 56, "one refill must cover a lookup and a long value");
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn filled(scan: &[u8]) -> (Vec<u8>, usize) {
-        let mut stretch = Stretch { bytes: vec![7; 3], len: 0 };
-        let end = stretch.fill(scan);
-        (stretch.bytes[..stretch.len].to_vec(), end)
+        let mut segment = EntropySegment { bytes: vec![7; 3], len: 0 };
+        let end = segment.fill(scan);
+        (segment.bytes[..segment.len].to_vec(), end)
     }
 
     #[test]
@@ -168,17 +168,17 @@ mod tests {
 
     #[test]
     fn bits_are_counted_to_the_end_and_beyond() {
-        let mut stretch = Stretch::default();
-        stretch.fill(&[0b1010_0000, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
-        let mut bits = stretch.bits();
-        assert_eq!(bits.left(), 80);
+        let mut segment = EntropySegment::default();
+        segment.fill(&[0b1010_0000, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
+        let mut bits = segment.bits();
+        assert_eq!(bits.remaining(), 80);
         for read in 1..=100 {
             bits.refill();
             if read == 1 || read == 3 {
-                assert_eq!(bits.held >> 63, 1);
+                assert_eq!(bits.buffer >> 63, 1);
             }
             bits.skip(1);
-            assert_eq!(bits.left(), 80 - read);
+            assert_eq!(bits.remaining(), 80 - read);
         }
     }
 }

@@ -23,7 +23,7 @@ const BLUE_OF_CB: i32 = fixed(1.772) - (2 << FRACTION_BITS);
 /// Converts a row from YCbCr to RGB. `out` has three bytes per pixel.
 #[inline(always)]
 pub(super) fn ycbcr<S: Simd>(simd: S, luma: &[u8], blue: &[u8], red: &[u8], out: &mut [u8]) {
-    each(simd, [luma, blue, red], out, color);
+    convert_row(simd, [luma, blue, red], out, color);
 }
 
 #[inline(always)]
@@ -32,27 +32,27 @@ fn color([luma, blue, red]: [u8; 3]) -> [u8; 3] {
     let green = i32::from(cb) * GREEN_OF_CB + i32::from(cr) * GREEN_OF_CR + HALF;
     let sample = |sample: i16| sample.clamp(0, 255) as u8;
     [
-        sample(y + cr + times(cr, RED_OF_CR)),
+        sample(y + cr + mul_fixed(cr, RED_OF_CR)),
         sample(y - cr + (green >> FRACTION_BITS) as i16),
-        sample(y + 2 * cb + times(cb, BLUE_OF_CB)),
+        sample(y + 2 * cb + mul_fixed(cb, BLUE_OF_CB)),
     ]
 }
 
 /// Multiplies a small value by a 16-bit fixed-point factor with rounding, using only the product's high 16 bits.
 #[inline(always)]
-fn times(x: i16, factor: i32) -> i16 {
+fn mul_fixed(x: i16, factor: i32) -> i16 {
     (((i32::from(2 * x) * factor) >> FRACTION_BITS) as i16 + 1) >> 1
 }
 
 /// Interleaves rows that are already red, green and blue.
 #[inline(always)]
 pub(super) fn rgb<S: Simd>(simd: S, red: &[u8], green: &[u8], blue: &[u8], out: &mut [u8]) {
-    each(simd, [red, green, blue], out, |pixel| pixel);
+    convert_row(simd, [red, green, blue], out, |pixel| pixel);
 }
 
 /// Converts three sample rows in chunks of [`PIXELS`]. The last chunk may overlap the previous one.
 #[inline(always)]
-fn each<S: Simd>(simd: S, rows: [&[u8]; 3], out: &mut [u8], color: impl Fn([u8; 3]) -> [u8; 3]) {
+fn convert_row<S: Simd>(simd: S, rows: [&[u8]; 3], out: &mut [u8], color: impl Fn([u8; 3]) -> [u8; 3]) {
     let [first, second, third] = rows;
     let width = out.len() / 3;
     let mut at = 0;
@@ -76,37 +76,37 @@ fn each<S: Simd>(simd: S, rows: [&[u8]; 3], out: &mut [u8], color: impl Fn([u8; 
             let color = color([first[index], second[index], third[index]]);
             (colors[0][index], colors[1][index], colors[2][index]) = (color[0], color[1], color[2]);
         }
-        woven(simd, &colors, out);
+        interleave(simd, &colors, out);
         at += PIXELS;
     }
 }
 
 /// Shuffle tables for the three 16-byte chunks that 16 RGB pixels occupy: the source pixel of each byte, and a byte
 /// mask per channel. Repeated for both halves of the vector.
-const WEAVE: [([u8; PIXELS], [[u8; PIXELS]; 3]); 3] = {
-    let mut weave = [([0; PIXELS], [[0; PIXELS]; 3]); 3];
+const SHUFFLES: [([u8; PIXELS], [[u8; PIXELS]; 3]); 3] = {
+    let mut shuffles = [([0; PIXELS], [[0; PIXELS]; 3]); 3];
     let mut at = 0;
     while at < 3 * PIXELS {
         let (piece, byte) = (at / PIXELS, at % PIXELS);
         let of_all = piece * 16 + byte % 16;
-        weave[piece].0[byte] = (of_all / 3) as u8;
-        weave[piece].1[of_all % 3][byte] = 0xff;
+        shuffles[piece].0[byte] = (of_all / 3) as u8;
+        shuffles[piece].1[of_all % 3][byte] = 0xff;
         at += 1;
     }
-    weave
+    shuffles
 };
 
 #[inline(always)]
-fn woven<S: Simd>(simd: S, [red, green, blue]: &[[u8; PIXELS]; 3], out: &mut [u8; 3 * PIXELS]) {
+fn interleave<S: Simd>(simd: S, [red, green, blue]: &[[u8; PIXELS]; 3], out: &mut [u8; 3 * PIXELS]) {
     let (red, green, blue) =
         (u8x32::simd_from(simd, *red), u8x32::simd_from(simd, *green), u8x32::simd_from(simd, *blue));
     let (left, right) = out.split_at_mut(3 * PIXELS / 2);
     let pieces = left.as_chunks_mut::<16>().0.iter_mut().zip(right.as_chunks_mut::<16>().0);
-    for ((places, [reds, greens, blues]), (left, right)) in WEAVE.into_iter().zip(pieces) {
-        let places = u8x32::simd_from(simd, places);
-        let red = simd.swizzle_dyn_within_blocks_u8x32(red, places) & u8x32::simd_from(simd, reds);
-        let green = simd.swizzle_dyn_within_blocks_u8x32(green, places) & u8x32::simd_from(simd, greens);
-        let blue = simd.swizzle_dyn_within_blocks_u8x32(blue, places) & u8x32::simd_from(simd, blues);
+    for ((indices, [reds, greens, blues]), (left, right)) in SHUFFLES.into_iter().zip(pieces) {
+        let indices = u8x32::simd_from(simd, indices);
+        let red = simd.swizzle_dyn_within_blocks_u8x32(red, indices) & u8x32::simd_from(simd, reds);
+        let green = simd.swizzle_dyn_within_blocks_u8x32(green, indices) & u8x32::simd_from(simd, greens);
+        let blue = simd.swizzle_dyn_within_blocks_u8x32(blue, indices) & u8x32::simd_from(simd, blues);
         let (first, second) = simd.split_u8x32(red | green | blue);
         first.store_slice(left);
         second.store_slice(right);
@@ -116,7 +116,7 @@ fn woven<S: Simd>(simd: S, [red, green, blue]: &[[u8; PIXELS]; 3], out: &mut [u8
 /// Upsamples `near` horizontally by 2. If the vertical neighbour `far` is given, it is blended in with weight 1/4. The
 /// inputs have one extra sample at each end.
 #[inline(always)]
-pub(super) fn wider(near: &[u8], far: Option<&[u8]>, sums: &mut Vec<u16>, out: &mut [u8]) {
+pub(super) fn upsample_horizontal(near: &[u8], far: Option<&[u8]>, sums: &mut Vec<u16>, out: &mut [u8]) {
     sums.resize(near.len(), 0);
     // Ties round up and down alternately, with libjpeg's bias for each case.
     match far {
@@ -148,7 +148,7 @@ fn spread<const SHIFT: u32, const LEFT: u16, const RIGHT: u16>(sums: &[u16], out
 
 /// Blends a row 3:1 with its neighbour. `lower` is true if the neighbour is the row below.
 #[inline(always)]
-pub(super) fn between(near: &[u8], far: &[u8], lower: bool, out: &mut [u8]) {
+pub(super) fn upsample_vertical(near: &[u8], far: &[u8], lower: bool, out: &mut [u8]) {
     let round = if lower { 2 } else { 1 };
     for ((out, &near), &far) in out.iter_mut().zip(near).zip(far) {
         *out = ((3 * u16::from(near) + u16::from(far) + round) >> 2) as u8;
@@ -177,7 +177,7 @@ mod tests {
     use fearless_simd::{Level, dispatch};
 
     /// Reference conversion in 32-bit integers, as in jdcolor.c.
-    fn defined([y, cb, cr]: [u8; 3]) -> [u8; 3] {
+    fn reference([y, cb, cr]: [u8; 3]) -> [u8; 3] {
         let (y, cb, cr) = (i32::from(y), i32::from(cb) - 128, i32::from(cr) - 128);
         let round = |sum: i32| (sum + HALF) >> FRACTION_BITS;
         let green = -fixed(0.34414) * cb - fixed(0.71414) * cr;
@@ -192,7 +192,7 @@ mod tests {
                 let mut out = [0; 3 * 256];
                 dispatch!(Level::new(), simd => ycbcr(simd, &[luma; 256], &[cb; 256], &all, &mut out));
                 for (cr, pixel) in (0..=255).zip(out.as_chunks::<3>().0) {
-                    assert_eq!(*pixel, defined([luma, cb, cr]), "{luma} {cb} {cr}");
+                    assert_eq!(*pixel, reference([luma, cb, cr]), "{luma} {cb} {cr}");
                 }
             }
         }
@@ -209,7 +209,7 @@ mod tests {
                 assert_eq!(out, expected, "{width}");
                 dispatch!(level, simd => ycbcr(simd, &rows[0], &rows[1], &rows[2], &mut out));
                 let expected: Vec<u8> =
-                    (0..width).flat_map(|i| defined([rows[0][i], rows[1][i], rows[2][i]])).collect();
+                    (0..width).flat_map(|i| reference([rows[0][i], rows[1][i], rows[2][i]])).collect();
                 assert_eq!(out, expected, "{width}");
             }
         }

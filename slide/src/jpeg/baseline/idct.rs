@@ -9,7 +9,7 @@
 //! averaging only by rounding and clamping. The integers are those of libjpeg's jidctred.c (twice and four times the
 //! factors), so levels that OpenSlide downscales with libjpeg are bit-identical too.
 
-use super::plan::ZIGZAG;
+use super::markers::ZIGZAG;
 use fearless_simd::{Bytes, Simd, SimdBase, i16x16, i32x4, i32x8, u8x32};
 
 /// Fractional bits of the factors.
@@ -25,18 +25,18 @@ const fn fixed(factor: f64) -> i32 {
 
 /// Maps a zigzag index to a position in a [`Block`]. Indices past the end map to DC's position. Rows v and v + 4 are
 /// interleaved because the transform processes them in pairs.
-pub(super) const PLACES: [u8; 256] = {
-    let mut places = [0; 256];
+pub(super) const POSITIONS: [u8; 256] = {
+    let mut positions = [0; 256];
     let mut index = 0;
     while index < 64 {
-        places[index] = place(ZIGZAG[index]);
+        positions[index] = position(ZIGZAG[index]);
         index += 1;
     }
-    places
+    positions
 };
 
 /// Maps a row-major index to a position in a [`Block`].
-const fn place(natural: u8) -> u8 {
+const fn position(natural: u8) -> u8 {
     (natural << 1 | natural >> 5) & 63
 }
 
@@ -55,8 +55,8 @@ impl Block {
     pub(super) const ZERO: Self = Self([0; 64]);
 
     #[inline(always)]
-    pub(super) fn set(&mut self, place: u8, value: i32) {
-        self.0[usize::from(place & 63)] = value as i16;
+    pub(super) fn set(&mut self, position: u8, value: i32) {
+        self.0[usize::from(position & 63)] = value as i16;
     }
 
     #[inline(always)]
@@ -72,8 +72,8 @@ impl Block {
     /// Returns the dequantised coefficient at a row-major index.
     #[inline(always)]
     fn get(&self, quanta: &Quanta, natural: usize) -> i32 {
-        let place = usize::from(place(natural as u8 & 63));
-        self.0[place].wrapping_mul(quanta.0[place]).into()
+        let position = usize::from(position(natural as u8 & 63));
+        self.0[position].wrapping_mul(quanta.0[position]).into()
     }
 
     /// Returns the dequantised coefficients as interleaved rows: 0 and 4, 1 and 5, 2 and 6, 3 and 7.
@@ -98,7 +98,7 @@ pub(super) fn samples<S: Simd>(
     (at, stride): (usize, usize),
 ) {
     match shrink {
-        0 => own(simd, block.pairs(simd, quanta), &mut plane[at..], stride),
+        0 => full_size(simd, block.pairs(simd, quanta), &mut plane[at..], stride),
         1 => half(simd, block.pairs(simd, quanta), &mut plane[at..], stride),
         2 => quarter(block, quanta, &mut plane[at..], stride),
         _ => flat(block.0[0].into(), quanta, shrink, plane, (at, stride)),
@@ -128,7 +128,7 @@ fn fill<const SIDE: usize>(sample: u8, plane: &mut [u8], stride: usize) {
 
 /// Transforms a block to 8 × 8 samples.
 #[inline(always)]
-fn own<S: Simd>(simd: S, pairs: [i16x16<S>; 4], plane: &mut [u8], stride: usize) {
+fn full_size<S: Simd>(simd: S, pairs: [i16x16<S>; 4], plane: &mut [u8], stride: usize) {
     let rows = pass(simd, pairs, DROPPED[0]);
     let narrow = |a: i32x8<S>, b: i32x8<S>| simd.saturating_narrow_i32x8(a, b);
     let two = |a: [i16x16<S>; 4]| {
@@ -282,7 +282,7 @@ mod tests {
     use std::f64::consts::{FRAC_1_SQRT_2, PI};
 
     /// Reference transform (T.81, A.3.3) without rounding.
-    fn defined(block: &Block, quanta: &Quanta) -> [[f64; 8]; 8] {
+    fn reference(block: &Block, quanta: &Quanta) -> [[f64; 8]; 8] {
         let scale = |k: usize| if k == 0 { FRAC_1_SQRT_2 } else { 1.0 };
         let cos = |n: usize, k: usize| ((2 * n + 1) as f64 * k as f64 * PI / 16.0).cos();
         let mut samples = [[0.0; 8]; 8];
@@ -319,10 +319,10 @@ mod tests {
             block.set(0, next(600) as i32 - 300);
             for _ in 0..index % 40 {
                 let natural = (next([2, 4, 8][index % 3]) * 8 + next([8, 4, 2][index % 3])) as u8;
-                let place = place(natural);
-                let most = 30 / i32::from(quanta.0[usize::from(place)]);
+                let position = position(natural);
+                let limit = 30 / i32::from(quanta.0[usize::from(position)]);
                 if natural > 0 {
-                    block.set(place, next(2 * most as u32 + 1) as i32 - most);
+                    block.set(position, next(2 * limit as u32 + 1) as i32 - limit);
                 }
             }
             (block, quanta)
@@ -332,12 +332,12 @@ mod tests {
     #[test]
     fn samples_match_the_reference_at_every_scale() {
         for (block, quanta) in blocks() {
-            let defined = defined(&block, &quanta);
+            let reference = reference(&block, &quanta);
             for shrink in 0..=3 {
                 let side = 1 << shrink;
                 for (index, sample) in drawn(Level::new(), &block, &quanta, shrink).into_iter().enumerate() {
                     let (y, x) = (index / (8 >> shrink) * side, index % (8 >> shrink) * side);
-                    let square = (0..side * side).map(|i| defined[y + i / side][x + i % side]);
+                    let square = (0..side * side).map(|i| reference[y + i / side][x + i % side]);
                     let mean = square.sum::<f64>() / (side * side) as f64;
                     assert!((f64::from(sample) - mean).abs() < 0.6, "{shrink} {index}: {sample}, not {mean}");
                 }

@@ -11,38 +11,38 @@
 mod bits;
 mod blocks;
 mod color;
+mod completeness;
+mod crop;
 mod huffman;
 mod idct;
-mod looks;
-mod need;
-mod plan;
+mod lookup;
+mod markers;
 #[cfg(test)]
 mod tests;
-mod whole;
 
-pub(crate) use plan::ZIGZAG;
-pub(crate) use whole::check_whole;
+pub(crate) use completeness::check_complete;
+pub(crate) use markers::ZIGZAG;
 
 use super::header::damaged;
-use crate::{Rgb, SlideError, error::Result, grid::Part};
-use bits::{Bits, Stretch};
-use blocks::{Blocks, Unit};
+use crate::{Rgb, SlideError, error::Result, grid::TilePart};
+use bits::{BitReader, EntropySegment};
+use blocks::{BlockBatch, McuBlock};
+use crop::{CropPlan, Strips};
 use fearless_simd::{Level, Simd, dispatch};
-use need::{Needs, Strips};
-use plan::{Plan, Tables};
+use markers::{BaselineHeader, HuffmanCache};
 use std::cell::Cell;
 
 /// State reused between JPEGs: buffers, and tables that are usually identical.
 #[derive(Default)]
-struct Scratch {
-    tables: Tables,
-    stretch: Stretch,
+struct DecoderScratch {
+    tables: HuffmanCache,
+    entropy: EntropySegment,
     strips: Strips,
-    blocks: Blocks,
+    blocks: BlockBatch,
 }
 
 thread_local! {
-    static SCRATCH: Cell<Option<Box<Scratch>>> = const { Cell::new(None) };
+    static SCRATCH: Cell<Option<Box<DecoderScratch>>> = const { Cell::new(None) };
 }
 
 /// Draws `part` of `jpeg` into the output image at `at`. The part must be inside the JPEG. Returns `false` without
@@ -50,41 +50,41 @@ thread_local! {
 ///
 /// # Errors
 /// `Damaged` if the scan has an invalid Huffman code or ends before the part is complete.
-pub(super) fn draw(jpeg: &[u8], part: Part, inverted: bool, picture: &mut Rgb, at: (u32, u32)) -> Result<bool> {
+pub(super) fn draw(jpeg: &[u8], part: TilePart, inverted: bool, image: &mut Rgb, at: (u32, u32)) -> Result<bool> {
     let mut scratch = SCRATCH.take().unwrap_or_default();
-    let drawn = match Plan::read(jpeg, &mut scratch.tables) {
-        Some(plan) => scratch.draw(jpeg, &plan, part, inverted, picture, at),
+    let drawn = match BaselineHeader::read(jpeg, &mut scratch.tables) {
+        Some(header) => scratch.draw(jpeg, &header, part, inverted, image, at),
         None => Ok(false),
     };
-    scratch.stretch.trim();
+    scratch.entropy.trim();
     SCRATCH.set(Some(scratch));
     drawn
 }
 
-impl Scratch {
+impl DecoderScratch {
     fn draw(
         &mut self,
         jpeg: &[u8],
-        plan: &Plan,
-        mut part: Part,
+        header: &BaselineHeader,
+        mut part: TilePart,
         inverted: bool,
-        picture: &mut Rgb,
+        image: &mut Rgb,
         at: (u32, u32),
     ) -> Result<bool> {
-        let sides = plan.width | plan.height;
+        let sides = header.width | header.height;
         if part.shrink > 3 || sides & ((1 << part.shrink) - 1) != 0 {
             return Ok(false);
         }
         let rest = |side: usize, start: u32| ((side >> part.shrink) as u32).saturating_sub(start);
-        part.width = part.width.min(rest(plan.width, part.x)).min(picture.width.saturating_sub(at.0));
-        part.height = part.height.min(rest(plan.height, part.y)).min(picture.height.saturating_sub(at.1));
+        part.width = part.width.min(rest(header.width, part.x)).min(image.width.saturating_sub(at.0));
+        part.height = part.height.min(rest(header.height, part.y)).min(image.height.saturating_sub(at.1));
         if part.width == 0 || part.height == 0 {
             return Ok(true);
         }
-        let needs = Needs::new(plan, part);
-        self.strips.prepare(plan, &needs);
-        let target = Target { picture, at, width: part.width, inverted };
-        dispatch!(Level::new(), simd => self.scan(simd, jpeg, plan, &needs, target))?;
+        let crop = CropPlan::new(header, part);
+        self.strips.prepare(header, &crop);
+        let target = DrawTarget { image, at, width: part.width, inverted };
+        dispatch!(Level::new(), simd => self.scan(simd, jpeg, header, &crop, target))?;
         Ok(true)
     }
 
@@ -93,64 +93,64 @@ impl Scratch {
         &mut self,
         simd: S,
         jpeg: &[u8],
-        plan: &Plan,
-        needs: &Needs,
-        mut target: Target<'_>,
+        header: &BaselineHeader,
+        crop: &CropPlan,
+        mut target: DrawTarget<'_>,
     ) -> Result<()> {
-        let Self { tables, stretch, strips, blocks } = self;
-        let units = Unit::all(plan, tables, needs).ok_or_else(|| damaged("its scan lacks tables"))?;
-        let luma = plan.components.first().map_or((1, 1), |luma| luma.blocks);
-        let (across, down) = (plan.width.div_ceil(8 * luma.0), plan.height.div_ceil(8 * luma.1));
-        let (needed_rows, end_column) = Unit::needed(&units);
+        let Self { tables, entropy, strips, blocks } = self;
+        let units = McuBlock::all(header, tables, crop).ok_or_else(|| damaged("its scan lacks tables"))?;
+        let luma = header.components.first().map_or((1, 1), |luma| luma.blocks);
+        let (across, down) = (header.width.div_ceil(8 * luma.0), header.height.div_ceil(8 * luma.1));
+        let (needed_rows, end_column) = McuBlock::needed(&units);
         let (end_row, end_column) = (needed_rows.end.min(down), end_column.min(across));
 
-        let mut scan = &jpeg[plan.scan..];
-        scan = &scan[stretch.fill(scan)..];
-        let mut bits = stretch.bits();
+        let mut scan = &jpeg[header.scan..];
+        scan = &scan[entropy.fill(scan)..];
+        let mut bits = entropy.bits();
         let mut last_dc = [0i32; 3];
-        let (mut until_restart, mut restarts) = (plan.restart, 0u8);
+        let (mut until_restart, mut restarts) = (header.restart, 0u8);
         for row in 0..end_row {
             let is_needed = row >= needed_rows.start;
             if is_needed {
-                strips.next(needs);
+                strips.next(crop);
             }
             let end_column = if row + 1 == end_row { end_column } else { across };
             let mut column = 0;
             while column < end_column {
-                let mut columns = column..end_column.min(column + Blocks::room(&units));
-                if plan.restart > 0 {
+                let mut columns = column..end_column.min(column + BlockBatch::mcu_capacity(&units));
+                if header.restart > 0 {
                     if until_restart == 0 {
-                        check(&bits)?;
+                        check_overrun(&bits)?;
                         scan = after_restart(scan, restarts)?;
-                        scan = &scan[stretch.fill(scan)..];
-                        bits = stretch.bits();
+                        scan = &scan[entropy.fill(scan)..];
+                        bits = entropy.bits();
                         last_dc = [0; 3];
-                        (until_restart, restarts) = (plan.restart, restarts.wrapping_add(1));
+                        (until_restart, restarts) = (header.restart, restarts.wrapping_add(1));
                     }
                     columns.end = columns.end.min(column + until_restart);
                     until_restart -= columns.len();
                 }
                 column = columns.end;
-                let read = apart(
+                let read = outlined(
                     simd,
                     #[inline(always)]
                     || blocks.read(&mut bits, &units, (columns.clone(), row), &mut last_dc),
                 );
-                read.ok_or_else(no_code)?;
+                read.ok_or_else(invalid_code)?;
                 if is_needed {
-                    apart(
+                    outlined(
                         simd,
                         #[inline(always)]
-                        || blocks.transform(simd, &units, needs, strips),
+                        || blocks.transform(simd, &units, crop, strips),
                     );
                 }
             }
-            check(&bits)?;
+            check_overrun(&bits)?;
             if is_needed {
-                apart(
+                outlined(
                     simd,
                     #[inline(always)]
-                    || strips.draw(simd, needs, row, row + 1 == down, &mut target),
+                    || strips.draw(simd, crop, row, row + 1 == down, &mut target),
                 );
             }
         }
@@ -160,16 +160,16 @@ impl Scratch {
 
 /// Runs `work` in a separate function. Inlined together, the loops would run out of registers.
 #[inline(never)]
-fn apart<S: Simd, T>(simd: S, work: impl FnOnce() -> T) -> T {
+fn outlined<S: Simd, T>(simd: S, work: impl FnOnce() -> T) -> T {
     simd.vectorize(work)
 }
 
 /// Fails if the reader has run past the end of the data.
-fn check(bits: &Bits<'_>) -> Result<()> {
-    if bits.left() < 0 { Err(damaged("it is truncated")) } else { Ok(()) }
+fn check_overrun(bits: &BitReader<'_>) -> Result<()> {
+    if bits.remaining() < 0 { Err(damaged("it is truncated")) } else { Ok(()) }
 }
 
-fn no_code() -> SlideError {
+fn invalid_code() -> SlideError {
     damaged("invalid Huffman code")
 }
 
@@ -183,19 +183,19 @@ fn after_restart(scan: &[u8], count: u8) -> Result<&[u8]> {
 }
 
 /// The destination of decoded pixels.
-struct Target<'a> {
-    picture: &'a mut Rgb,
+struct DrawTarget<'a> {
+    image: &'a mut Rgb,
     at: (u32, u32),
     width: u32,
     inverted: bool,
 }
 
-impl Target<'_> {
+impl DrawTarget<'_> {
     /// Returns the output bytes for one row of the part.
     #[inline(always)]
     fn row(&mut self, row: usize) -> &mut [u8] {
-        let start = (self.at.1 as usize + row) * self.picture.width as usize + self.at.0 as usize;
-        &mut self.picture.data[start * 3..(start + self.width as usize) * 3]
+        let start = (self.at.1 as usize + row) * self.image.width as usize + self.at.0 as usize;
+        &mut self.image.data[start * 3..(start + self.width as usize) * 3]
     }
 
     /// Inverts a completed row if required.

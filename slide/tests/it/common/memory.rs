@@ -11,7 +11,7 @@ thread_local! {
     static PEAK: Cell<isize> = const { Cell::new(0) };
 }
 
-struct Counting;
+struct ThreadCountingAllocator;
 
 fn count(bytes: isize) {
     // An exiting thread may free memory after its counters have been destroyed.
@@ -22,7 +22,7 @@ fn count(bytes: isize) {
 }
 
 #[allow(unsafe_code)]
-unsafe impl GlobalAlloc for Counting {
+unsafe impl GlobalAlloc for ThreadCountingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         count(layout.size() as isize);
         // SAFETY: this and the following methods forward the caller's guarantees to `System`.
@@ -34,26 +34,26 @@ unsafe impl GlobalAlloc for Counting {
         unsafe { System.alloc_zeroed(layout) }
     }
 
-    unsafe fn dealloc(&self, place: *mut u8, layout: Layout) {
+    unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
         count(-(layout.size() as isize));
-        unsafe { System.dealloc(place, layout) }
+        unsafe { System.dealloc(pointer, layout) }
     }
 
-    unsafe fn realloc(&self, place: *mut u8, layout: Layout, size: usize) -> *mut u8 {
+    unsafe fn realloc(&self, pointer: *mut u8, layout: Layout, size: usize) -> *mut u8 {
         count(size as isize - layout.size() as isize);
-        unsafe { System.realloc(place, layout, size) }
+        unsafe { System.realloc(pointer, layout, size) }
     }
 }
 
 #[global_allocator]
-static ALLOCATOR: Counting = Counting;
+static ALLOCATOR: ThreadCountingAllocator = ThreadCountingAllocator;
 
 #[derive(Debug, Clone, Copy)]
 pub struct Cost {
     /// Peak additional bytes allocated.
     pub peak: u64,
     /// Bytes still allocated afterwards, which the result owns.
-    pub kept: u64,
+    pub retained: u64,
     /// Thread CPU time, or wall-clock time if that is unavailable.
     pub time: Duration,
 }
@@ -66,7 +66,7 @@ pub fn cost<T>(work: impl FnOnce() -> T) -> (T, Cost) {
     let done = work();
     let time = processor_time().zip(start).map_or_else(|| clock.elapsed(), |(end, start)| end - start);
     let bytes = |counter: isize| u64::try_from(counter - before).unwrap_or(0);
-    (done, Cost { peak: bytes(PEAK.get()), kept: bytes(LIVE.get()), time })
+    (done, Cost { peak: bytes(PEAK.get()), retained: bytes(LIVE.get()), time })
 }
 
 fn processor_time() -> Option<Duration> {

@@ -34,27 +34,27 @@ pub enum Value {
 
 /// Byte order, and classic TIFF or BigTIFF.
 #[derive(Debug, Clone, Copy)]
-pub struct File {
+pub struct TiffKind {
     pub big_endian: bool,
     pub big: bool,
 }
 
-pub const FILES: [File; 4] = [
-    File { big_endian: false, big: false },
-    File { big_endian: true, big: false },
-    File { big_endian: false, big: true },
-    File { big_endian: true, big: true },
+pub const FILES: [TiffKind; 4] = [
+    TiffKind { big_endian: false, big: false },
+    TiffKind { big_endian: true, big: false },
+    TiffKind { big_endian: false, big: true },
+    TiffKind { big_endian: true, big: true },
 ];
 
 /// One image: its fields and its compressed tiles or strips.
 #[derive(Debug, Clone, Default)]
-pub struct Image {
+pub struct TiffImage {
     pub fields: Vec<(u16, Value)>,
     pub tiles: Vec<Vec<u8>>,
     pub striped: bool,
 }
 
-impl Image {
+impl TiffImage {
     /// Replaces or adds a field.
     pub fn with(mut self, tag: u16, value: Value) -> Self {
         self.fields.retain(|(other, _)| *other != tag);
@@ -72,7 +72,7 @@ impl Image {
     }
 }
 
-impl File {
+impl TiffKind {
     fn number(self, value: u64, len: usize) -> Vec<u8> {
         match self.big_endian {
             true => value.to_be_bytes()[8 - len..].to_vec(),
@@ -115,7 +115,7 @@ impl File {
         let (count_len, field_len) = if self.big { (8, 20) } else { (2, 12) };
         let mut fields = fields.to_vec();
         fields.sort_by_key(|(tag, _)| *tag);
-        let mut behind = at + (count_len + field_len * fields.len() + self.offset_len()) as u64;
+        let mut values_at = at + (count_len + field_len * fields.len() + self.offset_len()) as u64;
         let (mut out, mut values) = (self.number(fields.len() as u64, count_len), Vec::new());
         for (tag, value) in &fields {
             let (kind, count, bytes) = self.value(value);
@@ -126,8 +126,8 @@ impl File {
                 out.extend(&bytes);
                 out.resize(out.len() + self.offset_len() - bytes.len(), 0);
             } else {
-                out.extend(self.number(behind, self.offset_len()));
-                behind += bytes.len() as u64;
+                out.extend(self.number(values_at, self.offset_len()));
+                values_at += bytes.len() as u64;
                 values.extend(bytes);
             }
         }
@@ -137,7 +137,7 @@ impl File {
     }
 
     /// Serialises a file. Empty tiles get offset and length 0.
-    pub fn write(self, images: &[Image]) -> Vec<u8> {
+    pub fn write(self, images: &[TiffImage]) -> Vec<u8> {
         let mut out = self.header(0);
         let mut directories = Vec::new();
         for image in images {
@@ -173,7 +173,7 @@ impl File {
 
 /// How to store an image as tiles or strips.
 #[derive(Debug, Clone, Copy)]
-pub struct Form {
+pub struct TileLayout {
     pub tile_width: u32,
     /// Rows per strip if `striped`.
     pub tile_height: u32,
@@ -188,7 +188,7 @@ pub struct Form {
     pub planar: bool,
 }
 
-impl Form {
+impl TileLayout {
     pub fn tiles(compression: u16, side: u32) -> Self {
         Self {
             tile_width: side,
@@ -208,50 +208,50 @@ impl Form {
 }
 
 /// Encodes pixels with the given layout, in the byte order of `file`.
-pub fn image(file: File, picture: &Rgb, form: Form) -> Image {
-    let tile_width = if form.striped { picture.width } else { form.tile_width };
+pub fn image(file: TiffKind, picture: &Rgb, layout: TileLayout) -> TiffImage {
+    let tile_width = if layout.striped { picture.width } else { layout.tile_width };
     let (mut tiles, mut tables) = (Vec::new(), None);
-    let planes = if form.planar { 3 } else { 1 };
+    let planes = if layout.planar { 3 } else { 1 };
     for plane in 0..planes {
-        for y in (0..picture.height).step_by(form.tile_height as usize) {
+        for y in (0..picture.height).step_by(layout.tile_height as usize) {
             for x in (0..picture.width).step_by(tile_width as usize) {
-                let rows = if form.striped { form.tile_height.min(picture.height - y) } else { form.tile_height };
-                let tile = stretched(picture, x, y, tile_width, rows);
-                if form.compression == JPEG {
-                    let (shared, body) = match form.planar {
+                let rows = if layout.striped { layout.tile_height.min(picture.height - y) } else { layout.tile_height };
+                let tile = padded_tile(picture, x, y, tile_width, rows);
+                if layout.compression == JPEG {
+                    let (shared, body) = match layout.planar {
                         true => pixels::jpeg_plane(&tile, plane),
-                        false => pixels::jpeg_tile(&tile, form.ycbcr),
+                        false => pixels::jpeg_tile(&tile, layout.ycbcr),
                     };
                     assert!(tables.is_none() || tables.as_ref() == Some(&shared));
                     tables = Some(shared);
                     tiles.push(body);
-                } else if form.compression == WEBP {
+                } else if layout.compression == WEBP {
                     tiles.push(pixels::webp(&tile));
-                } else if form.planar {
+                } else if layout.planar {
                     let samples: Vec<u8> = tile.data.iter().copied().skip(plane).step_by(3).collect();
-                    tiles.push(pack(file, &samples, (tile.width as usize, 1), form));
+                    tiles.push(pack(file, &samples, (tile.width as usize, 1), layout));
                 } else {
-                    tiles.push(pack(file, &tile.data, (tile.width as usize, 3), form));
+                    tiles.push(pack(file, &tile.data, (tile.width as usize, 3), layout));
                 }
             }
         }
     }
     let short = |value| Value::Short(vec![value]);
-    let mut image = Image { fields: Vec::new(), tiles, striped: form.striped }
+    let mut image = TiffImage { fields: Vec::new(), tiles, striped: layout.striped }
         .with(256, Value::Long(vec![picture.width]))
         .with(257, Value::Long(vec![picture.height]))
-        .with(258, Value::Short(vec![if form.wide { 16 } else { 8 }; 3]))
-        .with(259, short(form.compression))
-        .with(262, short(if form.ycbcr { 6 } else { 2 }))
+        .with(258, Value::Short(vec![if layout.wide { 16 } else { 8 }; 3]))
+        .with(259, short(layout.compression))
+        .with(262, short(if layout.ycbcr { 6 } else { 2 }))
         .with(277, short(3));
-    if form.planar {
+    if layout.planar {
         image = image.with(284, short(2));
     }
-    image = match form.striped {
-        true => image.with(278, Value::Long(vec![form.tile_height])),
-        false => image.with(322, Value::Long(vec![tile_width])).with(323, Value::Long(vec![form.tile_height])),
+    image = match layout.striped {
+        true => image.with(278, Value::Long(vec![layout.tile_height])),
+        false => image.with(322, Value::Long(vec![tile_width])).with(323, Value::Long(vec![layout.tile_height])),
     };
-    if form.predictor {
+    if layout.predictor {
         image = image.with(317, short(2));
     }
     match tables {
@@ -261,7 +261,7 @@ pub fn image(file: File, picture: &Rgb, form: Form) -> Image {
 }
 
 /// Crops a tile, padding with the edge pixels as scanners do.
-fn stretched(picture: &Rgb, x: u32, y: u32, width: u32, height: u32) -> Rgb {
+fn padded_tile(picture: &Rgb, x: u32, y: u32, width: u32, height: u32) -> Rgb {
     let mut data = Vec::new();
     for row in y..y + height {
         for column in x..x + width {
@@ -271,20 +271,23 @@ fn stretched(picture: &Rgb, x: u32, y: u32, width: u32, height: u32) -> Rgb {
     Rgb { width, height, data }
 }
 
-fn pack(file: File, samples: &[u8], (width, count): (usize, usize), form: Form) -> Vec<u8> {
+fn pack(file: TiffKind, samples: &[u8], (width, count): (usize, usize), layout: TileLayout) -> Vec<u8> {
     let mut raw = Vec::new();
     for row in samples.chunks_exact(width * count) {
         // The 16-bit sample 257 × v decodes to v.
-        let samples: Vec<u16> = row.iter().map(|&v| if form.wide { u16::from(v) * 257 } else { v.into() }).collect();
+        let samples: Vec<u16> = row.iter().map(|&v| if layout.wide { u16::from(v) * 257 } else { v.into() }).collect();
         for (index, &sample) in samples.iter().enumerate() {
-            let left = if form.predictor && index >= count { samples[index - count] } else { 0 };
+            let left = if layout.predictor && index >= count { samples[index - count] } else { 0 };
             let stored = sample.wrapping_sub(left);
             raw.extend(
-                file.number(u64::from(if form.wide { stored } else { stored & 0xff }), if form.wide { 2 } else { 1 }),
+                file.number(
+                    u64::from(if layout.wide { stored } else { stored & 0xff }),
+                    if layout.wide { 2 } else { 1 },
+                ),
             );
         }
     }
-    compress(&raw, form.compression)
+    compress(&raw, layout.compression)
 }
 
 pub fn compress(raw: &[u8], compression: u16) -> Vec<u8> {

@@ -14,7 +14,7 @@ pub fn picture(width: u32, height: u32) -> Rgb {
 }
 
 /// Downscales by an integer factor with a box filter, rounding the size down.
-pub fn smaller(picture: &Rgb, by: u32) -> Rgb {
+pub fn downscaled(picture: &Rgb, by: u32) -> Rgb {
     let (width, height) = (picture.width / by, picture.height / by);
     let mut data = Vec::new();
     for y in 0..height {
@@ -41,7 +41,7 @@ pub fn difference(a: &Rgb, b: &Rgb) -> f64 {
 }
 
 /// Returns the largest sample difference between two images of equal size.
-pub fn farthest(a: &Rgb, b: &Rgb) -> u8 {
+pub fn max_difference(a: &Rgb, b: &Rgb) -> u8 {
     assert_eq!((a.width, a.height), (b.width, b.height));
     a.data.iter().zip(&b.data).map(|(a, b)| a.abs_diff(*b)).max().unwrap_or(0)
 }
@@ -107,8 +107,8 @@ pub fn read_jpeg(bytes: &[u8]) -> Rgb {
 }
 
 /// Returns true if two images differ no more than two JPEG decoders can, through rounding and chroma upsampling.
-pub fn alike(a: &Rgb, b: &Rgb) -> bool {
-    farthest(a, b) <= 8 && difference(a, b) < 0.5
+pub fn nearly_equal(a: &Rgb, b: &Rgb) -> bool {
+    max_difference(a, b) <= 8 && difference(a, b) < 0.5
 }
 
 /// Decodes a JPEG with an independent decoder, as a browser would.

@@ -1,15 +1,15 @@
 //! Creates, updates and deletes cases.
 
 use super::{
-    super::{Applied, Stop, earlier, key_reused, next, refuse},
+    super::{ApplyError, ApplyResult, key_reused, next_counter, previous_request, reject},
     check_text, teams,
 };
 use crate::core::{
     command::Outcome,
-    draft::Draft,
-    keys,
-    tables::{CaseRecord, Cases, CasesOfTeam, EndingCases, InCase, RequestRecord, Requests},
-    view::{Typed as _, ViewError},
+    key_encoding,
+    state_reader::{StateError, TableReader as _},
+    tables::{CaseRecord, Cases, CasesOfTeam, DeletedCases, MaterialsByCase, RequestRecord, Requests},
+    transaction::StateTransaction,
 };
 use microtome_proto::{
     CaseId, Code, TeamId, Timestamp,
@@ -17,58 +17,58 @@ use microtome_proto::{
 };
 
 /// Default lifetime and idle timeout of materials, in seconds.
-type Lives = (Option<u64>, Option<u64>);
+type Lifetimes = (Option<u64>, Option<u64>);
 
-pub(super) struct Wanted<'a> {
+pub(super) struct CreateCaseParams<'a> {
     pub(super) request: Option<&'a str>,
     pub(super) team: &'a TeamId,
     pub(super) name: &'a str,
     pub(super) description: &'a str,
     pub(super) created_by: &'a str,
-    pub(super) lives: Lives,
+    pub(super) lifetimes: Lifetimes,
 }
 
-pub(super) fn create(draft: &mut Draft<'_>, at: Timestamp, wanted: &Wanted<'_>) -> Applied {
-    if let Some(earlier) = earlier(draft, wanted.request)? {
+pub(super) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &CreateCaseParams<'_>) -> ApplyResult {
+    if let Some(earlier) = previous_request(txn, params.request)? {
         let RequestRecord::Case(case) = earlier else { return key_reused() };
-        let record = living(draft, &case)?;
+        let record = require_case(txn, &case)?;
         let is_same = (&record.team, record.name.as_str(), record.created_by.as_str())
-            == (wanted.team, wanted.name, wanted.created_by);
+            == (params.team, params.name, params.created_by);
         return if is_same { Ok(Outcome::Case { case }) } else { key_reused() };
     }
-    teams::known(draft, wanted.team)?;
-    check_text("name", wanted.name)?;
-    check_description(wanted.description)?;
-    check_life(wanted.lives.0)?;
-    check_life(wanted.lives.1)?;
-    let case = CaseId::from_counter(next(draft, |meta| &mut meta.case_last)?);
+    teams::require_team(txn, params.team)?;
+    check_text("name", params.name)?;
+    check_description(params.description)?;
+    check_lifetime(params.lifetimes.0)?;
+    check_lifetime(params.lifetimes.1)?;
+    let case = CaseId::from_counter(next_counter(txn, |meta| &mut meta.case_last)?);
     let record = CaseRecord {
-        team: wanted.team.clone(),
-        name: wanted.name.to_owned(),
-        description: wanted.description.to_owned(),
-        created_by: wanted.created_by.to_owned(),
+        team: params.team.clone(),
+        name: params.name.to_owned(),
+        description: params.description.to_owned(),
+        created_by: params.created_by.to_owned(),
         created_at: at,
-        expires_in_s: wanted.lives.0,
-        idle_expires_in_s: wanted.lives.1,
-        request: wanted.request.map(str::to_owned),
+        expires_in_s: params.lifetimes.0,
+        idle_expires_in_s: params.lifetimes.1,
+        request: params.request.map(str::to_owned),
         deleted_at: None,
     };
-    draft.put::<Cases>(&case, &record)?;
-    draft.put::<CasesOfTeam>(&(record.team, case.clone()), &())?;
-    if let Some(request) = wanted.request {
-        draft.put::<Requests>(&request.to_owned(), &RequestRecord::Case(case.clone()))?;
+    txn.put::<Cases>(&case, &record)?;
+    txn.put::<CasesOfTeam>(&(record.team, case.clone()), &())?;
+    if let Some(request) = params.request {
+        txn.put::<Requests>(&request.to_owned(), &RequestRecord::Case(case.clone()))?;
     }
     Ok(Outcome::Case { case })
 }
 
 /// Updates a case. A duration of 0 clears the setting.
 pub(super) fn update(
-    draft: &mut Draft<'_>,
+    txn: &mut StateTransaction<'_>,
     case: &CaseId,
     (name, description): (Option<&str>, Option<&str>),
-    lives: Lives,
-) -> Applied {
-    let mut record = living(draft, case)?;
+    lifetimes: Lifetimes,
+) -> ApplyResult {
+    let mut record = require_case(txn, case)?;
     if let Some(name) = name {
         check_text("name", name)?;
         name.clone_into(&mut record.name);
@@ -77,64 +77,65 @@ pub(super) fn update(
         check_description(description)?;
         description.clone_into(&mut record.description);
     }
-    let fields = [(lives.0, &mut record.expires_in_s), (lives.1, &mut record.idle_expires_in_s)];
+    let fields = [(lifetimes.0, &mut record.expires_in_s), (lifetimes.1, &mut record.idle_expires_in_s)];
     for (seconds, field) in fields.into_iter().filter(|(seconds, _)| seconds.is_some()) {
         *field = seconds.filter(|seconds| *seconds > 0);
-        check_life(*field)?;
+        check_lifetime(*field)?;
     }
-    draft.put::<Cases>(case, &record)?;
+    txn.put::<Cases>(case, &record)?;
     Ok(Outcome::Case { case: case.clone() })
 }
 
-pub(super) fn delete(draft: &mut Draft<'_>, at: Timestamp, case: &CaseId) -> Applied {
-    let mut record = living(draft, case)?;
+pub(super) fn delete(txn: &mut StateTransaction<'_>, at: Timestamp, case: &CaseId) -> ApplyResult {
+    let mut record = require_case(txn, case)?;
     record.deleted_at = Some(at);
-    draft.remove::<CasesOfTeam>(&(record.team.clone(), case.clone()));
+    txn.remove::<CasesOfTeam>(&(record.team.clone(), case.clone()));
     if let Some(request) = record.request.take() {
-        draft.remove::<Requests>(&request);
+        txn.remove::<Requests>(&request);
     }
-    draft.put::<Cases>(case, &record)?;
-    draft.put::<EndingCases>(case, &())?;
-    empty(draft, case)?;
+    txn.put::<Cases>(case, &record)?;
+    txn.put::<DeletedCases>(case, &())?;
+    remove_case_if_empty(txn, case)?;
     Ok(Outcome::Done)
 }
 
 /// Removes the record of a deleted case once it has no materials.
-pub(in super::super) fn empty(draft: &mut Draft<'_>, case: &CaseId) -> Result<(), ViewError> {
-    if draft.get_record::<EndingCases>(case)?.is_some()
-        && draft.scan_keys::<InCase>(&keys::numbered(case.as_str()), None).next().transpose()?.is_none()
+pub(in super::super) fn remove_case_if_empty(txn: &mut StateTransaction<'_>, case: &CaseId) -> Result<(), StateError> {
+    if txn.get_record::<DeletedCases>(case)?.is_some()
+        && txn.scan_keys::<MaterialsByCase>(&key_encoding::numbered(case.as_str()), None).next().transpose()?.is_none()
     {
-        draft.remove::<Cases>(case);
-        draft.remove::<EndingCases>(case);
+        txn.remove::<Cases>(case);
+        txn.remove::<DeletedCases>(case);
     }
     Ok(())
 }
 
 /// Rejects the command if it names a missing or deleted case.
-pub(in super::super) fn must_live(draft: &Draft<'_>, case: Option<&CaseId>) -> Result<(), Stop> {
-    case.map_or(Ok(()), |case| living(draft, case).map(|_| ()))
+pub(in super::super) fn check_case_exists(txn: &StateTransaction<'_>, case: Option<&CaseId>) -> Result<(), ApplyError> {
+    case.map_or(Ok(()), |case| require_case(txn, case).map(|_| ()))
 }
 
-fn living(draft: &Draft<'_>, case: &CaseId) -> Result<CaseRecord, Stop> {
-    match draft.get_record::<Cases>(case)? {
-        Some(record) if record.deleted_at.is_some() => refuse(Code::Gone, format!("case {case} was deleted")),
+fn require_case(txn: &StateTransaction<'_>, case: &CaseId) -> Result<CaseRecord, ApplyError> {
+    match txn.get_record::<Cases>(case)? {
+        Some(record) if record.deleted_at.is_some() => reject(Code::Gone, format!("case {case} was deleted")),
         Some(record) => Ok(record),
-        None => refuse(Code::NotFound, format!("there is no case {case}")),
+        None => reject(Code::NotFound, format!("there is no case {case}")),
     }
 }
 
-fn check_description(text: &str) -> Result<(), Stop> {
+fn check_description(text: &str) -> Result<(), ApplyError> {
     match text.len() > DESCRIPTION_LEN_MAX {
-        true => refuse(Code::BadRequest, format!("a description must not exceed {DESCRIPTION_LEN_MAX} bytes")),
+        true => reject(Code::BadRequest, format!("a description must not exceed {DESCRIPTION_LEN_MAX} bytes")),
         false => Ok(()),
     }
 }
 
-fn check_life(seconds: Option<u64>) -> Result<(), Stop> {
+fn check_lifetime(seconds: Option<u64>) -> Result<(), ApplyError> {
     match seconds {
-        Some(seconds) if !(1..=LIFE_S_MAX).contains(&seconds) => {
-            refuse(Code::BadRequest, format!("a lifetime of {seconds} s is out of range: it must be 1 to {LIFE_S_MAX} seconds"))
-        }
+        Some(seconds) if !(1..=LIFE_S_MAX).contains(&seconds) => reject(
+            Code::BadRequest,
+            format!("a lifetime of {seconds} s is out of range: it must be 1 to {LIFE_S_MAX} seconds"),
+        ),
         _ => Ok(()),
     }
 }

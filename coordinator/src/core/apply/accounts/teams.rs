@@ -1,15 +1,15 @@
 //! Teams and their members. A team always has at least one administrator.
 
 use super::{
-    super::{Applied, Stop, earlier, key_reused, next, refuse},
+    super::{ApplyError, ApplyResult, key_reused, next_counter, previous_request, reject},
     check_text, users,
 };
 use crate::core::{
     command::Outcome,
-    draft::Draft,
-    keys,
+    key_encoding,
+    state_reader::{StateError, TableReader as _},
     tables::{CasesOfTeam, RequestRecord, Requests, TeamRecord, TeamRole, Teams, TeamsOfUser},
-    view::{Typed as _, ViewError},
+    transaction::StateTransaction,
 };
 use microtome_proto::{
     Code, TeamId, Timestamp, UserId,
@@ -18,144 +18,149 @@ use microtome_proto::{
 use std::collections::BTreeMap;
 
 pub(super) fn create(
-    draft: &mut Draft<'_>,
+    txn: &mut StateTransaction<'_>,
     at: Timestamp,
     request: Option<&str>,
     name: &str,
     administrator: &UserId,
-) -> Applied {
-    if let Some(earlier) = earlier(draft, request)? {
+) -> ApplyResult {
+    if let Some(earlier) = previous_request(txn, request)? {
         let RequestRecord::Team(team) = earlier else { return key_reused() };
-        let record = known(draft, &team)?;
+        let record = require_team(txn, &team)?;
         let is_same = record.name == name && record.members.contains_key(administrator);
         return if is_same { Ok(Outcome::Team { team }) } else { key_reused() };
     }
     check_text("name", name)?;
-    let team = TeamId::from_counter(next(draft, |meta| &mut meta.team_last)?);
+    let team = TeamId::from_counter(next_counter(txn, |meta| &mut meta.team_last)?);
     let record = TeamRecord {
         name: name.to_owned(),
         members: BTreeMap::new(),
         request: request.map(str::to_owned),
         created_at: at,
     };
-    join(draft, &team, record, administrator, TeamRole::Administrator)?;
+    add_member(txn, &team, record, administrator, TeamRole::Administrator)?;
     if let Some(request) = request {
-        draft.put::<Requests>(&request.to_owned(), &RequestRecord::Team(team.clone()))?;
+        txn.put::<Requests>(&request.to_owned(), &RequestRecord::Team(team.clone()))?;
     }
     Ok(Outcome::Team { team })
 }
 
-pub(super) fn update(draft: &mut Draft<'_>, team: &TeamId, name: Option<&str>) -> Applied {
-    let mut record = known(draft, team)?;
+pub(super) fn update(txn: &mut StateTransaction<'_>, team: &TeamId, name: Option<&str>) -> ApplyResult {
+    let mut record = require_team(txn, team)?;
     if let Some(name) = name {
         check_text("name", name)?;
         name.clone_into(&mut record.name);
     }
-    draft.put::<Teams>(team, &record)?;
+    txn.put::<Teams>(team, &record)?;
     Ok(Outcome::Team { team: team.clone() })
 }
 
-pub(super) fn delete(draft: &mut Draft<'_>, team: &TeamId) -> Applied {
-    let record = known(draft, team)?;
-    if draft.scan_keys::<CasesOfTeam>(&keys::numbered(team.as_str()), None).next().transpose()?.is_some() {
-        return refuse(Code::Conflict, format!("{team} has cases: delete them first"));
+pub(super) fn delete(txn: &mut StateTransaction<'_>, team: &TeamId) -> ApplyResult {
+    let record = require_team(txn, team)?;
+    if txn.scan_keys::<CasesOfTeam>(&key_encoding::numbered(team.as_str()), None).next().transpose()?.is_some() {
+        return reject(Code::Conflict, format!("{team} has cases: delete them first"));
     }
     for user in record.members.keys() {
-        draft.remove::<TeamsOfUser>(&(user.clone(), team.clone()));
+        txn.remove::<TeamsOfUser>(&(user.clone(), team.clone()));
     }
     if let Some(request) = &record.request {
-        draft.remove::<Requests>(request);
+        txn.remove::<Requests>(request);
     }
-    draft.remove::<Teams>(team);
+    txn.remove::<Teams>(team);
     Ok(Outcome::Done)
 }
 
-pub(super) fn set_member(draft: &mut Draft<'_>, team: &TeamId, user: &UserId, role: TeamRole) -> Applied {
-    let record = known(draft, team)?;
-    if role == TeamRole::Member && is_only_head(&record, user) {
-        return headless(team, user);
+pub(super) fn set_member(txn: &mut StateTransaction<'_>, team: &TeamId, user: &UserId, role: TeamRole) -> ApplyResult {
+    let record = require_team(txn, team)?;
+    if role == TeamRole::Member && is_last_admin(&record, user) {
+        return reject_last_admin(team, user);
     }
-    join(draft, team, record, user, role)?;
+    add_member(txn, team, record, user, role)?;
     Ok(Outcome::Team { team: team.clone() })
 }
 
-pub(super) fn remove_member(draft: &mut Draft<'_>, team: &TeamId, user: &UserId) -> Applied {
-    let mut record = known(draft, team)?;
+pub(super) fn remove_member(txn: &mut StateTransaction<'_>, team: &TeamId, user: &UserId) -> ApplyResult {
+    let mut record = require_team(txn, team)?;
     if !record.members.contains_key(user) {
-        return refuse(Code::NotFound, format!("{user} does not belong to {team}"));
+        return reject(Code::NotFound, format!("{user} does not belong to {team}"));
     }
-    if is_only_head(&record, user) {
-        return headless(team, user);
+    if is_last_admin(&record, user) {
+        return reject_last_admin(team, user);
     }
     record.members.remove(user);
-    draft.put::<Teams>(team, &record)?;
-    draft.remove::<TeamsOfUser>(&(user.clone(), team.clone()));
+    txn.put::<Teams>(team, &record)?;
+    txn.remove::<TeamsOfUser>(&(user.clone(), team.clone()));
     Ok(Outcome::Team { team: team.clone() })
 }
 
 /// Removes a user from all teams.
-pub(super) fn leave_all(draft: &mut Draft<'_>, user: &UserId) -> Result<(), Stop> {
+pub(super) fn leave_all(txn: &mut StateTransaction<'_>, user: &UserId) -> Result<(), ApplyError> {
     let mut left = Vec::new();
-    let mut headed = Vec::new();
-    for team in of_user(draft, user)? {
-        let mut record = known(draft, &team)?;
-        if is_only_head(&record, user) {
-            headed.push(format!("'{}' ({team})", record.name));
+    let mut sole_admin_of = Vec::new();
+    for team in of_user(txn, user)? {
+        let mut record = require_team(txn, &team)?;
+        if is_last_admin(&record, user) {
+            sole_admin_of.push(format!("'{}' ({team})", record.name));
         }
         record.members.remove(user);
         left.push((team, record));
     }
-    if !headed.is_empty() {
+    if !sole_admin_of.is_empty() {
         let detail = format!(
             "{user} is the only administrator of {}: make another member administrator there first",
-            headed.join(", ")
+            sole_admin_of.join(", ")
         );
-        return refuse(Code::Conflict, detail);
+        return reject(Code::Conflict, detail);
     }
     for (team, record) in left {
-        draft.put::<Teams>(&team, &record)?;
-        draft.remove::<TeamsOfUser>(&(user.clone(), team));
+        txn.put::<Teams>(&team, &record)?;
+        txn.remove::<TeamsOfUser>(&(user.clone(), team));
     }
     Ok(())
 }
 
-pub(super) fn known(draft: &Draft<'_>, team: &TeamId) -> Result<TeamRecord, Stop> {
-    match draft.get_record::<Teams>(team)? {
+pub(super) fn require_team(txn: &StateTransaction<'_>, team: &TeamId) -> Result<TeamRecord, ApplyError> {
+    match txn.get_record::<Teams>(team)? {
         Some(record) => Ok(record),
-        None => refuse(Code::NotFound, format!("there is no team {team}")),
+        None => reject(Code::NotFound, format!("there is no team {team}")),
     }
 }
 
-pub(super) fn join(
-    draft: &mut Draft<'_>,
+pub(super) fn add_member(
+    txn: &mut StateTransaction<'_>,
     team: &TeamId,
     mut record: TeamRecord,
     user: &UserId,
     role: TeamRole,
-) -> Result<(), Stop> {
-    users::known(draft, user)?;
+) -> Result<(), ApplyError> {
+    users::require_user(txn, user)?;
     if record.members.insert(user.clone(), role).is_none() {
         if record.members.len() > TEAM_MEMBERS_MAX {
-            return refuse(Code::Conflict, format!("{team} already has the maximum of {TEAM_MEMBERS_MAX} members"));
+            return reject(Code::Conflict, format!("{team} already has the maximum of {TEAM_MEMBERS_MAX} members"));
         }
-        if of_user(draft, user)?.len() >= TEAMS_OF_USER_MAX {
-            return refuse(Code::Conflict, format!("{user} already belongs to the maximum of {TEAMS_OF_USER_MAX} teams"));
+        if of_user(txn, user)?.len() >= TEAMS_OF_USER_MAX {
+            return reject(
+                Code::Conflict,
+                format!("{user} already belongs to the maximum of {TEAMS_OF_USER_MAX} teams"),
+            );
         }
     }
-    draft.put::<Teams>(team, &record)?;
-    Ok(draft.put::<TeamsOfUser>(&(user.clone(), team.clone()), &role)?)
+    txn.put::<Teams>(team, &record)?;
+    Ok(txn.put::<TeamsOfUser>(&(user.clone(), team.clone()), &role)?)
 }
 
-fn of_user(draft: &Draft<'_>, user: &UserId) -> Result<Vec<TeamId>, ViewError> {
-    draft.scan_keys::<TeamsOfUser>(&keys::numbered(user.as_str()), None).map(|key| key.map(|(_, team)| team)).collect()
+fn of_user(txn: &StateTransaction<'_>, user: &UserId) -> Result<Vec<TeamId>, StateError> {
+    txn.scan_keys::<TeamsOfUser>(&key_encoding::numbered(user.as_str()), None)
+        .map(|key| key.map(|(_, team)| team))
+        .collect()
 }
 
-fn is_only_head(record: &TeamRecord, user: &UserId) -> bool {
-    let mut heads = record.members.iter().filter(|(_, role)| **role == TeamRole::Administrator);
-    record.members.get(user) == Some(&TeamRole::Administrator) && heads.all(|(head, _)| head == user)
+fn is_last_admin(record: &TeamRecord, user: &UserId) -> bool {
+    let mut admins = record.members.iter().filter(|(_, role)| **role == TeamRole::Administrator);
+    record.members.get(user) == Some(&TeamRole::Administrator) && admins.all(|(admin, _)| admin == user)
 }
 
-fn headless(team: &TeamId, user: &UserId) -> Applied {
+fn reject_last_admin(team: &TeamId, user: &UserId) -> ApplyResult {
     let detail = format!("{user} is the only administrator of {team}: make another member administrator first");
-    refuse(Code::Conflict, detail)
+    reject(Code::Conflict, detail)
 }

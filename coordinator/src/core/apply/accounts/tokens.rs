@@ -1,74 +1,74 @@
 //! The revocation list. A token stays on it until it expires.
 
 use super::{
-    super::{Applied, Stop, meta, refuse},
-    sessions::TIDIED_MAX,
+    super::{ApplyError, ApplyResult, meta, reject},
+    sessions::PRUNED_MAX,
 };
 use crate::core::{
     command::Outcome,
-    draft::Draft,
+    state_reader::{StateError, TableReader as _},
     tables::{Meta, Revoked},
-    view::{Typed as _, ViewError},
+    transaction::StateTransaction,
 };
 use microtome_proto::{Code, SessionId, Timestamp, limits::REVOKED_MAX};
 
-pub(super) fn revoke(draft: &mut Draft<'_>, at: Timestamp, token: &str, until: Timestamp) -> Applied {
+pub(super) fn revoke(txn: &mut StateTransaction<'_>, at: Timestamp, token: &str, until: Timestamp) -> ApplyResult {
     let token = token.to_owned();
-    if draft.get_record::<Revoked>(&token)?.is_some() {
+    if txn.get_record::<Revoked>(&token)?.is_some() {
         return Ok(Outcome::Done);
     }
-    if is_full(draft) {
-        tidy(draft, at)?;
+    if is_full(txn) {
+        prune(txn, at)?;
     }
-    if is_full(draft) {
+    if is_full(txn) {
         let detail = format!(
             "the revocation list is full ({REVOKED_MAX} unexpired tokens): change the secret or key instead, which \
              invalidates all tokens"
         );
-        return refuse(Code::Conflict, detail);
+        return reject(Code::Conflict, detail);
     }
-    draft.put::<Revoked>(&token, &until)?;
-    changed(draft)?;
+    txn.put::<Revoked>(&token, &until)?;
+    bump_version(txn)?;
     Ok(Outcome::Done)
 }
 
 /// Revokes all tokens of a session. If the list is full, nodes accept them until they expire.
-pub(super) fn take_back_session(
-    draft: &mut Draft<'_>,
+pub(super) fn revoke_session(
+    txn: &mut StateTransaction<'_>,
     at: Timestamp,
     session: &SessionId,
     until: Timestamp,
-) -> Result<(), Stop> {
-    if until > at && !is_full(draft) {
-        draft.put::<Revoked>(&session.to_string(), &until)?;
-        changed(draft)?;
+) -> Result<(), ApplyError> {
+    if until > at && !is_full(txn) {
+        txn.put::<Revoked>(&session.to_string(), &until)?;
+        bump_version(txn)?;
     }
     Ok(())
 }
 
-fn is_full(draft: &Draft<'_>) -> bool {
-    draft.scan_keys::<Revoked>(&[], None).nth(REVOKED_MAX - 1).is_some()
+fn is_full(txn: &StateTransaction<'_>) -> bool {
+    txn.scan_keys::<Revoked>(&[], None).nth(REVOKED_MAX - 1).is_some()
 }
 
 /// Removes expired tokens.
-pub(super) fn tidy(draft: &mut Draft<'_>, at: Timestamp) -> Applied {
-    let mut ended = Vec::new();
-    for entry in draft.scan_records::<Revoked>(&[], None) {
+pub(super) fn prune(txn: &mut StateTransaction<'_>, at: Timestamp) -> ApplyResult {
+    let mut expired = Vec::new();
+    for entry in txn.scan_records::<Revoked>(&[], None) {
         let (token, until) = entry?;
-        ended.extend((until <= at).then_some(token));
+        expired.extend((until <= at).then_some(token));
     }
-    ended.truncate(TIDIED_MAX);
-    for token in &ended {
-        draft.remove::<Revoked>(token);
+    expired.truncate(PRUNED_MAX);
+    for token in &expired {
+        txn.remove::<Revoked>(token);
     }
-    if !ended.is_empty() {
-        changed(draft)?;
+    if !expired.is_empty() {
+        bump_version(txn)?;
     }
     Ok(Outcome::Done)
 }
 
-fn changed(draft: &mut Draft<'_>) -> Result<(), Stop> {
-    let mut meta = meta(draft)?;
+fn bump_version(txn: &mut StateTransaction<'_>) -> Result<(), ApplyError> {
+    let mut meta = meta(txn)?;
     meta.revoked_version += 1;
-    draft.put::<Meta>(&(), &meta).map_err(|error: ViewError| Stop::View(error))
+    txn.put::<Meta>(&(), &meta).map_err(|error: StateError| ApplyError::State(error))
 }

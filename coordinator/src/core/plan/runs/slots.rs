@@ -1,52 +1,52 @@
 //! Counts free run slots per node and per user.
 
-use super::super::Scene;
+use super::super::PlanContext;
 use crate::core::{
-    keys,
-    roster::Peer,
+    key_encoding,
+    node_status::NodeStatus,
+    state_reader::{StateError, TableReader},
     tables::{RunRecord, Runs, RunsOnNode},
-    view::{Typed, ViewError},
 };
 use microtome_proto::{NodeId, material::Owner, protocol, run::RunState};
 use std::collections::BTreeMap;
 
 /// Free run slots. Paused runs occupy none.
-pub(super) struct Slots {
+pub(super) struct RunSlots {
     /// Omits nodes that accept no runs, so that no run waits for them.
-    free: BTreeMap<NodeId, Slot>,
+    free: BTreeMap<NodeId, NodeSlots>,
     by_owner: BTreeMap<Owner, usize>,
     per_owner_max: usize,
 }
 
-struct Slot {
+struct NodeSlots {
     free: usize,
     /// Whether the node supports [`protocol::PIPELINES`].
-    is_able: bool,
+    supports_pipelines: bool,
 }
 
-impl Slots {
-    pub(super) fn count(scene: &Scene<'_>) -> Result<Self, ViewError> {
+impl RunSlots {
+    pub(super) fn count(ctx: &PlanContext<'_>) -> Result<Self, StateError> {
         let mut slots =
-            Self { free: BTreeMap::new(), by_owner: BTreeMap::new(), per_owner_max: scene.knobs.runs_per_user_max };
-        for (node, peer) in scene.roster.iter() {
-            let mut most = most(scene, peer);
-            for entry in scene.view.scan_keys::<RunsOnNode>(&keys::node(node), None) {
+            Self { free: BTreeMap::new(), by_owner: BTreeMap::new(), per_owner_max: ctx.limits.runs_per_user_max };
+        for (node, status) in ctx.statuses.iter() {
+            let mut remaining = run_limit(ctx, status);
+            for entry in ctx.view.scan_keys::<RunsOnNode>(&key_encoding::node(node), None) {
                 let (_, run) = entry?;
-                let Some(record) = scene.view.get_record::<Runs>(&run)? else { continue };
+                let Some(record) = ctx.view.get_record::<Runs>(&run)? else { continue };
                 if record.state != RunState::Paused {
-                    most = most.map(|most| most.saturating_sub(1));
-                    slots.note_owner(&record);
+                    remaining = remaining.map(|remaining| remaining.saturating_sub(1));
+                    slots.count_for_owner(&record);
                 }
             }
-            if let Some(free) = most.filter(|_| peer.takes_work()) {
-                let spoken = peer.seen.map_or(protocol::FIRST, |seen| seen.report.protocol);
-                slots.free.insert(node.clone(), Slot { free, is_able: spoken >= protocol::PIPELINES });
+            if let Some(free) = remaining.filter(|_| status.accepts_work()) {
+                let version = status.observation.map_or(protocol::FIRST, |observation| observation.report.protocol);
+                slots.free.insert(node.clone(), NodeSlots { free, supports_pipelines: version >= protocol::PIPELINES });
             }
         }
         Ok(slots)
     }
 
-    pub(super) fn are_gone(&self) -> bool {
+    pub(super) fn are_exhausted(&self) -> bool {
         self.free.values().all(|slot| slot.free == 0)
     }
 
@@ -57,8 +57,8 @@ impl Slots {
     }
 
     /// Returns whether a node can execute this kind of run.
-    pub(super) fn takes(&self, node: &NodeId, run: &RunRecord) -> bool {
-        self.free.get(node).is_some_and(|slot| slot.is_able || !run.is_particular())
+    pub(super) fn supports(&self, node: &NodeId, run: &RunRecord) -> bool {
+        self.free.get(node).is_some_and(|slot| slot.supports_pipelines || !run.needs_pipelines_protocol())
     }
 
     /// Returns the number of free slots on a node.
@@ -67,18 +67,18 @@ impl Slots {
     }
 
     /// Returns the nodes that have a free slot and can fetch remote inputs.
-    pub(super) fn able(&self) -> impl Iterator<Item = &NodeId> {
-        self.free.iter().filter(|(_, slot)| slot.free > 0 && slot.is_able).map(|(node, _)| node)
+    pub(super) fn remote_capable(&self) -> impl Iterator<Item = &NodeId> {
+        self.free.iter().filter(|(_, slot)| slot.free > 0 && slot.supports_pipelines).map(|(node, _)| node)
     }
 
     pub(super) fn take(&mut self, node: &NodeId, run: &RunRecord) {
         if let Some(slot) = self.free.get_mut(node) {
             slot.free = slot.free.saturating_sub(1);
         }
-        self.note_owner(run);
+        self.count_for_owner(run);
     }
 
-    fn note_owner(&mut self, run: &RunRecord) {
+    fn count_for_owner(&mut self, run: &RunRecord) {
         if let Some(owner) = &run.owner {
             *self.by_owner.entry(owner.clone()).or_default() += 1;
         }
@@ -86,7 +86,8 @@ impl Slots {
 }
 
 /// Returns a node's limit on concurrent runs, or `None` if it accepts none.
-fn most(scene: &Scene<'_>, peer: &Peer<'_>) -> Option<usize> {
-    let told = peer.seen.and_then(|seen| seen.report.runs_max);
-    Some(told.map_or(scene.knobs.runs_per_node_max, |most| most as usize)).filter(|&most| most > 0)
+fn run_limit(ctx: &PlanContext<'_>, status: &NodeStatus<'_>) -> Option<usize> {
+    let reported = status.observation.and_then(|observation| observation.report.runs_max);
+    Some(reported.map_or(ctx.limits.runs_per_node_max, |run_limit| run_limit as usize))
+        .filter(|&run_limit| run_limit > 0)
 }

@@ -1,24 +1,25 @@
 //! Invariants of the cluster state. Recomputes all indexes and totals from the primary tables.
 
 mod listing;
-mod work;
+mod pipelines;
 
 use crate::core::{
-    keys,
+    key_encoding,
+    state_reader::{MemoryState, Table, TableReader, stored_key, stored_record},
     tables::{
-        Arriving, ArrivingRecord, ByHash, Cases, CasesOfTeam, Concat, Damaged, DeletedByAge, DeletedMaterials,
-        DueSchedules, EndingCases, Ends, FormerAddresses, HeldRuns, InCase, InSpace, Joining, Keys, Leaving,
-        MaterialRecord, Materials, MaterialsByAge, Meta, Nodes, OnNode, OwnerTotals, RequestRecord, Requests, Runs,
-        RunsOnNode, Sessions, SessionsByEnd, SessionsOfUser, SpaceTotals, Spaces, TeamRole, Teams, TeamsOfUser, Totals,
-        TotalsRecord, TriggeredSchedules, Unsettled, Users, UsersByName, WaitingRuns, owner_text,
+        Cases, CasesOfTeam, ConcatRole, DamagedReplicas, DeletedByAge, DeletedCases, DeletedMaterials, DueSchedules,
+        FilesByKey, FormerAddresses, IncomingReplicaRecord, IncomingReplicas, MaterialRecord, Materials,
+        MaterialsByAge, MaterialsByCase, MaterialsByExpiry, MaterialsByHash, MaterialsBySpace, Meta, NodeTotals, Nodes,
+        NotFullyReplicated, OwnerTotals, PendingConcatenations, ReplicasByNode, ReplicasToDelete, RequestRecord,
+        Requests, Runs, RunsOnNode, Sessions, SessionsByExpiry, SessionsOfUser, SpaceTotals, Spaces, SuspendedRuns,
+        TeamRole, Teams, TeamsOfUser, TotalsRecord, TriggeredSchedules, Users, UsersByName, WaitingRuns, owner_text,
     },
-    view::{Memory, Table, Typed, stored_key, stored_record},
 };
 use microtome_proto::{Generation, MaterialId, Timestamp, material::ReplicaState, run::RunState};
 use std::collections::{BTreeMap, HashSet};
 
 #[derive(Default)]
-pub(super) struct Expected(Memory);
+pub(super) struct Expected(MemoryState);
 
 impl Expected {
     pub(super) fn add<T: Table>(&mut self, key: &T::Key, record: &T::Record) {
@@ -29,7 +30,7 @@ impl Expected {
 }
 
 /// Panics if an invariant is violated.
-pub(super) fn check(view: &Memory) {
+pub(super) fn check(view: &MemoryState) {
     let meta = view.get_record::<Meta>(&()).unwrap().unwrap_or_default();
     let nodes: HashSet<_> = view.scan_keys::<Nodes>(&[], None).map(Result::unwrap).collect();
     let mut expected = Expected::default();
@@ -48,16 +49,16 @@ pub(super) fn check(view: &Memory) {
         }
         if let Some(case) = material.terms.case.as_ref().filter(|_| !material.is_deleted()) {
             assert!(view.get_record::<Cases>(case).unwrap().is_some(), "{id} is in {case}, which is not there");
-            expected.add::<InCase>(&(case.clone(), material.sequence), &id);
+            expected.add::<MaterialsByCase>(&(case.clone(), material.sequence), &id);
         }
-        if material.joining().is_some() {
-            expected.add::<Joining>(&id, &());
+        if material.pending_parts().is_some() {
+            expected.add::<PendingConcatenations>(&id, &());
         }
-        parts_belong_to_one(view, &id, &material);
+        check_part_claims(view, &id, &material);
         let counts = material.blake3.is_some() && material.terms.idle_s.is_some();
         assert_eq!(material.used_at.is_some(), counts, "{id}: {material:?}");
-        if let Some(at) = ends_at(&material) {
-            expected.add::<Ends>(&(at, id.clone()), &());
+        if let Some(at) = expected_expiry(&material) {
+            expected.add::<MaterialsByExpiry>(&(at, id.clone()), &());
         }
         if let Some(request) = &material.request {
             expected.add::<Requests>(request, &RequestRecord::Material(id.clone()));
@@ -70,7 +71,7 @@ pub(super) fn check(view: &Memory) {
             bytes += material.size;
         }
         if let Some(space) = &material.terms.space {
-            expected.add::<InSpace>(&(space.clone(), material.sequence), &id);
+            expected.add::<MaterialsBySpace>(&(space.clone(), material.sequence), &id);
             if !deleted {
                 let owner = material.owner.as_ref().map(|owner| (space.clone(), owner_text(owner)));
                 let sums = owner.map(|owner| owners.entry(owner).or_default());
@@ -81,33 +82,34 @@ pub(super) fn check(view: &Memory) {
             }
         }
         if let Some(hash) = material.blake3.clone().filter(|_| !deleted && !material.is_partial()) {
-            expected.add::<ByHash>(&(material.terms.space.clone().unwrap_or_default(), hash, id.clone()), &());
+            expected.add::<MaterialsByHash>(&(material.terms.space.clone().unwrap_or_default(), hash, id.clone()), &());
         }
         let count = |state| material.replicas.iter().filter(|replica| replica.state == state).count();
         let receiving = count(ReplicaState::Receiving);
         let (verified, damaged) = (count(ReplicaState::Verified), count(ReplicaState::Damaged));
         assert!(receiving <= 1 && (verified + damaged == 0 || material.blake3.is_some()), "{id}: {material:?}");
         assert!(!deleted || count(ReplicaState::Dropping) == material.replicas.len(), "{id}: {material:?}");
-        let waits = receiving == 1 || material.joining().is_some();
+        let waits = receiving == 1 || material.pending_parts().is_some();
         assert!(deleted || material.blake3.is_some() || waits, "{id} waits for nothing: {material:?}");
-        let wanted = material.population as usize;
-        if deleted || verified != wanted || material.replicas.len() != wanted {
-            expected.add::<Unsettled>(&id, &());
+        let population = material.population as usize;
+        if deleted || verified != population || material.replicas.len() != population {
+            expected.add::<NotFullyReplicated>(&id, &());
         }
         for replica in &material.replicas {
-            let place = (replica.node.clone(), id.clone());
+            let replica_key = (replica.node.clone(), id.clone());
             assert!(nodes.contains(&replica.node), "{id} is on an unknown node");
             assert!(replica.generation.0 <= meta.generation_last, "{id} has a generation that was never assigned");
             assert!(generations.insert(replica.generation), "generation {} twice", replica.generation);
             let replaces = replica.replaces.as_ref();
             assert!(replaces.is_none_or(|from| *from != replica.node && material.replica(from).is_some()), "{id}");
-            expected.add::<OnNode>(&place, &());
-            let arriving = |copying| ArrivingRecord { generation: replica.generation, size: material.size, copying };
+            expected.add::<ReplicasByNode>(&replica_key, &());
+            let arriving =
+                |copying| IncomingReplicaRecord { generation: replica.generation, size: material.size, copying };
             match replica.state {
-                ReplicaState::Receiving => expected.add::<Arriving>(&place, &arriving(false)),
-                ReplicaState::Copying => expected.add::<Arriving>(&place, &arriving(true)),
-                ReplicaState::Damaged => expected.add::<Damaged>(&place, &replica.generation),
-                ReplicaState::Dropping => expected.add::<Leaving>(&place, &replica.generation),
+                ReplicaState::Receiving => expected.add::<IncomingReplicas>(&replica_key, &arriving(false)),
+                ReplicaState::Copying => expected.add::<IncomingReplicas>(&replica_key, &arriving(true)),
+                ReplicaState::Damaged => expected.add::<DamagedReplicas>(&replica_key, &replica.generation),
+                ReplicaState::Dropping => expected.add::<ReplicasToDelete>(&replica_key, &replica.generation),
                 ReplicaState::Verified => {
                     let totals = totals.entry(replica.node.clone()).or_default();
                     totals.replicas += 1;
@@ -118,11 +120,11 @@ pub(super) fn check(view: &Memory) {
     }
     assert_eq!((meta.materials, meta.bytes), (materials, bytes));
     for (node, totals) in totals {
-        expected.add::<Totals>(&node, &totals);
+        expected.add::<NodeTotals>(&node, &totals);
     }
     spaces.iter().for_each(|(space, sum)| expected.add::<SpaceTotals>(space, sum));
     owners.iter().for_each(|(owner, sum)| expected.add::<OwnerTotals>(owner, sum));
-    keys_lead_to_what_is_there(view);
+    check_keys(view);
     for entry in view.scan_records::<DeletedMaterials>(&[], None) {
         let (id, deleted) = entry.unwrap();
         let record = view.get_record::<Materials>(&id).unwrap();
@@ -134,22 +136,22 @@ pub(super) fn check(view: &Memory) {
         if let Some(request) = &run.request {
             expected.add::<Requests>(request, &RequestRecord::Run(id.clone()));
         }
-        work::parts_fit_together(view, &id, &run);
+        pipelines::check_shards(view, &id, &run);
         if run.state.is_final() {
-            assert!(run.made.is_empty(), "{id}: {run:?}");
+            assert!(run.created_materials.is_empty(), "{id}: {run:?}");
         } else if run.node.is_none() {
-            assert!(run.made.is_empty() && run.attempt == Generation(0), "{id}: {run:?}");
+            assert!(run.created_materials.is_empty() && run.attempt == Generation(0), "{id}: {run:?}");
             match run.state {
-                RunState::Waiting => expected.add::<WaitingRuns>(&(run.urgency(), id), &()),
-                _ => expected.add::<HeldRuns>(&id, &()),
+                RunState::Waiting => expected.add::<WaitingRuns>(&(run.queue_priority(), id), &()),
+                _ => expected.add::<SuspendedRuns>(&id, &()),
             }
         } else {
             assert!(run.state != RunState::Waiting, "{id}: {run:?}");
             assert!(generations.insert(run.attempt) && run.attempt.0 <= meta.generation_last, "{id}: {run:?}");
             let node = run.node.clone().unwrap();
             expected.add::<RunsOnNode>(&(node, id.clone()), &run.attempt);
-            for made in &run.made {
-                let origin = view.get_record::<Materials>(made).unwrap().and_then(|material| material.origin);
+            for created in &run.created_materials {
+                let origin = view.get_record::<Materials>(created).unwrap().and_then(|material| material.origin);
                 assert!(origin.is_none_or(|origin| origin.run == id && origin.attempt == run.attempt));
             }
         }
@@ -161,47 +163,47 @@ pub(super) fn check(view: &Memory) {
         }
     }
     listing::check(view);
-    accounts(view, &mut expected);
-    work::check(view, &mut expected);
+    check_accounts(view, &mut expected);
+    pipelines::check(view, &mut expected);
     let derived = [
         DeletedByAge::TAG,
-        InCase::TAG,
+        MaterialsByCase::TAG,
         UsersByName::TAG,
         SessionsOfUser::TAG,
-        SessionsByEnd::TAG,
+        SessionsByExpiry::TAG,
         TeamsOfUser::TAG,
         CasesOfTeam::TAG,
-        EndingCases::TAG,
+        DeletedCases::TAG,
         MaterialsByAge::TAG,
-        OnNode::TAG,
-        Arriving::TAG,
-        Leaving::TAG,
-        Damaged::TAG,
-        Unsettled::TAG,
-        Joining::TAG,
-        Ends::TAG,
-        Totals::TAG,
+        ReplicasByNode::TAG,
+        IncomingReplicas::TAG,
+        ReplicasToDelete::TAG,
+        DamagedReplicas::TAG,
+        NotFullyReplicated::TAG,
+        PendingConcatenations::TAG,
+        MaterialsByExpiry::TAG,
+        NodeTotals::TAG,
         WaitingRuns::TAG,
-        HeldRuns::TAG,
+        SuspendedRuns::TAG,
         DueSchedules::TAG,
         TriggeredSchedules::TAG,
         RunsOnNode::TAG,
         Requests::TAG,
-        InSpace::TAG,
-        ByHash::TAG,
+        MaterialsBySpace::TAG,
+        MaterialsByHash::TAG,
         SpaceTotals::TAG,
         OwnerTotals::TAG,
         FormerAddresses::TAG,
     ];
-    let kept: Memory =
+    let kept: MemoryState =
         view.iter().filter(|(key, _)| derived.contains(&key[0])).map(|(k, r)| (k.clone(), r.clone())).collect();
     assert!(kept == expected.0, "indexes or totals are wrong:\nstored {kept:?}\nexpected {:?}", expected.0);
 }
 
 /// Every key maps to a complete, undeleted material created for it. Every complete material with a key has that key
 /// unless it was overwritten.
-fn keys_lead_to_what_is_there(view: &Memory) {
-    for entry in view.scan_records::<Keys>(&[], None) {
+fn check_keys(view: &MemoryState) {
+    for entry in view.scan_records::<FilesByKey>(&[], None) {
         let ((space, key), id) = entry.unwrap();
         let material = view.get_record::<Materials>(&id).unwrap().unwrap_or_else(|| panic!("{key} leads to no {id}"));
         assert_eq!((material.terms.space.as_ref(), material.terms.key.as_ref()), (Some(&space), Some(&key)), "{id}");
@@ -213,14 +215,14 @@ fn keys_lead_to_what_is_there(view: &Memory) {
         // A run output gets its key when the run finishes.
         let is_output = material.origin.is_some();
         if material.blake3.is_some() && !material.is_deleted() && material.terms.expires_at.is_none() && !is_output {
-            assert_eq!(view.get_record::<Keys>(&(space, key)).unwrap(), Some(id.clone()), "{id}: {material:?}");
+            assert_eq!(view.get_record::<FilesByKey>(&(space, key)).unwrap(), Some(id.clone()), "{id}: {material:?}");
         }
     }
 }
 
 /// Team members and session owners exist, and every team has an administrator.
-fn accounts(view: &Memory, expected: &mut Expected) {
-    let (mut users, mut heads) = (0, 0);
+fn check_accounts(view: &MemoryState, expected: &mut Expected) {
+    let (mut users, mut admins) = (0, 0);
     for entry in view.scan_records::<Users>(&[], None) {
         let (id, user) = entry.unwrap();
         expected.add::<UsersByName>(&user.name.to_lowercase(), &id);
@@ -228,19 +230,22 @@ fn accounts(view: &Memory, expected: &mut Expected) {
             expected.add::<Requests>(request, &RequestRecord::User(id));
         }
         users += 1;
-        heads += usize::from(user.administrator && !user.disabled && !user.service);
+        admins += usize::from(user.administrator && !user.disabled && !user.service);
     }
-    assert!(heads > 0 || users == 0, "the cluster has no administrator");
+    assert!(admins > 0 || users == 0, "the cluster has no administrator");
     for entry in view.scan_records::<Sessions>(&[], None) {
         let (id, session) = entry.unwrap();
         let user = view.get_record::<Users>(&session.user).unwrap();
         assert!(user.is_some_and(|user| !user.disabled || user.service), "{id}: {session:?}");
         expected.add::<SessionsOfUser>(&(session.user, id.clone()), &());
-        expected.add::<SessionsByEnd>(&(session.ends_at, id), &());
+        expected.add::<SessionsByExpiry>(&(session.ends_at, id), &());
     }
     for entry in view.scan_records::<Teams>(&[], None) {
         let (id, team) = entry.unwrap();
-        assert!(team.members.values().any(|role| *role == TeamRole::Administrator), "{id} has no administrator: {team:?}");
+        assert!(
+            team.members.values().any(|role| *role == TeamRole::Administrator),
+            "{id} has no administrator: {team:?}"
+        );
         for (user, role) in team.members {
             assert!(view.get_record::<Users>(&user).unwrap().is_some(), "{user} of {id} is not there");
             expected.add::<TeamsOfUser>(&(user, id.clone()), &role);
@@ -255,12 +260,12 @@ fn accounts(view: &Memory, expected: &mut Expected) {
             expected.add::<Requests>(request, &RequestRecord::Case(id.clone()));
         }
         if case.deleted_at.is_some() {
-            let prefix = keys::numbered(id.as_str());
+            let prefix = key_encoding::numbered(id.as_str());
             assert!(
-                view.scan_keys::<InCase>(&prefix, None).next().is_some(),
+                view.scan_keys::<MaterialsByCase>(&prefix, None).next().is_some(),
                 "{id} is deleted and empty, and still there"
             );
-            expected.add::<EndingCases>(&id, &());
+            expected.add::<DeletedCases>(&id, &());
         } else {
             assert!(view.get_record::<Teams>(&case.team).unwrap().is_some(), "{id} is of no team");
             expected.add::<CasesOfTeam>(&(case.team, id), &());
@@ -270,7 +275,7 @@ fn accounts(view: &Memory, expected: &mut Expected) {
 
 /// Recomputes the time of the expiry check: the expiry date, or the idle deadline including the read resolution.
 /// Packages never expire.
-fn ends_at(material: &MaterialRecord) -> Option<Timestamp> {
+fn expected_expiry(material: &MaterialRecord) -> Option<Timestamp> {
     let idle = material.terms.idle_s.zip(material.used_at).map(|(idle_s, used_at)| {
         let tenth_ms = (idle_s * 100).clamp(1_000, 3_600_000);
         used_at.plus_millis(idle_s * 1_000 + tenth_ms)
@@ -281,11 +286,11 @@ fn ends_at(material: &MaterialRecord) -> Option<Timestamp> {
 
 /// A pending concatenation has an exclusive claim on all its parts, which are complete. Every claim belongs to a
 /// pending concatenation.
-fn parts_belong_to_one(view: &Memory, id: &MaterialId, material: &MaterialRecord) {
+fn check_part_claims(view: &MemoryState, id: &MaterialId, material: &MaterialRecord) {
     let record = |id: &MaterialId| view.get_record::<Materials>(id).unwrap();
     if let Some(taker) = material.taken_by() {
         let taker = record(taker).unwrap_or_else(|| panic!("{id} is a part of {taker}, which is not there"));
-        assert!(taker.joining().is_some_and(|parts| parts.contains(id)), "{id} is not a part of {taker:?}");
+        assert!(taker.pending_parts().is_some_and(|parts| parts.contains(id)), "{id} is not a part of {taker:?}");
         assert!(material.blake3.is_some() && !material.is_deleted(), "{id} is taken up: {material:?}");
     }
     let size = |part: &MaterialId| {
@@ -293,9 +298,9 @@ fn parts_belong_to_one(view: &Memory, id: &MaterialId, material: &MaterialRecord
         assert_eq!(part.taken_by(), Some(id), "{part:?}");
         part.size
     };
-    match (material.joining(), &material.concat) {
+    match (material.pending_parts(), &material.concat) {
         (Some(parts), _) => assert_eq!(material.size, parts.iter().map(size).sum::<u64>(), "{id}: {material:?}"),
-        (None, Some(Concat::Final { parts, .. })) => assert!(parts.is_empty(), "{id}: {material:?}"),
+        (None, Some(ConcatRole::Final { parts, .. })) => assert!(parts.is_empty(), "{id}: {material:?}"),
         _ => {}
     }
 }
@@ -303,21 +308,21 @@ fn parts_belong_to_one(view: &Memory, id: &MaterialId, material: &MaterialRecord
 #[test]
 fn no_two_tables_share_a_tag() {
     use crate::core::tables::{
-        Audit, Batches, Deeds, InBatch, Instances, Messages, Pipelines, Revoked, Schedules, Spaces,
+        Audit, Batches, Instances, Notifications, Pipelines, Revoked, RunsByBatch, RunsByDedupKey, Schedules, Spaces,
     };
     let tags = [
         Meta::TAG,
         Nodes::TAG,
         Instances::TAG,
-        Totals::TAG,
+        NodeTotals::TAG,
         Materials::TAG,
         MaterialsByAge::TAG,
-        OnNode::TAG,
-        Arriving::TAG,
-        Leaving::TAG,
-        Damaged::TAG,
-        Unsettled::TAG,
-        Joining::TAG,
+        ReplicasByNode::TAG,
+        IncomingReplicas::TAG,
+        ReplicasToDelete::TAG,
+        DamagedReplicas::TAG,
+        NotFullyReplicated::TAG,
+        PendingConcatenations::TAG,
         Runs::TAG,
         WaitingRuns::TAG,
         RunsOnNode::TAG,
@@ -326,32 +331,32 @@ fn no_two_tables_share_a_tag() {
         UsersByName::TAG,
         Sessions::TAG,
         SessionsOfUser::TAG,
-        SessionsByEnd::TAG,
+        SessionsByExpiry::TAG,
         Teams::TAG,
         TeamsOfUser::TAG,
         Cases::TAG,
         CasesOfTeam::TAG,
-        EndingCases::TAG,
-        InCase::TAG,
+        DeletedCases::TAG,
+        MaterialsByCase::TAG,
         Revoked::TAG,
         Audit::TAG,
         FormerAddresses::TAG,
         Spaces::TAG,
         SpaceTotals::TAG,
         OwnerTotals::TAG,
-        InSpace::TAG,
-        Keys::TAG,
-        ByHash::TAG,
-        Ends::TAG,
-        HeldRuns::TAG,
+        MaterialsBySpace::TAG,
+        FilesByKey::TAG,
+        MaterialsByHash::TAG,
+        MaterialsByExpiry::TAG,
+        SuspendedRuns::TAG,
         Pipelines::TAG,
         Batches::TAG,
-        InBatch::TAG,
-        Deeds::TAG,
+        RunsByBatch::TAG,
+        RunsByDedupKey::TAG,
         Schedules::TAG,
         DueSchedules::TAG,
         TriggeredSchedules::TAG,
-        Messages::TAG,
+        Notifications::TAG,
         DeletedMaterials::TAG,
         DeletedByAge::TAG,
     ];

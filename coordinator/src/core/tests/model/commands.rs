@@ -2,21 +2,21 @@
 
 use super::{Model, Step};
 use crate::core::{
-    command::{AccountCommand, Command, Life, SpaceCommand},
-    tables::{Ends, Hidden, Manner, MaterialRecord, Materials, Runs, TeamRole},
+    command::{AccountCommand, Command, RetentionCommand, SpaceCommand},
+    state_reader::TableReader,
+    tables::{MaterialRecord, Materials, MaterialsByExpiry, RunOptions, Runs, StoredPasswordHash, TeamRole},
     tests::support::*,
-    view::Typed,
 };
 use microtome_proto::{
     CaseId, Generation, MaterialId, NodeId, SessionId, TeamId, Timestamp, UserId,
-    material::{CheckResult, Condition, Origin, Terms},
+    material::{CheckResult, Condition, Origin, StorageOptions},
     node::Scheduling,
     run::{Output, Tails},
     space::PatchSpace,
 };
 
 /// Generates storage options: no space or one of two, sometimes one of three keys, sometimes a precondition.
-fn terms(b: u8, c: u8) -> Terms {
+fn terms(b: u8, c: u8) -> StorageOptions {
     let space = c.is_multiple_of(2).then(|| format!("space {}", b % 2));
     let key = space.as_ref().filter(|_| c.is_multiple_of(4)).map(|_| format!("a/{}", b % 3));
     let condition = key.as_ref().and_then(|_| match b / 8 % 6 {
@@ -26,7 +26,7 @@ fn terms(b: u8, c: u8) -> Terms {
         _ => None,
     });
     let metadata = if b.is_multiple_of(5) { [("batch".to_owned(), (c % 3).to_string())].into() } else { [].into() };
-    Terms { space, key, condition, metadata, ..Terms::default() }
+    StorageOptions { space, key, condition, metadata, ..StorageOptions::default() }
 }
 
 impl Model {
@@ -60,7 +60,7 @@ impl Model {
             return self.recovery(node, material, b, c);
         }
         if kind >= 86 {
-            return self.work(kind, (material, run, attempt), b, c, request);
+            return self.pipeline_command(kind, (material, run, attempt), b, c, request);
         }
         if kind >= 62 {
             return self.account(kind, a, b, c, request);
@@ -99,8 +99,8 @@ impl Model {
             26 => {
                 let had = self.assigned.get(&(material.clone(), node.clone()));
                 let had = had.and_then(|had| had.get(pick(c, had.len()))).filter(|_| c % 3 != 0);
-                Command::SettleNode {
-                    held: had.map(|generation| held(&material, *generation, size)).into_iter().collect(),
+                Command::ReconcileInventory {
+                    held: had.map(|generation| inventory_entry(&material, *generation, size)).into_iter().collect(),
                     lost: if c % 2 == 0 { vec![(material, generation)] } else { Vec::new() },
                     node,
                 }
@@ -112,10 +112,10 @@ impl Model {
                 inputs: vec![material],
                 parameters: serde_json::Value::Null,
                 owner: (c % 3 == 0).then(lab),
-                manner: Manner {
+                options: RunOptions {
                     priority: (b % 3).cast_signed() - 1,
-                    parts_max: u32::from(c % 4),
-                    ..Manner::default()
+                    shards_max: u32::from(c % 4),
+                    ..RunOptions::default()
                 },
             },
             28..=30 => Command::AssignRun { run, node },
@@ -124,9 +124,9 @@ impl Model {
             33..=34 => Command::RunDone {
                 run,
                 attempt,
-                outputs: match running.map(|running| running.made) {
-                    Some(made) if c % 2 == 0 => {
-                        made.into_iter().map(|material| Output { name: "o".to_owned(), material }).collect()
+                outputs: match running.map(|running| running.created_materials) {
+                    Some(created) if c % 2 == 0 => {
+                        created.into_iter().map(|material| Output { name: "o".to_owned(), material }).collect()
                     }
                     _ => Vec::new(),
                 },
@@ -157,12 +157,12 @@ impl Model {
                 origin: None,
                 partial: true,
                 owner: (c % 4 == 0).then(lab),
-                terms: Terms::default(),
+                terms: StorageOptions::default(),
                 notify: None,
                 node,
             },
             // Mostly complete parts, sometimes with a material that is not a part.
-            44..=45 => Command::JoinParts {
+            44..=45 => Command::ConcatenateParts {
                 id: None,
                 request,
                 name: "joined".to_owned(),
@@ -170,17 +170,17 @@ impl Model {
                 blake3: (c % 5 == 0).then(|| "announced".to_owned()),
                 population: u32::from(c % 4),
                 parts: self.parts(usize::from(1 + c % 3), (c % 8 == 0).then_some(material)),
-                given: format!("final;{}", c % 3),
+                upload_concat_header: format!("final;{}", c % 3),
                 owner: (c % 8 == 0).then(lab),
                 terms: self.terms(b, c),
                 notify: None,
                 node,
             },
             46 if c % 4 == 0 => Command::ReleaseParts { material, generation },
-            47..=49 => self.arrives(c, true).unwrap_or_else(|| add(&material, &node)),
-            50 => self.arrives(c, false).unwrap_or_else(|| add(&material, &node)),
-            51..=52 => self.meets_a_taken_part(c, node.clone()).unwrap_or_else(|| add(&material, &node)),
-            53 => Command::Space(SpaceCommand::Describe {
+            47..=49 => self.complete_upload(c, true).unwrap_or_else(|| add(&material, &node)),
+            50 => self.complete_upload(c, false).unwrap_or_else(|| add(&material, &node)),
+            51..=52 => self.claimed_part_command(c, node.clone()).unwrap_or_else(|| add(&material, &node)),
+            53 => Command::Space(SpaceCommand::Configure {
                 space: format!("space {}", b % 2),
                 patch: PatchSpace {
                     quota_bytes: Some((c % 3 != 0).then(|| u64::from(a % 16))),
@@ -188,24 +188,26 @@ impl Model {
                     former_addresses: (a % 3 == 0).then(|| vec![format!("/old/{}/", a % 2)]),
                     ..PatchSpace::default()
                 },
-                anew: c % 8 < 6,
+                replace: c % 8 < 6,
             }),
-            54 => Command::Space(SpaceCommand::Forget { space: format!("space {}", b % 2) }),
+            54 => Command::Space(SpaceCommand::Delete { space: format!("space {}", b % 2) }),
             55 => self.file_removed(c).unwrap_or(Command::AddReplica { material, node }),
-            56 => self.arrives_under_a_key(c).unwrap_or(Command::AddReplica { material, node }),
-            57 => Command::Life(Life::End { due: self.due(c) }),
-            58..=59 => Command::Life(Life::Use { reads: vec![(material, self.later(c % 16))] }),
-            60 => Command::Life(Life::Set {
+            56 => self.complete_keyed_upload(c).unwrap_or(Command::AddReplica { material, node }),
+            57 => Command::Retention(RetentionCommand::Expire { due: self.due(c) }),
+            58..=59 => {
+                Command::Retention(RetentionCommand::RecordReads { reads: vec![(material, self.later(c % 16))] })
+            }
+            60 => Command::Retention(RetentionCommand::Set {
                 material,
                 name: None,
                 population: None,
                 expires_at: (c % 3 == 0).then(|| (c % 2 == 0).then(|| self.later(c % 32))),
                 idle_s: (c % 4 == 0).then(|| (c % 8 == 0).then_some(1 + u64::from(c % 3))),
             }),
-            61 => Command::Life(Life::Refuse { material, node, generation, reason: None }),
+            61 => Command::Retention(RetentionCommand::RejectUpload { material, node, generation, reason: None }),
             62 => {
                 let result = CheckResult { by: vec!["scanner".to_owned()], not_scanned: None };
-                Command::Life(Life::Check { material, node, generation, result })
+                Command::Retention(RetentionCommand::Check { material, node, generation, result })
             }
             _ => Command::AddReplica { material, node },
         }
@@ -218,11 +220,11 @@ impl Model {
         Some(Command::Space(SpaceCommand::RemoveFile { space, key, material }))
     }
 
-    fn arrives_under_a_key(&self, c: u8) -> Option<Command> {
-        let is_wanted = |record: &MaterialRecord| record.terms.key.is_some() && record.receiving().is_some();
-        let (material, record) = self.one_of(c, is_wanted)?;
-        let place = record.receiving()?;
-        Some(verified(&material, &place.node, place.generation, record.size))
+    fn complete_keyed_upload(&self, c: u8) -> Option<Command> {
+        let is_selected = |record: &MaterialRecord| record.terms.key.is_some() && record.receiving().is_some();
+        let (material, record) = self.one_of(c, is_selected)?;
+        let target = record.receiving()?;
+        Some(verified(&material, &target.node, target.generation, record.size))
     }
 
     /// Returns a time near the current one. A step takes 10 ms.
@@ -234,14 +236,14 @@ impl Model {
         Timestamp::from_millis(self.steps * 10)
     }
 
-    pub(super) fn terms(&self, b: u8, c: u8) -> Terms {
+    pub(super) fn terms(&self, b: u8, c: u8) -> StorageOptions {
         let expires_at = c.is_multiple_of(3).then(|| self.later(c % 32));
-        Terms { expires_at, idle_s: c.is_multiple_of(4).then_some(1), ..terms(b, c) }
+        StorageOptions { expires_at, idle_s: c.is_multiple_of(4).then_some(1), ..terms(b, c) }
     }
 
     /// Returns due materials, and sometimes ones that are not due.
     fn due(&self, c: u8) -> Vec<(MaterialId, Timestamp)> {
-        let mut due: Vec<_> = self.view.scan_keys::<Ends>(&[], None).map(|key| key.unwrap()).collect();
+        let mut due: Vec<_> = self.view.scan_keys::<MaterialsByExpiry>(&[], None).map(|key| key.unwrap()).collect();
         due.retain(|(ends_at, _)| c.is_multiple_of(4) || *ends_at <= self.at());
         due.into_iter()
             .take(2)
@@ -258,7 +260,7 @@ impl Model {
         let team = pick(&self.teams, b).unwrap_or_else(|| TeamId::from_counter(9_999));
         let case = pick(&self.cases, b).unwrap_or_else(|| CaseId::from_counter(9_999));
         let session = SessionId::from_random(u128::from(c % 16));
-        let is_so = |bit: u8| (c & bit != 0).then_some(c & 16 != 0);
+        let flag = |bit: u8| (c & bit != 0).then_some(c & 16 != 0);
         let role = if c.is_multiple_of(2) { TeamRole::Member } else { TeamRole::Administrator };
         Command::Account(match kind {
             62..=63 => AccountCommand::CreateUser {
@@ -266,14 +268,14 @@ impl Model {
                 name: format!("user {}", c % 32),
                 service: c.is_multiple_of(4),
                 administrator: c.is_multiple_of(3),
-                password: (!c.is_multiple_of(4)).then(|| Hidden("x".to_owned())),
+                password: (!c.is_multiple_of(4)).then(|| StoredPasswordHash("x".to_owned())),
             },
             64 => AccountCommand::UpdateUser {
                 user,
                 name: c.is_multiple_of(5).then(|| format!("USER {}", b % 32)),
                 password: None,
-                administrator: is_so(1),
-                disabled: is_so(2),
+                administrator: flag(1),
+                disabled: flag(2),
             },
             65 if c.is_multiple_of(4) => AccountCommand::DeleteUser { user },
             66 => AccountCommand::StartTokenSession {
@@ -283,7 +285,7 @@ impl Model {
                 ends_at: Timestamp::from_millis(self.steps + i64::from(b)),
             },
             67 => AccountCommand::EndSession { user, session },
-            68 => AccountCommand::Tidy,
+            68 => AccountCommand::PruneExpired,
             69..=70 => AccountCommand::CreateTeam { request, name: "team".to_owned(), administrator: user },
             71..=74 => AccountCommand::SetMember { team, user, role },
             75..=76 => AccountCommand::RemoveMember { team, user },
@@ -326,28 +328,30 @@ impl Model {
     }
 
     /// Completes a partial upload or a concatenation.
-    fn arrives(&self, c: u8, is_part: bool) -> Option<Command> {
-        let is_wanted = |record: &MaterialRecord| match is_part {
+    fn complete_upload(&self, c: u8, is_part: bool) -> Option<Command> {
+        let is_selected = |record: &MaterialRecord| match is_part {
             true => record.is_partial() && record.receiving().is_some(),
-            false => record.joining().is_some(),
+            false => record.pending_parts().is_some(),
         };
-        let (material, record) = self.one_of(c, is_wanted)?;
+        let (material, record) = self.one_of(c, is_selected)?;
         Some(match record.receiving() {
-            Some(place) => verified(&material, &place.node, place.generation, record.size),
+            Some(target) => verified(&material, &target.node, target.generation, record.size),
             None => add(&material, &self.nodes[usize::from(c) % self.nodes.len()]),
         })
     }
 
     /// Generates a valid or invalid command for a claimed part.
-    fn meets_a_taken_part(&self, c: u8, node: NodeId) -> Option<Command> {
+    fn claimed_part_command(&self, c: u8, node: NodeId) -> Option<Command> {
         let (material, record) = self.one_of(c, |record| record.taken_by().is_some())?;
         let replica = record.replicas.get(usize::from(c) % record.replicas.len().max(1));
         Some(match (c / 8 % 5, replica) {
-            (0, Some(it)) => free(&material, &it.node, it.generation),
-            (1, Some(it)) => gone(&material, &it.node, it.generation),
-            (2, Some(it)) => {
-                Command::SettleNode { node: it.node.clone(), lost: vec![(material, it.generation)], held: Vec::new() }
-            }
+            (0, Some(it)) => drop_replica(&material, &it.node, it.generation),
+            (1, Some(it)) => replica_gone(&material, &it.node, it.generation),
+            (2, Some(it)) => Command::ReconcileInventory {
+                node: it.node.clone(),
+                lost: vec![(material, it.generation)],
+                held: Vec::new(),
+            },
             (3, _) => delete(&material),
             _ => add(&material, &node),
         })

@@ -1,17 +1,19 @@
 //! Applies random valid and invalid commands and checks the invariants.
 
 mod commands;
+mod pipelines;
 mod recovery;
-mod work;
 
-pub(super) use work::found;
+pub(super) use pipelines::install_result;
 
 use super::{invariants, support::*};
 use crate::core::{
     apply::apply,
-    command::{AccountCommand, Command, Life, Outcome, Proposal, SpaceCommand, Work},
-    tables::{Hidden, MaterialRecord, Materials, Meta, MetaRecord, Nodes, ReplicaRecord, SpaceTotals, Spaces},
-    view::{Change, Memory, Typed, View},
+    command::{AccountCommand, Command, Outcome, PipelineCommand, Proposal, RetentionCommand, SpaceCommand},
+    state_reader::{MemoryState, StateChange, StateReader, TableReader},
+    tables::{
+        MaterialRecord, Materials, Meta, MetaRecord, Nodes, ReplicaRecord, SpaceTotals, Spaces, StoredPasswordHash,
+    },
 };
 use microtome_proto::{
     CaseId, Code, Generation, MaterialId, NodeId, RunId, TeamId, Timestamp, UserId, material::ReplicaState,
@@ -24,7 +26,7 @@ use std::collections::{BTreeMap, HashSet};
 type Step = u32;
 
 struct Model {
-    view: Memory,
+    view: MemoryState,
     meta: MetaRecord,
     nodes: Vec<NodeId>,
     materials: Vec<MaterialId>,
@@ -39,12 +41,12 @@ struct Model {
     assigned: BTreeMap<(MaterialId, NodeId), Vec<Generation>>,
     steps: i64,
     /// Bytes in each space before the last step.
-    held: BTreeMap<String, u64>,
+    used_bytes: BTreeMap<String, u64>,
 }
 
 impl Model {
     fn new() -> Self {
-        let world = World::new();
+        let world = TestCluster::new();
         let mut model = Self {
             meta: world.view.get_record::<Meta>(&()).unwrap().unwrap(),
             view: world.view,
@@ -59,9 +61,9 @@ impl Model {
             generations: HashSet::new(),
             assigned: BTreeMap::new(),
             steps: 0,
-            held: BTreeMap::new(),
+            used_bytes: BTreeMap::new(),
         };
-        let (name, password) = ("admin".to_owned(), Hidden("x".to_owned()));
+        let (name, password) = ("admin".to_owned(), StoredPasswordHash("x".to_owned()));
         model.step(Command::Account(AccountCommand::FirstUser { name, password }));
         for name in ["a", "b", "c", "d"] {
             model.step(register(name, None));
@@ -76,7 +78,7 @@ impl Model {
     fn step(&mut self, mut command: Command) {
         self.steps += 1;
         // Older coordinators propose no ids.
-        if let Command::CreateMaterial { id, .. } | Command::JoinParts { id, .. } = &mut command
+        if let Command::CreateMaterial { id, .. } | Command::ConcatenateParts { id, .. } = &mut command
             && self.steps % 4 != 0
         {
             *id = Some(MaterialId::from_random(self.at(), self.steps.unsigned_abs().into()));
@@ -87,39 +89,39 @@ impl Model {
             let again = apply(&self.view, &proposal).unwrap();
             assert_eq!(again, (changes.clone(), outcome.clone()), "not deterministic");
         }
-        if let Outcome::Refused { code, .. } = &outcome {
+        if let Outcome::Rejected { code, .. } = &outcome {
             let may_change = matches!(code, Code::HashMismatch | Code::PreconditionFailed | Code::QuotaExceeded);
             let is_report = matches!(proposal.command, Command::ReplicaVerified { .. });
             assert!(changes.is_empty() || may_change && is_report, "refused, and changed: {proposal:?}");
         }
-        self.held = self
+        self.used_bytes = self
             .view
             .scan_records::<SpaceTotals>(&[], None)
             .map(|entry| entry.unwrap())
             .map(|(space, sum)| (space, sum.bytes))
             .collect();
-        let (before, parts) = (self.touched(&changes), self.parts_taken_up(&changes));
+        let (before, parts) = (self.touched(&changes), self.claimed_parts(&changes));
         for (key, record) in changes {
             match record {
                 Some(record) => self.view.insert(key, record),
                 None => self.view.remove(&key),
             };
         }
-        self.counters_only_grow();
-        self.what_is_to_be_freed_ends_freed(&proposal.command, &before);
-        self.no_bytes_are_given_away(&proposal.command, before);
-        self.no_node_takes_bytes_along(&proposal.command, &outcome);
-        self.no_part_is_taken_away(&proposal.command, &parts);
-        self.quotas_are_kept(&proposal.command);
+        self.check_counters();
+        self.check_deletion_is_final(&proposal.command, &before);
+        self.check_no_data_loss(&proposal.command, before);
+        self.check_node_removal(&proposal.command, &outcome);
+        self.check_parts_kept(&proposal.command, &parts);
+        self.check_quotas(&proposal.command);
         if self.steps % 4 == 0 {
-            self.repeating_changes_nothing(&proposal);
+            self.check_idempotence(&proposal);
         }
         self.remember(&proposal.command, &outcome);
     }
 
     /// Returns the previous records of the changed materials.
-    fn touched(&self, changes: &[Change]) -> BTreeMap<MaterialId, MaterialRecord> {
-        use crate::core::view::Table;
+    fn touched(&self, changes: &[StateChange]) -> BTreeMap<MaterialId, MaterialRecord> {
+        use crate::core::state_reader::Table;
         changes
             .iter()
             .filter(|(key, _)| key[0] == Materials::TAG)
@@ -129,13 +131,13 @@ impl Model {
     }
 
     /// Returns the changed parts that were claimed, each with its concatenation.
-    fn parts_taken_up(&self, changes: &[Change]) -> Vec<(MaterialId, MaterialId)> {
+    fn claimed_parts(&self, changes: &[StateChange]) -> Vec<(MaterialId, MaterialId)> {
         let touched = self.touched(changes).into_iter();
         touched.filter_map(|(id, part)| Some((id, part.taken_by()?.clone()))).collect()
     }
 
     /// A pending concatenation keeps its parts until it is complete or deleted.
-    fn no_part_is_taken_away(&self, command: &Command, taken_before: &[(MaterialId, MaterialId)]) {
+    fn check_parts_kept(&self, command: &Command, taken_before: &[(MaterialId, MaterialId)]) {
         for (part, taker) in taken_before {
             let after = self.record(part).filter(|record| !record.is_deleted());
             if after.is_some_and(|after| after.taken_by() == Some(taker)) {
@@ -144,23 +146,25 @@ impl Model {
             let taker_after = self.record(taker);
             let is_whole = taker_after.as_ref().is_some_and(|record| record.blake3.is_some());
             let is_deleted = taker_after.as_ref().is_none_or(MaterialRecord::is_deleted);
-            let is_meant = match command {
+            let is_intended = match command {
                 Command::DeleteMaterial { material }
                 | Command::ReleaseParts { material, .. }
-                | Command::Life(Life::Refuse { material, .. }) => material == taker,
-                Command::Life(Life::End { due }) => due.iter().any(|(material, _)| material == taker),
+                | Command::Retention(RetentionCommand::RejectUpload { material, .. }) => material == taker,
+                Command::Retention(RetentionCommand::Expire { due }) => {
+                    due.iter().any(|(material, _)| material == taker)
+                }
                 // A hash mismatch.
                 Command::ReplicaVerified { material, .. } => material == taker,
-                Command::SettleNode { .. } => is_whole,
+                Command::ReconcileInventory { .. } => is_whole,
                 // The pending concatenation was the pipeline's package.
-                Command::Work(Work::Uninstall { .. }) => is_deleted,
+                Command::Pipeline(PipelineCommand::Uninstall { .. }) => is_deleted,
                 _ => false,
             };
-            assert!(is_meant && (is_whole || is_deleted), "{command:?} took {part} from {taker}: {taker_after:?}");
+            assert!(is_intended && (is_whole || is_deleted), "{command:?} took {part} from {taker}: {taker_after:?}");
         }
     }
 
-    fn counters_only_grow(&mut self) {
+    fn check_counters(&mut self) {
         let after = self.view.get_record::<Meta>(&()).unwrap().unwrap();
         let before = std::mem::replace(&mut self.meta, after.clone());
         assert!(after.cluster == before.cluster);
@@ -181,26 +185,27 @@ impl Model {
     }
 
     /// A replica marked for deletion stays marked until its node reports it gone.
-    fn what_is_to_be_freed_ends_freed(&self, command: &Command, before: &BTreeMap<MaterialId, MaterialRecord>) {
+    fn check_deletion_is_final(&self, command: &Command, before: &BTreeMap<MaterialId, MaterialRecord>) {
         for (id, before) in before {
             let after = self.record(id);
             for leaving in before.replicas.iter().filter(|replica| replica.state == ReplicaState::Dropping) {
                 let lost = (id.clone(), leaving.generation);
-                if matches!(command, Command::SettleNode { lost: all, .. } if all.contains(&lost)) {
+                if matches!(command, Command::ReconcileInventory { lost: all, .. } if all.contains(&lost)) {
                     continue;
                 }
                 let left = after.as_ref().and_then(|after| after.replica(&leaving.node));
-                let is_so = |left: &ReplicaRecord| (left.state, left.generation) == (leaving.state, leaving.generation);
-                assert!(left.is_none_or(is_so), "{command:?} took {leaving:?} of {id} to {left:?}");
+                let is_unchanged =
+                    |left: &ReplicaRecord| (left.state, left.generation) == (leaving.state, leaving.generation);
+                assert!(left.is_none_or(is_unchanged), "{command:?} took {leaving:?} of {id} to {left:?}");
             }
         }
     }
 
     /// Only a report of loss or damage, or a deletion, may remove the last verified or readable replica. A hash never
     /// changes.
-    fn no_bytes_are_given_away(&self, command: &Command, before: BTreeMap<MaterialId, MaterialRecord>) {
-        let is_loss = matches!(command, Command::ReplicaGone { .. } | Command::SettleNode { .. });
-        let is_truth = is_loss || matches!(command, Command::ReplicaDamaged { .. });
+    fn check_no_data_loss(&self, command: &Command, before: BTreeMap<MaterialId, MaterialRecord>) {
+        let is_loss = matches!(command, Command::ReplicaGone { .. } | Command::ReconcileInventory { .. });
+        let is_disk_report = is_loss || matches!(command, Command::ReplicaDamaged { .. });
         for (id, before) in before {
             let after = self.record(&id);
             if let (Some(old), Some(new)) = (&before.blake3, after.as_ref().and_then(|after| after.blake3.as_ref())) {
@@ -212,7 +217,7 @@ impl Model {
                 let on_members = after.iter().flat_map(|after| after.verified()).filter(|it| self.is_member(&it.node));
                 assert!(on_members.count() >= before.population as usize, "{command:?} took {before:?} to {after:?}");
             }
-            if before.verified().count() > verified && !is_truth && !is_deleted {
+            if before.verified().count() > verified && !is_disk_report && !is_deleted {
                 assert!(verified >= before.population as usize, "{command:?} took {before:?} to {after:?}");
                 assert!(verified >= 1);
             }
@@ -222,44 +227,44 @@ impl Model {
             }
             if is_deleted && before.deleted_at.is_none() && before.blake3.is_some() {
                 let is_over = |due: &[(MaterialId, Timestamp)]| {
-                    let ends_at = before.ends_at().filter(|ends_at| *ends_at <= self.at());
+                    let ends_at = before.expiry().filter(|ends_at| *ends_at <= self.at());
                     ends_at.is_some_and(|ends_at| due.contains(&(id.clone(), ends_at)))
                 };
-                let is_meant = matches!(command, Command::DeleteMaterial { .. })
+                let is_intended = matches!(command, Command::DeleteMaterial { .. })
                     || matches!(command, Command::Space(SpaceCommand::RemoveFile { .. }))
-                    || matches!(command, Command::Life(Life::End { due }) if is_over(due))
-                    || matches!(command, Command::Work(Work::Uninstall { .. }) if before.package_of.is_some())
+                    || matches!(command, Command::Retention(RetentionCommand::Expire { due }) if is_over(due))
+                    || matches!(command, Command::Pipeline(PipelineCommand::Uninstall { .. }) if before.package_of.is_some())
                     || before.origin.is_some()
                     || before.taken_by().is_some();
-                assert!(is_meant, "{command:?} deleted {before:?}");
+                assert!(is_intended, "{command:?} deleted {before:?}");
             }
         }
     }
 
     /// A new material never exceeds the quota. Lowering a quota deletes nothing.
-    fn quotas_are_kept(&self, command: &Command) {
+    fn check_quotas(&self, command: &Command) {
         let space = match command {
-            Command::CreateMaterial { terms, .. } | Command::JoinParts { terms, .. } => terms.space.clone(),
+            Command::CreateMaterial { terms, .. } | Command::ConcatenateParts { terms, .. } => terms.space.clone(),
             _ => None,
         };
         let Some(space) = space else { return };
         let quota = self.view.get_record::<Spaces>(&space).unwrap().and_then(|space| space.quota_bytes);
-        let held = self.view.get_record::<SpaceTotals>(&space).unwrap().unwrap_or_default().bytes;
-        let before = self.held.get(&space).copied().unwrap_or_default();
-        assert!(quota.is_none_or(|quota| held <= quota) || held <= before, "{command:?}: {held} of {quota:?}");
+        let used_bytes = self.view.get_record::<SpaceTotals>(&space).unwrap().unwrap_or_default().bytes;
+        let before = self.used_bytes.get(&space).copied().unwrap_or_default();
+        assert!(
+            quota.is_none_or(|quota| used_bytes <= quota) || used_bytes <= before,
+            "{command:?}: {used_bytes} of {quota:?}"
+        );
     }
 
     /// A node with a sole replica is only removed by force.
-    fn no_node_takes_bytes_along(&self, command: &Command, outcome: &Outcome) {
+    fn check_node_removal(&self, command: &Command, outcome: &Outcome) {
         let (Command::RemoveNode { node, force: false }, Outcome::Done) = (command, outcome) else { return };
         for entry in self.view.scan_records::<Materials>(&[], None) {
             let (id, record) = entry.unwrap();
-            let was_there = record.verified().any(|replica| replica.node == *node);
+            let existed = record.verified().any(|replica| replica.node == *node);
             let is_elsewhere = record.verified().any(|replica| self.is_member(&replica.node));
-            assert!(
-                !was_there || is_elsewhere || self.removed.contains(node),
-                "{command:?} took {id} along: {record:?}"
-            );
+            assert!(!existed || is_elsewhere || self.removed.contains(node), "{command:?} took {id} along: {record:?}");
         }
     }
 
@@ -267,24 +272,30 @@ impl Model {
         self.view.get_record::<Nodes>(node).unwrap().is_some_and(|record| record.lifecycle == Lifecycle::Member)
     }
 
-    fn repeating_changes_nothing(&self, proposal: &Proposal) {
+    fn check_idempotence(&self, proposal: &Proposal) {
         let is_idempotent = match &proposal.command {
             Command::CreateMaterial { request, .. }
             | Command::CreateRun { request, .. }
             | Command::Account(
                 AccountCommand::CreateTeam { request, .. } | AccountCommand::CreateCase { request, .. },
             )
-            | Command::Work(Work::Batch { request, .. } | Work::Schedule { request, .. }) => request.is_some(),
-            Command::Work(Work::Fire { due, .. }) => due.is_some(),
+            | Command::Pipeline(PipelineCommand::Batch { request, .. } | PipelineCommand::Schedule { request, .. }) => {
+                request.is_some()
+            }
+            Command::Pipeline(PipelineCommand::Fire { due, .. }) => due.is_some(),
             // Each attempt is counted.
-            Command::Work(Work::NotTold { .. }) => false,
+            Command::Pipeline(PipelineCommand::NotificationFailed { .. }) => false,
             // Its parts are now claimed, so a repeat returns the same material.
-            Command::JoinParts { .. } => true,
+            Command::ConcatenateParts { .. } => true,
             _ => true,
         };
         if is_idempotent {
             for (key, record) in apply(&self.view, proposal).unwrap().0 {
-                assert_eq!(View::get(&self.view, &key).unwrap(), record, "a repeat changed something: {proposal:?}");
+                assert_eq!(
+                    StateReader::get(&self.view, &key).unwrap(),
+                    record,
+                    "a repeat changed something: {proposal:?}"
+                );
             }
         }
     }
@@ -292,7 +303,7 @@ impl Model {
     fn remember(&mut self, command: &Command, outcome: &Outcome) {
         let assigned = match (command, outcome) {
             (
-                Command::CreateMaterial { node, .. } | Command::JoinParts { node, .. },
+                Command::CreateMaterial { node, .. } | Command::ConcatenateParts { node, .. },
                 Outcome::Material { material, generation, existed: false },
             ) => Some((material, node, generation)),
             (

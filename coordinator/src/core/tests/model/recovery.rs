@@ -3,9 +3,9 @@
 use super::Model;
 use crate::core::{
     command::{Command, RecoveryCommand},
+    state_reader::TableReader,
     tables::{Materials, Runs},
     tests::support::*,
-    view::Typed,
 };
 use microtome_proto::{Generation, MaterialId, NodeId, Timestamp};
 use std::collections::BTreeSet;
@@ -20,9 +20,9 @@ impl Model {
             }
             (1, _) => RecoveryCommand::Delete { materials: vec![(known, "hash".to_owned())] },
             (_, Some(generation)) => {
-                let drawn = MaterialId::from_random(Timestamp::from_millis(0), u128::from(b));
-                let id = if c.is_multiple_of(5) { known } else { drawn };
-                let mut found = found_material(&held(&id, generation, u64::from(c % 3)));
+                let random = MaterialId::from_random(Timestamp::from_millis(0), u128::from(b));
+                let id = if c.is_multiple_of(5) { known } else { random };
+                let mut found = found_material(&inventory_entry(&id, generation, u64::from(c % 3)));
                 found.description.terms = self.terms(b, c);
                 found.description.created_at = self.at();
                 found.copies.push((node, generation));

@@ -1,0 +1,61 @@
+//! Failover time: from killing the leader to the first write that a survivor acknowledges.
+
+use std::io;
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use serde::Serialize;
+use tokio::sync::mpsc;
+
+use super::group::{Group, GroupKind};
+use super::writes::Writes;
+use crate::load;
+
+/// Interval between writes to each survivor, regardless of pending ones.
+const WRITE_INTERVAL: Duration = Duration::from_millis(20);
+const FAILOVER_TIMEOUT: Duration = Duration::from_secs(60);
+
+#[derive(Clone, Debug, Serialize)]
+pub(super) struct FailoverMeasurement {
+    pub(super) group: GroupKind,
+    pub(super) round: u32,
+    pub(super) seconds: f64,
+}
+
+/// Kills the leader, measures the failover and restores the group.
+pub(super) async fn measure(group: &mut Group, round: u32) -> anyhow::Result<FailoverMeasurement> {
+    let (leader, _) = group.leader().await?;
+    let (writes, survivors) = (group.writes.clone(), group.all_but(leader));
+    let killed = group.kill(leader)?;
+    let acknowledged = tokio::task::spawn_blocking(move || first_acknowledged(&writes, &survivors)).await??;
+    group.restart(leader)?;
+    group.wait_until_healthy().await?;
+    let seconds = acknowledged.saturating_duration_since(killed).as_secs_f64();
+    Ok(FailoverMeasurement { group: group.kind, round, seconds })
+}
+
+/// Returns the time of the first acknowledged write. Blocks.
+fn first_acknowledged(writes: &Writes, survivors: &[SocketAddr]) -> io::Result<Instant> {
+    load::block_on_local(async {
+        let (sender, mut receiver) = mpsc::unbounded_channel();
+        let attempts = async {
+            for number in 0.. {
+                for &address in survivors {
+                    let (attempt, sender) = (writes.clone().attempt(address, number), sender.clone());
+                    tokio::task::spawn_local(async move {
+                        if attempt.await.is_ok() {
+                            // Only the first message is received.
+                            let _ = sender.send(Instant::now());
+                        }
+                    });
+                }
+                tokio::time::sleep(WRITE_INTERVAL).await;
+            }
+        };
+        tokio::select! {
+            Some(first) = receiver.recv() => Ok(first),
+            () = attempts => Err(io::Error::other("no more attempts")),
+            () = tokio::time::sleep(FAILOVER_TIMEOUT) => Err(io::Error::other("no survivor accepts writes")),
+        }
+    })
+}

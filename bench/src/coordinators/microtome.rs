@@ -1,0 +1,92 @@
+//! Microtome's coordinators and their smallest meaningful write: renaming a material.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use microtome_client::Client;
+use microtome_proto::MaterialId;
+use microtome_proto::material::CreateMaterial;
+
+use super::group::MemberAddress;
+use super::writes::{KEYS, VALUES, Writes, value};
+use crate::fleet;
+use crate::load;
+use crate::process::Process;
+
+const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
+
+pub(super) struct WriteFixture {
+    pub(super) node: Process,
+    pub(super) writes: Writes,
+}
+
+/// Starts a coordinator of the group.
+pub(super) fn start(
+    program: &Path,
+    folder: &Path,
+    addresses: &[MemberAddress],
+    index: usize,
+) -> anyhow::Result<Process> {
+    let name = format!("coordinator-{}", index + 1);
+    let all = addresses.iter().enumerate().map(|(at, address)| format!("{}=http://{}", at + 1, address.clients));
+    let server = fleet::start(program, &name, &addresses[index].clients.to_string(), folder, |command| {
+        command.args(["coordinator", "--id", &(index + 1).to_string()]);
+        all.fold(command, |command, one| command.args(["--coordinator", &one]))
+    })?;
+    Ok(server.process)
+}
+
+/// Starts a node and creates the materials to rename.
+pub(super) async fn prepare(
+    program: &Path,
+    folder: &Path,
+    addresses: &[MemberAddress],
+) -> anyhow::Result<WriteFixture> {
+    let urls: Vec<String> = addresses.iter().map(|address| format!("http://{}", address.clients)).collect();
+    let node = fleet::start_node(program, 1, folder, &urls[0])?.process;
+    let cluster = Client::new(urls, None);
+    let mut materials = Vec::new();
+    let started = Instant::now();
+    while materials.len() < KEYS {
+        let (name, population) = (format!("slide-{}.svs", materials.len()), Some(1));
+        let request = CreateMaterial {
+            name,
+            size: 1 << 20,
+            media_type: None,
+            blake3: None,
+            population,
+            ..CreateMaterial::default()
+        };
+        match cluster.create_material(&request).await {
+            Ok(material) => materials.push(material.id),
+            Err(error) if started.elapsed() > JOIN_TIMEOUT => return Err(error.into()),
+            Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
+        }
+    }
+    Ok(WriteFixture { node, writes: Writes::Patch(rename_requests(&materials)) })
+}
+
+/// Builds rename requests. Consecutive requests for a material use different names.
+pub(super) fn rename_requests(materials: &[MaterialId]) -> Arc<Vec<Vec<u8>>> {
+    let one = |(number, material): (usize, &MaterialId)| {
+        let body = format!("{{\"name\":\"{}\"}}", value(number));
+        format!(
+            "PATCH /v1/materials/{material} HTTP/1.1\r\nHost: bench\r\nContent-Type: application/json\r\n\
+             Content-Length: {}\r\n\r\n{body}",
+            body.len()
+        )
+        .into_bytes()
+    };
+    let all = (0..VALUES).flat_map(|_| materials).enumerate();
+    Arc::new(all.map(one).collect())
+}
+
+/// Returns the index of the leader, according to the first member.
+pub(super) fn leader(addresses: &[MemberAddress]) -> io::Result<Option<usize>> {
+    let request = b"GET /v1/cluster HTTP/1.1\r\nHost: bench\r\n\r\n";
+    let response = load::once(addresses[0].clients, request)?;
+    let cluster: microtome_proto::cluster::Cluster = serde_json::from_slice(&response)?;
+    Ok(usize::try_from(cluster.leader).ok().and_then(|id| id.checked_sub(1)))
+}

@@ -1,0 +1,242 @@
+//! Generates the state of a large cluster. Records are written directly, as from a snapshot, because applying a million
+//! uploads takes minutes. A test compares the result with the state that commands produce.
+
+use std::collections::BTreeMap;
+
+use microtome_coordinator::core::apply::apply;
+use microtome_coordinator::core::command::{Command, Outcome, Proposal};
+use microtome_coordinator::core::state_reader::{
+    MemoryState, StateError, Table, TableReader as _, stored_key, stored_record,
+};
+use microtome_coordinator::core::tables::{
+    MaterialRecord, Materials, MaterialsByAge, MaterialsByHash, Meta, NodeTotals, ReplicaRecord, ReplicasByNode,
+    TotalsRecord,
+};
+use microtome_proto::material::{ReplicaState, StorageOptions};
+use microtome_proto::protocol::PROTOCOL;
+use microtome_proto::{ClusterId, Generation, MaterialId, NodeId, Timestamp};
+use rand::rngs::StdRng;
+use rand::{Rng as _, seq::IndexedRandom as _};
+
+/// Node `n` is in zone `n mod ZONES`.
+pub(crate) const ZONES: usize = 10;
+/// Material sizes are 1 to 16 times this.
+const SIZE_UNIT: u64 = 64 << 20;
+/// Mean material size in bytes.
+const SIZE_MEAN: u64 = SIZE_UNIT * 17 / 2;
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ClusterSize {
+    pub(crate) nodes: u32,
+    pub(crate) materials: u32,
+}
+
+impl ClusterSize {
+    /// Disk size in bytes at which disks are half full on average.
+    pub(crate) fn disk_total(self) -> u64 {
+        2 * SIZE_MEAN * 21 / 10 * u64::from(self.materials) / u64::from(self.nodes)
+    }
+}
+
+pub(crate) fn zone(nth: usize) -> String {
+    format!("zone-{}", nth % ZONES)
+}
+
+pub(crate) fn url(nth: usize) -> String {
+    format!("http://node-{nth}:7500")
+}
+
+/// Instance id of a node's data folder.
+pub(crate) fn instance(nth: usize) -> String {
+    format!("{nth:032x}")
+}
+
+/// Creates a cluster state with nodes and materials. The replicas of a material are in different zones.
+pub(crate) fn generate(size: ClusterSize, rng: &mut StdRng) -> Result<(MemoryState, Vec<NodeId>), StateError> {
+    let mut view = MemoryState::new();
+    write(&mut view, Command::FoundCluster { cluster: ClusterId::from_random(7), name: "simulated".to_owned() })?;
+    write(&mut view, Command::RaiseProtocol { protocol: PROTOCOL })?;
+    // One command per kind of list is enough, as the state is still empty.
+    (0..4).try_for_each(|_| write(&mut view, Command::IndexScopes { records: 1 }).map(drop))?;
+    let mut nodes = Vec::new();
+    for nth in 0..size.nodes as usize {
+        let register = Command::RegisterNode {
+            instance: instance(nth),
+            name: format!("node-{nth}"),
+            url: url(nth),
+            zone: Some(zone(nth)),
+            labels: BTreeMap::new(),
+            version: "0.1.0".to_owned(),
+        };
+        if let Outcome::Node { node } = write(&mut view, register)? {
+            nodes.push(node);
+        }
+    }
+    let mut builder =
+        StateBuilder { meta: view.get_record::<Meta>(&())?.unwrap_or_default(), view, totals: BTreeMap::new() };
+    for _ in 0..size.materials {
+        let holders = holders(if rng.random_ratio(1, 10) { 3 } else { 2 }, nodes.len(), rng);
+        let holders: Vec<_> = holders.into_iter().map(|nth| &nodes[nth]).collect();
+        builder.store(rng.random_range(1..=16) * SIZE_UNIT, &holders)?;
+    }
+    Ok((builder.finish()?, nodes))
+}
+
+/// Picks `count` random nodes in distinct zones.
+fn holders(count: usize, nodes: usize, rng: &mut StdRng) -> Vec<usize> {
+    let mut holders = Vec::<usize>::new();
+    let all: Vec<usize> = (0..ZONES).collect();
+    for &zone in all.choose_multiple(rng, count) {
+        let in_zone = (nodes - zone).div_ceil(ZONES);
+        holders.push(zone + ZONES * rng.random_range(0..in_zone));
+    }
+    holders
+}
+
+/// Applies a command at timestamp 0.
+fn write(view: &mut MemoryState, command: Command) -> Result<Outcome, StateError> {
+    let (changes, outcome) = apply(view, &Proposal { at: Timestamp::from_millis(0), by: None, command })?;
+    for (key, record) in changes {
+        match record {
+            Some(record) => view.insert(key, record),
+            None => view.remove(&key),
+        };
+    }
+    Ok(outcome)
+}
+
+struct StateBuilder {
+    view: MemoryState,
+    meta: microtome_coordinator::core::tables::MetaRecord,
+    totals: BTreeMap<NodeId, TotalsRecord>,
+}
+
+impl StateBuilder {
+    fn put<T: Table>(&mut self, key: &T::Key, record: &T::Record) -> Result<(), StateError> {
+        let key = stored_key::<T>(key);
+        let record = stored_record::<T>(&key, record)?;
+        self.view.insert(key, record);
+        Ok(())
+    }
+
+    /// Adds a material with verified replicas.
+    fn store(&mut self, size: u64, holders: &[&NodeId]) -> Result<(), StateError> {
+        let Some(cluster) = self.meta.cluster.clone() else { return Ok(()) };
+        self.meta.material_last += 1;
+        self.meta.materials += 1;
+        self.meta.bytes += size;
+        let sequence = self.meta.material_last;
+        let id = MaterialId::from_counter(&cluster, sequence);
+        let mut replicas = Vec::new();
+        for &node in holders {
+            self.meta.generation_last += 1;
+            replicas.push(ReplicaRecord::new(node, ReplicaState::Verified, Generation(self.meta.generation_last)));
+            self.put::<ReplicasByNode>(&(node.clone(), id.clone()), &())?;
+            let totals = self.totals.entry(node.clone()).or_default();
+            totals.replicas += 1;
+            totals.bytes += size;
+        }
+        self.put::<MaterialsByAge>(&sequence, &id)?;
+        self.put::<MaterialsByHash>(&(String::new(), blake3(sequence), id.clone()), &())?;
+        let record = MaterialRecord {
+            sequence,
+            name: name(sequence),
+            size,
+            size_deferred: false,
+            media_type: MEDIA_TYPE.to_owned(),
+            expected_blake3: None,
+            blake3: Some(blake3(sequence)),
+            population: replicas.len() as u32,
+            origin: None,
+            concat: None,
+            owner: None,
+            terms: StorageOptions::default(),
+            notify: None,
+            package_of: None,
+            used_at: None,
+            check: None,
+            request: None,
+            created_at: Timestamp::from_millis(0),
+            deleted_at: None,
+            replicas,
+        };
+        self.put::<Materials>(&id, &record)
+    }
+
+    fn finish(mut self) -> Result<MemoryState, StateError> {
+        for (node, totals) in std::mem::take(&mut self.totals) {
+            self.put::<NodeTotals>(&node, &totals)?;
+        }
+        let meta = self.meta.clone();
+        self.put::<Meta>(&(), &meta)?;
+        Ok(self.view)
+    }
+}
+
+const MEDIA_TYPE: &str = "image/tiff";
+
+fn name(sequence: u64) -> String {
+    format!("slide-{sequence:07}.svs")
+}
+
+fn blake3(sequence: u64) -> String {
+    format!("{sequence:064x}")
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, clippy::panic)]
+    use super::*;
+    use microtome_coordinator::core::state_reader::StateReader as _;
+    use rand::SeedableRng as _;
+
+    /// Builds the same state from upload and clone commands.
+    fn by_commands(state: &MemoryState, nodes: u32) -> MemoryState {
+        let mut rng = StdRng::seed_from_u64(0);
+        let (mut view, _) = generate(ClusterSize { nodes, materials: 0 }, &mut rng).unwrap();
+        for entry in state.scan_records::<MaterialsByAge>(&[], None).collect::<Vec<_>>().into_iter().rev() {
+            let record = state.get_record::<Materials>(&entry.unwrap().1).unwrap().unwrap();
+            let MaterialRecord { sequence, name, size, media_type, population, replicas, .. } = record;
+            let mut to_create = Some((name, media_type));
+            for ReplicaRecord { node, .. } in replicas {
+                let material = MaterialId::from_counter(&ClusterId::from_random(7), sequence);
+                let assign = match to_create.take() {
+                    None => Command::AddReplica { material: material.clone(), node: node.clone() },
+                    Some((name, media_type)) => Command::CreateMaterial {
+                        id: None,
+                        request: None,
+                        name,
+                        size,
+                        size_deferred: false,
+                        media_type,
+                        blake3: None,
+                        population,
+                        origin: None,
+                        partial: false,
+                        owner: None,
+                        terms: StorageOptions::default(),
+                        notify: None,
+                        node: node.clone(),
+                    },
+                };
+                let (Outcome::Material { generation, .. } | Outcome::Assigned { generation }) =
+                    write(&mut view, assign).unwrap()
+                else {
+                    panic!("refused")
+                };
+                let blake3 = blake3(sequence);
+                write(&mut view, Command::ReplicaVerified { material, node, generation, size, blake3 }).unwrap();
+            }
+        }
+        view
+    }
+
+    #[test]
+    fn generated_state_equals_the_state_built_by_commands() {
+        let (state, nodes) =
+            generate(ClusterSize { nodes: 40, materials: 100 }, &mut StdRng::seed_from_u64(1)).unwrap();
+        let by_commands = by_commands(&state, 40);
+        assert_eq!(nodes.len(), 40);
+        assert!(state.scan(&[], None).map(Result::unwrap).eq(by_commands.scan(&[], None).map(Result::unwrap)));
+    }
+}

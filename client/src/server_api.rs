@@ -1,0 +1,118 @@
+//! The internal API between nodes and coordinators. Requires a server token.
+
+use crate::{ByteStream, Client, ClientError, storage_api::with_range, transport::Call};
+use microtome_proto::{
+    MaterialId, NodeId, RunId,
+    internal::{
+        ASKED_BY, Heartbeat, HeartbeatResponse, Inventory, InventoryResponse, InventoryTicket, Located, Reader,
+        Register, Registered, ReplicaReport, RunReport,
+    },
+};
+use reqwest::{
+    Method,
+    header::{HeaderName, HeaderValue},
+};
+use std::ops::Range;
+
+impl Client {
+    /// Registers a node.
+    ///
+    /// # Errors
+    /// Error codes include `wrong_cluster`.
+    pub async fn register(&self, node: &Register) -> Result<Registered, ClientError> {
+        self.send_json(&Call::post("/internal/v1/nodes", node)?).await
+    }
+
+    /// Starts a node's inventory report.
+    ///
+    /// # Errors
+    /// `not_found` if the node is unknown.
+    pub async fn begin_inventory(&self, node: &NodeId) -> Result<InventoryTicket, ClientError> {
+        self.send_json(&Call::post(format!("/internal/v1/nodes/{node}/inventory/begin"), &())?).await
+    }
+
+    /// Reports one page of a node's inventory.
+    ///
+    /// # Errors
+    /// `not_found` if the node is unknown, `conflict` if it must restart the inventory.
+    pub async fn inventory(&self, node: &NodeId, page: &Inventory) -> Result<InventoryResponse, ClientError> {
+        self.send_json(&Call::post(format!("/internal/v1/nodes/{node}/inventory"), page)?).await
+    }
+
+    /// Sends a node's heartbeat.
+    ///
+    /// # Errors
+    /// `not_found` if the node is unknown.
+    pub async fn heartbeat(&self, node: &NodeId, beat: &Heartbeat) -> Result<HeartbeatResponse, ClientError> {
+        self.send_json(&Call::post(format!("/internal/v1/nodes/{node}/heartbeat"), beat)?).await
+    }
+
+    /// Reports the state of a replica.
+    ///
+    /// # Errors
+    /// `stale_generation` if a newer assignment exists.
+    pub async fn replica_report(
+        &self,
+        node: &NodeId,
+        material: &MaterialId,
+        report: &ReplicaReport,
+    ) -> Result<(), ClientError> {
+        let call = Call::post(format!("/internal/v1/nodes/{node}/replicas/{material}"), report)?;
+        self.send(&call).await.map(|_| ())
+    }
+
+    /// Reports the state of a run's attempt.
+    ///
+    /// # Errors
+    /// `stale_generation` if a newer attempt exists.
+    pub async fn run_report(&self, node: &NodeId, run: &RunId, report: &RunReport) -> Result<(), ClientError> {
+        self.send(&Call::post(format!("/internal/v1/nodes/{node}/runs/{run}"), report)?).await.map(|_| ())
+    }
+
+    /// Returns the locations from which a material can currently be read.
+    ///
+    /// # Errors
+    /// Error codes include `not_found`.
+    pub async fn locate(&self, material: &MaterialId) -> Result<Located, ClientError> {
+        self.send_json(&Call::get(format!("/internal/v1/materials/{material}"))).await
+    }
+
+    /// Checks against the cluster state whether a user may read a material.
+    ///
+    /// # Errors
+    /// Error codes include `forbidden`, `token_revoked` and `not_found`.
+    pub async fn may_read(&self, material: &MaterialId, reader: &Reader) -> Result<(), ClientError> {
+        self.send(&Call::post(format!("/internal/v1/materials/{material}/reader"), reader)?).await.map(|_| ())
+    }
+
+    /// Like [`Self::delete_material`], on behalf of the user `name`, who is recorded in the audit log.
+    ///
+    /// # Errors
+    /// See [`Self::delete_material`].
+    pub async fn delete_material_for(&self, material: &MaterialId, name: &str) -> Result<(), ClientError> {
+        let call = Call::new(Method::DELETE, format!("/v1/materials/{material}"));
+        // Omit a name that is not a valid header value.
+        let call = match HeaderValue::try_from(name) {
+            Ok(name) => call.header(HeaderName::from_static(ASKED_BY), name),
+            Err(_) => call,
+        };
+        self.send_delete(&call).await
+    }
+
+    /// Streams the leaves of a material's hash tree, from the node with the base URL `node`.
+    ///
+    /// # Errors
+    /// `not_found` if the node has no replica.
+    pub async fn leaves(&self, node: &str, material: &MaterialId) -> Result<ByteStream, ClientError> {
+        self.stream(Call::get(format!("/internal/v1/blobs/{material}/leaves")).at(node)).await
+    }
+
+    /// Streams a range of a material's bytes, from the node with the base URL `node`.
+    ///
+    /// # Errors
+    /// `not_found` if the node has no replica.
+    pub async fn data(&self, node: &str, material: &MaterialId, range: Range<u64>) -> Result<ByteStream, ClientError> {
+        let call = Call::get(format!("/internal/v1/blobs/{material}/data")).at(node);
+        self.stream(with_range(call, Some(range))).await
+    }
+}

@@ -1,0 +1,165 @@
+//! Creates a material by concatenating parts. Space is reserved on a node before the client gets a response. The
+//! planner and node orders take over from there.
+
+use super::{
+    Control,
+    placement::{TRIES_MAX, combine_rejections, placement_error, preferred, unexpected},
+    unreadable,
+};
+use crate::core::{
+    apply::apply,
+    command::{Actor, Command, Outcome, Proposal},
+    concatenation::candidates,
+    node_preference::NodePreference,
+    placement::NoCandidate,
+    state_reader::{StateError, TableReader as _},
+    tables::{Materials, Nodes},
+};
+use microtome_proto::{
+    Code, Generation, MaterialId, NodeId, Problem, Timestamp,
+    material::{Owner, StorageOptions},
+    node::Candidate,
+};
+
+/// A validated request to concatenate parts.
+#[derive(Debug, Clone)]
+pub(crate) struct NewConcatenation {
+    pub(crate) by: Option<Actor>,
+    pub(crate) request: Option<String>,
+    pub(crate) name: String,
+    pub(crate) media_type: String,
+    pub(crate) blake3: Option<String>,
+    pub(crate) population: u32,
+    pub(crate) parts: Vec<MaterialId>,
+    /// The `Upload-Concat` header as received.
+    pub(crate) upload_concat_header: String,
+    pub(crate) owner: Option<Owner>,
+    pub(crate) terms: StorageOptions,
+    /// The uploader's address, notified when the upload ends.
+    pub(crate) notify: Option<String>,
+    /// The uploader's placement preference.
+    pub(crate) preference: NodePreference,
+    /// See [`Reserve::metadata`](microtome_proto::internal::Reserve::metadata).
+    pub(crate) metadata: Option<String>,
+}
+
+impl NewConcatenation {
+    fn command(&self, id: Option<MaterialId>, node: NodeId) -> Command {
+        let Self {
+            request,
+            name,
+            media_type,
+            blake3,
+            population,
+            parts,
+            upload_concat_header,
+            owner,
+            terms,
+            notify,
+            ..
+        } = self.clone();
+        Command::ConcatenateParts {
+            id,
+            request,
+            name,
+            media_type,
+            blake3,
+            population,
+            parts,
+            upload_concat_header,
+            owner,
+            terms,
+            notify,
+            node,
+        }
+    }
+}
+
+impl Control {
+    /// Claims the parts and reserves space for the result. Releases the parts if no node has enough space.
+    pub(crate) async fn concatenate(&self, new: NewConcatenation) -> Result<MaterialId, Problem> {
+        let mut best = match self.concat_candidates(&new.parts)? {
+            Some(Ok(best)) => preferred(&new.preference, best)?.into_iter(),
+            Some(Err(reason)) => return self.existing_or_error(&new, Some(reason)),
+            None => return self.existing_or_error(&new, None),
+        };
+        let first = best.next().ok_or_else(unexpected)?;
+        let result = self
+            .group
+            .propose_by(new.by.clone(), new.command(self.generate_material_id(), first.node))
+            .await?
+            .into_result()?;
+        let Outcome::Material { material, existed, .. } = result else { return Err(unexpected()) };
+        if existed {
+            return Ok(material);
+        }
+        let mut refusals = Vec::new();
+        let mut last = None;
+        while let Some(assigned) = self.assigned(&material)? {
+            let rejection = match self.reserve(&material, &assigned, new.metadata.as_deref()).await {
+                Ok(_) => {
+                    self.notify_nodes([&assigned.node]);
+                    return Ok(material);
+                }
+                Err(rejection) => rejection.into_problem(),
+            };
+            tracing::warn!(%material, node = %assigned.node, %rejection, "a node did not accept a concatenation");
+            let now_ms = self.now_ms();
+            self.observe(|observed| observed.replica_failed(&material, &assigned.node, now_ms));
+            refusals.push(rejection);
+            last = Some(assigned.generation);
+            match best.next().filter(|_| refusals.len() < TRIES_MAX) {
+                Some(next) => self.move_upload(&material, assigned.generation, next.node).await?,
+                None => break,
+            }
+        }
+        let size = self.size_of(&new.parts)?;
+        match last {
+            Some(generation) if self.release(&material, generation).await? => Err(combine_rejections(size, &refusals)),
+            // The node got its order first and has already finished.
+            _ => Ok(material),
+        }
+    }
+
+    /// Releases the parts. Returns `false` if the material has been completed or reassigned in the meantime.
+    async fn release(&self, material: &MaterialId, generation: Generation) -> Result<bool, Problem> {
+        let release = Command::ReleaseParts { material: material.clone(), generation };
+        match self.group.propose(release).await? {
+            Outcome::Rejected { code: Code::StaleGeneration, .. } => Ok(false),
+            outcome => outcome.into_result().map(|_| true),
+        }
+    }
+
+    /// Handles a request for which no node is available. A dry run of the command finds an existing material or invalid
+    /// parts, both of which take precedence over the placement error.
+    fn existing_or_error(&self, new: &NewConcatenation, reason: Option<NoCandidate>) -> Result<MaterialId, Problem> {
+        let no_nodes = || placement_error(NoCandidate::NoNodeUp, 0);
+        let dry_run = self.group.read(|view| {
+            let Some(node) = view.scan_keys::<Nodes>(&[], None).next().transpose()? else { return Ok(None) };
+            let proposal = Proposal { at: Timestamp::now(), by: None, command: new.command(None, node) };
+            apply(view, &proposal).map(|(_, outcome)| Some(outcome))
+        });
+        let dry_run = dry_run.map_err(|error: StateError| unreadable(&error))?.ok_or_else(no_nodes)?;
+        match dry_run.into_result()? {
+            Outcome::Material { material, existed: true, .. } => Ok(material),
+            _ => Err(placement_error(reason.unwrap_or(NoCandidate::Unreadable), self.size_of(&new.parts)?)),
+        }
+    }
+
+    fn concat_candidates(&self, parts: &[MaterialId]) -> Result<Option<Result<Vec<Candidate>, NoCandidate>>, Problem> {
+        self.with_snapshot(|snapshot| {
+            candidates(snapshot.view, snapshot.observations, parts, snapshot.now_ms, snapshot.timing)
+        })
+        .map_err(|error| unreadable(&error))
+    }
+
+    fn size_of(&self, parts: &[MaterialId]) -> Result<u64, Problem> {
+        let size = self.group.read(|view| {
+            parts.iter().try_fold(0, |sum: u64, part| {
+                let record = view.get_record::<Materials>(part)?;
+                Ok(sum.saturating_add(record.map_or(0, |record| record.size)))
+            })
+        });
+        size.map_err(|error: StateError| unreadable(&error))
+    }
+}

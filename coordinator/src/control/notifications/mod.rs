@@ -1,0 +1,240 @@
+//! Delivers e-mail and webhook notifications, one per recipient.
+//!
+//! Notifications are queued in the cluster state. Delivery is at least once: one is sent twice if the leader fails
+//! before recording it as sent.
+
+mod account_mail;
+mod email;
+mod recipients;
+mod smtp_client;
+
+pub(crate) use account_mail::AccountMailer;
+pub(crate) use recipients::check;
+
+use super::Control;
+use crate::{
+    config::NotificationSettings,
+    core::{
+        command::{Command, PipelineCommand},
+        state_reader::{StateError, TableReader as _},
+        tables::{NotificationRecord, NotificationSubject, Notifications},
+    },
+    raft::RaftGroup,
+};
+use email::{Email, compose};
+use microtome_proto::{Timestamp, event::Event};
+use smtp_client::{DeliveryError, SmtpClient};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use tokio::{
+    task::JoinSet,
+    time::{MissedTickBehavior, interval, timeout},
+};
+use tokio_util::sync::CancellationToken;
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Maximum concurrent deliveries. E-mails and webhooks are counted separately, so a slow mail server does not delay
+/// webhooks.
+const CONCURRENCY: usize = 8;
+const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(20);
+/// A mail server may take minutes for each reply, and ten minutes after the last byte (RFC 5321, 4.5.3.2).
+const MAIL_TIMEOUT: Duration = Duration::from_secs(15 * 60);
+/// Number of attempts before a notification is dropped.
+const TRIES_MAX: u32 = 30;
+/// Initial and maximum delay of the exponential backoff.
+const BACKOFF_MS: (u64, u64) = (15_000, 3_600_000);
+
+/// Sends due notifications whenever this coordinator is the leader.
+pub(crate) async fn send(
+    control: Arc<Control>,
+    group: Arc<RaftGroup>,
+    settings: NotificationSettings,
+    stop: CancellationToken,
+) {
+    let sender = match NotificationSender::new(settings) {
+        Ok(sender) => Arc::new(sender),
+        Err(error) => return tracing::error!(error, "cannot send notifications"),
+    };
+    let mut tick = interval(POLL_INTERVAL);
+    tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    // Deliveries in progress. They are aborted when this function returns.
+    let (mut sending, mut numbers) = (JoinSet::new(), BTreeSet::new());
+    loop {
+        tokio::select! {
+            () = stop.cancelled() => return,
+            Some(sent) = sending.join_next() => {
+                match sent {
+                    Ok(number) => drop(numbers.remove(&number)),
+                    // A task panicked and its number is unknown, so reconsider all notifications.
+                    Err(_) => numbers.clear(),
+                }
+                continue;
+            }
+            _ = tick.tick() => {}
+        }
+        // A leader that has lost its quorum could not record the delivery.
+        if group.leads_in_term().is_none() || group.linearize().await.is_err() {
+            continue;
+        }
+        match due(&group, &numbers) {
+            Ok(due) => {
+                for (number, message) in due {
+                    let (sender, control, group) = (Arc::clone(&sender), Arc::clone(&control), Arc::clone(&group));
+                    numbers.insert(number);
+                    sending.spawn(async move {
+                        sender.deliver(&control, &group, number, message).await;
+                        number
+                    });
+                }
+            }
+            Err(error) => tracing::error!(%error, "cannot read the state"),
+        }
+    }
+}
+
+/// Returns the due notifications that fit within the concurrency limit.
+fn due(group: &RaftGroup, sending: &BTreeSet<u64>) -> Result<Vec<(u64, NotificationRecord)>, StateError> {
+    let now = Timestamp::now();
+    group.read(|view| {
+        let (mut slots, mut due) = ([CONCURRENCY; 2], Vec::new());
+        for entry in view.scan_records::<Notifications>(&[], None) {
+            let (number, message) = entry?;
+            let slots = &mut slots[usize::from(is_mail(&message))];
+            match sending.contains(&number) {
+                true => *slots = slots.saturating_sub(1),
+                false if message.due_at <= now => due.push((number, message)),
+                false => {}
+            }
+        }
+        // Fewest attempts first, so that failing recipients do not block others.
+        due.sort_by_key(|(number, message)| (message.tries, *number));
+        due.retain(|(_, message)| {
+            let slots = &mut slots[usize::from(is_mail(message))];
+            let has_slot = *slots > 0;
+            *slots = slots.saturating_sub(1);
+            has_slot
+        });
+        Ok(due)
+    })
+}
+
+fn is_mail(message: &NotificationRecord) -> bool {
+    message.to.starts_with(recipients::MAILTO)
+}
+
+fn timeout_for(message: &NotificationRecord) -> Duration {
+    if is_mail(message) { MAIL_TIMEOUT } else { WEBHOOK_TIMEOUT }
+}
+
+/// The event that a notification reports.
+#[derive(Debug)]
+enum NotificationContent {
+    /// A finished run or batch.
+    Event(Event),
+    /// A subject that needs no further lookup.
+    Other(NotificationSubject),
+}
+
+/// The e-mail and webhook clients.
+struct NotificationSender {
+    settings: NotificationSettings,
+    mail: Option<SmtpClient>,
+    http: reqwest::Client,
+}
+
+impl NotificationSender {
+    fn new(settings: NotificationSettings) -> Result<Self, String> {
+        let mail = SmtpClient::new(&settings)?;
+        let http = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none()).build();
+        Ok(Self { settings, mail, http: http.map_err(|error| error.to_string())? })
+    }
+
+    async fn deliver(&self, control: &Control, group: &RaftGroup, number: u64, message: NotificationRecord) {
+        let limit = timeout_for(&message);
+        let cluster = group.peers().cluster().map(|cluster| cluster.to_string()).unwrap_or_default();
+        let id = format!("{cluster}.{number}");
+        let sent = match timeout(limit, self.send(control, &id, &message)).await {
+            Ok(sent) => sent,
+            Err(_) => Err(DeliveryError::Transient(format!("no response within {} s", limit.as_secs()))),
+        };
+        let to = recipients::redact(&message.to);
+        let command = match sent {
+            Ok(()) => PipelineCommand::NotificationSent { message: number },
+            Err(DeliveryError::Permanent(error)) => {
+                tracing::error!(
+                    error,
+                    to,
+                    "the mail server rejected an e-mail permanently: check the address and 'smtp_from'"
+                );
+                PipelineCommand::NotificationSent { message: number }
+            }
+            Err(DeliveryError::Transient(error)) if message.tries + 1 >= TRIES_MAX => {
+                tracing::error!(error, to, "giving up on a notification");
+                PipelineCommand::NotificationSent { message: number }
+            }
+            Err(DeliveryError::Transient(error)) => {
+                tracing::warn!(error, to, "cannot send a notification; will retry");
+                let pause_ms = BACKOFF_MS.0.saturating_mul(1 << message.tries.min(20)).min(BACKOFF_MS.1);
+                PipelineCommand::NotificationFailed { message: number, due_at: Timestamp::now().plus_millis(pause_ms) }
+            }
+        };
+        if let Err(error) = group.propose(Command::Pipeline(command)).await {
+            tracing::debug!(%error, "cannot record the delivery of a notification");
+        }
+    }
+
+    async fn send(&self, control: &Control, id: &str, message: &NotificationRecord) -> Result<(), DeliveryError> {
+        let content = control.with_snapshot(|snapshot| match &message.subject {
+            NotificationSubject::Run(id) => {
+                snapshot.run(id).map(|run| run.map(|run| NotificationContent::Event(Event::Run(Box::new(run)))))
+            }
+            NotificationSubject::Batch(id) => snapshot
+                .batch(id)
+                .map(|batch| batch.map(|batch| NotificationContent::Event(Event::Batch(Box::new(batch))))),
+            other => Ok(Some(NotificationContent::Other(other.clone()))),
+        });
+        // Skip the notification if its subject has been deleted.
+        let Some(content) = content.map_err(|error| DeliveryError::Transient(error.to_string()))? else {
+            return Ok(());
+        };
+        let transient = |error: String| DeliveryError::Transient(error);
+        let rendered = compose(&content, &self.settings);
+        match message.to.strip_prefix(recipients::MAILTO) {
+            Some(to) => {
+                let mail = self.mail.as_ref().ok_or_else(|| transient("no mail server is configured".to_owned()))?;
+                mail.send(id, to, &rendered).await
+            }
+            None => {
+                let url = recipients::webhook(&message.to, &self.settings).map_err(transient)?;
+                self.webhook(url, &content, &rendered).await.map_err(transient)
+            }
+        }
+    }
+
+    async fn webhook(&self, url: reqwest::Url, content: &NotificationContent, rendered: &Email) -> Result<(), String> {
+        // Slack, Mattermost and Teams show 'text'.
+        let mut body = match content {
+            NotificationContent::Event(event) => serde_json::json!(event),
+            NotificationContent::Other(subject) => serde_json::json!(subject),
+        };
+        body["text"] = format!("*{}*\n{}", rendered.subject, rendered.text).into();
+        // The URL may contain a secret.
+        let sent = self.http.post(url).json(&body).send().await.map_err(|error| error.without_url().to_string())?;
+        if sent.status().is_success() { Ok(()) } else { Err(format!("the webhook returned {}", sent.status())) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// RFC 5321, 4.5.3.2: up to 5 min for a reply, and 10 after the last byte.
+    #[test]
+    fn e_mails_have_a_longer_timeout_than_webhooks() {
+        let time = |to: &str| {
+            let subject = NotificationSubject::Run("r-1".parse().unwrap());
+            timeout_for(&NotificationRecord { to: to.to_owned(), subject, tries: 0, due_at: Timestamp::default() })
+        };
+        assert!(time("mailto:ada@lab.example") >= Duration::from_secs(600));
+        assert!(time("https://hooks.lab.example/x") <= Duration::from_secs(30));
+    }
+}

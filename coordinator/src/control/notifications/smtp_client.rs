@@ -1,0 +1,164 @@
+//! SMTP client (RFC 5321) for the configured mail server.
+
+use super::email::Email;
+use crate::config::{NotificationSettings, Smtp};
+use lettre::{
+    AsyncSmtpTransport, AsyncTransport as _, Message, Tokio1Executor,
+    message::{Mailbox, header::ContentType},
+    transport::smtp::{self, extension::ClientId},
+};
+use std::time::Duration;
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum DeliveryError {
+    /// A retry may succeed: greylisting, no response, or an authentication failure.
+    Transient(String),
+    /// The server rejected this e-mail permanently.
+    Permanent(String),
+}
+
+pub(super) struct SmtpClient {
+    transport: AsyncSmtpTransport<Tokio1Executor>,
+    from: Mailbox,
+    host: String,
+}
+
+impl SmtpClient {
+    /// Returns `None` if no mail server is configured.
+    ///
+    /// # Errors
+    /// Fails if the configuration is invalid.
+    pub(super) fn new(settings: &NotificationSettings) -> Result<Option<Self>, String> {
+        let Some(smtp) = &settings.smtp else { return Ok(None) };
+        let from: Mailbox = smtp.from.parse().map_err(|error| format!("smtp_from: {error}"))?;
+        let host = hello_name(smtp, &from);
+        let transport = AsyncSmtpTransport::<Tokio1Executor>::from_url(smtp.url.as_str());
+        let transport = transport.map_err(|error| format!("smtp: {error}"))?;
+        let transport = transport.hello_name(ClientId::Domain(host.clone())).timeout(Some(CONNECT_TIMEOUT)).build();
+        Ok(Some(Self { transport, from, host }))
+    }
+
+    /// Sends an e-mail. `id` must be the same on every retry, so that mail clients can hide duplicates.
+    pub(super) async fn send(&self, id: &str, to: &str, email: &Email) -> Result<(), DeliveryError> {
+        let permanent = |error: String| DeliveryError::Permanent(error);
+        let to: Mailbox = to.parse().map_err(|error| permanent(format!("{to}: {error}")))?;
+        let mail = Message::builder()
+            .message_id(Some(format!("<{id}@{}>", self.host)))
+            .date_now()
+            .from(self.from.clone())
+            .to(to)
+            .subject(&email.subject)
+            .header(ContentType::TEXT_PLAIN);
+        let mail = mail.body(email.text.clone()).map_err(|error| permanent(error.to_string()))?;
+        self.transport.send(mail).await.map(drop).map_err(|error| classify(&error))
+    }
+}
+
+/// Classifies a 4yz or 5yz reply. 53z concerns authentication or TLS rather than one e-mail, so it counts as transient:
+/// pending e-mails go out once the operator fixes the configuration.
+fn classify(error: &smtp::Error) -> DeliveryError {
+    let text = error.to_string();
+    match error.is_permanent() && !text.contains("(53") {
+        true => DeliveryError::Permanent(text),
+        false => DeliveryError::Transient(text),
+    }
+}
+
+/// Returns the configured `EHLO` name, or else the host name. Mail servers require a domain, so an unqualified host
+/// name gets the sender's.
+fn hello_name(smtp: &Smtp, from: &Mailbox) -> String {
+    let name = smtp.hello.clone().unwrap_or_else(|| rustix::system::uname().nodename().to_string_lossy().into_owned());
+    match name.contains('.') || smtp.hello.is_some() {
+        true => name,
+        false => format!("{name}.{}", from.email.domain()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use microtome_proto::token::Secret;
+    use std::{
+        collections::VecDeque,
+        sync::{Arc, Mutex},
+    };
+    use tokio::{
+        io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
+        net::TcpListener,
+    };
+
+    /// Starts a slow mail server that replies to each `RCPT` with the next of `replies` and records all input.
+    async fn server(replies: &[&str]) -> (String, Arc<Mutex<Vec<String>>>) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let (address, received) = (listener.local_addr().unwrap(), Arc::<Mutex<Vec<String>>>::default());
+        let log = Arc::clone(&received);
+        let mut replies: VecDeque<String> = replies.iter().map(|reply| format!("{reply}\r\n")).collect();
+        tokio::spawn(async move {
+            while let Ok((stream, _)) = listener.accept().await {
+                let (read, mut write) = stream.into_split();
+                let mut lines = BufReader::new(read).lines();
+                let mut in_data = false;
+                write.write_all(b"220 mail.example\r\n").await.unwrap();
+                while let Ok(Some(line)) = lines.next_line().await {
+                    log.lock().unwrap().push(line.clone());
+                    if in_data && line != "." {
+                        continue;
+                    }
+                    let reply = match line.split([' ', ':']).next().unwrap_or_default() {
+                        "EHLO" => "250-mail.example\r\n250 8BITMIME\r\n".to_owned(),
+                        "RCPT" => replies.pop_front().unwrap_or_else(|| "250 fine\r\n".to_owned()),
+                        "DATA" => "354 go on\r\n".to_owned(),
+                        _ => "250 fine\r\n".to_owned(),
+                    };
+                    in_data = reply.starts_with("354");
+                    tokio::time::sleep(Duration::from_millis(20)).await;
+                    if write.write_all(reply.as_bytes()).await.is_err() {
+                        break;
+                    }
+                }
+            }
+        });
+        (address.to_string(), received)
+    }
+
+    fn mail(address: &str, hello: Option<&str>) -> SmtpClient {
+        let smtp = Smtp {
+            url: Secret::new(format!("smtp://{address}")),
+            from: "Microtome <microtome@lab.example>".to_owned(),
+            hello: hello.map(str::to_owned),
+        };
+        SmtpClient::new(&NotificationSettings { smtp: Some(smtp), ..NotificationSettings::default() }).unwrap().unwrap()
+    }
+
+    fn email() -> Email {
+        Email { subject: "tissue: done".to_owned(), text: "All of it.".to_owned() }
+    }
+
+    #[tokio::test]
+    async fn an_e_mail_has_a_date_an_id_and_a_sender_with_a_name() {
+        let (address, received) = server(&[]).await;
+        mail(&address, Some("node-1.lab.example")).send("c-1.7", "ada@lab.example", &email()).await.unwrap();
+        let received = received.lock().unwrap();
+        assert_eq!(received[0], "EHLO node-1.lab.example");
+        assert!(received.iter().any(|line| line == "Message-ID: <c-1.7@node-1.lab.example>"), "{received:?}");
+        assert!(received.iter().any(|line| line.starts_with("Date: ")), "{received:?}");
+        let own = mail(&address, None).host;
+        assert!(own.contains('.') && !own.contains('['), "{own}");
+    }
+
+    #[tokio::test]
+    async fn greylisting_is_transient_and_rejection_is_permanent() {
+        let replies =
+            ["451 4.7.1 Greylisted, try again later", "250 fine", "550 5.1.1 No such user", "535 5.7.8 log in"];
+        let (address, _) = server(&replies).await;
+        let mail = mail(&address, None);
+        let email = email();
+        let send = || mail.send("c-1.7", "ada@lab.example", &email);
+        assert!(matches!(send().await, Err(DeliveryError::Transient(why)) if why.contains("Greylisted")));
+        send().await.unwrap();
+        assert!(matches!(send().await, Err(DeliveryError::Permanent(why)) if why.contains("No such user")));
+        assert!(matches!(send().await, Err(DeliveryError::Transient(_))), "the operator can fix this");
+    }
+}

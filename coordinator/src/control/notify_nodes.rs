@@ -1,0 +1,105 @@
+//! Notifies nodes of new orders so that they need not wait for their next heartbeat.
+//!
+//! This is best effort. A lost notification delays the orders by less than one heartbeat interval.
+
+use super::Control;
+use crate::{
+    core::{node_status::NodeStatuses, state_reader::StateError},
+    raft::network::Peers,
+};
+use microtome_proto::NodeId;
+use parking_lot::Mutex;
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use tokio::{sync::Semaphore, task::JoinHandle, time::timeout};
+
+/// Maximum number of concurrent calls.
+const CALLS_MAX: usize = 64;
+/// Timeout per call, including time in the queue. After that, the heartbeat has delivered the orders anyway.
+const CALL_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Tracks the calls in progress. It can outlive a stopped coordinator by one timeout, so it must not keep the
+/// coordinator's resources open.
+pub(super) struct NodeNotifier {
+    peers: Arc<Peers>,
+    in_progress: Mutex<BTreeSet<NodeId>>,
+    permits: Semaphore,
+}
+
+impl Control {
+    /// Notifies the reachable nodes among `nodes` to fetch their orders now. Does not block.
+    pub(crate) fn notify_nodes<'n>(&self, nodes: impl IntoIterator<Item = &'n NodeId>) {
+        let found = self.with_snapshot(|snapshot| {
+            let statuses =
+                NodeStatuses::of(snapshot.view, snapshot.observations, snapshot.now_ms, snapshot.timing, nodes)?;
+            let up = statuses.iter().filter(|(_, status)| status.is_up());
+            Ok::<_, StateError>(up.map(|(node, status)| (node.clone(), status.record.url.clone())).collect::<Vec<_>>())
+        });
+        match found {
+            Ok(up) => up.into_iter().for_each(|(node, url)| drop(self.notifier.call(node, url))),
+            Err(error) => tracing::error!(%error, "cannot read the state"),
+        }
+    }
+}
+
+impl NodeNotifier {
+    pub(super) fn new(peers: Arc<Peers>) -> Arc<Self> {
+        Arc::new(Self { peers, in_progress: Mutex::default(), permits: Semaphore::new(CALLS_MAX) })
+    }
+
+    /// Spawns a call to the node, unless one is already in progress.
+    fn call(self: &Arc<Self>, node: NodeId, url: String) -> Option<JoinHandle<()>> {
+        if !self.in_progress.lock().insert(node.clone()) {
+            return None;
+        }
+        let notifier = Arc::clone(self);
+        Some(tokio::spawn(async move {
+            match timeout(CALL_TIMEOUT, notifier.post(&url)).await {
+                Ok(Ok(())) => {}
+                Ok(Err(error)) => tracing::debug!(%node, %error, "cannot notify a node of new orders"),
+                Err(_) => tracing::debug!(%node, "timed out notifying a node of new orders"),
+            }
+            notifier.in_progress.lock().remove(&node);
+        }))
+    }
+
+    async fn post(&self, url: &str) -> reqwest::Result<()> {
+        // The semaphore is never closed.
+        let _permit = self.permits.acquire().await;
+        let request = self.peers.call(reqwest::Method::POST, &format!("{url}/internal/v1/orders/due"));
+        request.send().await?.error_for_status().map(|_| ())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use axum::{Router, routing::post};
+    use microtome_proto::protocol::PROTOCOL;
+    use std::{collections::BTreeMap, future::pending};
+    use tokio::sync::mpsc;
+
+    /// A hanging node must not be called again in every round.
+    #[tokio::test]
+    async fn a_node_has_one_call_at_a_time() {
+        let (called, mut calls) = mpsc::unbounded_channel();
+        let orders_due = post(move || {
+            called.send(()).unwrap();
+            pending::<()>()
+        });
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let router = Router::new().route("/internal/v1/orders/due", orders_due);
+        let server = tokio::spawn(async move { axum::serve(listener, router).await.unwrap() });
+
+        let peers = Peers::new(1, BTreeMap::new(), None, PROTOCOL, Default::default()).unwrap();
+        let notifier = NodeNotifier::new(Arc::new(peers));
+        let node: NodeId = "n-1".parse().unwrap();
+        for _ in 0..2 {
+            let mut started: Vec<_> = (0..5).filter_map(|_| notifier.call(node.clone(), url.clone())).collect();
+            calls.recv().await.unwrap();
+            started.pop().unwrap().await.unwrap();
+            assert!(started.is_empty() && calls.is_empty());
+        }
+        server.abort();
+    }
+}

@@ -1,0 +1,435 @@
+//! Upload placement.
+//!
+//! The best candidate is written to the log and then asked to reserve space. If it rejects the request or does not
+//! respond, the upload moves to the next candidate. Once the client knows the node, the upload stays there (see
+//! [`Control::reserve_again`]).
+
+use super::{Control, unreadable};
+use crate::core::{
+    command::{Actor, Command, Outcome},
+    key_encoding,
+    node_preference::NodePreference,
+    placement::{NoCandidate, candidates, candidates_of_part},
+    present::ClusterSnapshot,
+    state_reader::{StateError, TableReader as _},
+    tables::{IncomingReplicas, MaterialRecord, Materials, Nodes, RequestRecord, Requests},
+};
+use axum::http::HeaderValue;
+use microtome_proto::{
+    Code, Generation, MaterialId, NodeId, Problem, Timestamp,
+    internal::{Reserve, SIZE_DEFERRED},
+    material::{Origin, Owner, StorageOptions},
+    node::{Candidate, Lifecycle},
+    protocol, tus,
+};
+use std::time::Duration;
+
+/// Maximum number of nodes tried per upload.
+pub(super) const TRIES_MAX: usize = 4;
+const RESERVE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A validated request to create a material.
+#[derive(Debug, Clone)]
+pub(crate) struct NewMaterial {
+    pub(crate) by: Option<Actor>,
+    pub(crate) request: Option<String>,
+    pub(crate) name: String,
+    pub(crate) size: u64,
+    pub(crate) size_deferred: bool,
+    pub(crate) media_type: String,
+    pub(crate) blake3: Option<String>,
+    pub(crate) population: u32,
+    pub(crate) origin: Option<Origin>,
+    /// The uploader, if this is a part for later concatenation. All parts should go to the same node.
+    pub(crate) part_from: Option<String>,
+    pub(crate) owner: Option<Owner>,
+    pub(crate) terms: StorageOptions,
+    /// The uploader's address, notified when the upload ends.
+    pub(crate) notify: Option<String>,
+    /// The uploader's placement preference.
+    pub(crate) preference: NodePreference,
+    /// See [`Reserve::metadata`].
+    pub(crate) metadata: Option<String>,
+}
+
+/// Requirements of an upload on its node.
+#[derive(Clone, Copy)]
+struct UploadRequirements<'a> {
+    size: u64,
+    /// See [`NewMaterial::part_from`].
+    part_from: Option<&'a str>,
+    preference: &'a NodePreference,
+}
+
+pub(crate) struct CreatedMaterial {
+    pub(crate) id: MaterialId,
+    /// True if an earlier request with the same idempotency key created it.
+    pub(crate) existed: bool,
+    /// The node's `Upload-Expires` header.
+    pub(crate) upload_expires: Option<HeaderValue>,
+}
+
+/// The node that an upload is assigned to.
+pub(super) struct UploadAssignment {
+    pub(super) node: NodeId,
+    url: String,
+    is_member: bool,
+    pub(super) generation: Generation,
+}
+
+pub(super) enum ReserveError {
+    /// The node did not respond, or its response was invalid.
+    Unreachable(Problem),
+    /// The node returned an error.
+    Rejected(Problem),
+}
+
+impl ReserveError {
+    pub(super) fn into_problem(self) -> Problem {
+        let (Self::Unreachable(problem) | Self::Rejected(problem)) = self;
+        problem
+    }
+}
+
+impl Control {
+    /// Creates a material and reserves space for its upload. Requests with the same idempotency key are serialised, so
+    /// no client learns of a node while the first request is still choosing one.
+    pub(crate) async fn create(&self, new: NewMaterial) -> Result<CreatedMaterial, Problem> {
+        // An upload of deferred size needs at least one byte.
+        let size = new.size.max(u64::from(new.size_deferred));
+        let needs = UploadRequirements { size, part_from: new.part_from.as_deref(), preference: &new.preference };
+        let metadata = new.metadata.as_deref();
+        let (first, others) = match self.candidates(needs)? {
+            Ok(mut best) => (best.remove(0).node, best),
+            // A retry needs no real candidate, only a node id for the command.
+            Err(reason) => match self.earlier_node(new.request.as_ref())? {
+                Some(node) => (node, Vec::new()),
+                None => return Err(reason),
+            },
+        };
+        let mut others = others.into_iter();
+        let command = Command::CreateMaterial {
+            id: self.generate_material_id(),
+            request: new.request,
+            name: new.name,
+            size: new.size,
+            size_deferred: new.size_deferred,
+            media_type: new.media_type,
+            blake3: new.blake3,
+            population: new.population,
+            origin: new.origin,
+            partial: needs.part_from.is_some(),
+            owner: new.owner,
+            terms: new.terms,
+            notify: new.notify,
+            node: first,
+        };
+        let Outcome::Material { material, existed, .. } =
+            self.group.propose_by(new.by, command).await?.into_result()?
+        else {
+            return Err(unexpected());
+        };
+        if existed {
+            return self.reserve_again(material, needs, metadata).await;
+        }
+        let mut refusals = Vec::new();
+        while let Some(assigned) = self.assigned(&material)? {
+            let rejection = match self.reserve(&material, &assigned, metadata).await {
+                Ok(upload_expires) => return Ok(CreatedMaterial { id: material, existed: false, upload_expires }),
+                Err(rejection) => rejection.into_problem(),
+            };
+            // An empty file completes on creation. These errors come from the cluster state, so another node would not
+            // help.
+            if matches!(rejection.code, Code::PreconditionFailed | Code::QuotaExceeded) {
+                return Err(rejection);
+            }
+            tracing::warn!(%material, node = %assigned.node, %rejection, "a node did not accept an upload");
+            let now_ms = self.now_ms();
+            self.observe(|observed| observed.replica_failed(&material, &assigned.node, now_ms));
+            refusals.push(rejection);
+            match others.next().filter(|_| refusals.len() < TRIES_MAX) {
+                Some(next) => self.move_upload(&material, assigned.generation, next.node).await?,
+                None => break,
+            }
+        }
+        if !self.abort_upload(&material).await? {
+            // The upload completed anyway, because the client sent the request twice.
+            return Ok(CreatedMaterial { id: material, existed: true, upload_expires: None });
+        }
+        Err(combine_rejections(size, &refusals))
+    }
+
+    /// Generates a material id. Returns `None` while coordinators of the previous version, which only support
+    /// sequential ids, remain.
+    pub(super) fn generate_material_id(&self) -> Option<MaterialId> {
+        let is_supported = self.group.protocol() >= protocol::RECOVERY;
+        is_supported.then(|| MaterialId::from_random(Timestamp::now(), rand::random()))
+    }
+
+    /// Aborts an upload that no node accepts and deletes its material. Returns `false` if the upload has completed.
+    ///
+    /// The generation is incremented first, which only succeeds for an upload in progress, so a completed one is never
+    /// deleted.
+    async fn abort_upload(&self, material: &MaterialId) -> Result<bool, Problem> {
+        let Some(UploadAssignment { node, generation, .. }) = self.assigned(material)? else {
+            // The node may have ended the upload by reporting an inventory without it.
+            return self.is_complete(material).map(|is_complete| !is_complete);
+        };
+        let again = Command::MoveUpload { material: material.clone(), generation, node: node.clone() };
+        let generation = match self.group.propose(again).await? {
+            Outcome::Assigned { generation } => generation,
+            Outcome::Rejected { code: Code::StaleGeneration, .. } => return Ok(false),
+            Outcome::Rejected { code: Code::NotFound | Code::Gone, .. } => return Ok(true),
+            other => return other.into_result().and_then(|_| Err(unexpected())),
+        };
+        let gone = Command::ReplicaGone { material: material.clone(), node, generation };
+        match self.group.propose(gone).await? {
+            Outcome::Rejected { code: Code::NotFound | Code::Gone, .. } => Ok(true),
+            outcome => outcome.into_result().map(|_| true),
+        }
+    }
+
+    fn is_complete(&self, material: &MaterialId) -> Result<bool, Problem> {
+        let found =
+            self.group.read(|view| view.get_record::<Materials>(material)).map_err(|error| unreadable(&error))?;
+        Ok(found.is_some_and(|record| !record.is_deleted() && record.blake3.is_some()))
+    }
+
+    pub(super) async fn move_upload(
+        &self,
+        material: &MaterialId,
+        generation: Generation,
+        node: NodeId,
+    ) -> Result<(), Problem> {
+        let now_ms = self.now_ms();
+        self.observe(|observed| observed.upload_moved(material, now_ms));
+        let command = Command::MoveUpload { material: material.clone(), generation, node };
+        match self.group.propose(command).await? {
+            // The upload has ended or moved in the meantime.
+            Outcome::Rejected { code: Code::StaleGeneration | Code::Gone | Code::NotFound, detail } => {
+                Err(Problem::new(Code::NotReady, detail))
+            }
+            outcome => outcome.into_result().map(|_| ()),
+        }
+    }
+
+    /// Handles a retried create request.
+    ///
+    /// The client may have started or even finished the upload without the coordinator knowing. So the upload only
+    /// moves if its node was removed, or reports `NoSpace`, which implies that it has none of the data. An unreachable
+    /// node keeps the upload. After any other error, the same node is tried on the client's next retry.
+    async fn reserve_again(
+        &self,
+        material: MaterialId,
+        needs: UploadRequirements<'_>,
+        metadata: Option<&str>,
+    ) -> Result<CreatedMaterial, Problem> {
+        let size = self.record(&material)?.size.max(1);
+        let (mut tried, mut refusals, mut upload_expires) = (Vec::new(), Vec::new(), None);
+        while let Some(assigned) = self.assigned(&material)? {
+            let node = assigned.node.clone();
+            if assigned.is_member {
+                match self.reserve(&material, &assigned, metadata).await {
+                    Ok(expires) => {
+                        upload_expires = expires;
+                        break;
+                    }
+                    Err(ReserveError::Rejected(rejection)) if rejection.code == Code::NoSpace => {
+                        refusals.push(rejection)
+                    }
+                    Err(ReserveError::Rejected(rejection)) => {
+                        return Err(Problem::new(
+                            Code::NotReady,
+                            format!("{node} returned an error: {}", rejection.detail),
+                        ));
+                    }
+                    Err(ReserveError::Unreachable(silence)) => {
+                        tracing::warn!(%material, %node, %silence, "the node of an upload does not respond; keeping the assignment");
+                        break;
+                    }
+                }
+            } else {
+                refusals.push(Problem::new(Code::Gone, format!("{node} was removed from the cluster")));
+            }
+            tried.push(node);
+            let candidates = self.candidates(UploadRequirements { size, ..needs })?.unwrap_or_default();
+            let mut others = candidates.into_iter().filter(|other| !tried.contains(&other.node));
+            match others.next().filter(|_| refusals.len() < TRIES_MAX) {
+                Some(next) => self.move_upload(&material, assigned.generation, next.node).await?,
+                None => return Err(combine_rejections(size, &refusals)),
+            }
+        }
+        Ok(CreatedMaterial { id: material, existed: true, upload_expires })
+    }
+
+    /// Returns the node that receives the upload, or `None` if no upload is in progress.
+    pub(super) fn assigned(&self, material: &MaterialId) -> Result<Option<UploadAssignment>, Problem> {
+        let found = self.group.read(|view| {
+            let Some(record) = view.get_record::<Materials>(material)? else { return Ok(None) };
+            let Some(replica) = record.receiving() else { return Ok(None) };
+            let (node, generation) = (replica.node.clone(), replica.generation);
+            let Some(record) = view.get_record::<Nodes>(&node)? else { return Ok(None) };
+            let is_member = record.lifecycle == Lifecycle::Member;
+            Ok(Some(UploadAssignment { node, url: record.url, is_member, generation }))
+        });
+        found.map_err(|error: StateError| unreadable(&error))
+    }
+
+    /// Returns a node of the material already created with this idempotency key.
+    fn earlier_node(&self, request: Option<&String>) -> Result<Option<NodeId>, Problem> {
+        let Some(key) = request else { return Ok(None) };
+        let found = self.group.read(|view| {
+            let Some(RequestRecord::Material(id)) = view.get_record::<Requests>(key)? else { return Ok(None) };
+            let record = view.get_record::<Materials>(&id)?;
+            Ok(record.and_then(|record| record.replicas.into_iter().next()).map(|replica| replica.node))
+        });
+        found.map_err(|error: StateError| unreadable(&error))
+    }
+
+    /// Returns the nodes that can take an upload, best first and never empty, or the reason why there are none.
+    fn candidates(&self, needs: UploadRequirements<'_>) -> Result<Result<Vec<Candidate>, Problem>, Problem> {
+        let UploadRequirements { size, part_from, preference } = needs;
+        let found =
+            self.with_snapshot(|ClusterSnapshot { view, observations: observed, now_ms, timing }| match part_from {
+                Some(sender) => candidates_of_part(view, observed, (size, sender), now_ms, timing),
+                None => candidates(view, observed, size, now_ms, timing),
+            });
+        let found = found.map_err(|error| unreadable(&error))?;
+        Ok(found.map_err(|reason| placement_error(reason, size)).and_then(|all| preferred(preference, all)))
+    }
+
+    fn record(&self, material: &MaterialId) -> Result<MaterialRecord, Problem> {
+        let record =
+            self.group.read(|view| view.get_record::<Materials>(material)).map_err(|error| unreadable(&error))?;
+        record.ok_or_else(|| {
+            Problem::new(Code::NotReady, format!("{material} was deleted in the meantime: create it again"))
+        })
+    }
+
+    /// Moves uploads that have no data yet off a draining node. Their clients are redirected to the new nodes.
+    pub(crate) async fn move_empty_uploads(&self, node: &NodeId) {
+        let arriving = self.group.read(|view| {
+            let prefix = key_encoding::node(node);
+            let uploads = view.scan_records::<IncomingReplicas>(&prefix, None);
+            let uploads = uploads.filter(|entry| !entry.as_ref().is_ok_and(|(_, arriving)| arriving.copying));
+            uploads.map(|entry| entry.map(|((_, material), _)| material)).collect::<Result<Vec<_>, _>>()
+        });
+        for material in arriving.unwrap_or_default() {
+            if let Err(problem) = self.move_if_empty(&material, node).await {
+                tracing::warn!(%material, %node, %problem, "cannot move an upload off a draining node");
+            }
+        }
+    }
+
+    async fn move_if_empty(&self, material: &MaterialId, node: &NodeId) -> Result<(), Problem> {
+        let record = self.record(material)?;
+        let here = self.assigned(material)?.filter(|assigned| assigned.node == *node);
+        let Some(here) = here.filter(|_| !record.is_partial() && record.pending_parts().is_none()) else {
+            return Ok(());
+        };
+        let needs =
+            UploadRequirements { size: record.size.max(1), part_from: None, preference: &NodePreference::default() };
+        let others = self.candidates(needs)??;
+        match self.send_reserve(material, &here, None, true).await {
+            Err(ReserveError::Rejected(rejection)) if rejection.code == Code::NoSpace => {}
+            // The node already has data, or did not respond.
+            _ => return Ok(()),
+        }
+        let (mut generation, mut refusals) = (here.generation, Vec::new());
+        for other in others.into_iter().take(TRIES_MAX) {
+            self.move_upload(material, generation, other.node).await?;
+            let Some(assigned) = self.assigned(material)? else { return Ok(()) };
+            match self.reserve(material, &assigned, None).await {
+                Ok(_) => return Ok(()),
+                Err(rejection) => refusals.push(rejection.into_problem()),
+            }
+            generation = assigned.generation;
+        }
+        Err(combine_rejections(record.size, &refusals))
+    }
+
+    /// Reserves space on the node. Returns the time at which an idle upload expires.
+    pub(super) async fn reserve(
+        &self,
+        material: &MaterialId,
+        assigned: &UploadAssignment,
+        metadata: Option<&str>,
+    ) -> Result<Option<HeaderValue>, ReserveError> {
+        self.send_reserve(material, assigned, metadata, false).await
+    }
+
+    async fn send_reserve(
+        &self,
+        material: &MaterialId,
+        assigned: &UploadAssignment,
+        metadata: Option<&str>,
+        gives_back: bool,
+    ) -> Result<Option<HeaderValue>, ReserveError> {
+        let record = self.record(material).map_err(ReserveError::Rejected)?;
+        let (concat, belonging) = (record.concat_header(), record.upload_context());
+        let description = Some(record.description());
+        let reserve = Reserve {
+            concat,
+            material: material.clone(),
+            generation: assigned.generation,
+            size: if record.lacks_size() { SIZE_DEFERRED } else { record.size },
+            name: record.name,
+            media_type: record.media_type,
+            blake3: record.expected_blake3,
+            owner: record.owner,
+            metadata: metadata.map(str::to_owned),
+            belonging,
+            gives_back,
+            description,
+        };
+        let url = format!("{}/internal/v1/uploads", assigned.url);
+        let request = self.group.peers().call(reqwest::Method::POST, &url);
+        let unreachable = |error: reqwest::Error| {
+            let reason = if error.is_timeout() { "timed out".to_owned() } else { error.to_string() };
+            let detail = format!("{} at {}: {reason}", assigned.node, assigned.url);
+            ReserveError::Unreachable(Problem::new(Code::Unavailable, detail))
+        };
+        let response = request.json(&reserve).timeout(RESERVE_TIMEOUT).send().await.map_err(unreachable)?;
+        if response.status().is_success() {
+            return Ok(response.headers().get(tus::EXPIRES).cloned());
+        }
+        let status = response.status();
+        let problem = response.json::<Problem>().await.map(ReserveError::Rejected);
+        let invalid_response = || Problem::new(Code::Unavailable, format!("{} returned {status}", assigned.node));
+        Err(problem.unwrap_or_else(|_| ReserveError::Unreachable(invalid_response())))
+    }
+}
+
+/// Applies the uploader's preference to the candidates.
+pub(super) fn preferred(preference: &NodePreference, candidates: Vec<Candidate>) -> Result<Vec<Candidate>, Problem> {
+    preference.sort(candidates).map_err(|reason| Problem::new(Code::Conflict, reason))
+}
+
+pub(super) fn placement_error(reason: NoCandidate, size: u64) -> Problem {
+    match reason {
+        NoCandidate::NoNodeUp => {
+            Problem::new(Code::NotReady, "no storage node is reachable: start one with 'microtome node'")
+        }
+        NoCandidate::InventoryPending => {
+            Problem::new(Code::NotReady, "a storage node has just started or is still reporting its inventory")
+        }
+        NoCandidate::Full => Problem::new(Code::NoSpace, format!("no available node has {size} bytes of free space")),
+        NoCandidate::NodesTooOld => {
+            Problem::new(Code::Upgrading, "no available node runs a version that supports concatenation yet")
+        }
+        NoCandidate::Unreadable => Problem::new(Code::Unavailable, "one of the parts is not on any reachable node"),
+    }
+}
+
+pub(super) fn combine_rejections(size: u64, refusals: &[Problem]) -> Problem {
+    let details: Vec<&str> = refusals.iter().map(|rejection| rejection.detail.as_str()).collect();
+    let all_have = |code| !refusals.is_empty() && refusals.iter().all(|rejection| rejection.code == code);
+    // An empty file is verified on creation, so every node would report the same hash mismatch.
+    let common_code = [Code::NoSpace, Code::HashMismatch].into_iter().find(|code| all_have(*code));
+    let code = common_code.unwrap_or(Code::NotReady);
+    Problem::new(code, format!("no node accepted an upload of {size} bytes: {}", details.join("; ")))
+}
+
+pub(super) fn unexpected() -> Problem {
+    Problem::new(Code::Internal, "a command returned an unexpected outcome")
+}

@@ -1,0 +1,144 @@
+//! Node preferences and constraints in an upload request.
+
+use microtome_proto::{limits::NAME_LEN_MAX, material::CreateMaterial, node::Candidate};
+use std::fmt;
+
+/// A condition on a node.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum NodeSelector {
+    /// Node id or name.
+    Node(String),
+    Zone(String),
+    /// Label name and value.
+    Label(String, String),
+}
+
+impl NodeSelector {
+    fn matches(&self, candidate: &Candidate) -> bool {
+        match self {
+            Self::Node(name) => candidate.node.as_str() == name || candidate.name == *name,
+            Self::Zone(zone) => candidate.zone.as_ref() == Some(zone),
+            Self::Label(name, value) => candidate.labels.get(name) == Some(value),
+        }
+    }
+}
+
+impl fmt::Display for NodeSelector {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Node(name) => write!(f, "is '{name}'"),
+            Self::Zone(zone) => write!(f, "is in the zone '{zone}'"),
+            Self::Label(name, value) => write!(f, "has the label '{name}={value}'"),
+        }
+    }
+}
+
+/// Preferred and required properties of an upload's node.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct NodePreference {
+    preferred: Vec<NodeSelector>,
+    required: Vec<NodeSelector>,
+}
+
+impl NodePreference {
+    /// Parses the request's `node`, `zone` and `label`. A `!` turns a preference into a requirement.
+    ///
+    /// # Errors
+    /// Returns a message for the user if a value is invalid.
+    pub fn from_request(request: &CreateMaterial) -> Result<Self, String> {
+        let mut preference = Self::default();
+        let mut add = |field: &str, input: &Option<String>, read: fn(&str) -> Option<NodeSelector>| {
+            let Some(input) = input else { return Ok(()) };
+            // Accept '!' on either side. Otherwise '!a' would be silently ignored as an unknown node name.
+            let name = input.strip_suffix('!').or_else(|| input.strip_prefix('!'));
+            let is_required = name.is_some();
+            let name = name.unwrap_or(input).trim();
+            let found = read(name).filter(|_| !name.is_empty() && name.len() <= 2 * NAME_LEN_MAX + 1);
+            let Some(found) = found else {
+                let sanitised: String = input.chars().filter(|char| !char.is_control()).take(60).collect();
+                let expected = if field == "label" { "a label with a value, such as 'disk=ssd'" } else { "a name" };
+                return Err(format!(
+                    "{field} is '{sanitised}': it must be {expected}, followed by '!' to make it mandatory"
+                ));
+            };
+            if is_required { &mut preference.required } else { &mut preference.preferred }.push(found);
+            Ok(())
+        };
+        add("node", &request.node, |name| Some(NodeSelector::Node(name.to_owned())))?;
+        add("zone", &request.zone, |name| Some(NodeSelector::Zone(name.to_owned())))?;
+        add("label", &request.label, |label| {
+            label
+                .split_once('=')
+                .map(|(name, value)| NodeSelector::Label(name.trim().to_owned(), value.trim().to_owned()))
+        })?;
+        Ok(preference)
+    }
+
+    /// Keeps the candidates that meet the requirements and sorts them stably by the number of preferences met.
+    ///
+    /// # Errors
+    /// Returns a message that names the requirements if no candidate meets them.
+    pub fn sort(&self, mut candidates: Vec<Candidate>) -> Result<Vec<Candidate>, String> {
+        candidates.retain(|candidate| self.required.iter().all(|condition| condition.matches(candidate)));
+        if candidates.is_empty() {
+            let required: Vec<_> = self.required.iter().map(ToString::to_string).collect();
+            let required = required.join(" and ");
+            return Err(format!(
+                "no node that {required} accepts uploads and has enough free space: see 'microtome nodes'"
+            ));
+        }
+        candidates
+            .sort_by_key(|candidate| self.preferred.iter().filter(|selector| !selector.matches(candidate)).count());
+        Ok(candidates)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeMap;
+
+    fn candidate(number: u64, name: &str, zone: Option<&str>, disk: &str) -> Candidate {
+        Candidate {
+            node: microtome_proto::NodeId::from_counter(number),
+            url: String::new(),
+            room: 1,
+            score: 0.0,
+            name: name.to_owned(),
+            zone: zone.map(str::to_owned),
+            labels: BTreeMap::from([("disk".to_owned(), disk.to_owned())]),
+            cpu: 0.0,
+            arriving: 0,
+        }
+    }
+
+    fn chosen(node: &str, zone: &str, label: &str) -> Result<Vec<String>, String> {
+        let input = |text: &str| (!text.is_empty()).then(|| text.to_owned());
+        let request =
+            CreateMaterial { node: input(node), zone: input(zone), label: input(label), ..Default::default() };
+        let all = vec![
+            candidate(1, "big", None, "hdd"),
+            candidate(2, "fast", Some("cellar"), "ssd"),
+            candidate(3, "old", Some("cellar"), "hdd"),
+        ];
+        Ok(NodePreference::from_request(&request)?.sort(all)?.into_iter().map(|candidate| candidate.name).collect())
+    }
+
+    #[test]
+    fn preferences_sort_and_requirements_filter() {
+        assert_eq!(chosen("", "", "").unwrap(), ["big", "fast", "old"]);
+        assert_eq!(chosen("old", "", "").unwrap(), ["old", "big", "fast"]);
+        assert_eq!(chosen("n-3!", "", "").unwrap(), ["old"]);
+        assert_eq!(chosen("!fast", "", "").unwrap(), ["fast"], "'!' may be on either side");
+        assert_eq!(chosen("", "cellar!", "disk=hdd").unwrap(), ["old", "fast"]);
+        assert_eq!(chosen("nobody", "", "").unwrap(), ["big", "fast", "old"], "a preference is optional");
+        let rejection = chosen("big!", "cellar!", "").unwrap_err();
+        assert!(rejection.contains("that is 'big' and is in the zone 'cellar' accepts"), "{rejection}");
+    }
+
+    #[test]
+    fn an_invalid_value_is_rejected_with_its_field_name() {
+        assert!(chosen("!", "", "").unwrap_err().starts_with("node is '!'"));
+        assert!(chosen("", "", "ssd").unwrap_err().contains("disk=ssd"));
+    }
+}

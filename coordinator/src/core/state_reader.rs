@@ -1,0 +1,187 @@
+//! Read access to the cluster state, a sorted map with typed keys.
+//!
+//! A [`StateReader`] supports lookups and ordered scans: a `BTreeMap` in tests, sled in production. [`Table`] and
+//! [`TableReader`] add typed access. Key encodings preserve order. A record is its table's version byte followed by
+//! JSON.
+
+use serde::{Serialize, de::DeserializeOwned};
+use std::collections::BTreeMap;
+
+/// The stored state cannot be read: the store has to be rebuilt from snapshot and log.
+#[derive(Debug, thiserror::Error)]
+pub enum StateError {
+    /// The store failed.
+    #[error("the state store failed: {0}")]
+    Store(String),
+    /// A record is malformed.
+    #[error("the record at {key} cannot be read: {reason}")]
+    Record {
+        /// The record's key, escaped.
+        key: String,
+        /// The decoder's error.
+        reason: String,
+    },
+}
+
+impl StateError {
+    fn record(key: &[u8], reason: &dyn ToString) -> Self {
+        Self::Record { key: key.escape_ascii().to_string(), reason: reason.to_string() }
+    }
+}
+
+/// An item of a scan: encoded key and record.
+pub type ScanEntry = Result<(Vec<u8>, Vec<u8>), StateError>;
+
+/// A sorted map of encoded keys to encoded records.
+pub trait StateReader {
+    /// Returns the record at `key`.
+    ///
+    /// # Errors
+    /// Fails if the store does.
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StateError>;
+
+    /// Iterates in key order over the records whose keys start with `prefix` and are greater than `after`.
+    fn scan<'a>(&'a self, prefix: &[u8], after: Option<&[u8]>) -> Box<dyn Iterator<Item = ScanEntry> + 'a>;
+}
+
+/// An in-memory state, for tests and overlays.
+pub type MemoryState = BTreeMap<Vec<u8>, Vec<u8>>;
+
+impl StateReader for MemoryState {
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StateError> {
+        Ok(BTreeMap::get(self, key).cloned())
+    }
+
+    fn scan<'a>(&'a self, prefix: &[u8], after: Option<&[u8]>) -> Box<dyn Iterator<Item = ScanEntry> + 'a> {
+        use std::ops::Bound::{Excluded, Included, Unbounded};
+        let prefix = prefix.to_vec();
+        let start = match after {
+            Some(after) if after >= prefix.as_slice() => Excluded(after.to_vec()),
+            _ => Included(prefix.clone()),
+        };
+        Box::new(
+            self.range((start, Unbounded))
+                .take_while(move |(key, _)| key.starts_with(&prefix))
+                .map(|(key, record)| Ok((key.clone(), record.clone()))),
+        )
+    }
+}
+
+/// A family of records.
+pub trait Table {
+    /// The first byte of its keys: no two tables share it.
+    const TAG: u8;
+    /// Record format version. Raise it for any change other than a new field with a default.
+    const VERSION: u8 = 1;
+    /// Its key. The `Serialize` form is not used: see [`Table::encode`].
+    type Key;
+    /// Its record, stored as JSON so that fields may be added.
+    type Record: Serialize + DeserializeOwned;
+
+    /// Encodes the key, without the tag.
+    fn encode(key: &Self::Key) -> Vec<u8>;
+
+    /// The reverse of [`Table::encode`].
+    fn decode(bytes: &[u8]) -> Option<Self::Key>;
+}
+
+/// One change of the state: a record, or its removal.
+pub type StateChange = (Vec<u8>, Option<Vec<u8>>);
+
+/// Encodes a key, including the table's tag.
+pub fn stored_key<T: Table>(key: &T::Key) -> Vec<u8> {
+    let mut bytes = vec![T::TAG];
+    bytes.extend(T::encode(key));
+    bytes
+}
+
+/// Encodes a record.
+///
+/// # Errors
+/// Fails if the record cannot be serialised as JSON.
+pub fn stored_record<T: Table>(key: &[u8], record: &T::Record) -> Result<Vec<u8>, StateError> {
+    let mut bytes = vec![T::VERSION];
+    serde_json::to_writer(&mut bytes, record).map_err(|error| StateError::record(key, &error))?;
+    Ok(bytes)
+}
+
+/// Decodes a stored record.
+///
+/// # Errors
+/// Fails if it is malformed or has another version.
+pub fn decode_record<T: Table>(key: &[u8], bytes: &[u8]) -> Result<T::Record, StateError> {
+    match bytes.split_first() {
+        Some((&version, json)) if version == T::VERSION => {
+            serde_json::from_slice(json).map_err(|error| StateError::record(key, &error))
+        }
+        Some((version, _)) => Err(StateError::record(
+            key,
+            &format_args!("it has version {version}, this program reads version {}", T::VERSION),
+        )),
+        None => Err(StateError::record(key, &"it is empty")),
+    }
+}
+
+/// Typed access to any [`StateReader`].
+pub trait TableReader {
+    /// Returns the record of `T` at `key`.
+    ///
+    /// # Errors
+    /// Fails if the store does or the record cannot be decoded.
+    fn get_record<T: Table>(&self, key: &T::Key) -> Result<Option<T::Record>, StateError>;
+
+    /// Iterates in key order over the records of `T` after `after` whose encoded keys start with `prefix` (see
+    /// [`super::key_encoding`]).
+    fn scan_records<T: Table>(
+        &self,
+        prefix: &[u8],
+        after: Option<&T::Key>,
+    ) -> impl Iterator<Item = Result<(T::Key, T::Record), StateError>>;
+
+    /// Like [`TableReader::scan_records`], but yields only keys and does not decode records.
+    fn scan_keys<T: Table>(
+        &self,
+        prefix: &[u8],
+        after: Option<&T::Key>,
+    ) -> impl Iterator<Item = Result<T::Key, StateError>>;
+}
+
+impl<V: StateReader + ?Sized> TableReader for V {
+    fn get_record<T: Table>(&self, key: &T::Key) -> Result<Option<T::Record>, StateError> {
+        let key = stored_key::<T>(key);
+        self.get(&key)?.map(|bytes| decode_record::<T>(&key, &bytes)).transpose()
+    }
+
+    fn scan_records<T: Table>(
+        &self,
+        prefix: &[u8],
+        after: Option<&T::Key>,
+    ) -> impl Iterator<Item = Result<(T::Key, T::Record), StateError>> {
+        entries::<T, V>(self, prefix, after).map(|entry| {
+            let (key, bytes) = entry?;
+            Ok((decode_key::<T>(&key)?, decode_record::<T>(&key, &bytes)?))
+        })
+    }
+
+    fn scan_keys<T: Table>(
+        &self,
+        prefix: &[u8],
+        after: Option<&T::Key>,
+    ) -> impl Iterator<Item = Result<T::Key, StateError>> {
+        entries::<T, V>(self, prefix, after).map(|entry| decode_key::<T>(&entry?.0))
+    }
+}
+
+fn entries<'a, T: Table, V: StateReader + ?Sized>(
+    view: &'a V,
+    prefix: &[u8],
+    after: Option<&T::Key>,
+) -> Box<dyn Iterator<Item = ScanEntry> + 'a> {
+    let mut start = vec![T::TAG];
+    start.extend_from_slice(prefix);
+    view.scan(&start, after.map(stored_key::<T>).as_deref())
+}
+
+fn decode_key<T: Table>(key: &[u8]) -> Result<T::Key, StateError> {
+    key.get(1..).and_then(T::decode).ok_or_else(|| StateError::record(key, &"its key is malformed"))
+}

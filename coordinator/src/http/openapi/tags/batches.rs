@@ -1,0 +1,114 @@
+//! `/v1/batches` and `/v1/schedules`.
+
+use crate::http::openapi::{
+    builder::{ApiTag, Operation, Parameter, SchemaRef},
+    common::{idempotency_key, link, location, next, page},
+};
+use microtome_proto::{
+    BatchId, Code, ScheduleId,
+    batch::{Batch, CreateBatch, CreateSchedule, PatchSchedule, Schedule},
+    page::Page,
+    run::Run,
+};
+use serde_json::json;
+
+fn batch() -> Parameter {
+    Parameter::path("id", "The batch.", SchemaRef::of::<BatchId>(), "batch-1")
+}
+
+fn schedule() -> Parameter {
+    Parameter::path("id", "The schedule.", SchemaRef::of::<ScheduleId>(), "schedule-1")
+}
+
+pub(super) fn api_tag() -> ApiTag {
+    ApiTag {
+        name: "Batches",
+        text: "Runs one pipeline over many materials, with one run each. Work that is already done is skipped.",
+        operations: vec![
+            Operation::get("/v1/batches", "listBatches", "Lists the caller's batches, a page at a time")
+                .text("Cluster administrators see all batches.")
+                .with(page())
+                .returns::<Page<Batch>>(200, "A page.")
+                .links([next("listBatches")])
+                .needs_leader(),
+            Operation::post("/v1/batches", "createBatch", "Submits a batch")
+                .with([idempotency_key()])
+                .takes::<CreateBatch>(json!({ "pipeline": "tissue", "inputs": ["m-0123456789"] }))
+                .returns::<Batch>(201, "The batch, with its runs queued.")
+                .required_headers([location("The batch.")])
+                .links([link("show", "showBatch"), link("runs", "listBatchRuns"), link("cancel", "cancelBatch")])
+                .needs_leader()
+                .errors(&[
+                    Code::NotFound,
+                    Code::Conflict,
+                    Code::Gone,
+                    Code::BadRun,
+                    Code::TooManyRequests,
+                    Code::Upgrading,
+                ]),
+            Operation::get("/v1/batches/{id}", "showBatch", "Shows a batch and its failures")
+                .with([batch()])
+                .returns::<Batch>(200, "The batch.")
+                .needs_leader()
+                .errors(&[Code::NotFound]),
+            Operation::get("/v1/batches/{id}/runs", "listBatchRuns", "Lists a batch's runs, a page at a time")
+                .text("Includes runs of earlier batches whose results were reused.")
+                .with([batch()])
+                .with(page())
+                .returns::<Page<Run>>(200, "A page.")
+                .needs_leader()
+                .errors(&[Code::NotFound]),
+            Operation::post("/v1/batches/{id}/cancel", "cancelBatch", "Cancels a batch and its runs")
+                .with([batch()])
+                .returns::<Batch>(200, "The updated batch.")
+                .needs_leader()
+                .errors(&[Code::NotFound, Code::Conflict, Code::Upgrading]),
+        ],
+    }
+}
+
+pub(super) fn schedules() -> ApiTag {
+    ApiTag {
+        name: "Schedules",
+        text: "Batches that start on a schedule, in UTC. Each occurrence fires once, even if the leader changes.",
+        operations: vec![
+            Operation::get("/v1/schedules", "listSchedules", "Lists the caller's schedules")
+                .text("Cluster administrators see all schedules.")
+                .returns::<Page<Schedule>>(200, "The schedules.")
+                .needs_leader(),
+            Operation::post("/v1/schedules", "createSchedule", "Creates a schedule")
+                .with([idempotency_key()])
+                .takes::<CreateSchedule>(json!({
+                    "name": "nightly", "cron": "30 2 * * *",
+                    "batch": { "pipeline": "tissue", "space": "scanner" },
+                }))
+                .returns::<Schedule>(201, "The schedule.")
+                .required_headers([location("The schedule.")])
+                .links([link("show", "showSchedule"), link("delete", "deleteSchedule")])
+                .needs_leader()
+                .errors(&[Code::NotFound, Code::Conflict, Code::BadRun, Code::Upgrading]),
+            Operation::get("/v1/schedules/{id}", "showSchedule", "Shows a schedule")
+                .with([schedule()])
+                .returns::<Schedule>(200, "The schedule.")
+                .needs_leader()
+                .errors(&[Code::NotFound]),
+            Operation::patch("/v1/schedules/{id}", "updateSchedule", "Enables or disables a schedule")
+                .with([schedule()])
+                .takes::<PatchSchedule>(json!({ "enabled": false }))
+                .returns::<Schedule>(200, "The updated schedule.")
+                .needs_leader()
+                .errors(&[Code::NotFound, Code::Upgrading]),
+            Operation::delete("/v1/schedules/{id}", "deleteSchedule", "Deletes a schedule")
+                .text("Batches that it has started keep running.")
+                .with([schedule()])
+                .returns_empty(204, "The schedule was deleted.")
+                .needs_leader()
+                .errors(&[Code::NotFound, Code::Upgrading]),
+            Operation::post("/v1/schedules/{id}/run", "runSchedule", "Starts a schedule's batch now")
+                .with([schedule()])
+                .returns::<Schedule>(200, "The schedule, with the batch that it started.")
+                .needs_leader()
+                .errors(&[Code::NotFound, Code::Conflict, Code::Gone, Code::BadRun, Code::Upgrading]),
+        ],
+    }
+}

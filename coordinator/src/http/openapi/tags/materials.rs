@@ -1,0 +1,115 @@
+//! `/v1/materials`.
+
+use crate::http::openapi::{
+    builder::{ApiTag, Link, Operation, Parameter, SchemaRef},
+    common::{conditions, idempotency_key, location, material, next, page},
+};
+use microtome_proto::{
+    Code,
+    material::{CreateMaterial, Material, PatchMaterial},
+    page::Page,
+    token::{CreateToken, IssuedToken},
+};
+use serde_json::json;
+
+pub(super) fn api_tag() -> ApiTag {
+    ApiTag {
+        name: "Materials",
+        text: "Stored files, their replicas and their desired replica counts.",
+        operations: vec![list(), create(), show(), update(), delete(), token()],
+    }
+}
+
+fn list() -> Operation {
+    Operation::get("/v1/materials", "listMaterials", "Lists materials, a page at a time")
+        .text("Only includes materials that the caller may read.")
+        .with([
+            super::spaces::in_space("Filters by space."),
+            Parameter::query(
+                "where",
+                "Filters by metadata, e.g. `batch=2412`. If repeated, all conditions must match.",
+                SchemaRef::Inline(json!({ "type": "array", "items": { "type": "string", "pattern": "^[^=]+=" } })),
+            ),
+        ])
+        .with(page())
+        .returns::<Page<Material>>(200, "A page.")
+        .links([next("listMaterials")])
+        .needs_leader()
+}
+
+fn create() -> Operation {
+    let text = "Reserves space on a node and returns a tus URL in `upload_url`. No upload is needed if the content is \
+         already stored.";
+    Operation::post("/v1/materials", "createMaterial", "Creates a material for upload")
+        .text(text)
+        .with([idempotency_key()])
+        .with(conditions())
+        .takes::<CreateMaterial>(json!({ "name": "slide.svs", "size": 0, "media_type": "image/tiff" }))
+        .returns::<Material>(201, "The new material.")
+        .required_headers([location("The material.")])
+        .links(links())
+        .returns::<Material>(200, "An existing material with the same idempotency key or the same content.")
+        .required_headers([location("The material.")])
+        .needs_leader()
+        .errors(&[
+            Code::NotFound,
+            Code::Conflict,
+            Code::Gone,
+            Code::PreconditionFailed,
+            Code::HashMismatch,
+            Code::Upgrading,
+            Code::NoSpace,
+            Code::QuotaExceeded,
+        ])
+}
+
+fn links() -> [Link; 6] {
+    let link = |name, operation| Link { name, operation, parameters: &[("path.id", "$response.body#/id")] };
+    [
+        link("show", "showMaterial"),
+        link("update", "updateMaterial"),
+        link("delete", "deleteMaterial"),
+        link("token", "createMaterialToken"),
+        link("file", "getFile"),
+        link("upload", "showUpload"),
+    ]
+}
+
+fn show() -> Operation {
+    Operation::get("/v1/materials/{id}", "showMaterial", "Shows a material and its replicas")
+        .with([material()])
+        .returns::<Material>(200, "The material.")
+        .needs_leader()
+        .errors(&[Code::NotFound])
+}
+
+fn update() -> Operation {
+    Operation::patch("/v1/materials/{id}", "updateMaterial", "Changes a material's name, replica count or expiry")
+        .text("Omitted fields are unchanged. Replicas are created or deleted in the background.")
+        .with([material()])
+        .takes::<PatchMaterial>(json!({ "population": 2 }))
+        .returns::<Material>(200, "The updated material.")
+        .needs_leader()
+        .errors(&[Code::NotFound, Code::Conflict, Code::Gone])
+}
+
+fn delete() -> Operation {
+    Operation::delete("/v1/materials/{id}", "deleteMaterial", "Deletes a material")
+        .text("Replicas are deleted in the background, including those on nodes that are currently offline.")
+        .with([material()])
+        .returns_empty(202, "The material was deleted.")
+        .needs_leader()
+        .errors(&[Code::NotFound, Code::Conflict, Code::Gone])
+}
+
+fn token() -> Operation {
+    let text = "The token can only read this material, so it is suitable for URLs that others may see. Returns `conflict` \
+         if authentication is off.";
+    Operation::post("/v1/materials/{id}/tokens", "createMaterialToken", "Creates a short-lived token for one material")
+        .text(text)
+        .with([material()])
+        .may_take::<CreateToken>(json!({ "expires_in_s": 300 }))
+        .returns::<IssuedToken>(201, "The token.")
+        .needs_leader()
+        .errors(&[Code::NotFound, Code::Conflict])
+}

@@ -1,0 +1,74 @@
+//! `/v1/nodes`.
+
+use crate::http::openapi::{
+    builder::{ApiTag, Operation, Parameter, SchemaRef},
+    common::{dry_run, next, node, page},
+};
+use microtome_proto::{
+    Code,
+    limits::MATERIAL_SIZE_MAX,
+    node::{Candidate, Node},
+    operation::{BeginMaintenance, MaintenanceResult, NodeOperationResult},
+    page::Page,
+};
+use serde_json::json;
+
+pub(super) fn api_tag() -> ApiTag {
+    let size = json!({ "type": "integer", "minimum": 0, "maximum": MATERIAL_SIZE_MAX, "default": 0 });
+    let force = SchemaRef::Inline(json!({ "type": "boolean", "default": false }));
+    ApiTag {
+        name: "Nodes",
+        text: "Storage nodes and their administration. All operations are idempotent.",
+        operations: vec![
+            Operation::get("/v1/nodes", "listNodes", "Lists nodes with their reports, a page at a time")
+                .with(page())
+                .returns::<Page<Node>>(200, "A page.")
+                .links([next("listNodes")])
+                .needs_leader(),
+            Operation::get("/v1/nodes/candidates", "listCandidates", "Lists candidate nodes for an upload, best first")
+                .with([Parameter::query("size", "The upload's length in bytes.", SchemaRef::Inline(size))])
+                .returns::<Page<Candidate>>(200, "The candidate nodes.")
+                .needs_leader()
+                .errors(&[Code::TooLarge]),
+            Operation::get("/v1/nodes/{id}", "showNode", "Shows a node")
+                .with([node()])
+                .returns::<Node>(200, "The node.")
+                .needs_leader()
+                .errors(&[Code::NotFound]),
+            node_operation("/v1/nodes/{id}/cordon", "cordonNode", "Stops placing new work on a node"),
+            node_operation(
+                "/v1/nodes/{id}/uncordon",
+                "uncordonNode",
+                "Resumes placing work on a node and cancels any drain",
+            ),
+            node_operation("/v1/nodes/{id}/drain", "drainNode", "Moves all data off a node"),
+            Operation::post("/v1/nodes/{id}/maintenance", "beginMaintenance", "Starts a node's maintenance")
+                .text(
+                    "During maintenance, nothing new is placed on the node. Its absence triggers no repair, except \
+                     for materials without a verified replica on another reachable node. Maintenance ends \
+                     automatically.",
+                )
+                .with([node(), dry_run()])
+                .takes::<BeginMaintenance>(json!({ "for_s": 7200 }))
+                .returns::<MaintenanceResult>(200, "The result, or a preview for a dry run.")
+                .needs_leader()
+                .errors(&[Code::NotFound, Code::Gone]),
+            Operation::delete("/v1/nodes/{id}/maintenance", "endMaintenance", "Ends a node's maintenance")
+                .with([node(), dry_run()])
+                .returns::<MaintenanceResult>(200, "The result, or a preview for a dry run.")
+                .needs_leader()
+                .errors(&[Code::NotFound, Code::Gone]),
+            node_operation("/v1/nodes/{id}/remove", "removeNode", "Permanently removes a node from the cluster")
+                .text("Rejected if data would be lost, unless `force` is set.")
+                .with([Parameter::query("force", "Removes the node even if data is lost.", force)]),
+        ],
+    }
+}
+
+fn node_operation(path: &'static str, id: &'static str, summary: &'static str) -> Operation {
+    Operation::post(path, id, summary)
+        .with([node(), dry_run()])
+        .returns::<NodeOperationResult>(200, "The result, or a preview for a dry run.")
+        .needs_leader()
+        .errors(&[Code::NotFound, Code::Conflict, Code::Gone])
+}

@@ -1,0 +1,87 @@
+//! `/v1/runs` and `/v1/events`.
+
+use crate::http::openapi::{
+    builder::{ApiTag, Operation, Parameter, SchemaRef},
+    common::{count, idempotency_key, link, location, next, page, run},
+};
+use microtome_proto::{
+    Code,
+    page::Page,
+    run::{CreateRun, LogStream, Output, Run},
+};
+use serde_json::json;
+
+pub(super) fn api_tag() -> ApiTag {
+    ApiTag {
+        name: "Runs",
+        text: "Analyses, executed on the node that holds the data.",
+        operations: vec![
+            Operation::get("/v1/runs", "listRuns", "Lists runs, a page at a time")
+                .with(page())
+                .returns::<Page<Run>>(200, "A page.")
+                .links([next("listRuns")])
+                .needs_leader(),
+            create(),
+            Operation::get("/v1/runs/{id}", "showRun", "Shows a run")
+                .with([run()])
+                .returns::<Run>(200, "The run.")
+                .needs_leader()
+                .errors(&[Code::NotFound]),
+            Operation::get("/v1/runs/{id}/outputs", "listOutputs", "Lists a run's outputs")
+                .with([run()])
+                .returns::<Page<Output>>(200, "The materials that the run created.")
+                .needs_leader()
+                .errors(&[Code::NotFound]),
+            logs(),
+            change("/v1/runs/{id}/pause", "pauseRun", "Pauses a run"),
+            change("/v1/runs/{id}/resume", "resumeRun", "Resumes a paused run"),
+            change("/v1/runs/{id}/cancel", "cancelRun", "Cancels a run"),
+            Operation::get("/v1/events", "listen", "Streams changes")
+                .text(
+                    "Server-sent events. `run`, `batch`, `material` and `node` contain the object's current state; \
+                     `material_deleted` and `node_removed` contain an id. Reload the lists after `missed` or a lost \
+                     connection. Events are filtered by the caller's read access.",
+                )
+                .returns_bytes(200, "The event stream.", &["text/event-stream"])
+                .needs_leader(),
+        ],
+    }
+}
+
+fn create() -> Operation {
+    Operation::post("/v1/runs", "createRun", "Submits a run")
+        .with([idempotency_key()])
+        .takes::<CreateRun>(json!({ "pipeline": "tissue", "inputs": ["m-0123456789"] }))
+        .returns::<Run>(201, "The queued run.")
+        .required_headers([location("The run.")])
+        .links([link("show", "showRun"), link("outputs", "listOutputs"), link("cancel", "cancelRun")])
+        .needs_leader()
+        .errors(&[Code::NotFound, Code::Conflict, Code::Gone, Code::BadRun, Code::TooManyRequests, Code::Upgrading])
+}
+
+fn change(path: &'static str, id: &'static str, summary: &'static str) -> Operation {
+    Operation::post(path, id, summary).with([run()]).returns::<Run>(200, "The updated run.").needs_leader().errors(&[
+        Code::NotFound,
+        Code::Conflict,
+        Code::Upgrading,
+    ])
+}
+
+fn logs() -> Operation {
+    let follow = json!({ "type": "boolean", "default": false });
+    Operation::get("/v1/runs/{id}/logs/{stream}", "getLog", "Returns a run's log")
+        .with([
+            run(),
+            Parameter::path("stream", "The output stream.", SchemaRef::of::<LogStream>(), "stdout"),
+            Parameter::query("offset", "Byte offset to start at.", SchemaRef::Inline(count())),
+            Parameter::query("follow", "Whether to keep streaming until the run ends.", SchemaRef::Inline(follow)),
+        ])
+        .returns_bytes(200, "The log. Only the start and end of a very long log are kept.", &["text/plain"])
+        .optional_headers([(
+            "Microtome-Log",
+            "The node is unavailable, so only the last lines are returned.",
+            json!({ "const": "last-lines" }),
+        )])
+        .needs_leader()
+        .errors(&[Code::NotFound])
+}

@@ -1,0 +1,168 @@
+//! `/v1/spaces`, and the files that they serve under keys.
+
+use crate::http::openapi::{
+    builder::{ApiTag, Link, Operation, Parameter, SchemaRef},
+    common::{conditions, next, page, population, text, time_to_live},
+};
+use microtome_proto::{
+    Code,
+    limits::{FILE_KEY_LEN_MAX, FILE_KEY_PATTERN, NAME_LEN_MAX, NAME_PATTERN},
+    page::Page,
+    space::{ArrivalNotice, PatchSpace, Space, SpaceFiles},
+};
+use serde_json::{Value, json};
+
+fn name_schema() -> SchemaRef {
+    SchemaRef::Inline(json!({ "type": "string", "minLength": 1, "maxLength": NAME_LEN_MAX, "pattern": NAME_PATTERN }))
+}
+
+/// The `space` query parameter.
+pub(super) fn in_space(text: &'static str) -> Parameter {
+    Parameter::query("space", text, name_schema())
+}
+
+fn space() -> Parameter {
+    Parameter::path("space", "The space. A slash in its name is written `%2F`.", name_schema(), "lab")
+}
+
+fn key() -> Parameter {
+    let schema =
+        json!({ "type": "string", "minLength": 1, "maxLength": FILE_KEY_LEN_MAX, "pattern": FILE_KEY_PATTERN });
+    let text = "The file's key: names separated by slashes, none of them `.` or `..`. Slashes are not escaped.";
+    Parameter::path("key", text, SchemaRef::Inline(schema), "reports/9107.pdf")
+}
+
+pub(super) fn api_tag() -> ApiTag {
+    ApiTag {
+        name: "Spaces",
+        text: "Shared storage areas that serve files by key, with their own members, quotas and expiry.",
+        operations: vec![
+            Operation::get("/v1/spaces", "listSpaces", "Lists the spaces that the caller has access to, by name")
+                .with(page())
+                .returns::<Page<Space>>(200, "A page.")
+                .links([next("listSpaces")])
+                .needs_leader(),
+            Operation::get("/v1/spaces/{space}", "showSpace", "Shows a space")
+                .with([space()])
+                .returns::<Space>(200, "The space.")
+                .needs_leader()
+                .errors(&[Code::NotFound]),
+            put(),
+            Operation::patch("/v1/spaces/{space}", "updateSpace", "Changes a space")
+                .text("Omitted fields are unchanged, and null removes a value. Managers can change the members, and \
+                     cluster administrators all settings.")
+                .with([space()])
+                .takes::<PatchSpace>(json!({ "members": { "user:u-2": null } }))
+                .returns::<Space>(200, "The updated space.")
+                .needs_leader()
+                .errors(&[Code::NotFound]),
+            Operation::delete("/v1/spaces/{space}", "deleteSpace", "Deletes an empty space")
+                .with([space()])
+                .returns_empty(204, "The space was deleted.")
+                .needs_leader()
+                .errors(&[Code::NotFound, Code::Conflict]),
+            Operation::post("/v1/spaces/{space}/arrivals", "tellArrival", "Notifies people that files have arrived")
+                .text("Sends one notification for all files under the prefix, with a link to the page that lists them.")
+                .with([space()])
+                .takes::<ArrivalNotice>(json!({
+                    "prefix": "260101_M0123/", "files": 4211, "bytes": 25_000_000_000_u64, "notify": ["mailto:ada@lab.example"]
+                }))
+                .returns_empty(202, "The notifications are queued.")
+                .needs_leader()
+                .errors(&[Code::NotFound]),
+            list_files(),
+            read_file(),
+            write_file(),
+            delete_file(),
+        ],
+    }
+}
+
+fn put() -> Operation {
+    let link = |name, operation| Link { name, operation, parameters: &[("path.space", "$response.body#/name")] };
+    let links = || [link("show", "showSpace"), link("update", "updateSpace"), link("files", "listFilesOfSpace")];
+    Operation::put("/v1/spaces/{space}", "describeSpace", "Creates a space or replaces its settings")
+        .text("Omitted fields are reset to their defaults. For cluster administrators.")
+        .with([space()])
+        .takes::<PatchSpace>(json!({ "members": { "user:u-2": "manager" }, "quota_bytes": 1_000_000_000 }))
+        .returns::<Space>(201, "The new space.")
+        .links(links())
+        .returns::<Space>(200, "The updated space.")
+        .links(links())
+        .needs_leader()
+}
+
+fn list_files() -> Operation {
+    let prefix = json!({ "type": "string", "maxLength": FILE_KEY_LEN_MAX });
+    let delimiter = json!({ "type": "string", "enum": ["/", ""] });
+    let delimits = "With `/`, keys that contain a slash after the prefix are grouped in `prefixes`.";
+    Operation::get("/v1/spaces/{space}/files", "listFilesOfSpace", "Lists the files of a space by their keys")
+        .with([
+            space(),
+            Parameter::query("prefix", "Filters by key prefix.", SchemaRef::Inline(prefix)),
+            Parameter::query("delimiter", delimits, SchemaRef::Inline(delimiter)),
+        ])
+        .with(page())
+        .returns::<SpaceFiles>(200, "A page.")
+        .needs_leader()
+        .errors(&[Code::NotFound])
+}
+
+fn read_file() -> Operation {
+    let location = ("Location", "URL of the material's file on a node.", json!({ "type": "string", "format": "uri" }));
+    Operation::get("/v1/spaces/{space}/files/{key}", "getFileOfSpace", "Redirects to the file with this key")
+        .text("A node serves it as the material's file, with range support and an `ETag`.")
+        .with([space(), key()])
+        .returns_empty(307, "Redirect to a node. The query is preserved.")
+        .required_headers([location])
+        .needs_leader()
+        .errors(&[Code::NotFound, Code::Gone])
+}
+
+fn material() -> (&'static str, &'static str, Value) {
+    ("Microtome-Material", "Id of the material.", json!({ "type": "string" }))
+}
+
+fn etag() -> (&'static str, &'static str, Value) {
+    ("ETag", "Identifies this exact content.", text())
+}
+
+fn write_file() -> Operation {
+    let text = "Once the request succeeds, readers of the key get the new file. `Content-Type` is stored. An interrupted \
+         request leaves the previous file in place.";
+    let location = ("Location", "URL of the file.", json!({ "type": "string", "format": "uri-reference" }));
+    Operation::put("/v1/spaces/{space}/files/{key}", "putFileOfSpace", "Stores a file under a key")
+        .text(text)
+        .with([space(), key(), population()])
+        .with(time_to_live())
+        .with(conditions())
+        .takes_bytes("application/octet-stream", false)
+        .returns_empty(201, "The file was created.")
+        .required_headers([material(), location])
+        .optional_headers([etag()])
+        .returns_empty(204, "The file replaced an existing one.")
+        .required_headers([material()])
+        .optional_headers([etag()])
+        .needs_leader()
+        .errors(&[
+            Code::NotFound,
+            Code::Conflict,
+            Code::Gone,
+            Code::PreconditionFailed,
+            Code::RefusedByCheck,
+            Code::Locked,
+            Code::Upgrading,
+            Code::NotChecked,
+            Code::NoSpace,
+            Code::QuotaExceeded,
+        ])
+}
+
+fn delete_file() -> Operation {
+    Operation::delete("/v1/spaces/{space}/files/{key}", "deleteFileOfSpace", "Deletes the file with this key")
+        .with([space(), key()])
+        .with(conditions())
+        .returns_empty(204, "The file was deleted.")
+        .needs_leader()
+        .errors(&[Code::NotFound, Code::Conflict, Code::Gone, Code::PreconditionFailed])
+}

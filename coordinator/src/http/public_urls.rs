@@ -1,0 +1,105 @@
+//! Maps the servers' internal base URLs to the public ones that clients use.
+
+use super::App;
+use crate::core::{state_reader::TableReader as _, tables::Nodes};
+use axum::http::{Extensions, HeaderMap, HeaderName, HeaderValue, header};
+use microtome_proto::{node::Lifecycle, proxy};
+use microtome_server::{ClientAddresses, Proxied, Scheme, proxies::is_plain_host};
+use parking_lot::Mutex;
+use std::{
+    collections::BTreeMap,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+/// On a forwarded request, the coordinator that the client contacted: its internal URL, a space, and the URL that the
+/// client used.
+pub(super) const ENTRY_COORDINATOR: HeaderName = HeaderName::from_static("microtome-asked");
+/// How long the public URLs are cached.
+const CACHE_TTL: Duration = Duration::from_secs(1);
+
+type Urls = Arc<BTreeMap<String, String>>;
+
+/// Cache of public base URLs by internal URL.
+#[derive(Debug, Default)]
+pub(super) struct PublicUrls(Mutex<Option<(Instant, Urls)>>);
+
+impl PublicUrls {
+    /// Clears the cache. Called when a node registers.
+    pub(super) fn invalidate(&self) {
+        *self.0.lock() = None;
+    }
+}
+
+impl App {
+    /// Returns all public base URLs by internal URL.
+    pub(super) fn public_urls(&self) -> Urls {
+        let mut cached = self.public_urls.0.lock();
+        if let Some((read, urls)) = &*cached
+            && read.elapsed() < CACHE_TTL
+        {
+            return Arc::clone(urls);
+        }
+        let mut urls = self.config.proxy.coordinators.clone();
+        urls.extend(self.config.proxy.public_url.clone().map(|public| (self.own_url(), public)));
+        let nodes = self.read_state(|view| {
+            let records = view.scan_records::<Nodes>(&[], None);
+            let with_label = records.filter_map(|found| match found {
+                Ok((_, record)) if record.lifecycle == Lifecycle::Member => {
+                    let public = record.labels.get(proxy::PUBLIC_URL_LABEL)?.clone();
+                    crate::config::is_base_url(&public).then_some(Ok((record.url, public)))
+                }
+                Ok(_) => None,
+                Err(error) => Some(Err(error)),
+            });
+            with_label.collect::<Result<Vec<_>, _>>()
+        });
+        match nodes {
+            Ok(nodes) => urls.extend(nodes),
+            Err(problem) => tracing::warn!(%problem, "the nodes' public addresses cannot be read"),
+        }
+        let urls = Arc::new(urls);
+        *cached = Some((Instant::now(), Arc::clone(&urls)));
+        urls
+    }
+
+    /// Returns the public base URLs of `servers` by internal URL.
+    pub(super) fn public_urls_of<'a>(&self, servers: impl IntoIterator<Item = &'a String>) -> BTreeMap<String, String> {
+        let public = self.public_urls();
+        servers.into_iter().filter_map(|url| Some((url.clone(), public.get(url)?.clone()))).collect()
+    }
+
+    /// Returns the address mapping for a request's client. Servers keep using internal URLs.
+    pub(super) fn client_addresses(
+        &self,
+        headers: &HeaderMap,
+        extensions: &Extensions,
+        scheme: Scheme,
+    ) -> ClientAddresses {
+        if headers.get(proxy::ADDRESSES).is_some_and(|value| value == proxy::INTERNAL) {
+            return ClientAddresses::default();
+        }
+        ClientAddresses { scheme, public: self.public_urls(), contacted: self.entry_coordinator(headers, extensions) }
+    }
+
+    /// Returns the internal and the client-facing URL of the coordinator that the client contacted.
+    pub(super) fn entry_coordinator(&self, headers: &HeaderMap, extensions: &Extensions) -> Option<(String, String)> {
+        if super::leader::was_forwarded(headers) {
+            let (own, public) = headers.get(ENTRY_COORDINATOR)?.to_str().ok()?.split_once(' ')?;
+            return crate::config::is_base_url(public).then(|| (own.to_owned(), public.to_owned()));
+        }
+        extensions.get::<Proxied>()?;
+        let host = headers.get(header::HOST)?.to_str().ok().filter(|host| is_plain_host(host))?;
+        Some((self.own_url(), format!("{}://{host}", Scheme::of(extensions).as_str())))
+    }
+
+    /// Returns the [`ENTRY_COORDINATOR`] value for a forwarded request.
+    pub(super) fn entry_coordinator_header(&self, headers: &HeaderMap, extensions: &Extensions) -> Option<HeaderValue> {
+        let (own, public) = self.entry_coordinator(headers, extensions)?;
+        HeaderValue::try_from(format!("{own} {public}")).ok()
+    }
+
+    pub(super) fn own_url(&self) -> String {
+        self.group.peers().configured().get(&self.group.id()).cloned().unwrap_or_default()
+    }
+}

@@ -1,0 +1,76 @@
+//! Builds the initial state for a coordinator.
+
+use super::{Server, alone};
+use microtome_coordinator::{
+    core::{
+        apply::apply,
+        command::{Command, Outcome, Proposal},
+        state_reader::MemoryState,
+    },
+    seed,
+};
+use microtome_proto::{ClusterId, Generation, MaterialId, NodeId, Timestamp, material::StorageOptions};
+
+/// A prepared cluster state. Its nodes have not sent heartbeats.
+pub struct SeedState {
+    view: MemoryState,
+    at: Timestamp,
+}
+
+impl SeedState {
+    pub fn new(at: Timestamp) -> Self {
+        let mut state = Self { view: MemoryState::new(), at };
+        state.write(Command::FoundCluster { cluster: ClusterId::from_random(1), name: "lab".to_owned() });
+        state
+    }
+
+    pub fn write(&mut self, command: Command) -> Outcome {
+        let (changes, outcome) = apply(&self.view, &Proposal { at: self.at, by: None, command }).unwrap();
+        for (key, record) in changes {
+            match record {
+                Some(record) => self.view.insert(key, record),
+                None => self.view.remove(&key),
+            };
+        }
+        outcome
+    }
+
+    /// Registers a node and creates an upload on it.
+    pub fn write_upload(&mut self, instance: &str) -> (NodeId, MaterialId, Generation) {
+        let registered = self.write(Command::RegisterNode {
+            instance: instance.to_owned(),
+            name: "first".to_owned(),
+            url: "http://127.0.0.1:1".to_owned(),
+            zone: None,
+            labels: Default::default(),
+            version: "0.1.0".to_owned(),
+        });
+        let Outcome::Node { node } = registered else { panic!("{registered:?}") };
+        let outcome = self.write(Command::CreateMaterial {
+            id: None,
+            request: None,
+            name: "slide".to_owned(),
+            size: 1000,
+            size_deferred: false,
+            media_type: "image/tiff".to_owned(),
+            blake3: None,
+            population: 1,
+            origin: None,
+            partial: false,
+            owner: None,
+            terms: StorageOptions::default(),
+            notify: None,
+            node: node.clone(),
+        });
+        let Outcome::Material { material, generation, .. } = outcome else { panic!("{outcome:?}") };
+        (node, material, generation)
+    }
+
+    /// Starts a coordinator with this state.
+    pub async fn serve(&self) -> Server {
+        let root = tempfile::tempdir().unwrap();
+        let config = alone(root.path().join("one"));
+        seed(&config, &self.view).unwrap();
+        Server::start_in(config, root).await
+    }
+}

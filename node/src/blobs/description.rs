@@ -1,0 +1,84 @@
+//! A replica's material description, as last received from the coordinators. It can change while the replica is read.
+
+use super::{Blob, Manifest};
+use microtome_proto::{
+    Timestamp,
+    internal::InventoryEntry,
+    material::StorageOptions,
+    recovery::{MaterialDescription, UnknownCopy},
+};
+
+/// A description and its fingerprint, which is reported in the inventory.
+#[derive(Debug)]
+pub(super) struct CachedDescription {
+    description: MaterialDescription,
+    fingerprint: String,
+}
+
+impl From<MaterialDescription> for CachedDescription {
+    fn from(description: MaterialDescription) -> Self {
+        Self { fingerprint: description.fingerprint(), description }
+    }
+}
+
+impl Blob {
+    /// The material's last known name.
+    pub(crate) fn name(&self) -> String {
+        let described = self.described.read();
+        described.as_ref().map_or(&self.manifest.name, |described| &described.description.name).clone()
+    }
+
+    /// Creation time of the material, or of the replica if there is no description.
+    pub(crate) fn material_created_at(&self) -> Timestamp {
+        let described = self.described.read();
+        described.as_ref().map_or(self.manifest.created_at, |described| described.description.created_at)
+    }
+
+    /// The material's last known storage options.
+    pub(crate) fn storage_options(&self) -> StorageOptions {
+        self.described.read().as_ref().map(|described| described.description.terms.clone()).unwrap_or_default()
+    }
+
+    pub(crate) fn inventory_entry(&self) -> InventoryEntry {
+        InventoryEntry {
+            material: self.manifest.material.clone(),
+            generation: self.manifest.generation,
+            size: self.manifest.size,
+            blake3: self.manifest.blake3.clone(),
+            description: self.described.read().as_ref().map(|described| described.fingerprint.clone()),
+        }
+    }
+
+    /// Returns the replica's entry in the recovery listing.
+    pub(crate) fn recovery_entry(&self) -> UnknownCopy {
+        let Manifest { name, media_type, created_at, owner, .. } = &self.manifest;
+        let from_manifest = || MaterialDescription {
+            name: name.clone(),
+            media_type: media_type.clone(),
+            created_at: *created_at,
+            population: 0,
+            owner: owner.clone(),
+            terms: StorageOptions::default(),
+            origin: None,
+            package_of: None,
+        };
+        UnknownCopy {
+            held: self.inventory_entry(),
+            description: self.description().unwrap_or_else(from_manifest),
+            is_part: self.manifest.is_partial(),
+        }
+    }
+
+    /// The manifest including the description, as stored on disk.
+    pub(super) fn full_manifest(&self) -> Manifest {
+        Manifest { description: self.description(), ..self.manifest.clone() }
+    }
+
+    pub(super) fn set_description(&self, description: MaterialDescription) {
+        *self.described.write() = Some(description.into());
+    }
+
+    fn description(&self) -> Option<MaterialDescription> {
+        self.described.read().as_ref().map(|described| described.description.clone())
+    }
+}

@@ -1,0 +1,99 @@
+//! Fast path for native tiles whose slide is open and whose data is verified and in memory.
+//!
+//! These are served on the connection thread before the router runs, because its middleware would cost more than the
+//! tile itself. The fast path never blocks, and its responses equal those of the regular handlers. All other requests
+//! fall through to the router.
+
+use super::{
+    deep_zoom::{self, DeepZoomParams},
+    response, tiles,
+};
+use crate::{
+    Node,
+    pixels::{ImageEncoding, OpenedSlide},
+};
+use axum::http::{HeaderValue, Method, Request, Response, header};
+use bytes::Bytes;
+use microtome_server::{FastPath, cors};
+use std::{
+    fmt, mem,
+    sync::{Arc, atomic::Ordering},
+    time::Instant,
+};
+
+/// Creates the fast path handler.
+pub(crate) fn fast_path(node: &Arc<Node>) -> FastPath {
+    let (tiles, zoom) = (node.metrics.route(tiles::ROUTE), node.metrics.route(deep_zoom::ROUTE));
+    let node = Arc::clone(node);
+    Arc::new(move |request| {
+        let start = Instant::now();
+        if !is_plain(request) {
+            return None;
+        }
+        let path = request.uri().path();
+        let (tile, tag, route_metrics) = if let Some(address) = tiles::NativeTileAddress::parse(path) {
+            let position = |_: &OpenedSlide| Some((address.level, address.column, address.row));
+            let (tile, tag) = read(&node, request, address.id, position, address.name(None))?;
+            (tile, tag, &tiles)
+        } else {
+            let address =
+                deep_zoom::DeepZoomAddress::parse(path).filter(|address| address.format == ImageEncoding::Jpeg)?;
+            let position = |opened: &OpenedSlide| opened.zoom.native(address.level, address.column, address.row);
+            let (tile, tag) = read(&node, request, address.id, position, address.name(DeepZoomParams::default()))?;
+            (tile, tag, &zoom)
+        };
+        let mut headers = mem::take(request.headers_mut());
+        response::set_native_headers(&mut headers, ImageEncoding::Jpeg.media_type(), tag);
+        cors::allow(&mut headers);
+        node.tiles_served.fetch_add(1, Ordering::Relaxed);
+        route_metrics.count(start);
+        let mut response = Response::new(tile);
+        *response.headers_mut() = headers;
+        Some(response)
+    })
+}
+
+/// Whether this is an unconditional GET with no query parameter except a token.
+fn is_plain<B>(request: &Request<B>) -> bool {
+    let has_only_token = |query: &str| query.starts_with("token=") && !query.contains('&');
+    request.method() == Method::GET
+        && request.uri().query().is_none_or(has_only_token)
+        && ![header::IF_MATCH, header::IF_NONE_MATCH].iter().any(|name| request.headers().contains_key(name))
+}
+
+/// Returns a tile of material `id` and its ETag. `position` selects the level, column and row.
+fn read<B>(
+    node: &Node,
+    request: &Request<B>,
+    id: &str,
+    position: impl Fn(&OpenedSlide) -> Option<(usize, u32, u32)>,
+    name: impl fmt::Display,
+) -> Option<(Bytes, HeaderValue)> {
+    if !node.auth.allows_fast_path(request.method(), request.uri(), request.headers()) {
+        return None;
+    }
+    let blob = || node.readable(&id.parse().ok()?);
+    let (tile, hash) = node.pixels.try_native(id, blob, position)?;
+    Some((tile, response::tag(&hash, name).ok()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn requests_with_options_fall_through_to_the_router() {
+        let request = |method: &str, uri: &str| Request::builder().method(method).uri(uri).body(()).unwrap();
+        assert!(is_plain(&request("GET", "/tiles/m-1/0/0_0.jpg")));
+        assert!(is_plain(&request("GET", "/tiles/m-1/0/0_0.jpg?token=a.b.c")));
+        for uri in ["/x?icc=srgb", "/x?token=a&icc=srgb", "/x?tile_size=254&overlap=1", "/x?"] {
+            assert!(!is_plain(&request("GET", uri)), "{uri}");
+        }
+        assert!(!is_plain(&request("HEAD", "/x")));
+        for name in [header::IF_MATCH, header::IF_NONE_MATCH] {
+            let mut conditional = request("GET", "/x");
+            conditional.headers_mut().insert(name, HeaderValue::from_static("*"));
+            assert!(!is_plain(&conditional));
+        }
+    }
+}

@@ -1,0 +1,191 @@
+//! Redirects requests that this node cannot serve, either to a node with a replica or to a coordinator.
+//!
+//! Nodes have no cluster state, so they query a coordinator for locations and read permissions, and cache the responses
+//! briefly. A redirect carries a token for the material, because clients drop their own credentials when they follow
+//! it.
+
+use crate::Node;
+use axum::{
+    extract::{Request, State},
+    http::{HeaderValue, StatusCode, Uri, header},
+    middleware::Next,
+    response::{IntoResponse as _, Response},
+};
+use microtome_client::Client;
+use microtome_proto::{
+    Code, MaterialId, Problem,
+    internal::{Located, Reader},
+    proxy,
+    token::{Bearer, material_read},
+};
+use microtome_server::auth::Caller;
+use moka::future::Cache;
+use parking_lot::Mutex;
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+/// How long locations and permissions are cached, so that a viewer's burst of tile requests causes one query.
+const CACHE_TTL: Duration = Duration::from_secs(1);
+/// Maximum number of entries per cache.
+const CACHE_CAPACITY: u64 = 10_000;
+/// Timeout of a request to the coordinators.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Queries the coordinators for the locations and read permissions of materials.
+pub(crate) struct Locator {
+    client: Client,
+    locations: Cache<MaterialId, Arc<Result<Located, Problem>>>,
+    permissions: Cache<(MaterialId, Reader), ()>,
+    /// Maps internal base URLs to public ones.
+    public: Mutex<Arc<BTreeMap<String, String>>>,
+}
+
+impl Locator {
+    pub(crate) fn new(client: &Client, proxy: &proxy::Settings) -> Self {
+        let locations = Cache::builder().max_capacity(CACHE_CAPACITY).time_to_live(CACHE_TTL).build();
+        let permissions = Cache::builder().max_capacity(CACHE_CAPACITY).time_to_live(CACHE_TTL).build();
+        let public = Mutex::new(Arc::new(proxy.coordinators.clone()));
+        Self { client: client.with_deadline(REQUEST_TIMEOUT), locations, permissions, public }
+    }
+
+    /// Checks that `bearer` may read the material. Successes are cached.
+    pub(super) async fn authorise_read(&self, id: &MaterialId, bearer: &Bearer) -> Result<(), Problem> {
+        let key = (id.clone(), Reader::from(bearer));
+        let query = async { self.client.may_read(id, &key.1).await.map_err(Problem::from) };
+        self.permissions.try_get_with_by_ref(&key, query).await.map_err(|problem| (*problem).clone())
+    }
+
+    /// Returns the material's locations, possibly from the cache.
+    pub(crate) async fn locate(&self, id: &MaterialId) -> Arc<Result<Located, Problem>> {
+        let query = async {
+            let located = self.client.locate(id).await.map_err(Problem::from);
+            if let Ok(located) = &located {
+                self.update_public_urls(located.holders.iter().chain(&located.receiving), &located.public);
+            }
+            Arc::new(located)
+        };
+        self.locations.get_with_by_ref(id, query).await
+    }
+
+    /// Returns the map from internal base URLs to public ones.
+    pub(super) fn public_urls(&self) -> Arc<BTreeMap<String, String>> {
+        Arc::clone(&self.public.lock())
+    }
+
+    /// Updates the public base URLs of `servers` from a coordinator's response.
+    pub(crate) fn update_public_urls<'a>(
+        &self,
+        servers: impl IntoIterator<Item = &'a String>,
+        public: &BTreeMap<String, String>,
+    ) {
+        let mut urls = self.public.lock();
+        for url in servers {
+            let public = public.get(url);
+            if urls.get(url) != public {
+                let urls = Arc::make_mut(&mut urls);
+                urls.remove(url);
+                urls.extend(public.map(|public| (url.clone(), public.clone())));
+            }
+        }
+    }
+}
+
+/// Redirects with 307 to another node that has the material.
+pub(crate) async fn redirect_to_replica(node: &Node, id: &MaterialId, uri: &Uri) -> Response {
+    if node.is_upload_part(id) {
+        return Problem::new(Code::NotFound, format!("there is no material {id}")).into_response();
+    }
+    match &*node.locator.locate(id).await {
+        Ok(located) => match located.holders.iter().chain(&located.receiving).find(|url| **url != node.url) {
+            Some(holder) => redirect(holder, uri),
+            None if located.receiving.is_some() => {
+                Problem::new(Code::Unavailable, format!("the bytes of {id} are still arriving")).into_response()
+            }
+            None => {
+                Problem::new(Code::Unavailable, format!("no node with a replica of {id} is reachable")).into_response()
+            }
+        },
+        Err(problem) => problem.clone().into_response(),
+    }
+}
+
+/// Redirects with 307 to the node that receives the upload.
+pub(super) async fn redirect_upload(node: &Node, id: &MaterialId, uri: &Uri) -> Response {
+    let gone = || Problem::new(Code::NotFound, format!("there is no upload of {id}")).into_response();
+    match &*node.locator.locate(id).await {
+        Ok(located) => {
+            // Any node with a replica can report the upload as complete.
+            let target = located.receiving.iter().chain(&located.holders).find(|url| **url != node.url);
+            match target {
+                Some(url) => redirect(url, uri),
+                None if located.joining => {
+                    let detail = format!("some parts of {id} have not reached the node that concatenates them yet");
+                    Problem::new(Code::Unavailable, detail).into_response()
+                }
+                None => gone(),
+            }
+        }
+        Err(problem) if problem.code == Code::NotFound => gone(),
+        Err(problem) => problem.clone().into_response(),
+    }
+}
+
+/// Redirects to a coordinator.
+pub(super) async fn to_coordinator(State(node): State<Arc<Node>>, uri: Uri) -> Response {
+    match node.client.servers().first() {
+        Some(coordinator) => redirect(coordinator, &uri),
+        None => Problem::new(Code::NoLeader, "this node has no coordinator address").into_response(),
+    }
+}
+
+/// Middleware for requests whose authorisation needs the cluster state. Material reads are authorised by querying a
+/// coordinator. Other requests are redirected to one.
+pub(super) async fn authorise_with_coordinator(
+    State(node): State<Arc<Node>>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    let caller = match Caller::of(request.extensions()) {
+        Ok(caller) if caller.needs_permission_check() => caller.clone(),
+        Ok(caller) => {
+            let caller = caller.clone();
+            let read = (request.method(), request.uri(), request.headers());
+            let read = node.auth.material_needing_token(&caller, read);
+            let mut response = next.run(request).await;
+            if let Some(id) = read
+                && response.status() == StatusCode::TEMPORARY_REDIRECT
+                && let Err(problem) = node.auth.add_redirect_token(&caller, &id, &mut response)
+            {
+                return problem.into_response();
+            }
+            return response;
+        }
+        Err(_) => return next.run(request).await,
+    };
+    let id = material_read(request.method(), request.uri().path()).and_then(|id| id.parse::<MaterialId>().ok());
+    let (Some(id), Some(bearer)) = (id, caller.bearer()) else {
+        return to_coordinator(State(node), request.uri().clone()).await;
+    };
+    if let Err(problem) = node.locator.authorise_read(&id, bearer).await {
+        return problem.into_response();
+    }
+    request.extensions_mut().insert(caller.allowed());
+    let mut response = next.run(request).await;
+    if response.status().is_redirection()
+        && let Err(problem) = node.auth.add_redirect_token(&caller, &id, &mut response)
+    {
+        return problem.into_response();
+    }
+    response
+}
+
+/// 307 to the same path and query at another server.
+fn redirect(base: &str, uri: &Uri) -> Response {
+    let path = uri.path_and_query().map_or("/", |path| path.as_str());
+    match HeaderValue::try_from(format!("{base}{path}")) {
+        Ok(location) => {
+            let headers = [(header::LOCATION, location), (header::CACHE_CONTROL, HeaderValue::from_static("no-store"))];
+            (StatusCode::TEMPORARY_REDIRECT, headers).into_response()
+        }
+        Err(_) => Problem::new(Code::BadRequest, "the path is not valid in a redirect").into_response(),
+    }
+}

@@ -1,0 +1,179 @@
+//! Cache of open slides. A slide is opened on first use, and concurrent requests are coalesced.
+
+use super::{error, pool::BlockingPool, source::BlockingReader};
+use crate::blobs::Blob;
+use futures_util::FutureExt as _;
+use microtome_proto::{MaterialId, Problem};
+use microtome_slide::{ReadAt, Slide, SlideError, deep_zoom::DeepZoom};
+use moka::{Expiry, future::Cache};
+use prometheus_client::{
+    collector::Collector,
+    encoding::{DescriptorEncoder, EncodeMetric as _},
+    metrics::gauge::ConstGauge,
+};
+use std::{
+    borrow::Cow,
+    fmt, io,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::{Duration, Instant},
+};
+
+/// How long a failure to parse a file is cached.
+const FAILURE_TTL: Duration = Duration::from_secs(60);
+
+static NEXT_NUMBER: AtomicU64 = AtomicU64::new(1);
+
+/// An opened slide.
+pub(crate) struct OpenedSlide {
+    /// Unique within the process, and never 0.
+    pub(super) number: u64,
+    pub(crate) slide: Slide,
+    /// Deep Zoom pyramid with the file's tile size.
+    pub(crate) zoom: DeepZoom,
+    source: Arc<BlockingReader>,
+    content_hash: Arc<str>,
+}
+
+impl OpenedSlide {
+    fn open(blob: &Arc<Blob>) -> Result<Self, SlideError> {
+        let source = Arc::new(BlockingReader(Arc::clone(blob)));
+        let slide = Slide::open(Arc::clone(&source) as Arc<dyn ReadAt>)?;
+        let zoom = DeepZoom::new(&slide, None, 0);
+        let number = NEXT_NUMBER.fetch_add(1, Ordering::Relaxed);
+        Ok(Self { number, slide, zoom, source, content_hash: blob.manifest().blake3.as_str().into() })
+    }
+
+    pub(crate) fn blob(&self) -> &Arc<Blob> {
+        &self.source.0
+    }
+
+    /// A blocking reader for the file.
+    pub(crate) fn source(&self) -> &dyn ReadAt {
+        &*self.source
+    }
+
+    pub(crate) fn material(&self) -> &MaterialId {
+        &self.blob().manifest().material
+    }
+
+    /// The file's hash, used in cache keys.
+    pub(crate) fn content_hash(&self) -> Arc<str> {
+        Arc::clone(&self.content_hash)
+    }
+
+    /// Returns the Deep Zoom pyramid for a grid. `tile_size` defaults to the file's.
+    pub(crate) fn deep_zoom(&self, tile_size: Option<u32>, overlap: u32) -> Cow<'_, DeepZoom> {
+        match (tile_size, overlap) {
+            (None, 0) => Cow::Borrowed(&self.zoom),
+            _ => Cow::Owned(DeepZoom::new(&self.slide, tile_size, overlap)),
+        }
+    }
+
+    /// Converts `error` to an API error.
+    pub(crate) fn problem(&self, error: &SlideError) -> Problem {
+        error::problem(self.material(), error)
+    }
+}
+
+/// The cached result of opening a replica as a slide.
+#[derive(Clone)]
+enum SlideCacheEntry {
+    Slide(Arc<OpenedSlide>),
+    NoSlide(Arc<Blob>, Arc<Problem>),
+}
+
+impl SlideCacheEntry {
+    /// Disk errors are returned as `Err`, so that they are not cached.
+    fn load(blob: Arc<Blob>) -> Result<Self, Problem> {
+        match OpenedSlide::open(&blob) {
+            Ok(opened) => Ok(Self::Slide(Arc::new(opened))),
+            Err(error) => {
+                let problem = error::problem(&blob.manifest().material, &error);
+                match error {
+                    SlideError::Io(error) if error.kind() != io::ErrorKind::UnexpectedEof => Err(problem),
+                    _ => Ok(Self::NoSlide(blob, Arc::new(problem))),
+                }
+            }
+        }
+    }
+
+    fn blob(&self) -> &Arc<Blob> {
+        match self {
+            Self::Slide(opened) => opened.blob(),
+            Self::NoSlide(blob, _) => blob,
+        }
+    }
+
+    fn opened(self) -> Result<Arc<OpenedSlide>, Problem> {
+        match self {
+            Self::Slide(opened) => Ok(opened),
+            Self::NoSlide(_, problem) => Err(Problem::clone(&problem)),
+        }
+    }
+}
+
+/// Expires cached failures. Slides are only evicted when the cache is full.
+struct FailureExpiry;
+
+impl Expiry<MaterialId, SlideCacheEntry> for FailureExpiry {
+    fn expire_after_create(&self, _: &MaterialId, entry: &SlideCacheEntry, _: Instant) -> Option<Duration> {
+        matches!(entry, SlideCacheEntry::NoSlide(..)).then_some(FAILURE_TTL)
+    }
+}
+
+pub(crate) struct SlideCache(Cache<MaterialId, SlideCacheEntry>);
+
+impl SlideCache {
+    pub(crate) fn new(slides_max: u64) -> Self {
+        Self(Cache::builder().max_capacity(slides_max).expire_after(FailureExpiry).build())
+    }
+
+    /// Returns the metrics collector for the number of open slides.
+    pub(crate) fn count(&self) -> OpenCount {
+        OpenCount(self.0.clone())
+    }
+
+    /// Returns the slide in `blob` if it is already open.
+    pub(crate) fn get_if_open(&self, blob: &Arc<Blob>) -> Option<Arc<OpenedSlide>> {
+        let entry = self.0.get(&blob.manifest().material).now_or_never()??;
+        Arc::ptr_eq(entry.blob(), blob).then(|| entry.opened().ok()).flatten()
+    }
+
+    /// Returns the slide in `blob`, opening it if necessary.
+    pub(crate) async fn get(&self, blob: &Arc<Blob>, disk: &BlockingPool) -> Result<Arc<OpenedSlide>, Problem> {
+        let material = &blob.manifest().material;
+        if let Some(entry) = self.0.get(material).await {
+            if Arc::ptr_eq(entry.blob(), blob) {
+                return entry.opened();
+            }
+            // The replica has been deleted and recreated since.
+            self.0.invalidate(material).await;
+        }
+        let open = async {
+            let blob = Arc::clone(blob);
+            disk.run(move || SlideCacheEntry::load(blob)).await?
+        };
+        let entry = self.0.try_get_with_by_ref(material, open).await;
+        entry.map_err(|problem| Problem::clone(&problem))?.opened()
+    }
+}
+
+/// Counts the open slides on each metrics scrape.
+pub(crate) struct OpenCount(Cache<MaterialId, SlideCacheEntry>);
+
+impl fmt::Debug for OpenCount {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str("OpenCount")
+    }
+}
+
+impl Collector for OpenCount {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let open = self.0.iter().filter(|(_, entry)| matches!(entry, SlideCacheEntry::Slide(_))).count();
+        let gauge = ConstGauge::new(open as i64);
+        gauge.encode(encoder.encode_descriptor("slides_open", "Slides that are open", None, gauge.metric_type())?)
+    }
+}

@@ -1,0 +1,315 @@
+//! Copies a request body into buffers on the connection thread, so that the upload task wakes once per buffer instead
+//! of once per packet.
+
+use super::lease::LastReceived;
+use crate::disk::aligned_buffer::{AlignedBuffer, PIECE_BYTES};
+use axum::{
+    body::Body,
+    http::{HeaderMap, HeaderValue},
+};
+use bytes::Bytes;
+use http_body_util::BodyExt as _;
+use microtome_proto::{
+    Code, Problem,
+    tus::{self, Checksum},
+};
+use std::{collections::VecDeque, pin::Pin, sync::Arc, time::Duration};
+use tokio::{
+    sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel},
+    time::{Instant, Sleep, sleep},
+};
+
+/// Maximum time between two frames of a body.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The connection's side, which fills the buffers lent to it. Buffers end at multiples of the piece size, so that whole
+/// groups are hashed.
+pub(crate) struct BufferFiller {
+    body: Body,
+    /// Total size of the upload.
+    size: u64,
+    /// Upload offset of the next byte.
+    offset: u64,
+    /// Available buffers. The first is being filled.
+    buffers: VecDeque<AlignedBuffer>,
+    /// Bytes in the first buffer.
+    filled: usize,
+    lent: UnboundedReceiver<AlignedBuffer>,
+    events: UnboundedSender<BodyEvent>,
+    last_received: Arc<LastReceived>,
+    idle_timeout: Duration,
+    idle_timer: Pin<Box<Sleep>>,
+}
+
+/// The upload task's side, which lends buffers and gets them back filled, in order.
+#[derive(Debug)]
+pub(crate) struct BodyBuffers {
+    lend: Option<UnboundedSender<AlignedBuffer>>,
+    events: UnboundedReceiver<BodyEvent>,
+    last_received: Arc<LastReceived>,
+}
+
+/// An event from the connection.
+#[derive(Debug)]
+pub(super) enum BodyEvent {
+    /// A buffer and the number of bytes in it.
+    Bytes(AlignedBuffer, usize),
+    /// The end of the body with an optional trailer checksum, or a client error.
+    End(Result<Option<Checksum>, Problem>),
+}
+
+/// Creates both sides for a body that starts at `offset` in an upload of `size` bytes. Nothing is read until a buffer
+/// is lent.
+pub(crate) fn buffers(body: Body, offset: u64, size: u64) -> (BufferFiller, BodyBuffers) {
+    let (lend, lent) = unbounded_channel();
+    let (sender, receiver) = unbounded_channel();
+    let last_received = Arc::<LastReceived>::default();
+    let filler = BufferFiller {
+        body,
+        size,
+        offset,
+        buffers: VecDeque::new(),
+        filled: 0,
+        lent,
+        events: sender,
+        last_received: Arc::clone(&last_received),
+        idle_timeout: IDLE_TIMEOUT,
+        idle_timer: Box::pin(sleep(IDLE_TIMEOUT)),
+    };
+    (filler, BodyBuffers { lend: Some(lend), events: receiver, last_received })
+}
+
+pub(crate) fn too_long(size: u64) -> Problem {
+    Problem::new(Code::TooLarge, format!("the body exceeds the upload's length of {size} bytes"))
+}
+
+impl BufferFiller {
+    /// Fills buffers until the body ends or the upload task closes its side. A partly filled buffer is sent too, even
+    /// if this future is dropped on a disconnect.
+    pub(crate) async fn run(mut self) {
+        let Some(ended) = self.fill().await else { return };
+        self.flush();
+        let _ = self.events.send(BodyEvent::End(ended));
+    }
+
+    /// Returns how the body ended, or `None` if the upload task closed its side.
+    async fn fill(&mut self) -> Option<Result<Option<Checksum>, Problem>> {
+        self.buffers.push_back(self.lent.recv().await?);
+        let mut checksum = None;
+        loop {
+            self.idle_timer.as_mut().reset(Instant::now() + self.idle_timeout);
+            let frame = tokio::select! {
+                biased;
+                memory = self.lent.recv() => {
+                    self.buffers.push_back(memory?);
+                    continue;
+                }
+                frame = self.body.frame() => frame,
+                () = &mut self.idle_timer => {
+                    let detail = format!("no data received for {} s", self.idle_timeout.as_secs());
+                    return Some(Err(Problem::new(Code::UploadIdle, detail)));
+                }
+            };
+            let frame = match frame {
+                Some(Ok(frame)) => frame,
+                None => return Some(checksum.transpose()),
+                Some(Err(error)) => {
+                    return Some(Err(Problem::new(Code::BadRequest, format!("the body ended early: {error}"))));
+                }
+            };
+            match frame.into_data() {
+                Ok(piece) if piece.len() as u64 > self.size - self.offset.min(self.size) => {
+                    return Some(Err(too_long(self.size)));
+                }
+                Ok(piece) => self.copy_chunk(&piece).await?,
+                Err(frame) => checksum = frame.trailers_ref().and_then(checksum_of),
+            }
+        }
+    }
+
+    /// Copies a chunk of the body. Returns `None` if the upload task closed its side.
+    async fn copy_chunk(&mut self, piece: &Bytes) -> Option<()> {
+        self.last_received.touch();
+        let mut piece = &piece[..];
+        let capacity = PIECE_BYTES.min(self.size) as usize;
+        while !piece.is_empty() {
+            if self.buffers.is_empty() {
+                self.buffers.push_back(self.lent.recv().await?);
+            }
+            let memory = self.buffers.front_mut()?;
+            let full = (self.offset / PIECE_BYTES + 1) * PIECE_BYTES;
+            let remaining = (full.min(self.size) - self.offset) as usize;
+            let (part, rest) = piece.split_at(remaining.min(piece.len()));
+            memory.prefix_mut(capacity)[self.filled..self.filled + part.len()].copy_from_slice(part);
+            self.filled += part.len();
+            self.offset += part.len() as u64;
+            piece = rest;
+            if part.len() == remaining {
+                self.flush();
+            }
+        }
+        Some(())
+    }
+
+    fn flush(&mut self) {
+        let filled = std::mem::take(&mut self.filled);
+        if filled > 0
+            && let Some(memory) = self.buffers.pop_front()
+        {
+            let _ = self.events.send(BodyEvent::Bytes(memory, filled));
+        }
+    }
+}
+
+fn checksum_of(trailers: &HeaderMap) -> Option<Result<Checksum, Problem>> {
+    let text = trailers.get(tus::CHECKSUM).map(HeaderValue::to_str)?.unwrap_or_default();
+    let bad = |error: tus::InvalidChecksum| Problem::new(Code::BadRequest, error.to_string());
+    Some(text.parse().map_err(bad))
+}
+
+impl Drop for BufferFiller {
+    fn drop(&mut self) {
+        self.flush();
+    }
+}
+
+impl BodyBuffers {
+    pub(super) fn last_received(&self) -> Arc<LastReceived> {
+        Arc::clone(&self.last_received)
+    }
+
+    /// Lends a buffer to the connection.
+    pub(super) fn lend(&self, memory: AlignedBuffer) {
+        if let Some(lend) = &self.lend {
+            // Fails harmlessly if the connection is closed.
+            let _ = lend.send(memory);
+        }
+    }
+
+    /// Stops reading the body. The connection then sends its partly filled buffer.
+    pub(super) fn close(&mut self) {
+        self.lend = None;
+    }
+
+    /// Returns the next event, or `None` once the connection's side is dropped.
+    pub(super) async fn next(&mut self) -> Option<BodyEvent> {
+        self.events.recv().await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures_util::{FutureExt as _, StreamExt as _, stream};
+    use microtome_proto::Code;
+
+    const PIECE_LEN: usize = 300_000;
+
+    fn pieces(count: usize) -> Vec<Bytes> {
+        (0..count).map(|number| vec![number as u8 + 1; PIECE_LEN].into()).collect()
+    }
+
+    fn body(pieces: Vec<Bytes>) -> Body {
+        Body::from_stream(stream::iter(pieces.into_iter().map(Ok::<_, std::io::Error>)))
+    }
+
+    /// Collects the body using two buffers. Returns the buffer lengths, the data and the end event.
+    async fn all(buffers: &mut BodyBuffers) -> (Vec<usize>, Vec<u8>, Option<Result<Option<Checksum>, Problem>>) {
+        let (mut lens, mut bytes) = (Vec::new(), Vec::new());
+        buffers.lend(AlignedBuffer::default());
+        buffers.lend(AlignedBuffer::default());
+        loop {
+            match buffers.next().await {
+                Some(BodyEvent::Bytes(mut memory, len)) => {
+                    lens.push(len);
+                    bytes.extend_from_slice(memory.prefix_mut(len));
+                    buffers.lend(memory);
+                }
+                Some(BodyEvent::End(ended)) => return (lens, bytes, Some(ended)),
+                None => return (lens, bytes, None),
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn buffers_are_aligned_regardless_of_chunk_sizes() {
+        let (offset, sent) = (PIECE_BYTES - 5, pieces(15));
+        let (filler, mut buffers) = buffers(body(sent.clone()), offset, 10 * PIECE_BYTES);
+        let ((), (lens, bytes, ended)) = tokio::join!(filler.run(), all(&mut buffers));
+        let whole = PIECE_BYTES as usize;
+        assert_eq!(lens, [5, whole, whole, 15 * PIECE_LEN - 5 - 2 * whole]);
+        assert_eq!(bytes, sent.concat());
+        assert!(ended.unwrap().is_ok());
+    }
+
+    /// Both buffers stay in use even if chunks end exactly at buffer boundaries.
+    #[tokio::test]
+    async fn no_buffer_is_lost() {
+        let whole = PIECE_BYTES as usize;
+        let sent = (0..6).map(|number| vec![number; whole].into()).collect();
+        let (filler, mut buffers) = buffers(body(sent), 0, 10 * PIECE_BYTES);
+        let lend = async {
+            let mut addresses = std::collections::BTreeSet::new();
+            buffers.lend(AlignedBuffer::default());
+            buffers.lend(AlignedBuffer::default());
+            while let Some(BodyEvent::Bytes(mut memory, len)) = buffers.next().await {
+                addresses.insert(memory.prefix_mut(len).as_ptr() as usize);
+                // Let the filler poll the body before this buffer is returned.
+                tokio::task::yield_now().await;
+                buffers.lend(memory);
+                tokio::task::yield_now().await;
+            }
+            addresses.len()
+        };
+        assert_eq!(tokio::join!(filler.run(), lend).1, 2);
+    }
+
+    #[tokio::test]
+    async fn a_chunk_beyond_the_end_is_rejected_and_earlier_data_is_kept() {
+        let (filler, mut buffers) = buffers(body(pieces(3)), 0, 2 * PIECE_LEN as u64 + 1);
+        let ((), (_, bytes, ended)) = tokio::join!(filler.run(), all(&mut buffers));
+        assert_eq!(bytes, pieces(2).concat());
+        assert_eq!(ended.unwrap().unwrap_err().code, Code::TooLarge);
+    }
+
+    #[tokio::test]
+    async fn nothing_is_read_before_a_buffer_is_lent() {
+        let (filler, mut receiver) = buffers(body(pieces(1)), 0, 10);
+        let mut filler = Box::pin(filler.run());
+        assert!((&mut filler).now_or_never().is_none());
+        receiver.close();
+        assert!(filler.now_or_never().is_some(), "nothing was lent, and nothing will be");
+        assert!(receiver.next().await.is_none());
+    }
+
+    #[tokio::test]
+    async fn a_partial_buffer_is_sent_on_disconnect_or_close() {
+        for unwanted in [false, true] {
+            let sent = stream::iter([Ok::<_, std::io::Error>(pieces(1).remove(0))]).chain(stream::pending());
+            let (filler, mut buffers) = buffers(Body::from_stream(sent), 0, PIECE_BYTES);
+            let mut filler = Box::pin(filler.run());
+            buffers.lend(AlignedBuffer::default());
+            assert!((&mut filler).now_or_never().is_none());
+            if unwanted {
+                buffers.close();
+                filler.await;
+            } else {
+                drop(filler);
+            }
+            assert!(matches!(buffers.next().await, Some(BodyEvent::Bytes(_, PIECE_LEN))), "{unwanted}");
+            assert!(buffers.next().await.is_none(), "{unwanted}");
+        }
+    }
+
+    #[tokio::test]
+    async fn an_idle_body_times_out() {
+        let body = Body::from_stream(stream::pending::<Result<Bytes, std::io::Error>>());
+        let (mut filler, mut buffers) = buffers(body, 0, 10);
+        filler.idle_timeout = Duration::from_millis(5);
+        let ((), (_, bytes, ended)) = tokio::join!(filler.run(), all(&mut buffers));
+        assert!(bytes.is_empty());
+        let problem = ended.unwrap().unwrap_err();
+        // tus clients do not retry after 408.
+        assert_eq!((problem.code, problem.status), (Code::UploadIdle, 503));
+    }
+}

@@ -1,0 +1,81 @@
+//! Extracts a request's token from `Authorization: Bearer …`, `?token=…` or the cookie `microtome_token`.
+//!
+//! Query tokens are for images and links, which cannot set a header. To keep them secret, errors, logs and metrics
+//! contain only the path, never the query. Redirects keep the query, because they lead to servers of the cluster.
+
+use axum::http::{HeaderMap, Method, Uri, header};
+use microtome_proto::tus;
+
+const COOKIE: &str = "microtome_token";
+
+/// Returns the token from the header, the query or the cookie, in that order.
+pub(super) fn token<'a>(method: &Method, uri: &'a Uri, headers: &'a HeaderMap) -> Option<&'a str> {
+    bearer(headers).or_else(|| in_query(uri)).or_else(|| cookie(method, headers)).filter(|token| !token.is_empty())
+}
+
+fn bearer(headers: &HeaderMap) -> Option<&str> {
+    let value = headers.get(header::AUTHORIZATION)?.to_str().ok()?;
+    let (scheme, token) = value.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then_some(token.trim())
+}
+
+pub(super) fn in_query(uri: &Uri) -> Option<&str> {
+    uri.query()?.split('&').find_map(|pair| pair.strip_prefix("token="))
+}
+
+/// Returns the method from a POST's `X-HTTP-Method-Override`, which tus defines for restrictive networks.
+pub(super) fn method_override(method: &Method, headers: &HeaderMap) -> Option<Method> {
+    let other = headers.get(tus::METHOD_OVERRIDE).filter(|_| *method == Method::POST)?;
+    Method::from_bytes(&other.as_bytes().to_ascii_uppercase()).ok()
+}
+
+/// Accepts the cookie only for reads, because browsers also attach it to cross-site requests.
+fn cookie<'a>(method: &Method, headers: &'a HeaderMap) -> Option<&'a str> {
+    if !matches!(*method, Method::GET | Method::HEAD) {
+        return None;
+    }
+    let all = headers.get_all(header::COOKIE).into_iter().filter_map(|value| value.to_str().ok());
+    let mut pairs = all.flat_map(|value| value.split(';')).filter_map(|pair| pair.trim().split_once('='));
+    pairs.find_map(|(name, value)| (name == COOKIE).then(|| value.trim_matches('"')))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use axum::http::{HeaderName, HeaderValue};
+
+    fn found(method: &Method, uri: &'static str, pairs: &[(HeaderName, &'static str)]) -> Option<String> {
+        let pairs = pairs.iter().map(|(name, value)| (name.clone(), HeaderValue::from_static(value)));
+        token(method, &Uri::from_static(uri), &HeaderMap::from_iter(pairs)).map(str::to_owned)
+    }
+
+    #[test]
+    fn a_token_is_taken_from_header_query_and_cookie_in_this_order() {
+        let (authorization, cookie) = (header::AUTHORIZATION, header::COOKIE);
+        let all = [(authorization.clone(), "bEARER a.b.c"), (cookie.clone(), "microtome_token=g.h.i")];
+        assert_eq!(found(&Method::GET, "/x?token=d.e.f", &all).as_deref(), Some("a.b.c"));
+        assert_eq!(found(&Method::GET, "/x?a=b&token=d.e.f&c", &all[1..]).as_deref(), Some("d.e.f"));
+        assert_eq!(found(&Method::GET, "/x", &all[1..]).as_deref(), Some("g.h.i"));
+        let among = [(cookie, "other=1; microtome_token=\"g.h.i\"; microtome_token2=x")];
+        assert_eq!(found(&Method::HEAD, "/x", &among).as_deref(), Some("g.h.i"));
+        assert_eq!(found(&Method::GET, "/x?token=&mytoken=x", &[(authorization, "Basic eDp5")]), None);
+    }
+
+    #[test]
+    fn only_a_post_can_override_its_method() {
+        let named = |name: &'static str| {
+            HeaderMap::from_iter([(HeaderName::from_static(tus::METHOD_OVERRIDE), HeaderValue::from_static(name))])
+        };
+        assert_eq!(method_override(&Method::POST, &named("delete")), Some(Method::DELETE));
+        assert_eq!(method_override(&Method::GET, &named("DELETE")), None);
+        assert_eq!(method_override(&Method::POST, &HeaderMap::new()), None);
+    }
+
+    /// Any page can have a browser send a form to another site, cookies and all.
+    #[test]
+    fn a_cookie_is_ignored_for_writes() {
+        for method in [Method::POST, Method::PUT, Method::PATCH, Method::DELETE] {
+            assert_eq!(found(&method, "/x", &[(header::COOKIE, "microtome_token=g.h.i")]), None, "{method}");
+        }
+    }
+}

@@ -1,0 +1,160 @@
+//! Provides the server's certificate.
+//!
+//! A certificate from the cluster's authority is valid for 14 days and is renewed by the first handshake after one day.
+//! An operator's certificate is reloaded when its files change. Open connections are not affected.
+
+use super::{TlsError, authority::Authority, files, provider};
+use microtome_proto::tls::CertificateFiles;
+use rustls::{
+    pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
+    server::{ClientHello, ResolvesServerCert},
+    sign::CertifiedKey,
+};
+use std::{
+    fmt,
+    sync::{Arc, PoisonError, RwLock},
+    time::{Duration, SystemTime},
+};
+
+/// Age at which an issued certificate is renewed.
+const RENEW_AFTER: Duration = Duration::from_secs(86_400);
+/// A certificate is also renewed if the clock goes back by more than this.
+const CLOCK_SETBACK_MAX: Duration = Duration::from_secs(3600);
+
+/// The current certificate and its source.
+pub(super) struct CertificateResolver {
+    source: CertificateSource,
+    current: RwLock<(Arc<CertifiedKey>, SystemTime)>,
+}
+
+enum CertificateSource {
+    Authority { authority: Box<Authority>, hosts: Vec<String> },
+    Files(CertificateFiles),
+}
+
+impl CertificateSource {
+    fn load(&self, now: SystemTime) -> Result<Arc<CertifiedKey>, TlsError> {
+        match self {
+            Self::Authority { authority, hosts } => authority.issue(hosts, now).map(Arc::new),
+            Self::Files(files) => read(files).map(Arc::new),
+        }
+    }
+}
+
+impl CertificateResolver {
+    pub(super) fn from_authority(authority: Authority, hosts: Vec<String>) -> Result<Self, TlsError> {
+        Self::new(CertificateSource::Authority { authority: Box::new(authority), hosts })
+    }
+
+    pub(super) fn from_files(files: CertificateFiles) -> Result<Self, TlsError> {
+        Self::new(CertificateSource::Files(files))
+    }
+
+    fn new(source: CertificateSource) -> Result<Self, TlsError> {
+        let now = SystemTime::now();
+        let first = source.load(now)?;
+        Ok(Self { source, current: RwLock::new((first, now)) })
+    }
+
+    /// Reloads the operator's files. Returns whether the certificate has changed.
+    pub(super) fn reload(&self) -> Result<bool, TlsError> {
+        let CertificateSource::Files(_) = &self.source else { return Ok(false) };
+        let now = SystemTime::now();
+        let read = self.source.load(now)?;
+        let mut current = self.current.write().unwrap_or_else(PoisonError::into_inner);
+        let changed = current.0.cert != read.cert;
+        *current = (read, now);
+        Ok(changed)
+    }
+
+    fn at(&self, now: SystemTime) -> Arc<CertifiedKey> {
+        let (current, issued) = self.current.read().unwrap_or_else(PoisonError::into_inner).clone();
+        if matches!(self.source, CertificateSource::Files(_)) || !needs_renewal(issued, now) {
+            return current;
+        }
+        match self.source.load(now) {
+            Ok(next) => {
+                *self.current.write().unwrap_or_else(PoisonError::into_inner) = (Arc::clone(&next), now);
+                next
+            }
+            Err(error) => {
+                tracing::warn!(%error, "cannot renew the certificate, keeping the previous one");
+                current
+            }
+        }
+    }
+}
+
+fn needs_renewal(issued: SystemTime, now: SystemTime) -> bool {
+    match now.duration_since(issued) {
+        Ok(age) => age > RENEW_AFTER,
+        Err(back) => back.duration() > CLOCK_SETBACK_MAX,
+    }
+}
+
+impl ResolvesServerCert for CertificateResolver {
+    fn resolve(&self, _hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        Some(self.at(SystemTime::now()))
+    }
+}
+
+impl fmt::Debug for CertificateResolver {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("CertificateResolver").finish_non_exhaustive()
+    }
+}
+
+fn read(source: &CertificateFiles) -> Result<CertifiedKey, TlsError> {
+    let chain: Vec<CertificateDer<'static>> = files::certificates(&source.certificate)?;
+    let named = |path: &std::path::Path, error: &dyn fmt::Display| TlsError(format!("{}: {error}", path.display()));
+    let key = PrivateKeyDer::from_pem_slice(&files::read(&source.key)?)
+        .map_err(|error| named(&source.key, &format!("not a private key in PEM format: {error}")))?;
+    // This also fails if the key does not match the certificate.
+    CertifiedKey::from_der(chain, key, &provider()).map_err(|error| named(&source.key, &error))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use microtome_proto::token::Settings;
+
+    #[test]
+    fn a_certificate_is_renewed_daily_and_when_the_clock_goes_back() {
+        let authority = Authority::all(&Settings::of_secret("a secret of some length")).unwrap().remove(0);
+        let resolver = CertificateResolver::from_authority(authority, vec!["localhost".to_owned()]).unwrap();
+        let (first, begin) = resolver.current.read().unwrap().clone();
+        let at = |after: Duration| resolver.at(begin + after);
+        assert!(Arc::ptr_eq(&at(Duration::from_secs(3600)), &first));
+        let second = at(RENEW_AFTER + Duration::from_secs(1));
+        assert!(second.cert != first.cert);
+        assert!(Arc::ptr_eq(&at(RENEW_AFTER + Duration::from_secs(2)), &second));
+        assert!(resolver.at(begin - CLOCK_SETBACK_MAX).cert != second.cert);
+    }
+
+    #[test]
+    fn certificate_files_are_reloaded_and_invalid_ones_are_ignored() {
+        let folder = tempfile::tempdir().unwrap();
+        let (certificate, key) = (folder.path().join("c.pem"), folder.path().join("k.pem"));
+        let put = || {
+            let issued = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
+            std::fs::write(&certificate, issued.cert.pem()).unwrap();
+            std::fs::write(&key, issued.signing_key.serialize_pem()).unwrap();
+            issued.cert.der().clone()
+        };
+        let is_served =
+            |resolver: &CertificateResolver, der: &CertificateDer<'_>| resolver.at(SystemTime::now()).cert[0] == *der;
+        let first = put();
+        let resolver =
+            CertificateResolver::from_files(CertificateFiles { certificate: certificate.clone(), key: key.clone() })
+                .unwrap();
+        assert!(is_served(&resolver, &first) && !resolver.reload().unwrap());
+        let second = put();
+        assert!(resolver.reload().unwrap() && is_served(&resolver, &second));
+        let other = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
+        std::fs::write(&key, other.signing_key.serialize_pem()).unwrap();
+        let error = resolver.reload().unwrap_err().to_string();
+        assert!(error.contains("k.pem") && is_served(&resolver, &second), "{error}");
+        std::fs::write(&certificate, "nothing").unwrap();
+        assert!(resolver.reload().unwrap_err().to_string().contains("c.pem"));
+    }
+}

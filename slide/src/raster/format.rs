@@ -1,0 +1,297 @@
+//! Determines an image's tile format from its tags. Rejects unsupported formats with an error that names them.
+
+use super::{flipped::Flip, old_jpeg};
+use crate::{
+    Compression, SlideError,
+    codec::{Alpha, ColorModel, OldJpeg, PixelFormat, TileEncoding, YCbCr},
+    error::Result,
+    jpeg::{JpegTables, TaggedColor},
+    limits::JPEG_TABLES_LEN_MAX,
+    tiff::{Directory, Tiff, tags},
+};
+
+/// Maximum samples per pixel in interleaved data.
+const SAMPLES_MAX: u64 = 8;
+/// Aperio's JPEG 2000 with YCbCr components, regardless of the photometric tag. Source: OpenSlide's reader.
+const APERIO_YCBCR: u64 = 33003;
+const APERIO_RGB: u64 = 33005;
+
+#[derive(Debug)]
+pub(super) enum TileFormat {
+    Jpeg {
+        tables: Option<JpegTables>,
+        tagged: TaggedColor,
+        inverted: bool,
+    },
+    Samples(TileEncoding),
+    Old(OldJpeg),
+    /// Each sample has a separate set of tiles, listed plane by plane.
+    Planes {
+        layout: TileEncoding,
+        tables: Option<JpegTables>,
+    },
+}
+
+impl TileFormat {
+    pub(super) fn compression(&self) -> Compression {
+        match self {
+            Self::Jpeg { .. } => Compression::Jpeg,
+            Self::Old(_) => Compression::OldJpeg,
+            Self::Samples(layout) | Self::Planes { layout, .. } => layout.compression,
+        }
+    }
+
+    /// Returns the uncompressed length in bytes of a tile, or of one plane of it.
+    pub(super) fn raw_len(&self, width: u32, rows: u32) -> u64 {
+        let (width, rows) = (width as usize, rows as usize);
+        let len = match self {
+            Self::Jpeg { tagged: TaggedColor::Grey, .. } => width * rows,
+            Self::Jpeg { .. } => width * rows * 3,
+            Self::Old(old) => width * rows * old.count(),
+            Self::Samples(layout) => layout.raw_len(width, rows),
+            Self::Planes { layout, .. } => layout.plane_len(width, rows),
+        };
+        len as u64
+    }
+
+    /// Returns the maximum overhead of a tile in bytes. Image formats can carry tables, profiles and comments.
+    /// Byte-stream codecs add almost nothing.
+    pub(super) fn overhead_max(&self) -> u64 {
+        match self.compression() {
+            Compression::Jpeg | Compression::OldJpeg | Compression::Jpeg2000 | Compression::WebP => 64 << 10,
+            _ => 4 << 10,
+        }
+    }
+
+    /// Returns the number of planes to decode.
+    pub(super) fn planes(&self) -> usize {
+        match self {
+            Self::Planes { layout, .. } => layout.samples.used_count(),
+            _ => 1,
+        }
+    }
+
+    pub(super) fn read(tiff: &Tiff<'_>, directory: &Directory, tile_width: u32) -> Result<Self> {
+        let tag = |tag, default| tiff.uint(directory, tag).map(|value| value.unwrap_or(default));
+        let method = tag(tags::COMPRESSION, 1)?;
+        let compression = compression(method)?;
+        let count = tag(tags::SAMPLES_PER_PIXEL, 1)?;
+        let bits = uniform_value(tiff, directory, tags::BITS_PER_SAMPLE, count, 1)?;
+        if uniform_value(tiff, directory, tags::SAMPLE_FORMAT, count, 1)? != 1 {
+            return Err(unsupported("samples that are signed or floating-point"));
+        }
+        let photometric = tag(tags::PHOTOMETRIC, if count < 3 { 1 } else { 2 })?;
+        let planar = tag(tags::PLANAR_CONFIGURATION, 1)? == 2 && count > 1;
+        if compression == Compression::OldJpeg {
+            return old_jpeg::read(tiff, directory, photometric, count, bits, tile_width).map(Self::Old);
+        }
+        if compression == Compression::Jpeg {
+            if bits != 8 {
+                return Err(unsupported(&format!("JPEG of {bits} bits")));
+            }
+            if !planar {
+                return Self::jpeg(tiff, directory, photometric, count);
+            }
+        }
+        let color = match (method, compression, photometric) {
+            (APERIO_RGB, ..) => ColorModel::Rgb,
+            // The decoder upsamples all components, so the subsampling tag does not apply.
+            (APERIO_YCBCR, ..) | (_, Compression::Jpeg2000, 6) => ColorModel::YCbCr(Box::new(YCbCr::full())),
+            _ => color(tiff, directory, photometric, bits)?,
+        };
+        let decodes_to_8_bits = matches!(compression, Compression::Jpeg2000 | Compression::WebP);
+        check(&color, compression, count, bits, planar)?;
+        let color_count = color.count() as u64;
+        let alpha = match tiff.uint(directory, tags::EXTRA_SAMPLES)? {
+            Some(1) if count > color_count => Alpha::Associated,
+            Some(2) if count > color_count => Alpha::Unassociated,
+            _ => Alpha::Ignored,
+        };
+        let predicted = match tag(tags::PREDICTOR, 1)? {
+            _ if decodes_to_8_bits || matches!(compression, Compression::None | Compression::PackBits) => false,
+            1 => false,
+            2 if !matches!(bits, 8 | 16) => return Err(unsupported(&format!("predictor 2 on samples of {bits} bits"))),
+            2 if matches!(&color, ColorModel::YCbCr(ycbcr) if ycbcr.is_subsampled()) => {
+                return Err(unsupported("predictor 2 on subsampled YCbCr"));
+            }
+            2 => true,
+            other => return Err(unsupported(&format!("predictor {other}"))),
+        };
+        let samples = PixelFormat {
+            count: count as usize,
+            bits: if decodes_to_8_bits { 8 } else { bits as u32 },
+            order: tiff.byte_order(),
+            color,
+            alpha,
+        };
+        // FillOrder applies only to byte-stream codecs.
+        let lsb_first = tag(tags::FILL_ORDER, 1)? == 2 && !decodes_to_8_bits && compression != Compression::Jpeg;
+        let layout = TileEncoding { compression, predicted, lsb_first, samples };
+        match planar {
+            true => Ok(Self::Planes { layout, tables: tables(tiff, directory)? }),
+            false => Ok(Self::Samples(layout)),
+        }
+    }
+
+    fn jpeg(tiff: &Tiff<'_>, directory: &Directory, photometric: u64, count: u64) -> Result<Self> {
+        let tagged = match (photometric, count) {
+            (0 | 1, 1) => TaggedColor::Grey,
+            (2, 3) => TaggedColor::Rgb,
+            (6, 3) => TaggedColor::YCbCr,
+            _ => return Err(unsupported(&format!("JPEG of {count} samples of {}", photometric_name(photometric)))),
+        };
+        Ok(Self::Jpeg { tables: tables(tiff, directory)?, tagged, inverted: photometric == 0 })
+    }
+
+    /// Returns the [`Flip`] to apply to each decoded tile.
+    pub(super) fn flip(&self, tiff: &Tiff<'_>, directory: &Directory, striped: bool) -> Result<Option<Flip>> {
+        let orientation = tiff.uint(directory, tags::ORIENTATION)?.unwrap_or(1);
+        let flip = Flip::from_orientation(orientation);
+        match self {
+            _ if flip.is_none() => Ok(None),
+            _ if striped => Err(unsupported(&format!("rotated or mirrored strips (Orientation {orientation})"))),
+            // OpenSlide decodes these without libtiff and ignores the orientation.
+            Self::Jpeg { tagged: TaggedColor::Rgb | TaggedColor::YCbCr, .. } => Ok(None),
+            Self::Samples(layout) if layout.compression == Compression::Jpeg2000 => Ok(None),
+            _ => Ok(flip),
+        }
+    }
+}
+
+fn tables(tiff: &Tiff<'_>, directory: &Directory) -> Result<Option<JpegTables>> {
+    let tables = tiff.bytes(directory, tags::JPEG_TABLES, JPEG_TABLES_LEN_MAX)?;
+    tables.map(|bytes| JpegTables::parse(&bytes)).transpose()
+}
+
+/// Checks that the sample count and bit depth are supported for the codec and colour model.
+fn check(color: &ColorModel, compression: Compression, count: u64, bits: u64, planar: bool) -> Result<()> {
+    let name = color_name(color);
+    let wide = matches!(color, ColorModel::Grey | ColorModel::GreyInverted | ColorModel::Rgb);
+    let readable = match (compression, bits) {
+        // The decoder scales other depths to 8 bits, which would corrupt palette indices.
+        (Compression::Jpeg2000, 1..=16) => bits == 8 || !matches!(color, ColorModel::Palette(_)),
+        (Compression::WebP, bits) => bits == 8 && matches!(color, ColorModel::Rgb) && matches!(count, 3 | 4) && !planar,
+        (_, 8) => true,
+        (_, 16) => wide,
+        (_, 1 | 2 | 4 | 12) => wide || (bits < 8 && matches!(color, ColorModel::Palette(_))),
+        _ => false,
+    };
+    if !readable {
+        return Err(unsupported(&format!("{count} samples of {bits} bits ({name}, compression {compression})")));
+    }
+    let count_max = if planar { u64::MAX } else { SAMPLES_MAX };
+    if !(color.count() as u64..=count_max).contains(&count) {
+        return Err(unsupported(&format!("{count} samples per pixel of {name}")));
+    }
+    match color {
+        ColorModel::YCbCr(ycbcr) if ycbcr.is_subsampled() && (count != 3 || planar) => {
+            Err(unsupported("subsampled YCbCr in planes or with extra samples"))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn color(tiff: &Tiff<'_>, directory: &Directory, photometric: u64, bits: u64) -> Result<ColorModel> {
+    Ok(match photometric {
+        0 => ColorModel::GreyInverted,
+        1 => ColorModel::Grey,
+        2 => ColorModel::Rgb,
+        3 => ColorModel::Palette(palette(tiff, directory, bits)?),
+        5 => match tiff.uint(directory, tags::INK_SET)? {
+            None | Some(1) => ColorModel::Cmyk,
+            Some(other) => return Err(unsupported(&format!("inks other than CMYK (InkSet {other})"))),
+        },
+        6 => ColorModel::YCbCr(Box::new(ycbcr(tiff, directory)?)),
+        other => return Err(unsupported(&photometric_name(other))),
+    })
+}
+
+/// Reads the palette (tag 320): all reds, all greens, then all blues, as 16-bit values. Some writers use only 8 bits.
+/// Like libtiff, assumes this if no value exceeds 255.
+fn palette(tiff: &Tiff<'_>, directory: &Directory, bits: u64) -> Result<Box<[[u8; 3]]>> {
+    if !matches!(bits, 1 | 2 | 4 | 8) {
+        return Err(unsupported(&format!("palette colours with indices of {bits} bits")));
+    }
+    let len = 1 << bits;
+    let map = tiff.uints(directory, tags::COLOR_MAP, 3 << 8)?;
+    if map.len() < 3 * len {
+        return Err(SlideError::Damaged(format!("a palette of {len} colours has only {} values", map.len())));
+    }
+    let shift = if map.iter().all(|&number| number < 256) { 0 } else { 8 };
+    Ok((0..len).map(|index| [0, 1, 2].map(|channel| (map[channel * len + index] >> shift) as u8)).collect())
+}
+
+pub(super) fn ycbcr(tiff: &Tiff<'_>, directory: &Directory) -> Result<YCbCr> {
+    let subsampling = tiff.uints(directory, tags::YCBCR_SUBSAMPLING, 2)?;
+    let (across, down) = match subsampling[..] {
+        [] => (2, 2),
+        [across @ (1 | 2 | 4), down @ (1 | 2 | 4)] => (across as usize, down as usize),
+        _ => return Err(unsupported(&format!("chroma subsampled by {subsampling:?}"))),
+    };
+    let coefficients = tiff.numbers(directory, tags::YCBCR_COEFFICIENTS)?;
+    let coefficients = coefficients.filter(|[_, green, _]| *green > 0.0).unwrap_or([0.299, 0.587, 0.114]);
+    let range = tiff.numbers(directory, tags::REFERENCE_BLACK_WHITE)?;
+    let range = range.unwrap_or([0.0, 255.0, 128.0, 255.0, 128.0, 255.0]);
+    Ok(YCbCr::new((across, down), coefficients, range))
+}
+
+fn compression(number: u64) -> Result<Compression> {
+    let name = match number {
+        1 => return Ok(Compression::None),
+        5 => return Ok(Compression::Lzw),
+        6 => return Ok(Compression::OldJpeg),
+        7 => return Ok(Compression::Jpeg),
+        8 | 32946 => return Ok(Compression::Deflate),
+        32773 => return Ok(Compression::PackBits),
+        33003..=33005 | 34712 => return Ok(Compression::Jpeg2000),
+        50000 => return Ok(Compression::Zstd),
+        50001 => return Ok(Compression::WebP),
+        2..=4 => "CCITT fax",
+        9 | 10 | 34661 => "JBIG",
+        34887 => "LERC",
+        34925 => "LZMA",
+        22610 | 34934 => "JPEG XR",
+        50002 | 52546 => "JPEG XL",
+        _ => "unknown",
+    };
+    Err(unsupported(&format!("{name} compression (compression {number})")))
+}
+
+fn color_name(color: &ColorModel) -> &'static str {
+    match color {
+        ColorModel::Grey | ColorModel::GreyInverted => "grey",
+        ColorModel::Rgb => "RGB",
+        ColorModel::Palette(_) => "palette colours",
+        ColorModel::YCbCr(_) => "YCbCr",
+        ColorModel::Cmyk => "CMYK",
+    }
+}
+
+fn photometric_name(number: u64) -> String {
+    match number {
+        0 | 1 => "grey".into(),
+        2 => "RGB".into(),
+        3 => "palette colours".into(),
+        4 => "a transparency mask".into(),
+        5 => "CMYK".into(),
+        6 => "YCbCr".into(),
+        8..=10 => "CIE Lab".into(),
+        other => format!("photometric interpretation {other}"),
+    }
+}
+
+/// Reads a per-sample field whose values must all be equal.
+fn uniform_value(tiff: &Tiff<'_>, directory: &Directory, tag: u16, count: u64, default: u64) -> Result<u64> {
+    // Some writers store a single value, and some store more values than samples.
+    let values = tiff.uints(directory, tag, 64)?;
+    let values = &values[..values.len().min(count as usize)];
+    let first = values.first().copied().unwrap_or(default);
+    match values.iter().all(|&value| value == first) {
+        true => Ok(first),
+        false => Err(unsupported("mixed sample formats in one pixel")),
+    }
+}
+
+pub(super) fn unsupported(what: &str) -> SlideError {
+    SlideError::Unsupported(format!("an image with {what}"))
+}

@@ -1,0 +1,163 @@
+//! Assigns paths to exported files. Names are untrusted, so paths are made unique, kept inside the export folder and
+//! shortened to fit the file system.
+
+use super::writer::STAGING_DIR;
+use microtome_proto::{MaterialId, Timestamp};
+use std::{
+    collections::{BTreeMap, BTreeSet, HashSet},
+    path::PathBuf,
+};
+
+/// Suffix of the metadata file next to each exported file.
+pub(super) const INFO_SUFFIX: &str = ".info";
+/// Maximum name length in bytes: the file system limit of 255, minus the `.info` suffix.
+const NAME_LEN_MAX: usize = 250;
+
+/// A file that needs a path.
+#[derive(Debug, Clone)]
+pub(super) struct ExportEntry<'a> {
+    pub(super) id: &'a MaterialId,
+    pub(super) key: Option<&'a str>,
+    pub(super) name: &'a str,
+    pub(super) created_at: Timestamp,
+}
+
+/// Assigns each file its key as the path, or its name if it has no key. On a collision, the later file gets its ID
+/// added to its name, so earlier files keep their paths.
+pub(super) fn tree<'a>(entries: impl Iterator<Item = ExportEntry<'a>>) -> BTreeMap<MaterialId, PathBuf> {
+    let mut entries: Vec<ExportEntry<'_>> = entries.collect();
+    entries.sort_by_key(|entry| (entry.key.is_none(), entry.key, entry.created_at, entry.id));
+    let paths: Vec<Vec<String>> = entries.iter().map(parts).collect();
+    let folders: HashSet<Vec<String>> =
+        paths.iter().flat_map(|path| (1..path.len()).map(|n| path[..n].to_vec())).collect();
+    let mut taken: BTreeSet<Vec<String>> = BTreeSet::new();
+    let mut tree = BTreeMap::new();
+    for (entry, mut path) in entries.iter().zip(paths) {
+        let is_free = |path: &Vec<String>| {
+            let info = info_path(path);
+            ![path, &info].into_iter().any(|path| folders.contains(path) || taken.contains(path))
+        };
+        if !is_free(&path) {
+            let name = path.pop().unwrap_or_default();
+            path.push(with_id(&name, entry.id));
+        }
+        taken.insert(info_path(&path));
+        taken.insert(path.clone());
+        tree.insert(entry.id.clone(), path.into_iter().collect());
+    }
+    tree
+}
+
+/// Returns a space's subfolder name in a multi-space export. The result is never `reserved`.
+pub(super) fn folder_of(space: &str, reserved: &str) -> String {
+    let plain: String = space.chars().map(|c| if c == '/' || c.is_control() { '_' } else { c }).collect();
+    let is_safe = plain == space && !matches!(space, "" | "." | ".." | STAGING_DIR) && space != reserved;
+    if is_safe && space.len() <= NAME_LEN_MAX {
+        return plain;
+    }
+    let hash = blake3::hash(space.as_bytes()).to_hex();
+    let end = (0..=plain.len().min(200)).rev().find(|end| plain.is_char_boundary(*end)).unwrap_or(0);
+    format!("{}~{}", &plain[..end], &hash[..8])
+}
+
+fn info_path(path: &[String]) -> Vec<String> {
+    let mut info = path.to_vec();
+    if let Some(name) = info.last_mut() {
+        name.push_str(INFO_SUFFIX);
+    }
+    info
+}
+
+fn parts(entry: &ExportEntry<'_>) -> Vec<String> {
+    match entry.key {
+        Some(key) => key.split('/').map(|part| sanitise(part, entry.id)).collect(),
+        None => vec![sanitise(entry.name, entry.id)],
+    }
+}
+
+/// Turns a name into a single safe path component.
+fn sanitise(name: &str, id: &MaterialId) -> String {
+    let plain: String = name.chars().map(|c| if c == '/' || c.is_control() { '_' } else { c }).collect();
+    match plain.as_str() {
+        "" | "." | ".." | STAGING_DIR => id.to_string(),
+        _ if plain.len() > NAME_LEN_MAX => with_id(&plain, id),
+        _ => plain,
+    }
+}
+
+/// Inserts the ID before the name's extension.
+fn with_id(name: &str, id: &MaterialId) -> String {
+    let (stem, extension) = match name.rfind('.') {
+        Some(at) if at > 0 && name.len() - at <= 16 => name.split_at(at),
+        _ => (name, ""),
+    };
+    let stem_len_max = NAME_LEN_MAX.saturating_sub(1 + id.as_str().len() + extension.len());
+    let end = (0..=stem_len_max.min(stem.len())).rev().find(|end| stem.is_char_boundary(*end)).unwrap_or(0);
+    format!("{}~{id}{extension}", &stem[..end])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn placed(entries: &[(&str, Option<&str>, &str)]) -> Vec<String> {
+        let ids: Vec<MaterialId> = entries.iter().map(|(id, ..)| id.parse().unwrap()).collect();
+        let all = entries.iter().zip(&ids).enumerate().map(|(nth, ((_, key, name), id))| ExportEntry {
+            id,
+            key: *key,
+            name,
+            created_at: Timestamp::from_millis(i64::try_from(nth).unwrap()),
+        });
+        let tree = tree(all);
+        ids.iter().map(|id| tree[id].to_str().unwrap().to_owned()).collect()
+    }
+
+    #[test]
+    fn paths_come_from_keys_or_else_from_names() {
+        assert_eq!(placed(&[("m-1", Some("P/6/a.pdf"), "x"), ("m-2", None, "slide.svs")]), ["P/6/a.pdf", "slide.svs"]);
+    }
+
+    #[test]
+    fn names_cannot_escape_the_folder_or_exceed_the_length_limit() {
+        let long = "é".repeat(200);
+        let names = ["..", ".", "../../etc/passwd", "/etc", "a\0b\n", "", &long];
+        let entries: Vec<_> = ["m-1", "m-2", "m-3", "m-4", "m-5", "m-6", "m-7"]
+            .into_iter()
+            .zip(names)
+            .map(|(id, name)| (id, None, name))
+            .collect();
+        let placed = placed(&entries);
+        assert_eq!(placed[..6], ["m-1", "m-2", ".._.._etc_passwd", "_etc", "a_b_", "m-6"]);
+        assert!(placed[6].len() <= NAME_LEN_MAX && placed[6].ends_with("é~m-7"), "{}", placed[6]);
+    }
+
+    #[test]
+    fn each_space_gets_a_distinct_folder() {
+        assert_eq!(folder_of("Partner \u{e4}", "tusd"), "Partner \u{e4}");
+        let names = ["partners/bob", "partners_bob", "..", "tusd"].map(|space| folder_of(space, "tusd"));
+        assert!(names[0].starts_with("partners_bob~") && names[1] == "partners_bob", "{names:?}");
+        assert!(names[2].starts_with("..~") && names[3].starts_with("tusd~"), "{names:?}");
+    }
+
+    #[test]
+    fn names_cannot_collide_with_the_staging_folder() {
+        let folder = format!("{STAGING_DIR}/a");
+        assert_eq!(placed(&[("m-1", None, STAGING_DIR), ("m-2", Some(&folder), "")]), ["m-1", "m-2/a"]);
+    }
+
+    #[test]
+    fn colliding_paths_are_made_unique() {
+        assert_eq!(
+            placed(&[
+                ("m-1", Some("a"), ""),
+                ("m-2", Some("a/b"), ""),
+                ("m-3", None, "s.svs"),
+                ("m-4", None, "s.svs"),
+                ("m-5", Some("s.svs"), ""),
+                ("m-6", Some("x"), ""),
+                ("m-7", Some("x.info"), ""),
+            ]),
+            ["a~m-1", "a/b", "s~m-3.svs", "s~m-4.svs", "s.svs", "x", "x~m-7.info"]
+        );
+    }
+}

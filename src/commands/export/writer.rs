@@ -1,0 +1,363 @@
+//! Writes exported files, as hard links or copies, each with an `.info` file. Files appear atomically, and up-to-date
+//! files are left alone.
+
+use super::{ExportLayout, InfoFile, paths::INFO_SUFFIX, tusd};
+use crate::commands::Context;
+use anyhow::{Context as _, bail};
+use microtome_proto::material::Material;
+use serde::Deserialize;
+use std::{
+    collections::HashSet,
+    fs, io,
+    os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown},
+    path::{Path, PathBuf},
+    sync::{Mutex, PoisonError},
+};
+
+/// Default mode of hard links. The node needs write access to repair its file.
+const LINK_MODE: u32 = 0o644;
+/// Default mode of copies: readable by owner and group.
+const COPY_MODE: u32 = 0o440;
+/// Folder for incomplete files.
+pub(super) const STAGING_DIR: &str = ".microtome-export";
+
+/// Requested owner, group and modes.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct ExportOwnership {
+    pub(super) owner: Option<u32>,
+    pub(super) group: Option<u32>,
+    pub(super) mode: Option<u32>,
+    pub(super) folder_mode: Option<u32>,
+}
+
+/// How a file was exported.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ExportOutcome {
+    Linked,
+    Copied,
+    Unchanged,
+}
+
+/// Writes files into one export folder.
+#[derive(Debug, Default)]
+pub(super) struct ExportWriter {
+    pub(super) dir: PathBuf,
+    pub(super) data_dir: Option<PathBuf>,
+    pub(super) ownership: ExportOwnership,
+    pub(super) layout: ExportLayout,
+    /// Whether this is a per-space subfolder, which always gets the requested owner and mode.
+    pub(super) is_subfolder: bool,
+    /// Folders whose owner and mode have already been set.
+    pub(super) checked: Mutex<HashSet<PathBuf>>,
+}
+
+/// The content of an `.info` file, in either layout.
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum StoredInfo {
+    Tusd { microtome: InfoFile },
+    Plain(InfoFile),
+}
+
+impl ExportWriter {
+    /// Creates the root folder and deletes incomplete files of an earlier export.
+    pub(super) fn prepare(&self) -> anyhow::Result<()> {
+        let failed = || format!("cannot write to {}", self.dir.display());
+        let is_new = !self.dir.exists();
+        fs::create_dir_all(&self.dir).with_context(failed)?;
+        // Do not change the ownership of a root that already existed.
+        if is_new || self.is_subfolder {
+            self.set_folder_ownership(&self.dir)?;
+        }
+        match fs::remove_dir_all(self.dir.join(STAGING_DIR)) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error).with_context(failed),
+            _ => Ok(()),
+        }
+    }
+
+    /// Exports a material to `path`.
+    pub(super) async fn export_file(
+        &self,
+        context: &Context,
+        material: &Material,
+        path: &Path,
+        info: &InfoFile,
+        progress: &(dyn Fn(u64) + Send + Sync),
+    ) -> anyhow::Result<ExportOutcome> {
+        let (to, info_file) = (self.dir.join(path), self.dir.join(self.info_of(path)));
+        let linkable = self.linkable(material);
+        if let Ok(existing) = fs::symlink_metadata(&to)
+            && existing.is_file()
+            && existing.len() == material.size
+            && read(&info_file).as_ref() == Some(info)
+        {
+            // Replace a copy with a link once linking is possible.
+            let is_up_to_date = linkable.as_ref().is_none_or(|from| is_same_file(from, &existing));
+            if is_up_to_date {
+                self.set_ownership(&to, self.mode_of(linkable.is_some()))?;
+                self.create_parents(path)?;
+                return Ok(ExportOutcome::Unchanged);
+            }
+        }
+        self.create_parents(path)?;
+        let staging = self.dir.join(STAGING_DIR);
+        fs::create_dir_all(&staging)?;
+        let new = staging.join(material.id.as_str());
+        let outcome = match linkable.is_some_and(|from| fs::hard_link(from, &new).is_ok()) {
+            true => ExportOutcome::Linked,
+            false => {
+                context.client.download(material, &new, progress).await?;
+                ExportOutcome::Copied
+            }
+        };
+        self.set_ownership(&new, self.mode_of(outcome == ExportOutcome::Linked))?;
+        let new_info_file = staging.join(format!("{}{INFO_SUFFIX}", material.id));
+        let content = match self.layout {
+            ExportLayout::Names => serde_json::to_vec_pretty(info)?,
+            ExportLayout::Tusd => tusd::info(info, &to)?,
+        };
+        fs::write(&new_info_file, content)?;
+        self.set_ownership(&new_info_file, Some(self.ownership.mode.unwrap_or(COPY_MODE)))?;
+        // The `.info` file comes last: a file without one is exported again.
+        fs::rename(&new, &to)?;
+        // `rename` does nothing if both paths are links to the same file.
+        let _ = fs::remove_file(&new);
+        fs::rename(&new_info_file, &info_file)?;
+        let _ = fs::remove_dir(&staging);
+        Ok(outcome)
+    }
+
+    /// Returns the node's file if it is intact and safe to hard-link.
+    ///
+    /// A link shares its owner and mode with the node's file. They may only change if the node runs as root and can
+    /// still read and repair the file. If they do not change, the file must be writable only by its owner.
+    fn linkable(&self, material: &Material) -> Option<PathBuf> {
+        let folder = self.data_dir.as_ref()?.join("materials").join(material.id.as_str());
+        let file = folder.join("file");
+        let (node_uid, found) = (fs::symlink_metadata(&folder).ok()?.uid(), fs::symlink_metadata(&file).ok()?);
+        let keeps_ownership =
+            self.ownership.owner.is_none() && self.ownership.group.is_none() && self.ownership.mode.is_none();
+        let is_guarded = found.mode() & 0o022 == 0;
+        let may_link = if keeps_ownership { is_guarded } else { node_uid == 0 };
+        let is_intact = found.is_file() && found.len() == material.size && !folder.join("damaged.json").exists();
+        (may_link && is_intact).then_some(file)
+    }
+
+    fn mode_of(&self, is_link: bool) -> Option<u32> {
+        match self.ownership.mode {
+            // The node's file is private, inside a private folder. In the export, others may read it.
+            None if is_link && self.ownership.owner.is_none() && self.ownership.group.is_none() => Some(LINK_MODE),
+            mode => Some(mode.unwrap_or(COPY_MODE)),
+        }
+    }
+
+    fn set_ownership(&self, path: &Path, mode: Option<u32>) -> anyhow::Result<()> {
+        let ExportOwnership { owner, group, .. } = self.ownership;
+        let existing = fs::symlink_metadata(path)?;
+        let differs = |wanted: Option<u32>, existing: u32| wanted.is_some_and(|wanted| wanted != existing);
+        if differs(owner, existing.uid()) || differs(group, existing.gid()) {
+            chown(path, owner, group).with_context(|| format!("cannot change the owner of {}", path.display()))?;
+        }
+        if let Some(mode) = mode.filter(|mode| existing.mode() & 0o7777 != *mode) {
+            fs::set_permissions(path, fs::Permissions::from_mode(mode))?;
+        }
+        Ok(())
+    }
+
+    /// Creates the parent folders of a file. Rejects symbolic links.
+    fn create_parents(&self, path: &Path) -> anyhow::Result<()> {
+        let mut folder = self.dir.clone();
+        for part in path.parent().into_iter().flat_map(Path::components) {
+            folder.push(part);
+            match fs::symlink_metadata(&folder) {
+                Ok(found) if found.is_dir() => {}
+                Ok(_) => bail!("{} is in the way: it is not a folder", folder.display()),
+                Err(_) => fs::create_dir(&folder).with_context(|| format!("cannot create {}", folder.display()))?,
+            }
+            self.set_folder_ownership(&folder)?;
+        }
+        Ok(())
+    }
+
+    /// Sets a folder's owner, group and mode, once per folder.
+    pub(super) fn set_folder_ownership(&self, folder: &Path) -> anyhow::Result<()> {
+        let is_new = self.checked.lock().unwrap_or_else(PoisonError::into_inner).insert(folder.to_owned());
+        if is_new { self.set_ownership(folder, self.ownership.folder_mode) } else { Ok(()) }
+    }
+
+    /// Returns the path of a file's `.info` file.
+    fn info_of(&self, path: &Path) -> PathBuf {
+        match self.layout {
+            ExportLayout::Names => info_of(path),
+            ExportLayout::Tusd => path.with_extension("info"),
+        }
+    }
+
+    /// Returns the path of the file that `NAME.info` describes.
+    fn data_path(&self, name: &str) -> PathBuf {
+        match self.layout {
+            ExportLayout::Names => PathBuf::from(name),
+            ExportLayout::Tusd => PathBuf::from(format!("{name}.{}", tusd::EXTENSION)),
+        }
+    }
+
+    /// Returns the unmodified files that earlier exports of this space wrote, according to their `.info` files.
+    pub(super) fn find_written(&self, space: &str) -> anyhow::Result<Vec<PathBuf>> {
+        let (mut written, mut folders) = (Vec::new(), vec![PathBuf::new()]);
+        while let Some(folder) = folders.pop() {
+            let entries = fs::read_dir(self.dir.join(&folder));
+            for entry in entries.with_context(|| format!("cannot read {}", folder.display()))? {
+                let entry = entry?;
+                let path = folder.join(entry.file_name());
+                let kind = entry.file_type()?;
+                if kind.is_dir() {
+                    folders.push(path);
+                    continue;
+                }
+                let Some(name) = path.to_str().and_then(|name| name.strip_suffix(INFO_SUFFIX)) else { continue };
+                let file = self.data_path(name);
+                // An exported file may itself look like the `.info` file of a file that was never exported.
+                let is_file_itself = read(&self.dir.join(info_of(&path))).is_some();
+                let info_file = entry.path();
+                let info = if kind.is_file() && !is_file_itself { read(&info_file) } else { None };
+                if info.is_some_and(|info| info.space == space && self.is_unmodified(&file, &info, &info_file)) {
+                    written.push(file);
+                }
+            }
+        }
+        written.sort();
+        Ok(written)
+    }
+
+    /// Whether the file is unmodified or missing. The `.info` file is written last, so a newer file was either edited
+    /// or is a link that the node has repaired. The hash distinguishes the two.
+    fn is_unmodified(&self, file: &Path, info: &InfoFile, info_file: &Path) -> bool {
+        let path = self.dir.join(file);
+        match (fs::symlink_metadata(&path), fs::symlink_metadata(info_file)) {
+            (Ok(metadata), Ok(info_file)) => {
+                let time = |of: &fs::Metadata| (of.mtime(), of.mtime_nsec());
+                let is_newer = time(&metadata) > time(&info_file);
+                metadata.is_file() && metadata.len() == info.size && (!is_newer || has_hash(&path, &info.blake3))
+            }
+            (Err(error), _) => error.kind() == io::ErrorKind::NotFound,
+            (_, Err(_)) => false,
+        }
+    }
+
+    /// Removes a file, its `.info` file and any parent folders that become empty.
+    pub(super) fn remove(&self, path: &Path) -> anyhow::Result<()> {
+        for path in [path.to_owned(), self.info_of(path)] {
+            match fs::remove_file(self.dir.join(&path)) {
+                Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                    return Err(error).with_context(|| format!("cannot remove {}", path.display()));
+                }
+                _ => {}
+            }
+        }
+        for folder in path.ancestors().skip(1).take_while(|folder| !folder.as_os_str().is_empty()) {
+            if fs::remove_dir(self.dir.join(folder)).is_err() {
+                break;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns the space that was exported to this folder, if any.
+pub(super) fn find_space(folder: &Path) -> Option<String> {
+    let mut folders = vec![folder.to_owned()];
+    while let Some(folder) = folders.pop() {
+        for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+            let path = entry.path();
+            match entry.file_type() {
+                Ok(kind) if kind.is_dir() => folders.push(path),
+                Ok(kind) if kind.is_file() && path.as_os_str().as_encoded_bytes().ends_with(INFO_SUFFIX.as_bytes()) => {
+                    if let Some(info) = read(&path) {
+                        return Some(info.space);
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
+    None
+}
+
+fn info_of(path: &Path) -> PathBuf {
+    let mut info_file = path.as_os_str().to_owned();
+    info_file.push(INFO_SUFFIX);
+    info_file.into()
+}
+
+fn read(path: &Path) -> Option<InfoFile> {
+    let written = serde_json::from_slice(&fs::read(path).ok()?).ok()?;
+    Some(match written {
+        StoredInfo::Tusd { microtome } => microtome,
+        StoredInfo::Plain(info) => info,
+    })
+}
+
+fn has_hash(path: &Path, blake3: &str) -> bool {
+    let mut hasher = blake3::Hasher::new();
+    let hashed = fs::File::open(path).and_then(|file| hasher.update_reader(file).map(|hasher| hasher.finalize()));
+    hashed.is_ok_and(|hash| hash.to_hex().as_str() == blake3)
+}
+
+fn is_same_file(path: &Path, other: &fs::Metadata) -> bool {
+    fs::symlink_metadata(path).is_ok_and(|one| (one.dev(), one.ino()) == (other.dev(), other.ino()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use microtome_proto::Timestamp;
+    use std::fs::File;
+
+    fn info(space: &str, size: u64) -> InfoFile {
+        InfoFile {
+            id: "m-1".parse().unwrap(),
+            space: space.to_owned(),
+            key: None,
+            name: "x".to_owned(),
+            size,
+            blake3: "ab".repeat(32),
+            media_type: "image/tiff".to_owned(),
+            created_at: Timestamp::from_millis(0),
+            metadata: std::collections::BTreeMap::new(),
+        }
+    }
+
+    #[test]
+    fn only_unmodified_exports_of_the_space_are_found() {
+        let dir = tempfile::tempdir().unwrap();
+        let writer = ExportWriter { dir: dir.path().to_owned(), ..ExportWriter::default() };
+        let write = |path: &str, bytes: &[u8]| fs::write(dir.path().join(path), bytes).unwrap();
+        let write_info = |path: &str, space: &str, size: u64| {
+            write(path, &serde_json::to_vec(&info(space, size)).unwrap());
+        };
+        write("notes", b"nobody has exported these");
+        write("exported", b"1");
+        write_info("exported.info", "lab", 1);
+        write_info("gone.info", "lab", 1);
+        write("other", b"1");
+        write_info("other.info", "archive", 1);
+        write("longer", b"12");
+        write_info("longer.info", "lab", 1);
+        write("newer", b"1");
+        write_info("newer.info", "lab", 1);
+        // The node repaired the linked file, restoring its original bytes.
+        write("mended", b"1");
+        let repaired = InfoFile { blake3: blake3::hash(b"1").to_hex().to_string(), ..info("lab", 1) };
+        write("mended.info", &serde_json::to_vec(&repaired).unwrap());
+        let later = std::time::SystemTime::now() + std::time::Duration::from_secs(60);
+        for name in ["newer", "mended"] {
+            File::options().write(true).open(dir.path().join(name)).unwrap().set_modified(later).unwrap();
+        }
+        // Uploaders control both file names and contents.
+        write_info("notes.info", "lab", 25);
+        let made_up = fs::metadata(dir.path().join("notes.info")).unwrap().len();
+        write_info("notes.info.info", "lab", made_up);
+        let written = writer.find_written("lab").unwrap();
+        assert_eq!(written, ["exported", "gone", "mended", "notes.info"].map(Path::new));
+    }
+}
