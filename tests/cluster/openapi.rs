@@ -74,7 +74,7 @@ async fn every_route_is_described() {
     let paths: Vec<_> = description["paths"].as_object().unwrap().keys().collect();
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let routes: BTreeSet<_> = SOURCES.iter().flat_map(|folder| routes(&root.join(folder))).collect();
-    assert!(routes.len() > 40, "{routes:?}");
+    assert!(routes.len() > 20, "{routes:?}");
     // OpenStack specifies the Swift API.
     for route in routes.iter().filter(|route| {
         !route.starts_with("/internal/") && !route.starts_with("/swift/") && !PAGES.contains(&route.as_str())

@@ -23,7 +23,6 @@ const CHUNK_LEN: usize = 256 << 10;
 /// Number of chunks buffered for a slow client. The coordinator is not blocked in the meantime.
 const CHUNKS_MAX: usize = 4;
 
-/// `GET /v1/cluster/backup`.
 pub(super) async fn show(State(app): Shared) -> Result<Response, Problem> {
     app.group.linearize().await?;
     let header = app.backup_header()?;

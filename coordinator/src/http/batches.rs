@@ -5,6 +5,7 @@ use super::{
     access::{RequestActor, forbidden},
     check,
     destination::varies_per_run,
+    openapi::handler_types::Created,
     runs::{check_inputs, check_object, check_priority},
 };
 use crate::core::{
@@ -19,7 +20,6 @@ use axum::{
     Extension,
     extract::State,
     http::{HeaderMap, StatusCode, header},
-    response::{IntoResponse as _, Response},
 };
 use microtome_proto::{
     BatchId, Code, Problem,
@@ -34,7 +34,6 @@ use microtome_server::{
 };
 use std::iter;
 
-/// `GET /v1/batches`.
 pub(super) async fn list(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -44,7 +43,6 @@ pub(super) async fn list(
     app.read(|snapshot| snapshot.batches(&caller, &query)).await.map(axum::Json)
 }
 
-/// `GET /v1/batches/{id}`.
 pub(super) async fn show(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -55,7 +53,6 @@ pub(super) async fn show(
     app.local_batch(&id).map(axum::Json)
 }
 
-/// `GET /v1/batches/{id}/runs`.
 pub(super) async fn runs(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -67,14 +64,13 @@ pub(super) async fn runs(
     app.read_local(|snapshot| snapshot.runs_of(&id, &query)).map(axum::Json)
 }
 
-/// `POST /v1/batches`.
 pub(super) async fn create(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
     RequestActor(by): RequestActor,
     headers: HeaderMap,
     Json(params): Json<CreateBatch>,
-) -> Result<Response, Problem> {
+) -> Result<Created<Batch>, Problem> {
     let principal = app.principal(&caller)?;
     let params = app.normalise_batch(&caller, params)?;
     let request = check::idempotency_key(&headers)?;
@@ -99,10 +95,9 @@ pub(super) async fn create(
     app.control.wake();
     let location = format!("/v1/batches/{batch}");
     let body = app.local_batch(&batch)?;
-    Ok((StatusCode::CREATED, [(header::LOCATION, location)], axum::Json(body)).into_response())
+    Ok((StatusCode::CREATED, [(header::LOCATION, location)], axum::Json(body)))
 }
 
-/// `POST /v1/batches/{id}/cancel`.
 pub(super) async fn cancel(
     State(app): Shared,
     Extension(caller): Extension<Caller>,

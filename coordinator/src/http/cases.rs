@@ -6,6 +6,7 @@ use super::{
     access::{RequestActor, forbidden},
     addresses::json_for,
     check,
+    openapi::handler_types::Created,
     users::unexpected,
 };
 use crate::core::{
@@ -16,7 +17,6 @@ use axum::{
     Extension,
     extract::State,
     http::{HeaderMap, StatusCode, header},
-    response::{IntoResponse as _, Response},
 };
 use microtome_proto::{
     CaseId, Code, Problem, TeamId,
@@ -58,14 +58,13 @@ pub(super) async fn list(
     }
 }
 
-/// `POST /v1/cases`.
 pub(super) async fn create(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
     RequestActor(by): RequestActor,
     headers: HeaderMap,
     Json(params): Json<CreateCase>,
-) -> Result<Response, Problem> {
+) -> Result<Created<Case>, Problem> {
     check::name("name", &params.name)?;
     check::description(&params.description)?;
     check::lifetime("expires_in_s", params.expires_in_s)?;
@@ -83,10 +82,9 @@ pub(super) async fn create(
     let outcome = app.group.propose_by(by, Command::Account(command)).await?.into_result()?;
     let Outcome::Case { case } = outcome else { return Err(unexpected()) };
     let case = app.local_case(&case)?;
-    Ok((StatusCode::CREATED, [(header::LOCATION, format!("/v1/cases/{}", case.id))], axum::Json(case)).into_response())
+    Ok((StatusCode::CREATED, [(header::LOCATION, format!("/v1/cases/{}", case.id))], axum::Json(case)))
 }
 
-/// `GET /v1/cases/{id}`.
 pub(super) async fn show(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -96,7 +94,6 @@ pub(super) async fn show(
     app.local_case(&id).map(axum::Json)
 }
 
-/// `GET /v1/cases/{id}/materials`.
 pub(super) async fn materials(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -108,7 +105,6 @@ pub(super) async fn materials(
     app.read_local(|snapshot| snapshot.materials_of_case(&id, &query)).map(|page| json_for(&client, page))
 }
 
-/// `PATCH /v1/cases/{id}`.
 pub(super) async fn update(
     State(app): Shared,
     Extension(caller): Extension<Caller>,

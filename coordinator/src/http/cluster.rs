@@ -13,7 +13,6 @@ use microtome_server::{
     extract::{Json, Path, Query},
 };
 
-/// `GET /v1/cluster`.
 pub(super) async fn show(State(app): Shared, client: ClientAddresses) -> Result<axum::Json<Cluster>, Problem> {
     let (overview, rebalance) = app.scan(|snapshot| Ok((snapshot.overview()?, snapshot.rebalance_progress()?))).await?;
     let id = overview.id.ok_or_else(|| Problem::new(Code::NotReady, "the cluster is being initialised"))?;

@@ -56,7 +56,6 @@ struct EventListener {
     until: Instant,
 }
 
-/// `GET /v1/events`.
 pub(super) async fn listen(
     State(app): Shared,
     Extension(caller): Extension<Caller>,

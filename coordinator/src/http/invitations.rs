@@ -12,11 +12,10 @@ use crate::{
     login::InvitationToken,
 };
 use axum::{
-    Extension, Router,
+    Extension,
     extract::State,
     http::{StatusCode, header},
     response::{IntoResponse as _, Response},
-    routing::{delete, get, post},
 };
 use microtome_proto::{
     Code, InvitationId, Problem, TeamId, Timestamp,
@@ -31,11 +30,10 @@ use microtome_server::{
     extract::{Json, Path, Query},
 };
 use serde::Deserialize;
-use std::sync::Arc;
 
 /// The query of [`list`].
 #[derive(Debug, Deserialize)]
-struct InvitationListQuery {
+pub(super) struct InvitationListQuery {
     team: Option<TeamId>,
     limit: Option<u32>,
     cursor: Option<String>,
@@ -43,21 +41,11 @@ struct InvitationListQuery {
 
 /// The query of [`find`].
 #[derive(Debug, Deserialize)]
-struct PeopleQuery {
+pub(super) struct PeopleQuery {
     q: String,
 }
 
-/// Routes that require a token.
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
-        .route("/v1/people", get(find))
-        .route("/v1/invitations", get(list).post(create))
-        .route("/v1/invitations/{id}", delete(revoke))
-        .route("/v1/invitations/accept", post(accept))
-}
-
-/// `GET /v1/people`.
-async fn find(
+pub(super) async fn find(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
     Query(PeopleQuery { q }): Query<PeopleQuery>,
@@ -72,7 +60,7 @@ async fn find(
 }
 
 /// `GET /v1/invitations`, optionally filtered by `?team=`.
-async fn list(
+pub(super) async fn list(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
     Query(InvitationListQuery { team, limit, cursor }): Query<InvitationListQuery>,
@@ -81,8 +69,7 @@ async fn list(
     app.read(|snapshot| snapshot.invitations(&principal, team.as_ref(), &query)).await.map(axum::Json)
 }
 
-/// `POST /v1/invitations`.
-async fn create(
+pub(super) async fn create(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
     RequestActor(by): RequestActor,
@@ -140,8 +127,7 @@ async fn create(
     Ok((StatusCode::CREATED, location, axum::Json(created)).into_response())
 }
 
-/// `DELETE /v1/invitations/{id}`.
-async fn revoke(
+pub(super) async fn revoke(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
     RequestActor(by): RequestActor,
@@ -160,8 +146,7 @@ async fn revoke(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// `POST /v1/invitations/accept`.
-async fn accept(
+pub(super) async fn accept(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
     RequestActor(by): RequestActor,

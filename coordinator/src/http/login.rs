@@ -21,7 +21,6 @@ use microtome_proto::{
 };
 use microtome_server::extract::Json;
 
-/// `POST /v1/login`.
 pub(super) async fn login(
     State(app): Shared,
     parts: Parts,
@@ -67,7 +66,6 @@ pub(super) async fn login(
     }
 }
 
-/// `POST /v1/login/refresh`.
 pub(super) async fn refresh(
     State(app): Shared,
     parts: Parts,

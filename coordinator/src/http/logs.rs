@@ -36,7 +36,6 @@ pub(super) struct LogQuery {
     follow: bool,
 }
 
-/// `GET /v1/runs/{id}/logs/{stream}`.
 pub(super) async fn show(
     State(app): Shared,
     Extension(caller): Extension<Caller>,

@@ -65,7 +65,6 @@ struct ValidatedFields {
     population: u32,
 }
 
-/// `GET /v1/materials`.
 pub(super) async fn list(
     State(app): Shared,
     client: ClientAddresses,
@@ -111,7 +110,6 @@ fn metadata_filter(query: &str) -> Result<Vec<(String, String)>, Problem> {
     }
 }
 
-/// `GET /v1/materials/{id}`.
 pub(super) async fn show(
     State(app): Shared,
     client: ClientAddresses,
@@ -122,7 +120,6 @@ pub(super) async fn show(
     Ok(json_for(&client, material))
 }
 
-/// `POST /v1/materials`.
 pub(super) async fn create(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -153,7 +150,6 @@ pub(super) async fn create(
     Ok((status, location, json_for(&client, material)).into_response())
 }
 
-/// `PATCH /v1/materials/{id}`.
 pub(super) async fn update(
     State(app): Shared,
     client: ClientAddresses,
@@ -178,7 +174,6 @@ pub(super) async fn update(
     app.local_material(&id).map(|material| json_for(&client, material))
 }
 
-/// `DELETE /v1/materials/{id}`.
 pub(super) async fn delete(
     State(app): Shared,
     Path(id): Path<MaterialId>,

@@ -18,7 +18,6 @@ use microtome_proto::{
 };
 use microtome_server::{auth::Caller, extract::Json};
 
-/// `GET /v1/me`.
 pub(super) async fn show(State(app): Shared, Extension(caller): Extension<Caller>) -> Result<axum::Json<Me>, Problem> {
     app.group.linearize().await?;
     let principal = app.principal(&caller)?;
@@ -50,7 +49,6 @@ pub(super) async fn show(State(app): Shared, Extension(caller): Extension<Caller
     }))
 }
 
-/// `PATCH /v1/me`.
 pub(super) async fn update(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -85,7 +83,6 @@ pub(super) async fn update(
     app.read_local(|snapshot| snapshot.user(&user))?.map(axum::Json).ok_or_else(no_account)
 }
 
-/// `PUT /v1/me/password`.
 pub(super) async fn change_password(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -113,7 +110,6 @@ pub(super) async fn change_password(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// `POST /v1/logout`.
 pub(super) async fn logout(
     State(app): Shared,
     Extension(caller): Extension<Caller>,

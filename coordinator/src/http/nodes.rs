@@ -15,7 +15,6 @@ use microtome_server::{
 };
 use serde::Deserialize;
 
-/// `GET /v1/nodes`.
 pub(super) async fn list(
     State(app): Shared,
     client: ClientAddresses,
@@ -24,7 +23,6 @@ pub(super) async fn list(
     app.read(|snapshot| snapshot.nodes(&query)).await.map(|page| json_for(&client, page))
 }
 
-/// `GET /v1/nodes/{id}`.
 pub(super) async fn show(
     State(app): Shared,
     client: ClientAddresses,
@@ -34,7 +32,6 @@ pub(super) async fn show(
     found.map(|node| json_for(&client, node)).ok_or_else(|| no_node(&id))
 }
 
-/// `POST /v1/nodes/{id}/{cordon|uncordon|drain|remove}`.
 pub(super) async fn operate(
     State(app): Shared,
     Path((id, action)): Path<(NodeId, String)>,
@@ -78,7 +75,6 @@ pub(super) struct CandidatesQuery {
     size: u64,
 }
 
-/// `GET /v1/nodes/candidates?size=N`.
 pub(super) async fn candidates(
     State(app): Shared,
     client: ClientAddresses,

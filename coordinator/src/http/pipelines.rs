@@ -6,6 +6,7 @@ use super::{
     access::{RequestActor, forbidden},
     check,
     leader::was_forwarded,
+    openapi::handler_types::Created,
     upload_proxy::ProxiedUpload,
 };
 use crate::core::{
@@ -52,7 +53,6 @@ const PACKAGE_MEDIA_TYPES: [&str; 7] = [
 ];
 const NAME_DEFAULT: &str = "pipeline";
 
-/// `GET /v1/pipelines`.
 pub(super) async fn list(State(app): Shared) -> Result<axum::Json<Page<Pipeline>>, Problem> {
     let items = app.read(|snapshot| snapshot.pipelines()).await?;
     Ok(axum::Json(Page { items, next_cursor: None }))
@@ -70,13 +70,12 @@ pub(super) async fn show(State(app): Shared, Path(reference): Path<String>) -> R
     app.local_pipeline(&id).map(axum::Json)
 }
 
-/// `POST /v1/pipelines`.
 pub(super) async fn install(
     State(app): Shared,
     RequestActor(by): RequestActor,
     headers: HeaderMap,
     Json(params): Json<InstallPipeline>,
-) -> Result<Response, Problem> {
+) -> Result<Created<Pipeline>, Problem> {
     let request = check::idempotency_key(&headers)?;
     let command = Command::Pipeline(PipelineCommand::Install { request, package: params.package });
     let Outcome::Pipeline { pipeline } = app.group.propose_by(by, command).await?.into_result()? else {
@@ -85,10 +84,9 @@ pub(super) async fn install(
     app.control.wake();
     let body = app.local_pipeline(pipeline.as_str())?;
     let location = format!("/v1/pipelines/{pipeline}");
-    Ok((StatusCode::CREATED, [(header::LOCATION, location)], axum::Json(body)).into_response())
+    Ok((StatusCode::CREATED, [(header::LOCATION, location)], axum::Json(body)))
 }
 
-/// `DELETE /v1/pipelines/{id}`.
 pub(super) async fn remove(
     State(app): Shared,
     RequestActor(by): RequestActor,

@@ -13,7 +13,6 @@ use microtome_proto::{
 };
 use microtome_server::extract::{Json, Path, Query};
 
-/// `GET /v1/recovery`.
 pub(super) async fn list(
     State(app): Shared,
     Query(page): Query<PageAfter>,
@@ -23,7 +22,6 @@ pub(super) async fn list(
     Ok(axum::Json(page))
 }
 
-/// `POST /v1/recovery`.
 pub(super) async fn recover(
     State(app): Shared,
     RequestActor(by): RequestActor,

@@ -3,7 +3,7 @@
 //! No token is required. Without a link or an invitation, neither the response nor its timing reveals whether an
 //! account exists.
 
-use super::{App, Shared, check, leader, no_store, users::unexpected};
+use super::{App, Shared, check, leader, users::unexpected};
 use crate::{
     control::notifications::{self, AccountMailer},
     core::{
@@ -14,12 +14,9 @@ use crate::{
     login::{AttemptLimiter, InvitationToken, password_digest},
 };
 use axum::{
-    Router,
     extract::State,
     http::{StatusCode, header, request::Parts},
-    middleware,
     response::{IntoResponse as _, Response},
-    routing::{get, post},
 };
 use microtome_proto::{
     Code, Problem, UserId,
@@ -31,7 +28,6 @@ use microtome_proto::{
 };
 use microtome_server::extract::Json;
 use parking_lot::Mutex;
-use std::sync::Arc;
 
 /// How long a link to register is valid, in seconds.
 const REGISTRATION_LINK_S: u64 = 86_400;
@@ -52,20 +48,7 @@ impl Registrations {
     }
 }
 
-/// Routes that need no token.
-pub(super) fn routes(app: &Arc<App>) -> Router {
-    Router::new()
-        .route("/v1/register", get(show).post(register))
-        .route("/v1/register/mail", post(register_by_mail))
-        .route("/v1/login/forgotten", post(forgotten))
-        .route("/v1/login/reset", post(reset))
-        .route_layer(middleware::from_fn_with_state(Arc::clone(app), leader::forward_to_leader))
-        .layer(middleware::from_fn(no_store))
-        .with_state(Arc::clone(app))
-}
-
-/// `GET /v1/register`.
-async fn show(State(app): Shared) -> axum::Json<Registration> {
+pub(super) async fn show(State(app): Shared) -> axum::Json<Registration> {
     let accounts = &app.config.accounts;
     let domains = match accounts.registration {
         RegistrationMode::Domain => accounts.mail_domains.clone(),
@@ -75,8 +58,11 @@ async fn show(State(app): Shared) -> axum::Json<Registration> {
     axum::Json(Registration { mode: accounts.registration, domains, password_reset })
 }
 
-/// `POST /v1/register`.
-async fn register(State(app): Shared, parts: Parts, Json(params): Json<Register>) -> Result<Response, Problem> {
+pub(super) async fn register(
+    State(app): Shared,
+    parts: Parts,
+    Json(params): Json<Register>,
+) -> Result<Response, Problem> {
     app.auth.must_be_on()?;
     check::user_name(&params.name)?;
     check::password(&params.password)?;
@@ -127,8 +113,7 @@ async fn register(State(app): Shared, parts: Parts, Json(params): Json<Register>
     }
 }
 
-/// `POST /v1/register/mail`.
-async fn register_by_mail(
+pub(super) async fn register_by_mail(
     State(app): Shared,
     parts: Parts,
     Json(params): Json<RegisterByMail>,
@@ -154,8 +139,7 @@ async fn register_by_mail(
     Ok(StatusCode::ACCEPTED)
 }
 
-/// `POST /v1/login/forgotten`.
-async fn forgotten(
+pub(super) async fn forgotten(
     State(app): Shared,
     parts: Parts,
     Json(params): Json<ForgottenPassword>,
@@ -172,8 +156,11 @@ async fn forgotten(
     Ok(StatusCode::ACCEPTED)
 }
 
-/// `POST /v1/login/reset`.
-async fn reset(State(app): Shared, parts: Parts, Json(params): Json<ResetPassword>) -> Result<StatusCode, Problem> {
+pub(super) async fn reset(
+    State(app): Shared,
+    parts: Parts,
+    Json(params): Json<ResetPassword>,
+) -> Result<StatusCode, Problem> {
     app.auth.must_be_on()?;
     check::password(&params.password)?;
     let used = || {

@@ -4,6 +4,7 @@ use super::{
     App, Shared,
     access::{RequestActor, forbidden},
     check,
+    openapi::handler_types::Created,
 };
 use crate::{
     control::notifications,
@@ -20,7 +21,6 @@ use axum::{
     Extension,
     extract::State,
     http::{HeaderMap, StatusCode, header},
-    response::{IntoResponse as _, Response},
 };
 use microtome_proto::{
     Code, MaterialId, Problem, RunId,
@@ -35,7 +35,6 @@ use microtome_server::{
 };
 use std::collections::BTreeSet;
 
-/// `GET /v1/runs`.
 pub(super) async fn list(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -45,7 +44,6 @@ pub(super) async fn list(
     app.read(|snapshot| snapshot.runs(&caller, &query)).await.map(axum::Json)
 }
 
-/// `GET /v1/runs/{id}`.
 pub(super) async fn show(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -54,7 +52,6 @@ pub(super) async fn show(
     app.run(&caller, &id).await.map(axum::Json)
 }
 
-/// `GET /v1/runs/{id}/outputs`.
 pub(super) async fn outputs(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -63,14 +60,13 @@ pub(super) async fn outputs(
     Ok(axum::Json(Page { items: app.run(&caller, &id).await?.outputs, next_cursor: None }))
 }
 
-/// `POST /v1/runs`.
 pub(super) async fn create(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
     RequestActor(by): RequestActor,
     headers: HeaderMap,
     Json(params): Json<CreateRun>,
-) -> Result<Response, Problem> {
+) -> Result<Created<Run>, Problem> {
     check_run(&params)?;
     let principal = app.principal(&caller)?;
     app.require_read_all(&principal, &params.inputs)?;
@@ -98,10 +94,9 @@ pub(super) async fn create(
     };
     app.control.wake();
     let run = app.local_run(&run)?;
-    Ok((StatusCode::CREATED, [(header::LOCATION, format!("/v1/runs/{}", run.id))], axum::Json(run)).into_response())
+    Ok((StatusCode::CREATED, [(header::LOCATION, format!("/v1/runs/{}", run.id))], axum::Json(run)))
 }
 
-/// `POST /v1/runs/{id}/pause`.
 pub(super) async fn pause(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -111,7 +106,6 @@ pub(super) async fn pause(
     app.change_run(&caller, by, &id, Command::Pipeline(PipelineCommand::Pause { run: id.clone() })).await
 }
 
-/// `POST /v1/runs/{id}/resume`.
 pub(super) async fn resume(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -121,7 +115,6 @@ pub(super) async fn resume(
     app.change_run(&caller, by, &id, Command::Pipeline(PipelineCommand::Resume { run: id.clone() })).await
 }
 
-/// `POST /v1/runs/{id}/cancel`.
 pub(super) async fn cancel(
     State(app): Shared,
     Extension(caller): Extension<Caller>,

@@ -1,6 +1,6 @@
 //! `/v1/schedules`: batches that start automatically.
 
-use super::{App, Shared, access::RequestActor, check};
+use super::{App, Shared, access::RequestActor, check, openapi::handler_types::Created};
 use crate::{
     control::{schedules::select_action, unreadable},
     core::{
@@ -15,7 +15,6 @@ use axum::{
     Extension,
     extract::State,
     http::{HeaderMap, StatusCode, header},
-    response::{IntoResponse as _, Response},
 };
 use microtome_proto::{
     Code, MaterialId, Problem, ScheduleId, Timestamp,
@@ -27,7 +26,6 @@ use microtome_server::{
     extract::{Json, Path},
 };
 
-/// `GET /v1/schedules`.
 pub(super) async fn list(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -37,7 +35,6 @@ pub(super) async fn list(
     Ok(axum::Json(Page { items, next_cursor: None }))
 }
 
-/// `GET /v1/schedules/{id}`.
 pub(super) async fn show(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -48,14 +45,13 @@ pub(super) async fn show(
     app.local_schedule(&id).map(axum::Json)
 }
 
-/// `POST /v1/schedules`.
 pub(super) async fn create(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
     RequestActor(by): RequestActor,
     headers: HeaderMap,
     Json(mut params): Json<CreateSchedule>,
-) -> Result<Response, Problem> {
+) -> Result<Created<Schedule>, Problem> {
     check::name("name", &params.name)?;
     let next_at = first_time(&params).map_err(check::bad_request)?;
     if let Some(other) = &params.after {
@@ -76,10 +72,9 @@ pub(super) async fn create(
     };
     let location = format!("/v1/schedules/{schedule}");
     let body = app.local_schedule(&schedule)?;
-    Ok((StatusCode::CREATED, [(header::LOCATION, location)], axum::Json(body)).into_response())
+    Ok((StatusCode::CREATED, [(header::LOCATION, location)], axum::Json(body)))
 }
 
-/// `PATCH /v1/schedules/{id}`.
 pub(super) async fn update(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -97,7 +92,6 @@ pub(super) async fn update(
     app.local_schedule(&id).map(axum::Json)
 }
 
-/// `DELETE /v1/schedules/{id}`.
 pub(super) async fn delete(
     State(app): Shared,
     Extension(caller): Extension<Caller>,

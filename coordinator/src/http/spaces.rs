@@ -29,7 +29,6 @@ use microtome_server::{
     extract::{Json, Path, Query},
 };
 
-/// `GET /v1/spaces`.
 pub(super) async fn list(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -40,7 +39,6 @@ pub(super) async fn list(
     app.read_local(|snapshot| snapshot.spaces_for(&principal, &query)).map(axum::Json)
 }
 
-/// `GET /v1/spaces/{space}`.
 pub(super) async fn show(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -56,7 +54,6 @@ pub(super) async fn show(
     app.space(&name, rights).map(axum::Json)
 }
 
-/// `PUT /v1/spaces/{space}`.
 pub(super) async fn put(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -74,7 +71,6 @@ pub(super) async fn put(
     Ok((status, axum::Json(space)).into_response())
 }
 
-/// `PATCH /v1/spaces/{space}`.
 pub(super) async fn patch(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -98,7 +94,6 @@ pub(super) async fn patch(
     app.configure_space(name, patch, false, by).await.map(axum::Json)
 }
 
-/// `POST /v1/spaces/{space}/arrivals`.
 pub(super) async fn notify_arrival(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -134,7 +129,6 @@ pub(super) async fn notify_arrival(
     Ok(StatusCode::ACCEPTED)
 }
 
-/// `DELETE /v1/spaces/{space}`.
 pub(super) async fn delete(
     State(app): Shared,
     Extension(caller): Extension<Caller>,

@@ -4,6 +4,7 @@ use super::{
     App, Shared,
     access::{RequestActor, forbidden},
     check,
+    openapi::handler_types::Created,
     users::unexpected,
 };
 use crate::core::{
@@ -14,7 +15,6 @@ use axum::{
     Extension,
     extract::State,
     http::{HeaderMap, StatusCode, header},
-    response::{IntoResponse as _, Response},
 };
 use microtome_proto::{
     Code, Problem, TeamId, UserId,
@@ -26,7 +26,6 @@ use microtome_server::{
     extract::{Json, Path, Query},
 };
 
-/// `GET /v1/teams`.
 pub(super) async fn list(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -36,14 +35,13 @@ pub(super) async fn list(
     app.read(|snapshot| snapshot.teams(&principal, &query)).await.map(axum::Json)
 }
 
-/// `POST /v1/teams`.
 pub(super) async fn create(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
     RequestActor(by): RequestActor,
     headers: HeaderMap,
     Json(params): Json<CreateTeam>,
-) -> Result<Response, Problem> {
+) -> Result<Created<Team>, Problem> {
     check::name("name", &params.name)?;
     app.group.linearize().await?;
     let principal = app.principal(&caller)?;
@@ -68,10 +66,9 @@ pub(super) async fn create(
     let outcome = app.group.propose_by(by, Command::Account(command)).await?.into_result()?;
     let Outcome::Team { team } = outcome else { return Err(unexpected()) };
     let team = app.local_team(&team)?;
-    Ok((StatusCode::CREATED, [(header::LOCATION, format!("/v1/teams/{}", team.id))], axum::Json(team)).into_response())
+    Ok((StatusCode::CREATED, [(header::LOCATION, format!("/v1/teams/{}", team.id))], axum::Json(team)))
 }
 
-/// `GET /v1/teams/{id}`.
 pub(super) async fn show(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -81,7 +78,6 @@ pub(super) async fn show(
     app.local_team(&id).map(axum::Json)
 }
 
-/// `PATCH /v1/teams/{id}`.
 pub(super) async fn update(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -96,7 +92,6 @@ pub(super) async fn update(
     app.local_team(&id).map(axum::Json)
 }
 
-/// `DELETE /v1/teams/{id}`.
 pub(super) async fn delete(
     State(app): Shared,
     Extension(caller): Extension<Caller>,

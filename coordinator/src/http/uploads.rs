@@ -159,7 +159,6 @@ pub(super) async fn options() -> Response {
     response
 }
 
-/// `POST /v1/uploads`.
 pub(super) async fn create(State(app): Shared, request: Parts) -> Result<Response, Problem> {
     let headers = &request.headers;
     let caller = Caller::of(&request.extensions)?;

@@ -4,6 +4,7 @@ use super::{
     App, Shared,
     access::{RequestActor, forbidden},
     check,
+    openapi::handler_types::Created,
     registration::email,
 };
 use crate::core::command::{AccountCommand, Command, NewUser, Outcome, UserLifecycleCommand};
@@ -56,13 +57,12 @@ pub(super) async fn list(
     }
 }
 
-/// `POST /v1/users`.
 pub(super) async fn create(
     State(app): Shared,
     RequestActor(by): RequestActor,
     headers: HeaderMap,
     Json(params): Json<CreateUser>,
-) -> Result<Response, Problem> {
+) -> Result<Created<User>, Problem> {
     check::user_name(&params.name)?;
     let password = match &params.password {
         Some(password) => {
@@ -87,10 +87,9 @@ pub(super) async fn create(
     let created = app.group.propose_by(by, Command::Account(command)).await?.into_result()?;
     let Outcome::User { user } = created else { return Err(unexpected()) };
     let user = app.local_user(&user)?;
-    Ok((StatusCode::CREATED, [(header::LOCATION, format!("/v1/users/{}", user.id))], axum::Json(user)).into_response())
+    Ok((StatusCode::CREATED, [(header::LOCATION, format!("/v1/users/{}", user.id))], axum::Json(user)))
 }
 
-/// `GET /v1/users/{id}`.
 pub(super) async fn show(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -100,7 +99,6 @@ pub(super) async fn show(
     app.local_user(&id).map(axum::Json)
 }
 
-/// `PATCH /v1/users/{id}`.
 pub(super) async fn update(
     State(app): Shared,
     RequestActor(by): RequestActor,
@@ -147,7 +145,6 @@ pub(super) async fn delete(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// `POST /v1/users/{id}/tokens`.
 pub(super) async fn create_token(
     State(app): Shared,
     RequestActor(by): RequestActor,
@@ -174,7 +171,6 @@ pub(super) async fn create_token(
     Ok((StatusCode::CREATED, axum::Json(created)).into_response())
 }
 
-/// `GET /v1/users/{id}/sessions`.
 pub(super) async fn sessions(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -186,7 +182,6 @@ pub(super) async fn sessions(
     app.read_local(|snapshot| snapshot.sessions(&id, &query)).map(axum::Json)
 }
 
-/// `DELETE /v1/users/{id}/sessions/{session}`.
 pub(super) async fn end_session(
     State(app): Shared,
     Extension(caller): Extension<Caller>,

@@ -1,17 +1,25 @@
-//! Builder types for describing operations. The OpenAPI document and the HTML pages are generated from them.
+//! The declaration of an API operation, from which both the router and the OpenAPI description are built.
 
+use super::handler_types::HandlerTypes;
+use crate::http::{App, access::Permission, router::Forwarding};
+use axum::{
+    handler::Handler,
+    routing::{self, MethodRouter},
+};
 use microtome_proto::Code;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde_json::Value;
+use std::sync::Arc;
 
 /// A group of related operations.
-pub(super) struct ApiTag {
-    pub(super) name: &'static str,
-    pub(super) text: &'static str,
-    pub(super) operations: Vec<Operation>,
+pub(crate) struct ApiTag {
+    pub(crate) name: &'static str,
+    pub(crate) text: &'static str,
+    pub(crate) operations: Vec<Operation>,
 }
 
-pub(super) enum SchemaRef {
+#[derive(Clone)]
+pub(crate) enum SchemaRef {
     /// Derived from a Rust type.
     Derived(fn(&mut SchemaGenerator) -> Schema),
     /// A literal JSON Schema.
@@ -19,20 +27,20 @@ pub(super) enum SchemaRef {
 }
 
 impl SchemaRef {
-    pub(super) fn of<T: JsonSchema>() -> Self {
+    pub(crate) fn of<T: JsonSchema>() -> Self {
         Self::Derived(|generator| generator.subschema_for::<T>())
     }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum ParameterLocation {
+pub(crate) enum ParameterLocation {
     Path,
     Query,
     HeaderSpec,
 }
 
 impl ParameterLocation {
-    pub(super) const fn name(self) -> &'static str {
+    pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Path => "path",
             Self::Query => "query",
@@ -42,83 +50,89 @@ impl ParameterLocation {
 }
 
 /// A parameter of a request.
-pub(super) struct Parameter {
-    pub(super) name: &'static str,
-    pub(super) location: ParameterLocation,
-    pub(super) text: &'static str,
-    pub(super) schema: SchemaRef,
-    pub(super) is_required: bool,
-    pub(super) example: Option<Value>,
+pub(crate) struct Parameter {
+    pub(crate) name: &'static str,
+    pub(crate) location: ParameterLocation,
+    pub(crate) text: &'static str,
+    pub(crate) schema: SchemaRef,
+    pub(crate) is_required: bool,
+    pub(crate) example: Option<Value>,
 }
 
 impl Parameter {
     /// A path parameter with an example value.
-    pub(super) fn path(name: &'static str, text: &'static str, schema: SchemaRef, example: impl Into<Value>) -> Self {
+    pub(crate) fn path(name: &'static str, text: &'static str, schema: SchemaRef, example: impl Into<Value>) -> Self {
         Self { name, location: ParameterLocation::Path, text, schema, is_required: true, example: Some(example.into()) }
     }
 
-    pub(super) fn query(name: &'static str, text: &'static str, schema: SchemaRef) -> Self {
+    pub(crate) fn query(name: &'static str, text: &'static str, schema: SchemaRef) -> Self {
         Self { name, location: ParameterLocation::Query, text, schema, is_required: false, example: None }
     }
 
-    pub(super) fn header(name: &'static str, text: &'static str, schema: SchemaRef) -> Self {
+    pub(crate) fn header(name: &'static str, text: &'static str, schema: SchemaRef) -> Self {
         Self { name, location: ParameterLocation::HeaderSpec, text, schema, is_required: false, example: None }
     }
 
-    pub(super) fn required(self, example: impl Into<Value>) -> Self {
+    pub(crate) fn required(self, example: impl Into<Value>) -> Self {
         Self { is_required: true, ..self.example(example) }
     }
 
-    pub(super) fn example(self, example: impl Into<Value>) -> Self {
+    pub(crate) fn example(self, example: impl Into<Value>) -> Self {
         Self { example: Some(example.into()), ..self }
     }
 }
 
-pub(super) struct BodySpec {
-    pub(super) media_type: &'static str,
-    pub(super) schema: SchemaRef,
-    pub(super) is_required: bool,
-    pub(super) example: Option<Value>,
+pub(crate) struct BodySpec {
+    pub(crate) media_type: &'static str,
+    pub(crate) schema: SchemaRef,
+    pub(crate) is_required: bool,
+    pub(crate) example: Option<Value>,
 }
 
-pub(super) struct HeaderSpec {
-    pub(super) name: &'static str,
-    pub(super) text: &'static str,
-    pub(super) schema: Value,
-    pub(super) is_required: bool,
+pub(crate) struct HeaderSpec {
+    pub(crate) name: &'static str,
+    pub(crate) text: &'static str,
+    pub(crate) schema: Value,
+    pub(crate) is_required: bool,
 }
 
 /// An OpenAPI link: another operation, and where its parameters are found in the response.
-pub(super) struct Link {
-    pub(super) name: &'static str,
-    pub(super) operation: &'static str,
-    pub(super) parameters: &'static [(&'static str, &'static str)],
+pub(crate) struct Link {
+    pub(crate) name: &'static str,
+    pub(crate) operation: &'static str,
+    pub(crate) parameters: &'static [(&'static str, &'static str)],
 }
 
-pub(super) struct ResponseSpec {
-    pub(super) status: u16,
-    pub(super) text: &'static str,
+pub(crate) struct ResponseSpec {
+    pub(crate) status: u16,
+    pub(crate) text: &'static str,
     /// Possible media types, all with the same schema. Empty if there is no body.
-    pub(super) media_types: &'static [&'static str],
-    pub(super) schema: SchemaRef,
-    pub(super) headers: Vec<HeaderSpec>,
-    pub(super) links: Vec<Link>,
+    pub(crate) media_types: &'static [&'static str],
+    pub(crate) schema: SchemaRef,
+    pub(crate) headers: Vec<HeaderSpec>,
+    pub(crate) links: Vec<Link>,
 }
 
 /// An API operation.
-pub(super) struct Operation {
-    pub(super) method: &'static str,
-    pub(super) path: &'static str,
-    pub(super) id: &'static str,
-    pub(super) summary: &'static str,
-    pub(super) text: &'static str,
-    pub(super) parameters: Vec<Parameter>,
-    pub(super) body: Option<BodySpec>,
-    pub(super) responses: Vec<ResponseSpec>,
+pub(crate) struct Operation {
+    pub(crate) method: &'static str,
+    pub(crate) path: &'static str,
+    pub(crate) id: &'static str,
+    pub(crate) summary: &'static str,
+    pub(crate) text: &'static str,
+    pub(crate) parameters: Vec<Parameter>,
+    pub(crate) body: Option<BodySpec>,
+    pub(crate) responses: Vec<ResponseSpec>,
     /// Possible error codes.
-    pub(super) codes: Vec<Code>,
+    pub(crate) codes: Vec<Code>,
     /// True if no token is required even with authentication on.
-    pub(super) is_open: bool,
+    pub(crate) is_open: bool,
+    /// `None` for routes that all servers share, and for the documentation.
+    pub(crate) handler: Option<(Permission, MethodRouter<Arc<App>>)>,
+    pub(crate) router_path: &'static str,
+    pub(crate) forwarding: Forwarding,
+    /// The type of the handler's JSON response.
+    response_schema: Option<SchemaRef>,
 }
 
 /// Error codes that any authenticated operation can return.
@@ -136,6 +150,8 @@ const COMMON_ERRORS: &[Code] = &[
     Code::NotReady,
 ];
 
+const LEADER_ERRORS: &[Code] = &[Code::NoLeader, Code::NotReady, Code::Unavailable];
+
 impl Operation {
     fn new(method: &'static str, path: &'static str, id: &'static str, summary: &'static str) -> Self {
         Self {
@@ -149,89 +165,127 @@ impl Operation {
             responses: Vec::new(),
             codes: COMMON_ERRORS.to_vec(),
             is_open: false,
+            handler: None,
+            router_path: path,
+            forwarding: Forwarding::Buffered,
+            response_schema: None,
         }
     }
 
-    pub(super) fn get(path: &'static str, id: &'static str, summary: &'static str) -> Self {
+    pub(crate) fn get(path: &'static str, id: &'static str, summary: &'static str) -> Self {
         Self::new("get", path, id, summary)
     }
 
-    pub(super) fn head(path: &'static str, id: &'static str, summary: &'static str) -> Self {
+    pub(crate) fn head(path: &'static str, id: &'static str, summary: &'static str) -> Self {
         Self::new("head", path, id, summary)
     }
 
-    pub(super) fn post(path: &'static str, id: &'static str, summary: &'static str) -> Self {
+    pub(crate) fn post(path: &'static str, id: &'static str, summary: &'static str) -> Self {
         Self::new("post", path, id, summary)
     }
 
-    pub(super) fn put(path: &'static str, id: &'static str, summary: &'static str) -> Self {
+    pub(crate) fn put(path: &'static str, id: &'static str, summary: &'static str) -> Self {
         Self::new("put", path, id, summary)
     }
 
-    pub(super) fn patch(path: &'static str, id: &'static str, summary: &'static str) -> Self {
+    pub(crate) fn patch(path: &'static str, id: &'static str, summary: &'static str) -> Self {
         Self::new("patch", path, id, summary)
     }
 
-    pub(super) fn delete(path: &'static str, id: &'static str, summary: &'static str) -> Self {
+    pub(crate) fn delete(path: &'static str, id: &'static str, summary: &'static str) -> Self {
         Self::new("delete", path, id, summary)
     }
 
-    pub(super) fn options(path: &'static str, id: &'static str, summary: &'static str) -> Self {
-        Self::new("options", path, id, summary).open()
+    pub(crate) fn options(path: &'static str, id: &'static str, summary: &'static str) -> Self {
+        Self::new("options", path, id, summary)
     }
 
-    pub(super) fn text(self, text: &'static str) -> Self {
+    /// Sets who may call the operation and which function serves it. JSON bodies are described from its signature.
+    pub(crate) fn handler<H, T: 'static, Args>(mut self, permission: Permission, handler: H) -> Self
+    where
+        H: Handler<T, Arc<App>> + HandlerTypes<Args>,
+    {
+        let method = match self.method {
+            "post" => routing::MethodFilter::POST,
+            "put" => routing::MethodFilter::PUT,
+            "patch" => routing::MethodFilter::PATCH,
+            "delete" => routing::MethodFilter::DELETE,
+            "options" => routing::MethodFilter::OPTIONS,
+            _ => routing::MethodFilter::GET,
+        };
+        self.handler = Some((permission, routing::on(method, handler)));
+        self.response_schema = H::response();
+        if permission == Permission::Public {
+            self = self.open();
+        }
+        if let Some((schema, is_required)) = H::request() {
+            self.body = Some(BodySpec { media_type: "application/json", schema, is_required, example: None });
+            self = self.errors(&[Code::UnsupportedMediaType, Code::TooLarge, Code::TooSlow]);
+        }
+        self.errors(LEADER_ERRORS)
+    }
+
+    /// Sets the router's pattern if it differs from the documented path. Several operations may share a pattern.
+    pub(crate) fn router_path(self, router_path: &'static str) -> Self {
+        Self { router_path, ..self }
+    }
+
+    pub(crate) fn forwarding(mut self, forwarding: Forwarding) -> Self {
+        if forwarding == Forwarding::None {
+            self.codes.retain(|code| !LEADER_ERRORS.contains(code));
+        }
+        Self { forwarding, ..self }
+    }
+
+    pub(crate) fn text(self, text: &'static str) -> Self {
         Self { text, ..self }
     }
 
     /// Marks the operation as requiring no token.
-    pub(super) fn open(self) -> Self {
+    pub(crate) fn open(self) -> Self {
         Self { is_open: true, codes: vec![Code::BadRequest, Code::HeadTooLarge, Code::Internal], ..self }
     }
 
-    pub(super) fn with(mut self, parameters: impl IntoIterator<Item = Parameter>) -> Self {
+    pub(crate) fn with(mut self, parameters: impl IntoIterator<Item = Parameter>) -> Self {
         self.parameters.extend(parameters);
         self
     }
 
-    /// A JSON body.
-    pub(super) fn takes<T: JsonSchema>(self, example: Value) -> Self {
-        self.takes_json(SchemaRef::of::<T>(), true, example)
-    }
-
-    /// An optional JSON body.
-    pub(super) fn may_take<T: JsonSchema>(self, example: Value) -> Self {
-        self.takes_json(SchemaRef::of::<T>(), false, example)
-    }
-
-    fn takes_json(self, schema: SchemaRef, is_required: bool, example: Value) -> Self {
-        let body = BodySpec { media_type: "application/json", schema, is_required, example: Some(example) };
-        Self { body: Some(body), ..self }.errors(&[Code::UnsupportedMediaType, Code::TooLarge, Code::TooSlow])
+    /// Sets an example of the request body.
+    pub(crate) fn example(self, example: Value) -> Self {
+        Self { body: self.body.map(|body| BodySpec { example: Some(example), ..body }), ..self }
     }
 
     /// A body of plain bytes.
-    pub(super) fn takes_bytes(self, media_type: &'static str, is_required: bool) -> Self {
+    pub(crate) fn takes_bytes(self, media_type: &'static str, is_required: bool) -> Self {
         let schema = SchemaRef::Inline(serde_json::json!({}));
         let body = BodySpec { media_type, schema, is_required, example: None };
         Self { body: Some(body), ..self }.errors(&[Code::TooLarge, Code::TooSlow])
     }
 
-    /// Adds a JSON response.
-    pub(super) fn returns<T: JsonSchema>(self, status: u16, text: &'static str) -> Self {
+    /// Adds a response with the JSON type that the handler returns.
+    pub(crate) fn returns(self, status: u16, text: &'static str) -> Self {
+        debug_assert!(self.response_schema.is_some(), "the handler of {} returns no JSON type", self.id);
+        let schema = self.response_schema.clone().unwrap_or(SchemaRef::Inline(Value::Bool(true)));
+        self.response(status, text, &["application/json"], schema)
+    }
+
+    /// Adds a JSON response that the handler's signature does not show, such as that of a node after a redirect.
+    pub(crate) fn returns_json<T: JsonSchema>(self, status: u16, text: &'static str) -> Self {
         self.response(status, text, &["application/json"], SchemaRef::of::<T>())
     }
 
     /// Adds a response without a schema, in one of these media types.
-    pub(super) fn returns_bytes(self, status: u16, text: &'static str, media_types: &'static [&'static str]) -> Self {
+    pub(crate) fn returns_bytes(self, status: u16, text: &'static str, media_types: &'static [&'static str]) -> Self {
         self.response(status, text, media_types, SchemaRef::Inline(serde_json::json!({})))
     }
 
     /// Adds a response without a body.
-    pub(super) fn returns_empty(self, status: u16, text: &'static str) -> Self {
+    pub(crate) fn returns_empty(self, status: u16, text: &'static str) -> Self {
         self.returns_bytes(status, text, &[])
     }
 
-    pub(super) fn response(
+    pub(crate) fn response(
         mut self,
         status: u16,
         text: &'static str,
@@ -244,7 +298,7 @@ impl Operation {
     }
 
     /// Adds required headers to the last response.
-    pub(super) fn required_headers(
+    pub(crate) fn required_headers(
         self,
         headers: impl IntoIterator<Item = (&'static str, &'static str, Value)>,
     ) -> Self {
@@ -252,7 +306,7 @@ impl Operation {
     }
 
     /// Adds optional headers to the last response.
-    pub(super) fn optional_headers(
+    pub(crate) fn optional_headers(
         self,
         headers: impl IntoIterator<Item = (&'static str, &'static str, Value)>,
     ) -> Self {
@@ -272,20 +326,15 @@ impl Operation {
     }
 
     /// Adds links to the last response.
-    pub(super) fn links(mut self, links: impl IntoIterator<Item = Link>) -> Self {
+    pub(crate) fn links(mut self, links: impl IntoIterator<Item = Link>) -> Self {
         if let Some(response) = self.responses.last_mut() {
             response.links.extend(links);
         }
         self
     }
 
-    pub(super) fn errors(mut self, codes: &[Code]) -> Self {
+    pub(crate) fn errors(mut self, codes: &[Code]) -> Self {
         self.codes.extend(codes);
         self
-    }
-
-    /// Adds the errors of operations that need the leader.
-    pub(super) fn needs_leader(self) -> Self {
-        self.errors(&[Code::NoLeader, Code::NotReady, Code::Unavailable])
     }
 }

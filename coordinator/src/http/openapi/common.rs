@@ -109,7 +109,6 @@ impl Operation {
     pub(super) fn on_nodes(self) -> Self {
         self.returns_empty(307, "Redirect to a server that has the data. The query is preserved.")
             .required_headers([location("The same path and query on that server.")])
-            .needs_leader()
             .errors(&[Code::NotFound])
     }
 

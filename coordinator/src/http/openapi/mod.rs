@@ -1,15 +1,14 @@
 //! The API description: `/openapi.json`, `/docs` and `/docs/problems`.
 //!
-//! Operations are declared in [`tags`], one file per tag, with the types in [`builder`]. Schemas are derived from the
-//! Rust types. The description is separate from the router, so a cluster test requests every described route and
-//! searches the sources for undescribed ones.
+//! It is built from the same declarations as the router: each subject lists its operations in its `routes` module.
 
-mod builder;
+pub(super) mod builder;
 mod common;
 mod document;
+pub(super) mod handler_types;
 mod page;
 mod schemas;
-mod tags;
+pub(super) mod tags;
 
 #[cfg(test)]
 mod tests;

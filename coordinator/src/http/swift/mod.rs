@@ -17,7 +17,6 @@ use axum::{
         HeaderMap, HeaderName, Method, header,
         request::{Builder, Parts},
     },
-    middleware,
     response::Response,
     routing::get,
 };
@@ -53,7 +52,6 @@ pub(super) fn routes(native_api: Router, group: Arc<RaftGroup>) -> Router {
         .route("/swift/v1", get(listing::containers))
         .route("/swift/v1/{container}", get(listing::objects).put(listing::ensure_container))
         .route("/swift/v1/{container}/{*object}", get(objects::get).put(objects::put).delete(objects::delete))
-        .route_layer(middleware::from_fn(super::no_store))
         .with_state(SwiftState { native_api, group })
 }
 

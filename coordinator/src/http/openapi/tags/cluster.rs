@@ -4,11 +4,8 @@ use crate::http::openapi::{
     builder::{ApiTag, Operation},
     common::{coordinator, dry_run},
 };
-use microtome_proto::{
-    Code,
-    cluster::{AddCoordinator, Cluster, Coordinator},
-    operation::RebalanceResult,
-};
+use crate::http::{access::Permission, backup, cluster, router::Forwarding};
+use microtome_proto::Code;
 use serde_json::json;
 
 pub(super) fn api_tag() -> ApiTag {
@@ -17,38 +14,39 @@ pub(super) fn api_tag() -> ApiTag {
         text: "The cluster as a whole, its coordinators, and the balance between its nodes.",
         operations: vec![
             Operation::get("/v1/cluster", "showCluster", "Shows the cluster and its repair status")
-                .returns::<Cluster>(200, "The cluster.")
-                .needs_leader(),
+                .handler(Permission::Authenticated, cluster::show)
+                .returns(200, "The cluster."),
             Operation::get("/v1/cluster/backup", "backUpCluster", "Returns a backup of the cluster state")
+                .handler(Permission::Administrator, backup::show)
+                .forwarding(Forwarding::Streaming)
                 .text(
                     "One file with users, teams, spaces and the rest of the cluster state, including password \
                      hashes. It ends with a hash, so `microtome restore` rejects incomplete files. It does not \
                      contain the files on the nodes.",
                 )
-                .returns_bytes(200, "The backup.", &["application/octet-stream"])
-                .needs_leader(),
+                .returns_bytes(200, "The backup.", &["application/octet-stream"]),
             Operation::post("/v1/cluster/rebalance", "rebalance", "Moves replicas until nodes are equally full")
+                .handler(Permission::Administrator, cluster::rebalance)
                 .text("Rebalancing stops automatically when it is done.")
                 .with([dry_run()])
-                .returns::<RebalanceResult>(200, "The planned moves.")
-                .needs_leader(),
+                .returns(200, "The planned moves."),
             Operation::delete("/v1/cluster/rebalance", "leaveAsItIs", "Cancels rebalancing")
-                .returns_empty(204, "Cancelled. Completed moves are not undone.")
-                .needs_leader(),
+                .handler(Permission::Administrator, cluster::cancel_rebalance)
+                .returns_empty(204, "Cancelled. Completed moves are not undone."),
             Operation::post(
                 "/v1/coordinators",
                 "addCoordinator",
                 "Adds a running coordinator that has an empty data folder",
             )
+            .handler(Permission::Administrator, cluster::add_coordinator)
             .with([dry_run()])
-            .takes::<AddCoordinator>(json!({ "id": 4, "url": "http://10.0.0.4:7400" }))
-            .returns::<Vec<Coordinator>>(200, "The new list of coordinators.")
-            .needs_leader()
+            .example(json!({ "id": 4, "url": "http://10.0.0.4:7400" }))
+            .returns(200, "The new list of coordinators.")
             .errors(&[Code::Conflict, Code::VersionGap]),
             Operation::delete("/v1/coordinators/{id}", "removeCoordinator", "Removes a coordinator from the cluster")
+                .handler(Permission::Administrator, cluster::remove_coordinator)
                 .with([coordinator(), dry_run()])
-                .returns::<Vec<Coordinator>>(200, "The remaining coordinators.")
-                .needs_leader()
+                .returns(200, "The remaining coordinators.")
                 .errors(&[Code::NotFound, Code::Conflict]),
         ],
     }

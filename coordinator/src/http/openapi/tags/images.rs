@@ -5,6 +5,7 @@ use crate::http::openapi::{
     builder::{ApiTag, Operation, Parameter, SchemaRef},
     common::{location, material, text},
 };
+use crate::http::{access::Permission, redirects};
 use microtome_proto::Code;
 use serde_json::{Value, json};
 
@@ -38,6 +39,8 @@ fn tile_source_header() -> (&'static str, &'static str, Value) {
 
 fn tile() -> Operation {
     Operation::get("/tiles/{id}/{level}/{column}_{row}.jpg", "getTile", "Returns a tile of the file's native grid")
+        .handler(Permission::ReadMaterial, redirects::tile)
+        .router_path("/tiles/{id}/{*rest}")
         .text("Baseline JPEG tiles are passed through without decoding.")
         .with([
             material(),
@@ -73,6 +76,8 @@ fn grid() -> [Parameter; 3] {
 
 fn descriptor() -> Operation {
     Operation::get("/dzi/{id}.dzi", "getDeepZoom", "Returns the Deep Zoom descriptor")
+        .handler(Permission::ReadMaterial, redirects::deep_zoom)
+        .router_path("/dzi/{name}")
         .with([material()])
         .with(grid())
         .returns_bytes(200, "The descriptor.", &["application/xml"])
@@ -84,6 +89,8 @@ fn descriptor() -> Operation {
 fn deep_zoom() -> Operation {
     let path = "/dzi/{id}_files/{level}/{column}_{row}.{format}";
     Operation::get(path, "getDeepZoomTile", "Returns a Deep Zoom tile")
+        .handler(Permission::ReadMaterial, redirects::deep_zoom_tile)
+        .router_path("/dzi/{name}/{*rest}")
         .with([
             material(),
             index("level", "The level; the last is the largest, level 0 one pixel."),
@@ -105,6 +112,7 @@ fn version() -> Parameter {
 
 fn service() -> Operation {
     Operation::get("/iiif/{version}/{id}", "getIiifService", "Redirects to the image service's info.json")
+        .handler(Permission::ReadMaterial, redirects::iiif)
         .with([version(), material()])
         .returns_empty(303, "Redirect to info.json.")
         .required_headers([location("The info.json.")])
@@ -113,6 +121,8 @@ fn service() -> Operation {
 
 fn info() -> Operation {
     Operation::get("/iiif/{version}/{id}/info.json", "getIiifInfo", "Describes the slide as a IIIF image service")
+        .handler(Permission::ReadMaterial, redirects::iiif_rest)
+        .router_path("/iiif/{version}/{id}/{*rest}")
         .with([version(), material()])
         .response(
             200,
@@ -131,9 +141,12 @@ fn info() -> Operation {
 fn iiif_image() -> Operation {
     let path = "/iiif/{version}/{id}/{region}/{size}/{rotation}/{quality}.{format}";
     let schema = |pattern: &str| SchemaRef::Inline(json!({ "type": "string", "pattern": pattern }));
-    let about = "IIIF Image API 3.0 and 2.1 at level 2, with mirroring. A request that matches a native tile passes it \
-         through. As the API requires, malformed or out-of-bounds requests return 400, and upscaling returns 501.";
+    let about = "IIIF Image API 3.0 and 2.1 at level 2, with mirroring. A request that matches a native tile \
+                 passes it through. As the API requires, malformed or out-of-bounds requests return 400, and \
+                 upscaling returns 501.";
     Operation::get(path, "getIiifPicture", "Returns a region of the slide, scaled and rotated")
+        .handler(Permission::ReadMaterial, redirects::iiif_rest)
+        .router_path("/iiif/{version}/{id}/{*rest}")
         .text(about)
         .with([
             version(),
@@ -176,9 +189,10 @@ fn region() -> Operation {
     let side = i64::from(u32::MAX);
     let format = json!({ "type": "string", "enum": ["jpg", "jpeg", "png", "raw"], "default": "jpg" });
     Operation::get("/regions/{id}", "getRegion", "Returns a region of a level")
+        .handler(Permission::ReadMaterial, redirects::material)
         .text(
-            "Like OpenSlide's read_region. Limited to 64 Mi pixels, and to 65,535 per side for JPEG. Areas outside \
-             the slide are white.",
+            "Like OpenSlide's read_region. Limited to 64 Mi pixels, and to 65,535 per side for JPEG. Areas \
+             outside the slide are white.",
         )
         .with([
             material(),

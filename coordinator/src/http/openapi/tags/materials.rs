@@ -4,12 +4,8 @@ use crate::http::openapi::{
     builder::{ApiTag, Link, Operation, Parameter, SchemaRef},
     common::{conditions, idempotency_key, location, material, next, page},
 };
-use microtome_proto::{
-    Code,
-    material::{CreateMaterial, Material, PatchMaterial},
-    page::Page,
-    token::{CreateToken, IssuedToken},
-};
+use crate::http::{access::Permission, materials, tokens};
+use microtome_proto::{Code, material::Material, token::IssuedToken};
 use serde_json::json;
 
 pub(super) fn api_tag() -> ApiTag {
@@ -22,6 +18,7 @@ pub(super) fn api_tag() -> ApiTag {
 
 fn list() -> Operation {
     Operation::get("/v1/materials", "listMaterials", "Lists materials, a page at a time")
+        .handler(Permission::CheckedByHandler, materials::list)
         .text("Only includes materials that the caller may read.")
         .with([
             super::spaces::in_space("Filters by space."),
@@ -32,25 +29,24 @@ fn list() -> Operation {
             ),
         ])
         .with(page())
-        .returns::<Page<Material>>(200, "A page.")
+        .returns(200, "A page.")
         .links([next("listMaterials")])
-        .needs_leader()
 }
 
 fn create() -> Operation {
-    let text = "Reserves space on a node and returns a tus URL in `upload_url`. No upload is needed if the content is \
-         already stored.";
+    let text = "Reserves space on a node and returns a tus URL in `upload_url`. No upload is needed if the \
+                content is already stored.";
     Operation::post("/v1/materials", "createMaterial", "Creates a material for upload")
+        .handler(Permission::CheckedByHandler, materials::create)
         .text(text)
         .with([idempotency_key()])
         .with(conditions())
-        .takes::<CreateMaterial>(json!({ "name": "slide.svs", "size": 0, "media_type": "image/tiff" }))
-        .returns::<Material>(201, "The new material.")
+        .example(json!({ "name": "slide.svs", "size": 0, "media_type": "image/tiff" }))
+        .returns_json::<Material>(201, "The new material.")
         .required_headers([location("The material.")])
         .links(links())
-        .returns::<Material>(200, "An existing material with the same idempotency key or the same content.")
+        .returns_json::<Material>(200, "An existing material with the same idempotency key or the same content.")
         .required_headers([location("The material.")])
-        .needs_leader()
         .errors(&[
             Code::NotFound,
             Code::Conflict,
@@ -77,39 +73,39 @@ fn links() -> [Link; 6] {
 
 fn show() -> Operation {
     Operation::get("/v1/materials/{id}", "showMaterial", "Shows a material and its replicas")
+        .handler(Permission::ReadMaterial, materials::show)
         .with([material()])
-        .returns::<Material>(200, "The material.")
-        .needs_leader()
+        .returns(200, "The material.")
         .errors(&[Code::NotFound])
 }
 
 fn update() -> Operation {
     Operation::patch("/v1/materials/{id}", "updateMaterial", "Changes a material's name, replica count or expiry")
+        .handler(Permission::ChangeMaterial, materials::update)
         .text("Omitted fields are unchanged. Replicas are created or deleted in the background.")
         .with([material()])
-        .takes::<PatchMaterial>(json!({ "population": 2 }))
-        .returns::<Material>(200, "The updated material.")
-        .needs_leader()
+        .example(json!({ "population": 2 }))
+        .returns(200, "The updated material.")
         .errors(&[Code::NotFound, Code::Conflict, Code::Gone])
 }
 
 fn delete() -> Operation {
     Operation::delete("/v1/materials/{id}", "deleteMaterial", "Deletes a material")
+        .handler(Permission::DeleteMaterial, materials::delete)
         .text("Replicas are deleted in the background, including those on nodes that are currently offline.")
         .with([material()])
         .returns_empty(202, "The material was deleted.")
-        .needs_leader()
         .errors(&[Code::NotFound, Code::Conflict, Code::Gone])
 }
 
 fn token() -> Operation {
-    let text = "The token can only read this material, so it is suitable for URLs that others may see. Returns `conflict` \
-         if authentication is off.";
+    let text = "The token can only read this material, so it is suitable for URLs that others may see. \
+                Returns `conflict` if authentication is off.";
     Operation::post("/v1/materials/{id}/tokens", "createMaterialToken", "Creates a short-lived token for one material")
+        .handler(Permission::ReadMaterial, tokens::create)
         .text(text)
         .with([material()])
-        .may_take::<CreateToken>(json!({ "expires_in_s": 300 }))
-        .returns::<IssuedToken>(201, "The token.")
-        .needs_leader()
+        .example(json!({ "expires_in_s": 300 }))
+        .returns_json::<IssuedToken>(201, "The token.")
         .errors(&[Code::NotFound, Code::Conflict])
 }

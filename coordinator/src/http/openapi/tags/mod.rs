@@ -19,7 +19,7 @@ mod users;
 use super::builder::ApiTag;
 
 /// Returns all tags in display order.
-pub(super) fn all() -> Vec<ApiTag> {
+pub(crate) fn all() -> Vec<ApiTag> {
     vec![
         materials::api_tag(),
         uploads::api_tag(),

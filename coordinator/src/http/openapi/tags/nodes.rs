@@ -4,13 +4,8 @@ use crate::http::openapi::{
     builder::{ApiTag, Operation, Parameter, SchemaRef},
     common::{dry_run, next, node, page},
 };
-use microtome_proto::{
-    Code,
-    limits::MATERIAL_SIZE_MAX,
-    node::{Candidate, Node},
-    operation::{BeginMaintenance, MaintenanceResult, NodeOperationResult},
-    page::Page,
-};
+use crate::http::{access::Permission, maintenance, nodes};
+use microtome_proto::{Code, limits::MATERIAL_SIZE_MAX};
 use serde_json::json;
 
 pub(super) fn api_tag() -> ApiTag {
@@ -21,19 +16,19 @@ pub(super) fn api_tag() -> ApiTag {
         text: "Storage nodes and their administration. All operations are idempotent.",
         operations: vec![
             Operation::get("/v1/nodes", "listNodes", "Lists nodes with their reports, a page at a time")
+                .handler(Permission::Authenticated, nodes::list)
                 .with(page())
-                .returns::<Page<Node>>(200, "A page.")
-                .links([next("listNodes")])
-                .needs_leader(),
+                .returns(200, "A page.")
+                .links([next("listNodes")]),
             Operation::get("/v1/nodes/candidates", "listCandidates", "Lists candidate nodes for an upload, best first")
+                .handler(Permission::Authenticated, nodes::candidates)
                 .with([Parameter::query("size", "The upload's length in bytes.", SchemaRef::Inline(size))])
-                .returns::<Page<Candidate>>(200, "The candidate nodes.")
-                .needs_leader()
+                .returns(200, "The candidate nodes.")
                 .errors(&[Code::TooLarge]),
             Operation::get("/v1/nodes/{id}", "showNode", "Shows a node")
+                .handler(Permission::Authenticated, nodes::show)
                 .with([node()])
-                .returns::<Node>(200, "The node.")
-                .needs_leader()
+                .returns(200, "The node.")
                 .errors(&[Code::NotFound]),
             node_operation("/v1/nodes/{id}/cordon", "cordonNode", "Stops placing new work on a node"),
             node_operation(
@@ -43,20 +38,20 @@ pub(super) fn api_tag() -> ApiTag {
             ),
             node_operation("/v1/nodes/{id}/drain", "drainNode", "Moves all data off a node"),
             Operation::post("/v1/nodes/{id}/maintenance", "beginMaintenance", "Starts a node's maintenance")
+                .handler(Permission::Administrator, maintenance::start)
                 .text(
                     "During maintenance, nothing new is placed on the node. Its absence triggers no repair, except \
                      for materials without a verified replica on another reachable node. Maintenance ends \
                      automatically.",
                 )
                 .with([node(), dry_run()])
-                .takes::<BeginMaintenance>(json!({ "for_s": 7200 }))
-                .returns::<MaintenanceResult>(200, "The result, or a preview for a dry run.")
-                .needs_leader()
+                .example(json!({ "for_s": 7200 }))
+                .returns(200, "The result, or a preview for a dry run.")
                 .errors(&[Code::NotFound, Code::Gone]),
             Operation::delete("/v1/nodes/{id}/maintenance", "endMaintenance", "Ends a node's maintenance")
+                .handler(Permission::Administrator, maintenance::end)
                 .with([node(), dry_run()])
-                .returns::<MaintenanceResult>(200, "The result, or a preview for a dry run.")
-                .needs_leader()
+                .returns(200, "The result, or a preview for a dry run.")
                 .errors(&[Code::NotFound, Code::Gone]),
             node_operation("/v1/nodes/{id}/remove", "removeNode", "Permanently removes a node from the cluster")
                 .text("Rejected if data would be lost, unless `force` is set.")
@@ -67,8 +62,9 @@ pub(super) fn api_tag() -> ApiTag {
 
 fn node_operation(path: &'static str, id: &'static str, summary: &'static str) -> Operation {
     Operation::post(path, id, summary)
+        .handler(Permission::Administrator, nodes::operate)
+        .router_path("/v1/nodes/{id}/{act}")
         .with([node(), dry_run()])
-        .returns::<NodeOperationResult>(200, "The result, or a preview for a dry run.")
-        .needs_leader()
+        .returns(200, "The result, or a preview for a dry run.")
         .errors(&[Code::NotFound, Code::Conflict, Code::Gone])
 }

@@ -4,11 +4,8 @@ use crate::http::openapi::{
     builder::{ApiTag, Operation, Parameter, SchemaRef},
     common::{idempotency_key, link, location},
 };
-use microtome_proto::{
-    Code,
-    page::Page,
-    pipeline::{InstallPipeline, Pipeline},
-};
+use crate::http::{access::Permission, pipelines, router::Forwarding};
+use microtome_proto::Code;
 use serde_json::json;
 
 fn pipeline() -> Parameter {
@@ -27,34 +24,39 @@ pub(super) fn api_tag() -> ApiTag {
         text: "The analyses that runs execute, either built in or installed from packages.",
         operations: vec![
             Operation::get("/v1/pipelines", "listPipelines", "Lists pipelines, including those being installed")
-                .returns::<Page<Pipeline>>(200, "The pipelines.")
-                .needs_leader(),
+                .handler(Permission::Authenticated, pipelines::list)
+                .returns(200, "The pipelines."),
             Operation::post("/v1/pipelines", "installPipeline", "Installs a package")
+                .handler(Permission::Administrator, pipelines::install)
+                .forwarding(Forwarding::PackageUpload)
                 .text(
-                    "The package is either an existing material or the request body: a file in multipart/form-data, \
-                     or application/zip, application/gzip, application/x-xz or application/zstd. A node validates \
-                     it, and it cannot be run until `state` is `ready`. For cluster administrators.",
+                    "The package is either an existing material or the request body: a file in \
+                     multipart/form-data, or application/zip, application/gzip, application/x-xz or \
+                     application/zstd. A node validates it, and it cannot be run until `state` is `ready`. For \
+                     cluster administrators.",
                 )
                 .with([idempotency_key()])
-                .takes::<InstallPipeline>(json!({ "package": "m-0123456789" }))
-                .returns::<Pipeline>(201, "Installation has started.")
+                .example(json!({ "package": "m-0123456789" }))
+                .returns(201, "Installation has started.")
                 .required_headers([location("The pipeline.")])
                 .links([link("show", "showPipeline"), link("remove", "removePipeline")])
-                .needs_leader()
                 .errors(&[Code::NotFound, Code::Conflict, Code::Gone, Code::Upgrading]),
             Operation::get("/v1/pipelines/{id}", "showPipeline", "Shows a pipeline")
+                .handler(Permission::Authenticated, pipelines::show)
                 .with([pipeline()])
-                .returns::<Pipeline>(200, "The pipeline.")
-                .needs_leader()
+                .returns(200, "The pipeline.")
                 .errors(&[Code::NotFound]),
             Operation::get(
                 "/v1/pipelines/{id}/documents/{path}",
                 "readPipelineDocument",
                 "Reads an icon or a document of a package",
             )
+            .handler(Permission::Authenticated, pipelines::document)
+            .router_path("/v1/pipelines/{id}/documents/{*path}")
+            .forwarding(Forwarding::Streaming)
             .text(
                 "Serves the files listed as `icon` and `documents` in the manifest, with media types based on \
-                     their names. Browsers do not execute any of their content.",
+                 their names. Browsers do not execute any of their content.",
             )
             .with([pipeline(), document()])
             .returns_bytes(
@@ -62,16 +64,15 @@ pub(super) fn api_tag() -> ApiTag {
                 "The file.",
                 &["image/svg+xml", "image/png", "text/markdown", "application/octet-stream"],
             )
-            .needs_leader()
             .errors(&[Code::NotFound, Code::Unavailable]),
             Operation::delete("/v1/pipelines/{id}", "removePipeline", "Removes an installed pipeline")
+                .handler(Permission::Administrator, pipelines::remove)
                 .text(
                     "Also deletes its package. Rejected while the pipeline has unfinished runs. For cluster \
                      administrators.",
                 )
                 .with([pipeline()])
                 .returns_empty(204, "The pipeline was removed.")
-                .needs_leader()
                 .errors(&[Code::NotFound, Code::Conflict, Code::Upgrading]),
         ],
     }

@@ -4,11 +4,8 @@ use crate::http::openapi::{
     builder::{ApiTag, Operation, Parameter, SchemaRef},
     common::{count, idempotency_key, link, location, next, page, run},
 };
-use microtome_proto::{
-    Code,
-    page::Page,
-    run::{CreateRun, LogStream, Output, Run},
-};
+use crate::http::{access::Permission, events, logs, router::Forwarding, runs};
+use microtome_proto::{Code, run::LogStream};
 use serde_json::json;
 
 pub(super) fn api_tag() -> ApiTag {
@@ -17,59 +14,67 @@ pub(super) fn api_tag() -> ApiTag {
         text: "Analyses, executed on the node that holds the data.",
         operations: vec![
             Operation::get("/v1/runs", "listRuns", "Lists runs, a page at a time")
+                .handler(Permission::Authenticated, runs::list)
                 .with(page())
-                .returns::<Page<Run>>(200, "A page.")
-                .links([next("listRuns")])
-                .needs_leader(),
+                .returns(200, "A page.")
+                .links([next("listRuns")]),
             create(),
             Operation::get("/v1/runs/{id}", "showRun", "Shows a run")
+                .handler(Permission::Authenticated, runs::show)
                 .with([run()])
-                .returns::<Run>(200, "The run.")
-                .needs_leader()
+                .returns(200, "The run.")
                 .errors(&[Code::NotFound]),
             Operation::get("/v1/runs/{id}/outputs", "listOutputs", "Lists a run's outputs")
+                .handler(Permission::Authenticated, runs::outputs)
                 .with([run()])
-                .returns::<Page<Output>>(200, "The materials that the run created.")
-                .needs_leader()
+                .returns(200, "The materials that the run created.")
                 .errors(&[Code::NotFound]),
             logs(),
-            change("/v1/runs/{id}/pause", "pauseRun", "Pauses a run"),
-            change("/v1/runs/{id}/resume", "resumeRun", "Resumes a paused run"),
-            change("/v1/runs/{id}/cancel", "cancelRun", "Cancels a run"),
+            change(
+                Operation::post("/v1/runs/{id}/pause", "pauseRun", "Pauses a run")
+                    .handler(Permission::Authenticated, runs::pause),
+            ),
+            change(
+                Operation::post("/v1/runs/{id}/resume", "resumeRun", "Resumes a paused run")
+                    .handler(Permission::Authenticated, runs::resume),
+            ),
+            change(
+                Operation::post("/v1/runs/{id}/cancel", "cancelRun", "Cancels a run")
+                    .handler(Permission::Authenticated, runs::cancel),
+            ),
             Operation::get("/v1/events", "listen", "Streams changes")
+                .handler(Permission::Authenticated, events::listen)
+                .forwarding(Forwarding::Streaming)
                 .text(
                     "Server-sent events. `run`, `batch`, `material` and `node` contain the object's current state; \
-                     `material_deleted` and `node_removed` contain an id. Reload the lists after `missed` or a lost \
-                     connection. Events are filtered by the caller's read access.",
+                     `material_deleted` and `node_removed` contain an id. Reload the lists after `missed` or a \
+                     lost connection. Events are filtered by the caller's read access.",
                 )
-                .returns_bytes(200, "The event stream.", &["text/event-stream"])
-                .needs_leader(),
+                .returns_bytes(200, "The event stream.", &["text/event-stream"]),
         ],
     }
 }
 
 fn create() -> Operation {
     Operation::post("/v1/runs", "createRun", "Submits a run")
+        .handler(Permission::Authenticated, runs::create)
         .with([idempotency_key()])
-        .takes::<CreateRun>(json!({ "pipeline": "tissue", "inputs": ["m-0123456789"] }))
-        .returns::<Run>(201, "The queued run.")
+        .example(json!({ "pipeline": "tissue", "inputs": ["m-0123456789"] }))
+        .returns(201, "The queued run.")
         .required_headers([location("The run.")])
         .links([link("show", "showRun"), link("outputs", "listOutputs"), link("cancel", "cancelRun")])
-        .needs_leader()
         .errors(&[Code::NotFound, Code::Conflict, Code::Gone, Code::BadRun, Code::TooManyRequests, Code::Upgrading])
 }
 
-fn change(path: &'static str, id: &'static str, summary: &'static str) -> Operation {
-    Operation::post(path, id, summary).with([run()]).returns::<Run>(200, "The updated run.").needs_leader().errors(&[
-        Code::NotFound,
-        Code::Conflict,
-        Code::Upgrading,
-    ])
+fn change(operation: Operation) -> Operation {
+    operation.with([run()]).returns(200, "The updated run.").errors(&[Code::NotFound, Code::Conflict, Code::Upgrading])
 }
 
 fn logs() -> Operation {
     let follow = json!({ "type": "boolean", "default": false });
     Operation::get("/v1/runs/{id}/logs/{stream}", "getLog", "Returns a run's log")
+        .handler(Permission::Authenticated, logs::show)
+        .forwarding(Forwarding::Streaming)
         .with([
             run(),
             Parameter::path("stream", "The output stream.", SchemaRef::of::<LogStream>(), "stdout"),
@@ -82,6 +87,5 @@ fn logs() -> Operation {
             "The node is unavailable, so only the last lines are returned.",
             json!({ "const": "last-lines" }),
         )])
-        .needs_leader()
         .errors(&[Code::NotFound])
 }

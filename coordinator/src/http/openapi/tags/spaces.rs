@@ -4,11 +4,11 @@ use crate::http::openapi::{
     builder::{ApiTag, Link, Operation, Parameter, SchemaRef},
     common::{conditions, next, page, population, text, time_to_live},
 };
+use crate::http::{access::Permission, files, router::Forwarding, spaces};
 use microtome_proto::{
     Code,
     limits::{FILE_KEY_LEN_MAX, FILE_KEY_PATTERN, NAME_LEN_MAX, NAME_PATTERN},
-    page::Page,
-    space::{ArrivalNotice, PatchSpace, Space, SpaceFiles},
+    space::Space,
 };
 use serde_json::{Value, json};
 
@@ -37,38 +37,35 @@ pub(super) fn api_tag() -> ApiTag {
         name: "Spaces",
         text: "Shared storage areas that serve files by key, with their own members, quotas and expiry.",
         operations: vec![
-            Operation::get("/v1/spaces", "listSpaces", "Lists the spaces that the caller has access to, by name")
+            Operation::get("/v1/spaces", "listSpaces", "Lists the spaces that the caller has access to, by name").handler(Permission::CheckedByHandler, spaces::list)
                 .with(page())
-                .returns::<Page<Space>>(200, "A page.")
+                .returns(200, "A page.")
                 .links([next("listSpaces")])
-                .needs_leader(),
-            Operation::get("/v1/spaces/{space}", "showSpace", "Shows a space")
+                ,
+            Operation::get("/v1/spaces/{space}", "showSpace", "Shows a space").handler(Permission::CheckedByHandler, spaces::show)
                 .with([space()])
-                .returns::<Space>(200, "The space.")
-                .needs_leader()
+                .returns(200, "The space.")
                 .errors(&[Code::NotFound]),
             put(),
-            Operation::patch("/v1/spaces/{space}", "updateSpace", "Changes a space")
+            Operation::patch("/v1/spaces/{space}", "updateSpace", "Changes a space").handler(Permission::CheckedByHandler, spaces::patch)
                 .text("Omitted fields are unchanged, and null removes a value. Managers can change the members, and \
-                     cluster administrators all settings.")
+                       cluster administrators all settings.")
                 .with([space()])
-                .takes::<PatchSpace>(json!({ "members": { "user:u-2": null } }))
-                .returns::<Space>(200, "The updated space.")
-                .needs_leader()
+                .example(json!({ "members": { "user:u-2": null } }))
+                .returns(200, "The updated space.")
                 .errors(&[Code::NotFound]),
-            Operation::delete("/v1/spaces/{space}", "deleteSpace", "Deletes an empty space")
+            Operation::delete("/v1/spaces/{space}", "deleteSpace", "Deletes an empty space").handler(Permission::CheckedByHandler, spaces::delete)
                 .with([space()])
                 .returns_empty(204, "The space was deleted.")
-                .needs_leader()
                 .errors(&[Code::NotFound, Code::Conflict]),
-            Operation::post("/v1/spaces/{space}/arrivals", "tellArrival", "Notifies people that files have arrived")
-                .text("Sends one notification for all files under the prefix, with a link to the page that lists them.")
+            Operation::post("/v1/spaces/{space}/arrivals", "tellArrival", "Notifies people that files have arrived").handler(Permission::CheckedByHandler, spaces::notify_arrival)
+                .text("Sends one notification for all files under the prefix, with a link to the page that lists \
+                       them.")
                 .with([space()])
-                .takes::<ArrivalNotice>(json!({
+                .example(json!({
                     "prefix": "260101_M0123/", "files": 4211, "bytes": 25_000_000_000_u64, "notify": ["mailto:ada@lab.example"]
                 }))
                 .returns_empty(202, "The notifications are queued.")
-                .needs_leader()
                 .errors(&[Code::NotFound]),
             list_files(),
             read_file(),
@@ -82,14 +79,14 @@ fn put() -> Operation {
     let link = |name, operation| Link { name, operation, parameters: &[("path.space", "$response.body#/name")] };
     let links = || [link("show", "showSpace"), link("update", "updateSpace"), link("files", "listFilesOfSpace")];
     Operation::put("/v1/spaces/{space}", "describeSpace", "Creates a space or replaces its settings")
+        .handler(Permission::CheckedByHandler, spaces::put)
         .text("Omitted fields are reset to their defaults. For cluster administrators.")
         .with([space()])
-        .takes::<PatchSpace>(json!({ "members": { "user:u-2": "manager" }, "quota_bytes": 1_000_000_000 }))
-        .returns::<Space>(201, "The new space.")
+        .example(json!({ "members": { "user:u-2": "manager" }, "quota_bytes": 1_000_000_000 }))
+        .returns_json::<Space>(201, "The new space.")
         .links(links())
-        .returns::<Space>(200, "The updated space.")
+        .returns_json::<Space>(200, "The updated space.")
         .links(links())
-        .needs_leader()
 }
 
 fn list_files() -> Operation {
@@ -97,25 +94,26 @@ fn list_files() -> Operation {
     let delimiter = json!({ "type": "string", "enum": ["/", ""] });
     let delimits = "With `/`, keys that contain a slash after the prefix are grouped in `prefixes`.";
     Operation::get("/v1/spaces/{space}/files", "listFilesOfSpace", "Lists the files of a space by their keys")
+        .handler(Permission::CheckedByHandler, files::list)
         .with([
             space(),
             Parameter::query("prefix", "Filters by key prefix.", SchemaRef::Inline(prefix)),
             Parameter::query("delimiter", delimits, SchemaRef::Inline(delimiter)),
         ])
         .with(page())
-        .returns::<SpaceFiles>(200, "A page.")
-        .needs_leader()
+        .returns(200, "A page.")
         .errors(&[Code::NotFound])
 }
 
 fn read_file() -> Operation {
     let location = ("Location", "URL of the material's file on a node.", json!({ "type": "string", "format": "uri" }));
     Operation::get("/v1/spaces/{space}/files/{key}", "getFileOfSpace", "Redirects to the file with this key")
+        .handler(Permission::CheckedByHandler, files::read)
+        .router_path("/v1/spaces/{space}/files/{*key}")
         .text("A node serves it as the material's file, with range support and an `ETag`.")
         .with([space(), key()])
         .returns_empty(307, "Redirect to a node. The query is preserved.")
         .required_headers([location])
-        .needs_leader()
         .errors(&[Code::NotFound, Code::Gone])
 }
 
@@ -128,10 +126,13 @@ fn etag() -> (&'static str, &'static str, Value) {
 }
 
 fn write_file() -> Operation {
-    let text = "Once the request succeeds, readers of the key get the new file. `Content-Type` is stored. An interrupted \
-         request leaves the previous file in place.";
+    let text = "Once the request succeeds, readers of the key get the new file. `Content-Type` is stored. An \
+                interrupted request leaves the previous file in place.";
     let location = ("Location", "URL of the file.", json!({ "type": "string", "format": "uri-reference" }));
     Operation::put("/v1/spaces/{space}/files/{key}", "putFileOfSpace", "Stores a file under a key")
+        .handler(Permission::CheckedByHandler, files::create)
+        .router_path("/v1/spaces/{space}/files/{*key}")
+        .forwarding(Forwarding::FileUpload)
         .text(text)
         .with([space(), key(), population()])
         .with(time_to_live())
@@ -143,7 +144,6 @@ fn write_file() -> Operation {
         .returns_empty(204, "The file replaced an existing one.")
         .required_headers([material()])
         .optional_headers([etag()])
-        .needs_leader()
         .errors(&[
             Code::NotFound,
             Code::Conflict,
@@ -160,9 +160,10 @@ fn write_file() -> Operation {
 
 fn delete_file() -> Operation {
     Operation::delete("/v1/spaces/{space}/files/{key}", "deleteFileOfSpace", "Deletes the file with this key")
+        .handler(Permission::CheckedByHandler, files::delete)
+        .router_path("/v1/spaces/{space}/files/{*key}")
         .with([space(), key()])
         .with(conditions())
         .returns_empty(204, "The file was deleted.")
-        .needs_leader()
         .errors(&[Code::NotFound, Code::Conflict, Code::Gone, Code::PreconditionFailed])
 }

@@ -4,6 +4,7 @@ use crate::http::openapi::{
     builder::{ApiTag, Operation, Parameter, SchemaRef},
     common::{conditions, count, idempotency_key, location, material, text},
 };
+use crate::http::{access::Permission, redirects, router::Forwarding, uploads};
 use microtome_proto::{Code, tus};
 use serde_json::{Value, json};
 
@@ -11,14 +12,17 @@ pub(super) fn api_tag() -> ApiTag {
     ApiTag {
         name: "Uploads",
         text: "Resumable uploads with tus 1.0.0 (https://tus.io/protocols/resumable-upload): core, creation, \
-               creation-with-upload, creation-defer-length, expiration, checksum, checksum-trailer, termination and \
-               concatenation. An upload is created at any server and sent to the node that `Location` names.",
+               creation-with-upload, creation-defer-length, expiration, checksum, checksum-trailer, \
+               termination and concatenation. An upload is created at any server and sent to the node that \
+               `Location` names.",
         operations: vec![
             capabilities("/v1/uploads", "showAbilities"),
             create("/v1/uploads", "createUpload", "Creates an upload"),
             capabilities("/files/", "showAbilitiesAsTusd"),
             create("/files/", "createUploadAsTusd", "Creates an upload at the path that tusd clients use"),
             Operation::options("/v1/uploads/{id}", "showUploadAbilities", "Shows the tus capabilities for an upload")
+                .handler(Permission::Public, uploads::options)
+                .forwarding(Forwarding::None)
                 .with([material()])
                 .returns_empty(204, "The extensions and limits.")
                 .required_headers(capability_headers())
@@ -79,16 +83,20 @@ fn digits(name: &'static str, text: &'static str) -> Parameter {
 
 fn capabilities(path: &'static str, id: &'static str) -> Operation {
     Operation::options(path, id, "Shows the server's tus capabilities")
+        .handler(Permission::Public, uploads::options)
+        .forwarding(Forwarding::None)
         .returns_empty(204, "The extensions and limits.")
         .required_headers(capability_headers())
 }
 
 fn create(path: &'static str, id: &'static str, summary: &'static str) -> Operation {
-    let text = "Requires `Upload-Length` or `Upload-Defer-Length`, unless `Upload-Concat` concatenates parts. The request \
-         may include data as `application/offset+octet-stream`.";
+    let text = "Requires `Upload-Length` or `Upload-Defer-Length`, unless `Upload-Concat` concatenates parts. \
+                The request may include data as `application/offset+octet-stream`.";
     let metadata = json!({ "type": "string", "maxLength": 8192 });
     let concat = json!({ "type": "string", "maxLength": 49152, "pattern": "^(partial|final;.+)$" });
     Operation::post(path, id, summary)
+        .handler(Permission::CheckedByHandler, uploads::create)
+        .forwarding(Forwarding::TusCreation)
         .text(text)
         .with([
             version_parameter(),
@@ -100,15 +108,16 @@ fn create(path: &'static str, id: &'static str, summary: &'static str) -> Operat
             ),
             Parameter::header(
                 "Upload-Metadata",
-                "Pairs of a key and a base64 value, separated by commas: `filename`, `filetype`, `population`, `blake3`, \
-                 `space`, `key`, `case`, `private`, `expires_in_s`, `idle_expires_in_s`, `node`, `zone`, `label`. All others are \
-                 kept as the material's metadata.",
+                "Pairs of a key and a base64 value, separated by commas: `filename`, `filetype`, `population`, \
+                 `blake3`, `space`, `key`, `case`, `private`, `expires_in_s`, `idle_expires_in_s`, `node`, \
+                 `zone`, `label`. All others are kept as the material's metadata.",
                 SchemaRef::Inline(metadata),
             )
             .example("filename c2xpZGUuc3Zz,filetype aW1hZ2UvdGlmZg=="),
             Parameter::header(
                 "Upload-Concat",
-                "`partial` for a part, or `final;` followed by the space-separated URLs of the parts to concatenate.",
+                "`partial` for a part, or `final;` followed by the space-separated URLs of the parts to \
+                 concatenate.",
                 SchemaRef::Inline(concat),
             ),
             checksum(),
@@ -119,7 +128,6 @@ fn create(path: &'static str, id: &'static str, summary: &'static str) -> Operat
         .returns_empty(201, "The upload was created. If data was sent, the offset shows how much is stored durably.")
         .required_headers([location("The upload URL."), version_header()])
         .optional_headers([offset(), expires()])
-        .needs_leader()
         .errors(&[
             Code::FinalUpload,
             Code::NotFound,
@@ -148,6 +156,8 @@ fn on_upload_node(operation: Operation) -> Operation {
 
 fn head() -> Operation {
     let operation = Operation::head("/v1/uploads/{id}", "showUpload", "Returns the status of an upload")
+        .handler(Permission::CheckedByNode, redirects::upload)
+        .forwarding(Forwarding::WithoutBody)
         .with([material()])
         .returns_empty(200, "The status, in the headers.")
         .required_headers([version_header(), ("Cache-Control", "The response must not be cached.", text())])
@@ -164,6 +174,8 @@ fn head() -> Operation {
 
 fn download() -> Operation {
     let operation = Operation::get("/v1/uploads/{id}", "getUpload", "Downloads a completed upload")
+        .handler(Permission::CheckedByNode, redirects::upload)
+        .forwarding(Forwarding::WithoutBody)
         .text("The same as the material's file.")
         .with([material()])
         .returns_bytes(200, "The entire file.", &["*/*"])
@@ -174,9 +186,11 @@ fn download() -> Operation {
 
 fn patch() -> Operation {
     let operation = Operation::patch("/v1/uploads/{id}", "appendToUpload", "Appends data at an offset")
+        .handler(Permission::CheckedByNode, redirects::upload)
+        .forwarding(Forwarding::WithoutBody)
         .text(
-            "The data is durable once the request succeeds. A newer request takes over the upload, and the older one \
-             fails with `locked`.",
+            "The data is durable once the request succeeds. A newer request takes over the upload, and the \
+             older one fails with `locked`.",
         )
         .with([
             material(),
@@ -212,6 +226,8 @@ const PATCH_ERRORS: &[Code] = &[
 fn terminate() -> Operation {
     let operation =
         Operation::delete("/v1/uploads/{id}", "deleteUpload", "Terminates an upload and deletes its material")
+            .handler(Permission::CheckedByNode, redirects::upload)
+            .forwarding(Forwarding::WithoutBody)
             .with([material(), version_parameter()])
             .returns_empty(204, "The upload was deleted.")
             .required_headers([version_header()]);
@@ -222,6 +238,8 @@ fn method_override() -> Operation {
     let schema = SchemaRef::Inline(json!({ "type": "string", "enum": ["HEAD", "PATCH", "DELETE"] }));
     let text = "For networks that only allow POST. The request behaves like the method named in the header.";
     let operation = Operation::post("/v1/uploads/{id}", "useUpload", "Tunnels another method through POST")
+        .handler(Permission::CheckedByNode, redirects::upload)
+        .forwarding(Forwarding::WithoutBody)
         .text(text)
         .with([
             material(),

@@ -1,0 +1,149 @@
+//! Builds the router from the declared operations.
+
+use super::{
+    App,
+    access::{self, Permission},
+    files, internal, leader, legacy_urls, metrics, openapi,
+    openapi::{builder::Operation, tags},
+    pipelines, raft, recovery, swift, uploads,
+};
+use axum::{
+    Router,
+    extract::Request,
+    http::{HeaderValue, Method, Uri, header},
+    middleware::{Next, from_fn, from_fn_with_state},
+    response::Response,
+    routing::{MethodRouter, get, post},
+};
+use microtome_server::{Metrics, routes::assemble};
+use std::{collections::BTreeSet, sync::Arc};
+
+/// How a follower passes a request to the leader.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Forwarding {
+    /// Request and response are small, and are passed whole.
+    Buffered,
+    /// The response is passed on as it arrives.
+    Streaming,
+    /// The response is a redirect, and the body is meant for its target.
+    WithoutBody,
+    /// The leader creates the upload. Data in the request goes from this coordinator to the node.
+    TusCreation,
+    /// Like `TusCreation`, for `PUT` of a file.
+    FileUpload,
+    /// Like `TusCreation`, for a pipeline package.
+    PackageUpload,
+    /// Every coordinator responds itself.
+    None,
+}
+
+pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, console: Router) -> Router {
+    let (mut users, mut open) = (Router::new(), Router::new());
+    let mut routed = BTreeSet::new();
+    for operation in tags::all().into_iter().flat_map(|tag| tag.operations) {
+        let Operation { handler: Some((permission, handler)), method, router_path, forwarding, .. } = operation else {
+            continue;
+        };
+        // The route for GET also serves HEAD.
+        if !routed.insert((router_path, if method == "head" { "get" } else { method })) {
+            continue;
+        }
+        let route = with_forwarding(app, with_guard(app, handler, permission), forwarding);
+        match permission {
+            Permission::Public => open = open.route(router_path, route),
+            _ => users = users.route(router_path, route),
+        }
+    }
+    let [users, open] = [users, open].map(|routes| routes.layer(from_fn(no_store)).with_state(Arc::clone(app)));
+    let open = open.merge(console).merge(openapi::routes(app.auth.is_on()));
+    metrics::register(metrics, app);
+    let (ready_app, fallback_app) = (Arc::clone(app), Arc::clone(app));
+    let ready = Arc::new(move || ready_app.ready());
+    let fallback = move |method: Method, uri: Uri| legacy_urls::redirect(Arc::clone(&fallback_app), method, uri);
+    let api = assemble((&app.auth, &app.tls), metrics, ready, users, internal_routes(app), open, fallback);
+    swift::routes(api.clone(), Arc::clone(&app.group)).route_layer(from_fn(no_store)).merge(api)
+}
+
+type Route = MethodRouter<Arc<App>>;
+
+fn with_guard(app: &Arc<App>, route: Route, permission: Permission) -> Route {
+    match permission {
+        Permission::Public | Permission::CheckedByNode => route,
+        _ => route.route_layer(from_fn_with_state((Arc::clone(app), permission), access::guard)),
+    }
+}
+
+fn with_forwarding(app: &Arc<App>, route: Route, forwarding: Forwarding) -> Route {
+    let buffered = |route: Route| route.route_layer(from_fn_with_state(Arc::clone(app), leader::forward_to_leader));
+    let app = Arc::clone(app);
+    match forwarding {
+        Forwarding::Buffered => buffered(route),
+        Forwarding::Streaming => route.route_layer(from_fn_with_state(app, leader::forward_stream)),
+        Forwarding::WithoutBody => route.route_layer(from_fn_with_state(app, leader::forward_without_body)),
+        Forwarding::TusCreation => buffered(route).route_layer(from_fn_with_state(app, uploads::tus_middleware)),
+        Forwarding::FileUpload => buffered(route).route_layer(from_fn_with_state(app, files::with_bytes)),
+        Forwarding::PackageUpload => buffered(route).route_layer(from_fn_with_state(app, pipelines::with_package)),
+        Forwarding::None => route,
+    }
+}
+
+/// Routes that only servers call. They are not part of the public description.
+fn internal_routes(app: &Arc<App>) -> Router {
+    Router::new()
+        .route("/internal/v1/nodes", post(internal::register))
+        .route("/internal/v1/nodes/{id}/inventory/begin", post(internal::begin_inventory))
+        .route("/internal/v1/nodes/{id}/inventory", post(internal::inventory))
+        .route("/internal/v1/nodes/{id}/heartbeat", post(internal::heartbeat))
+        .route("/internal/v1/nodes/{id}/descriptions", post(recovery::descriptions))
+        .route("/internal/v1/nodes/{id}/replicas/{material}", post(internal::replica))
+        .route("/internal/v1/nodes/{id}/runs/{run}", post(internal::run))
+        .route("/internal/v1/materials/{id}", get(internal::locate))
+        .route("/internal/v1/materials/{id}/reader", post(internal::reader))
+        .route_layer(from_fn_with_state(Arc::clone(app), leader::forward_to_leader))
+        .merge(raft::routes())
+        .with_state(Arc::clone(app))
+}
+
+/// Adds `Cache-Control: no-store` unless the handler has set the header.
+async fn no_store(request: Request, next: Next) -> Response {
+    let mut response = next.run(request).await;
+    response.headers_mut().entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
+    response
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeMap;
+
+    #[test]
+    fn operations_that_share_a_route_agree_on_permission_and_forwarding() {
+        let mut routes = BTreeMap::new();
+        for operation in tags::all().into_iter().flat_map(|tag| tag.operations) {
+            let declared = (operation.handler.map(|(permission, _)| permission), operation.forwarding);
+            let route = (operation.router_path, operation.method.replace("head", "get"));
+            assert_eq!(*routes.entry(route).or_insert(declared), declared, "{}", operation.id);
+        }
+    }
+
+    #[test]
+    fn only_administrators_manage_users_servers_and_pipelines() {
+        for operation in tags::all().into_iter().flat_map(|tag| tag.operations) {
+            let is_under = |prefixes: &[&str]| prefixes.iter().any(|prefix| operation.path.starts_with(prefix));
+            let expected = match (operation.method, operation.id) {
+                (_, "listUsers") => true,
+                (_, "endSession") => false,
+                ("get", _) => is_under(&["/v1/audit", "/v1/cluster/", "/v1/recovery"]),
+                _ => is_under(&[
+                    "/v1/cluster",
+                    "/v1/coordinators",
+                    "/v1/nodes",
+                    "/v1/pipelines",
+                    "/v1/recovery",
+                    "/v1/users",
+                ]),
+            };
+            assert_eq!(matches!(operation.handler, Some((Permission::Administrator, _))), expected, "{}", operation.id);
+        }
+    }
+}
