@@ -6,6 +6,7 @@ use super::{
     placement::{TRIES_MAX, combine_rejections, placement_error, preferred, unexpected},
     unreadable,
 };
+use crate::core::material_spec::MaterialSpec;
 use crate::core::{
     apply::apply,
     command::{Actor, Command, Outcome, Proposal},
@@ -15,28 +16,17 @@ use crate::core::{
     state_reader::{StateError, TableReader as _},
     tables::{Materials, Nodes},
 };
-use microtome_proto::{
-    Code, Generation, MaterialId, NodeId, Problem, Timestamp,
-    material::{Owner, StorageOptions},
-    node::Candidate,
-};
+use microtome_proto::{Code, Generation, MaterialId, NodeId, Problem, Timestamp, node::Candidate};
 
 /// A validated request to concatenate parts.
 #[derive(Debug, Clone)]
 pub(crate) struct NewConcatenation {
     pub(crate) by: Option<Actor>,
     pub(crate) request: Option<String>,
-    pub(crate) name: String,
-    pub(crate) media_type: String,
-    pub(crate) blake3: Option<String>,
-    pub(crate) population: u32,
+    pub(crate) spec: MaterialSpec,
     pub(crate) parts: Vec<MaterialId>,
     /// The `Upload-Concat` header as received.
     pub(crate) upload_concat_header: String,
-    pub(crate) owner: Option<Owner>,
-    pub(crate) terms: StorageOptions,
-    /// The uploader's address, notified when the upload ends.
-    pub(crate) notify: Option<String>,
     /// The uploader's placement preference.
     pub(crate) preference: NodePreference,
     /// See [`Reserve::metadata`](microtome_proto::internal::Reserve::metadata).
@@ -45,33 +35,8 @@ pub(crate) struct NewConcatenation {
 
 impl NewConcatenation {
     fn command(&self, id: Option<MaterialId>, node: NodeId) -> Command {
-        let Self {
-            request,
-            name,
-            media_type,
-            blake3,
-            population,
-            parts,
-            upload_concat_header,
-            owner,
-            terms,
-            notify,
-            ..
-        } = self.clone();
-        Command::ConcatenateParts {
-            id,
-            request,
-            name,
-            media_type,
-            blake3,
-            population,
-            parts,
-            upload_concat_header,
-            owner,
-            terms,
-            notify,
-            node,
-        }
+        let Self { request, spec, parts, upload_concat_header, .. } = self.clone();
+        Command::ConcatenateParts { id, request, spec, parts, upload_concat_header, node }
     }
 }
 

@@ -5,6 +5,7 @@
 //! [`Control::reserve_again`]).
 
 use super::{Control, unreadable};
+use crate::core::material_spec::MaterialSpec;
 use crate::core::{
     command::{Actor, Command, Outcome},
     key_encoding,
@@ -18,7 +19,7 @@ use axum::http::HeaderValue;
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId, Problem, Timestamp,
     internal::{Reserve, SIZE_DEFERRED},
-    material::{Origin, Owner, StorageOptions},
+    material::Origin,
     node::{Candidate, Lifecycle},
     protocol, tus,
 };
@@ -33,19 +34,12 @@ const RESERVE_TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) struct NewMaterial {
     pub(crate) by: Option<Actor>,
     pub(crate) request: Option<String>,
-    pub(crate) name: String,
+    pub(crate) spec: MaterialSpec,
     pub(crate) size: u64,
     pub(crate) size_deferred: bool,
-    pub(crate) media_type: String,
-    pub(crate) blake3: Option<String>,
-    pub(crate) population: u32,
     pub(crate) origin: Option<Origin>,
     /// The uploader, if this is a part for later concatenation. All parts should go to the same node.
     pub(crate) part_from: Option<String>,
-    pub(crate) owner: Option<Owner>,
-    pub(crate) terms: StorageOptions,
-    /// The uploader's address, notified when the upload ends.
-    pub(crate) notify: Option<String>,
     /// The uploader's placement preference.
     pub(crate) preference: NodePreference,
     /// See [`Reserve::metadata`].
@@ -111,17 +105,11 @@ impl Control {
         let command = Command::CreateMaterial {
             id: self.generate_material_id(),
             request: new.request,
-            name: new.name,
+            spec: new.spec,
             size: new.size,
             size_deferred: new.size_deferred,
-            media_type: new.media_type,
-            blake3: new.blake3,
-            population: new.population,
             origin: new.origin,
             partial: needs.part_from.is_some(),
-            owner: new.owner,
-            terms: new.terms,
-            notify: new.notify,
             node: first,
         };
         let Outcome::Material { material, existed, .. } =

@@ -3,6 +3,7 @@
 use super::command::{
     AccountCommand, Command, Outcome, PipelineCommand, RecoveryCommand, RetentionCommand, SpaceCommand,
 };
+use crate::core::material_spec::MaterialSpec;
 use microtome_proto::{MaterialId, node::Scheduling};
 use std::borrow::Cow;
 
@@ -34,13 +35,13 @@ pub fn describe(command: &Command, outcome: &Outcome) -> Option<AuditEvent> {
         return None;
     }
     Some(match command {
-        Command::CreateMaterial { name, size, terms, .. } => {
+        Command::CreateMaterial { spec: MaterialSpec { name, terms, .. }, size, .. } => {
             let location = terms.case.as_ref().map(|case| format!(", {case}"));
             let location =
                 location.or(terms.space.as_ref().map(|space| format!(", space {space}"))).unwrap_or_default();
             creation_event("create_material", outcome)?.with(format!("{name}, {size} bytes{location}"))
         }
-        Command::ConcatenateParts { name, parts, .. } => {
+        Command::ConcatenateParts { spec: MaterialSpec { name, .. }, parts, .. } => {
             creation_event("create_material", outcome)?.with(format!("{name}, of {} parts", parts.len()))
         }
         Command::UpdateMaterial { material, .. } => AuditEvent::new("update_material", material),

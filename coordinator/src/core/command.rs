@@ -18,6 +18,8 @@ pub use retention::RetentionCommand;
 pub use spaces::SpaceCommand;
 
 use super::tables::RunOptions;
+use crate::core::material_spec::MaterialSpec;
+use crate::core::tables::is_default;
 use microtome_proto::{
     ClusterId, Generation, MaterialId, NodeId, RunId, Timestamp,
     internal::InventoryEntry,
@@ -122,30 +124,18 @@ pub enum Command {
         id: Option<MaterialId>,
         /// The caller's `Idempotency-Key`: the same key gives the same material.
         request: Option<String>,
-        name: String,
+        #[serde(flatten)]
+        spec: MaterialSpec,
         /// Size in bytes.
         size: u64,
         /// Whether the size is unknown until the first replica is verified.
         #[serde(default, skip_serializing_if = "Not::not")]
         size_deferred: bool,
-        media_type: String,
-        /// The hash declared by the uploader.
-        blake3: Option<String>,
-        /// Target number of replicas.
-        population: u32,
         /// The run attempt that creates the material.
         origin: Option<Origin>,
         /// Whether this is a partial upload, to be concatenated later.
         #[serde(default, skip_serializing_if = "Not::not")]
         partial: bool,
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        owner: Option<Owner>,
-        /// Location and expiry.
-        #[serde(default, skip_serializing_if = "is_default")]
-        terms: StorageOptions,
-        /// See [`crate::core::tables::MaterialRecord::notify`].
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        notify: Option<String>,
         /// The node that receives the upload.
         node: NodeId,
     },
@@ -158,26 +148,13 @@ pub enum Command {
         id: Option<MaterialId>,
         /// The caller's `Idempotency-Key`.
         request: Option<String>,
-        name: String,
-        media_type: String,
-        /// The hash declared by the uploader.
-        blake3: Option<String>,
-        /// Target number of replicas.
-        population: u32,
+        #[serde(flatten)]
+        spec: MaterialSpec,
         /// The parts in order. All must be complete and unclaimed.
         parts: Vec<MaterialId>,
         /// The `Upload-Concat` header as received.
         #[serde(rename = "given")]
         upload_concat_header: String,
-        /// The owner, who must also own every part.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        owner: Option<Owner>,
-        /// Location and expiry.
-        #[serde(default, skip_serializing_if = "is_default")]
-        terms: StorageOptions,
-        /// See [`crate::core::tables::MaterialRecord::notify`].
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        notify: Option<String>,
         /// The node that concatenates the parts.
         node: NodeId,
     },
@@ -301,10 +278,6 @@ pub enum Command {
     Recovery(RecoveryCommand),
 }
 
-fn is_default<T: Default + PartialEq>(value: &T) -> bool {
-    *value == T::default()
-}
-
 impl Command {
     /// Returns the protocol version that all coordinators must support before this command is proposed. Otherwise their
     /// states could diverge.
@@ -317,8 +290,8 @@ impl Command {
             Self::Retention(RetentionCommand::Check { .. }) => protocol::RECOVERY,
             Self::RunDone { result, .. } if has_new_keys(result) => protocol::RECOVERY,
             Self::Account(AccountCommand::Lifecycle(_)) => protocol::RECOVERY,
-            Self::CreateMaterial { terms, notify, .. } | Self::ConcatenateParts { terms, notify, .. }
-                if !terms.metadata.is_empty() || notify.is_some() =>
+            Self::CreateMaterial { spec, .. } | Self::ConcatenateParts { spec, .. }
+                if !spec.terms.metadata.is_empty() || spec.notify.is_some() =>
             {
                 protocol::RECOVERY
             }
@@ -329,8 +302,8 @@ impl Command {
                 protocol::PIPELINES
             }
             Self::RunDone { logs, .. } | Self::RunFailed { logs, .. } if !logs.is_none() => protocol::PIPELINES,
-            Self::CreateMaterial { terms, .. } | Self::ConcatenateParts { terms, .. }
-                if *terms != StorageOptions::default() =>
+            Self::CreateMaterial { spec, .. } | Self::ConcatenateParts { spec, .. }
+                if spec.terms != StorageOptions::default() =>
             {
                 protocol::ACCOUNTS_AND_SPACES
             }
@@ -341,7 +314,7 @@ impl Command {
                 protocol::ACCOUNTS_AND_SPACES
             }
             Self::CreateMaterial { partial: true, .. }
-            | Self::CreateMaterial { owner: Some(_), .. }
+            | Self::CreateMaterial { spec: MaterialSpec { owner: Some(_), .. }, .. }
             | Self::ConcatenateParts { .. }
             | Self::ReleaseParts { .. } => protocol::CONCATENATION,
             Self::CreateMaterial { size_deferred: true, .. }

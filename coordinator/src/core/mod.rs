@@ -27,6 +27,7 @@ pub mod idle_expiry;
 pub mod input_folder;
 pub mod inventory;
 pub mod key_encoding;
+pub mod material_spec;
 pub mod node_operations;
 pub mod node_preference;
 pub mod node_status;

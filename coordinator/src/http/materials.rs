@@ -1,6 +1,7 @@
 //! `/v1/materials`.
 
 use super::{App, Shared, access::RequestActor, addresses::json_for, check, key_locks::KeyLock, storage_options};
+use crate::core::material_spec::MaterialSpec;
 use crate::{
     control::{CreatedMaterial, NewConcatenation, NewMaterial},
     core::{
@@ -54,15 +55,6 @@ pub(super) struct MaterialListQuery {
     space: Option<String>,
     limit: Option<u32>,
     cursor: Option<String>,
-}
-
-/// Validated fields of a new material, with defaults applied.
-struct ValidatedFields {
-    request: Option<String>,
-    name: String,
-    media_type: String,
-    blake3: Option<String>,
-    population: u32,
 }
 
 pub(super) async fn list(
@@ -222,24 +214,18 @@ impl App {
         params: CreateMaterial,
         details: UploadDetails,
     ) -> Result<(Material, CreatedMaterial), Problem> {
-        let ValidatedFields { request, name, media_type, blake3, population } =
-            self.validate_fields(headers, &params)?;
+        let spec = self.material_spec(&params, &details)?;
+        let request = check::idempotency_key(headers)?;
         check::size(params.size)?;
         let preference = NodePreference::from_request(&params).map_err(check::bad_request)?;
         let new = NewMaterial {
             by: details.by,
             request,
-            name,
+            spec,
             size: params.size,
             size_deferred: details.size_deferred,
-            media_type,
-            blake3,
-            population,
             origin: params.origin,
             part_from: details.part_from,
-            owner: details.owner,
-            terms: details.terms,
-            notify: details.notify,
             preference,
             metadata: details.metadata,
         };
@@ -257,25 +243,11 @@ impl App {
         (parts, upload_concat_header): (Vec<MaterialId>, String),
         details: UploadDetails,
     ) -> Result<Material, Problem> {
-        let ValidatedFields { request, name, media_type, blake3, population } =
-            self.validate_fields(headers, &params)?;
-        let UploadDetails { owner, terms, notify, metadata, by, .. } = details;
+        let spec = self.material_spec(&params, &details)?;
+        let request = check::idempotency_key(headers)?;
+        let UploadDetails { metadata, by, .. } = details;
         let preference = NodePreference::from_request(&params).map_err(check::bad_request)?;
-        let new = NewConcatenation {
-            by,
-            request,
-            name,
-            media_type,
-            blake3,
-            population,
-            parts,
-            upload_concat_header,
-            owner,
-            terms,
-            notify,
-            preference,
-            metadata,
-        };
+        let new = NewConcatenation { by, request, spec, parts, upload_concat_header, preference, metadata };
         let _lock = self.lock_key(new.request.as_deref()).await;
         self.group.linearize().await?;
         let id = self.control.concatenate(new).await?;
@@ -290,18 +262,21 @@ impl App {
         }
     }
 
-    fn validate_fields(&self, headers: &HeaderMap, params: &CreateMaterial) -> Result<ValidatedFields, Problem> {
+    /// Validates the request and applies defaults.
+    fn material_spec(&self, params: &CreateMaterial, details: &UploadDetails) -> Result<MaterialSpec, Problem> {
         check::name("name", &params.name)?;
         let population = params.population.unwrap_or(self.config.population);
         check::population(population)?;
         let media_type = params.media_type.clone().unwrap_or_else(|| media_type::of_name(&params.name).to_owned());
         check::media_type(&media_type)?;
-        Ok(ValidatedFields {
-            request: check::idempotency_key(headers)?,
+        Ok(MaterialSpec {
             name: params.name.clone(),
             media_type,
             blake3: params.blake3.as_deref().map(check::blake3).transpose()?,
             population,
+            owner: details.owner.clone(),
+            terms: details.terms.clone(),
+            notify: details.notify.clone(),
         })
     }
 }

@@ -2,11 +2,12 @@
 
 use super::{
     ApplyError, ApplyResult, accounts, key_reused,
-    materials::{check_name, check_population, is_same_location, require_material},
+    materials::{check_name, check_population, require_material},
     next_generation, next_material, nodes, previous_request,
     records::store_material,
     reject, spaces,
 };
+use crate::core::material_spec::MaterialSpec;
 use crate::core::{
     command::Outcome,
     state_reader::TableReader,
@@ -16,22 +17,16 @@ use crate::core::{
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId, Timestamp,
     limits::{CONCAT_PARTS_MAX, MATERIAL_SIZE_MAX},
-    material::{Owner, ReplicaState, StorageOptions},
+    material::ReplicaState,
 };
 use std::collections::BTreeSet;
 
 pub(super) struct ConcatenateParams<'a> {
     pub(super) id: Option<&'a MaterialId>,
     pub(super) request: Option<&'a str>,
-    pub(super) name: &'a str,
-    pub(super) media_type: &'a str,
-    pub(super) blake3: Option<&'a str>,
-    pub(super) population: u32,
+    pub(super) spec: &'a MaterialSpec,
     pub(super) parts: &'a [MaterialId],
     pub(super) upload_concat_header: &'a str,
-    pub(super) owner: Option<&'a Owner>,
-    pub(super) terms: &'a StorageOptions,
-    pub(super) notify: Option<&'a String>,
 }
 
 pub(super) fn concatenate(
@@ -44,14 +39,12 @@ pub(super) fn concatenate(
         let RequestRecord::Material(id) = earlier else { return key_reused() };
         let record = require_material(txn, &id)?;
         let is_same = matches!(&record.concat, Some(ConcatRole::Final { upload_concat_header, .. }) if upload_concat_header == params.upload_concat_header)
-            && record.expected_blake3.as_deref() == params.blake3
-            && record.owner.as_ref() == params.owner
-            && is_same_location(&record.terms, params.terms);
+            && params.spec.matches(&record);
         return if is_same { Ok(existing_outcome(id, &record)) } else { key_reused() };
     }
-    accounts::check_case_exists(txn, params.terms.case.as_ref())?;
-    check_name(params.name)?;
-    check_population(params.population)?;
+    accounts::check_case_exists(txn, params.spec.terms.case.as_ref())?;
+    check_name(&params.spec.name)?;
+    check_population(params.spec.population)?;
     let distinct: BTreeSet<_> = params.parts.iter().collect();
     if params.parts.is_empty() || params.parts.len() > CONCAT_PARTS_MAX || distinct.len() != params.parts.len() {
         return reject(Code::BadRequest, format!("a concatenation needs 1 to {CONCAT_PARTS_MAX} distinct parts"));
@@ -60,7 +53,7 @@ pub(super) fn concatenate(
     for id in params.parts {
         let record = require_part(txn, id)?;
         // An administrator may concatenate other users' parts.
-        if params.owner.is_some() && record.owner.as_ref() != params.owner {
+        if params.spec.owner.is_some() && record.owner.as_ref() != params.spec.owner.as_ref() {
             return reject(Code::NotFound, format!("there is no part {id}"));
         }
         if let Some(taker) = record.taken_by() {
@@ -83,7 +76,7 @@ pub(super) fn concatenate(
             format!("the parts total {size} bytes: the maximum size of a material is {MATERIAL_SIZE_MAX}"),
         );
     }
-    spaces::check_admission(txn, params.terms, params.owner, size)?;
+    spaces::check_admission(txn, &params.spec.terms, params.spec.owner.as_ref(), size)?;
     nodes::require_member(txn, node)?;
     let (sequence, id) = next_material(txn, params.id)?;
     for (part, before) in params.parts.iter().zip(parts) {
@@ -91,29 +84,13 @@ pub(super) fn concatenate(
     }
     let generation = next_generation(txn)?;
     let record = MaterialRecord {
-        sequence,
-        name: params.name.to_owned(),
         size,
-        size_deferred: false,
-        media_type: params.media_type.to_owned(),
-        expected_blake3: params.blake3.map(str::to_owned),
-        blake3: None,
-        population: params.population,
-        origin: None,
         concat: Some(ConcatRole::Final {
             parts: params.parts.to_vec(),
             upload_concat_header: params.upload_concat_header.to_owned(),
         }),
-        owner: params.owner.cloned(),
-        terms: params.terms.clone(),
-        notify: params.notify.cloned(),
-        package_of: None,
-        used_at: None,
-        check: None,
         request: params.request.map(str::to_owned),
-        created_at: at,
-        deleted_at: None,
-        replicas: vec![ReplicaRecord::new(node, ReplicaState::Receiving, generation)],
+        ..params.spec.to_record(sequence, at, ReplicaRecord::new(node, ReplicaState::Receiving, generation))
     };
     store_material(txn, at, &id, None, record)?;
     Ok(Outcome::Material { material: id, generation, existed: false })

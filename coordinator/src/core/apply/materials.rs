@@ -4,6 +4,7 @@ use super::{
     ApplyError, ApplyResult, accounts, key_reused, next_generation, next_material, nodes, previous_request,
     records::store_material, reject, runs, spaces,
 };
+use crate::core::material_spec::MaterialSpec;
 use crate::core::{
     command::Outcome,
     state_reader::TableReader,
@@ -13,23 +14,17 @@ use crate::core::{
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId, Timestamp,
     limits::{MATERIAL_SIZE_MAX, NAME_LEN_MAX, POPULATION_MAX},
-    material::{Origin, Owner, ReplicaState, StorageOptions},
+    material::{Origin, ReplicaState},
 };
 
 pub(super) struct CreateMaterialParams<'a> {
     pub(super) id: Option<&'a MaterialId>,
     pub(super) request: Option<&'a str>,
-    pub(super) name: &'a str,
+    pub(super) spec: &'a MaterialSpec,
     pub(super) size: u64,
     pub(super) size_deferred: bool,
-    pub(super) media_type: &'a str,
-    pub(super) blake3: Option<&'a str>,
-    pub(super) population: u32,
     pub(super) origin: Option<&'a Origin>,
     pub(super) partial: bool,
-    pub(super) owner: Option<&'a Owner>,
-    pub(super) terms: &'a StorageOptions,
-    pub(super) notify: Option<&'a String>,
 }
 
 pub(super) fn create(
@@ -41,16 +36,21 @@ pub(super) fn create(
     if let Some(earlier) = previous_request(txn, params.request)? {
         return repeated_outcome(txn, &earlier, params);
     }
-    check_name(params.name)?;
-    check_population(params.population)?;
+    check_name(&params.spec.name)?;
+    check_population(params.spec.population)?;
     if params.size > MATERIAL_SIZE_MAX {
         return reject(
             Code::TooLarge,
             format!("{} bytes exceed the maximum size of a material, {MATERIAL_SIZE_MAX}", params.size),
         );
     }
-    accounts::check_case_exists(txn, params.terms.case.as_ref())?;
-    spaces::check_admission(txn, params.terms, params.owner, if params.size_deferred { 0 } else { params.size })?;
+    accounts::check_case_exists(txn, params.spec.terms.case.as_ref())?;
+    spaces::check_admission(
+        txn,
+        &params.spec.terms,
+        params.spec.owner.as_ref(),
+        if params.size_deferred { 0 } else { params.size },
+    )?;
     nodes::require_member(txn, node)?;
     let (sequence, id) = next_material(txn, params.id)?;
     if let Some(origin) = params.origin {
@@ -58,26 +58,13 @@ pub(super) fn create(
     }
     let generation = next_generation(txn)?;
     let record = MaterialRecord {
-        sequence,
-        name: params.name.to_owned(),
         size: if params.size_deferred { 0 } else { params.size },
         size_deferred: params.size_deferred,
-        media_type: params.media_type.to_owned(),
-        expected_blake3: params.blake3.map(str::to_owned),
-        blake3: None,
-        population: if params.partial { 1 } else { params.population },
+        population: if params.partial { 1 } else { params.spec.population },
         origin: params.origin.cloned(),
         concat: params.partial.then_some(ConcatRole::Partial { taken_by: None }),
-        owner: params.owner.cloned(),
-        terms: params.terms.clone(),
-        notify: params.notify.cloned(),
-        package_of: None,
-        used_at: None,
-        check: None,
         request: params.request.map(str::to_owned),
-        created_at: at,
-        deleted_at: None,
-        replicas: vec![ReplicaRecord::new(node, ReplicaState::Receiving, generation)],
+        ..params.spec.to_record(sequence, at, ReplicaRecord::new(node, ReplicaState::Receiving, generation))
     };
     store_material(txn, at, &id, None, record)?;
     Ok(Outcome::Material { material: id, generation, existed: false })
@@ -93,10 +80,8 @@ fn repeated_outcome(
     let record = require_material(txn, id)?;
     if record.size_deferred != params.size_deferred
         || (!params.size_deferred && record.size != params.size)
-        || record.expected_blake3.as_deref() != params.blake3
         || record.origin.as_ref() != params.origin
-        || record.owner.as_ref() != params.owner
-        || !is_same_location(&record.terms, params.terms)
+        || !params.spec.matches(&record)
         || record.concat.is_some() != params.partial
         || record.is_partial() != params.partial
     {
@@ -106,11 +91,6 @@ fn repeated_outcome(
     let replica = record.receiving().or_else(|| record.replicas.first());
     let generation = replica.map_or(Generation(0), |replica| replica.generation);
     Ok(Outcome::Material { material: id.clone(), generation, existed: true })
-}
-
-/// Compares space, key and case. Expiry is ignored because it is recomputed for each request.
-pub(super) fn is_same_location(one: &StorageOptions, other: &StorageOptions) -> bool {
-    (&one.space, &one.key, &one.case) == (&other.space, &other.key, &other.case)
 }
 
 pub(super) fn move_upload(

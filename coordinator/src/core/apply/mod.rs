@@ -83,67 +83,21 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal) -> ApplyResult 
         Command::RemoveNode { node, force } => nodes::remove(txn, node, *force),
         Command::Rebalance { wanted: params } => nodes::rebalance(txn, at, *params),
         Command::ReconcileInventory { node, lost, held } => replicas::reconcile_inventory(txn, at, node, lost, held),
-        Command::CreateMaterial {
-            id,
-            request,
-            name,
-            size,
-            size_deferred,
-            media_type,
-            blake3,
-            population,
-            origin,
-            partial,
-            owner,
-            terms,
-            notify,
-            node,
-        } => {
+        Command::CreateMaterial { id, request, spec, size, size_deferred, origin, partial, node } => {
             let params = materials::CreateMaterialParams {
                 id: id.as_ref(),
                 request: request.as_deref(),
-                name,
+                spec,
                 size: *size,
                 size_deferred: *size_deferred,
-                media_type,
-                blake3: blake3.as_deref(),
-                population: *population,
                 origin: origin.as_ref(),
                 partial: *partial,
-                owner: owner.as_ref(),
-                terms,
-                notify: notify.as_ref(),
             };
             materials::create(txn, at, &params, node)
         }
-        Command::ConcatenateParts {
-            id,
-            request,
-            name,
-            media_type,
-            blake3,
-            population,
-            parts,
-            upload_concat_header,
-            owner,
-            terms,
-            notify,
-            node,
-        } => {
-            let (request, blake3) = (request.as_deref(), blake3.as_deref());
-            let params = concat::ConcatenateParams {
-                id: id.as_ref(),
-                request,
-                name,
-                media_type,
-                blake3,
-                population: *population,
-                parts,
-                upload_concat_header,
-                owner: owner.as_ref(),
-                terms,
-                notify: notify.as_ref(),
-            };
+        Command::ConcatenateParts { id, request, spec, parts, upload_concat_header, node } => {
+            let request = request.as_deref();
+            let params = concat::ConcatenateParams { id: id.as_ref(), request, spec, parts, upload_concat_header };
             concat::concatenate(txn, at, &params, node)
         }
         Command::ReleaseParts { material, generation } => concat::release(txn, at, material, *generation),

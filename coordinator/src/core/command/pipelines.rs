@@ -1,6 +1,7 @@
 //! Commands for pipelines, run control, batches, schedules and notifications. Since
 //! [`microtome_proto::protocol::PIPELINES`].
 
+use crate::core::tables::is_default;
 use microtome_proto::{
     BatchId, Generation, MaterialId, PipelineId, RunId, ScheduleId, Timestamp,
     batch::{CreateBatch, CreateSchedule},
@@ -95,10 +96,6 @@ pub enum PipelineCommand {
         /// Earliest time of the next attempt.
         due_at: Timestamp,
     },
-}
-
-fn is_default<T: Default + PartialEq>(value: &T) -> bool {
-    *value == T::default()
 }
 
 impl PipelineCommand {

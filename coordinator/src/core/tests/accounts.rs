@@ -3,6 +3,7 @@
 mod lifecycle;
 
 use super::support::*;
+use crate::core::material_spec::MaterialSpec;
 use crate::core::{
     access::{self, Principal},
     apply::apply,
@@ -88,7 +89,7 @@ fn material_in(world: &mut TestCluster, case: &CaseId, nodes: &[NodeId]) -> Mate
 }
 
 pub(super) fn with_terms(wanted: StorageOptions, mut command: Command) -> Command {
-    if let Command::CreateMaterial { terms, .. } = &mut command {
+    if let Command::CreateMaterial { spec: MaterialSpec { terms, .. }, .. } = &mut command {
         *terms = wanted;
     }
     command

@@ -1,6 +1,7 @@
 //! Concatenation of partial uploads: acknowledgement, placement and cleanup.
 
 use super::support::*;
+use crate::core::material_spec::MaterialSpec;
 use crate::core::{
     command::{Command, Outcome},
     concatenation,
@@ -141,7 +142,7 @@ fn a_hash_mismatch_deletes_the_concatenation_and_its_parts() {
     let n = world.nodes(1);
     let parts = [world.part(5, &n[0])];
     let mut command = concatenate(&parts, &n[0]);
-    let Command::ConcatenateParts { blake3, .. } = &mut command else { panic!() };
+    let Command::ConcatenateParts { spec: MaterialSpec { blake3, .. }, .. } = &mut command else { panic!() };
     *blake3 = Some("another".to_owned());
     let Outcome::Material { material, generation, .. } = world.accept(command) else { panic!() };
     assert_eq!(world.rejected(verified(&material, &n[0], generation, 5)), Code::HashMismatch);

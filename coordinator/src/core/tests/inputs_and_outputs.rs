@@ -4,6 +4,7 @@ use super::{
     pipelines::{batch_over, done, every_minute, failed, pipeline_command},
     support::*,
 };
+use crate::core::material_spec::MaterialSpec;
 use crate::core::{
     access::Principal,
     batches::BatchSelection,
@@ -298,7 +299,7 @@ fn materials_are_found_by_metadata() {
     world.index_scopes(100);
     let mut send = |batch: &str, kind: &str| {
         let mut command = under("lab", "", None, create(5, 1, &n[0]));
-        if let Command::CreateMaterial { terms, .. } = &mut command {
+        if let Command::CreateMaterial { spec: MaterialSpec { terms, .. }, .. } = &mut command {
             let metadata = [("batch", batch), ("kind", kind)].map(|(key, value)| (key.to_owned(), value.to_owned()));
             *terms = StorageOptions { metadata: metadata.into(), ..terms.clone() };
         }

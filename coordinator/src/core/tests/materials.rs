@@ -1,6 +1,7 @@
 //! The life cycle of a material in the cluster state.
 
 use super::support::*;
+use crate::core::material_spec::MaterialSpec;
 use crate::core::{
     command::{Command, Outcome},
     state_reader::TableReader,
@@ -62,7 +63,7 @@ fn an_upload_with_the_wrong_hash_is_rejected_and_removed() {
     let mut world = TestCluster::new();
     let n = world.nodes(1);
     let mut command = create(5, 1, &n[0]);
-    let Command::CreateMaterial { blake3, .. } = &mut command else { panic!() };
+    let Command::CreateMaterial { spec: MaterialSpec { blake3, .. }, .. } = &mut command else { panic!() };
     *blake3 = Some("announced".to_owned());
     let Outcome::Material { material, generation, .. } = world.accept(command) else { panic!() };
     assert_eq!(world.rejected(verified(&material, &n[0], generation, 5)), Code::HashMismatch);

@@ -1,6 +1,7 @@
 //! Recovery when the cluster state was restored or lost and nodes hold unknown data.
 
 use super::{invariants, simulation::Simulation, support::*};
+use crate::core::material_spec::MaterialSpec;
 use crate::core::{
     command::{AccountCommand, Adoption, Command, Outcome, PipelineCommand, RecoveryCommand, RetentionCommand},
     founding::had_users,
@@ -99,7 +100,7 @@ fn a_file_is_kept_although_the_restored_state_considers_its_upload_lost() {
     let n = world.nodes(2);
     let id = MaterialId::from_random(world.at(), 7);
     let mut command = create(5, 1, &n[0]);
-    if let Command::CreateMaterial { id: proposed, blake3, .. } = &mut command {
+    if let Command::CreateMaterial { id: proposed, spec: MaterialSpec { blake3, .. }, .. } = &mut command {
         (*proposed, *blake3) = (Some(id.clone()), Some(hash(&id)));
     }
     let Outcome::Material { generation: first, .. } = world.accept(command) else { panic!() };

@@ -1,6 +1,7 @@
 //! Records and log entries written by earlier versions, back to 0.1.0, stay readable.
 
 use super::support::*;
+use crate::core::material_spec::MaterialSpec;
 use crate::core::{
     command::{Command, Proposal, SpaceCommand},
     state_reader::{MemoryState, StateError, TableReader, stored_key},
@@ -120,7 +121,7 @@ fn spaces_and_their_files_since_protocol_4() {
                     "size":5,"media_type":"image/tiff","blake3":null,"population":2,"origin":null,"node":"n-1",
                     "terms":{"space":"lab","key":"a/b","condition":{"any_of":["00"]}}}}"#;
     let proposal: Proposal = serde_json::from_str(entry).unwrap();
-    let Command::CreateMaterial { terms, .. } = proposal.command else { panic!() };
+    let Command::CreateMaterial { spec: MaterialSpec { terms, .. }, .. } = proposal.command else { panic!() };
     assert_eq!(terms.condition, Some(Condition::AnyOf(vec!["00".to_owned()])));
     assert_eq!(stored_key::<FilesByKey>(&("lab".to_owned(), "a/b".to_owned())), b"Klab\0a/b\0");
     let space: SpaceRecord = serde_json::from_str(r#"{"visibility":"public","quota_bytes":5}"#).unwrap();

@@ -1,5 +1,6 @@
 //! Builders for the commands and reports that tests pass to a [`TestCluster`].
 
+use crate::core::material_spec::MaterialSpec;
 use crate::core::{command::Command, tables::RunOptions};
 use microtome_proto::{
     Generation, MaterialId, NodeId, RunId, Timestamp,
@@ -62,17 +63,19 @@ pub(super) fn create(size: u64, population: u32, node: &NodeId) -> Command {
     Command::CreateMaterial {
         id: None,
         request: None,
-        name: "slide.svs".to_owned(),
+        spec: MaterialSpec {
+            name: "slide.svs".to_owned(),
+            media_type: "image/tiff".to_owned(),
+            blake3: None,
+            population,
+            owner: None,
+            terms: StorageOptions::default(),
+            notify: None,
+        },
         size,
         size_deferred: false,
-        media_type: "image/tiff".to_owned(),
-        blake3: None,
-        population,
         origin: None,
         partial: false,
-        owner: None,
-        terms: StorageOptions::default(),
-        notify: None,
         node: node.clone(),
     }
 }
@@ -92,15 +95,17 @@ pub(super) fn concatenate(parts: &[MaterialId], node: &NodeId) -> Command {
     Command::ConcatenateParts {
         id: None,
         request: None,
-        name: "slide.svs".to_owned(),
-        media_type: "image/tiff".to_owned(),
-        blake3: None,
-        population: 1,
+        spec: MaterialSpec {
+            name: "slide.svs".to_owned(),
+            media_type: "image/tiff".to_owned(),
+            blake3: None,
+            population: 1,
+            owner: None,
+            terms: StorageOptions::default(),
+            notify: None,
+        },
         parts: parts.to_vec(),
         upload_concat_header: CONCAT_HEADER.to_owned(),
-        owner: None,
-        terms: StorageOptions::default(),
-        notify: None,
         node: node.clone(),
     }
 }
@@ -112,7 +117,9 @@ pub(super) fn lab() -> Owner {
 
 /// Sets the command's owner.
 pub(super) fn owned(new_owner: &Owner, mut command: Command) -> Command {
-    if let Command::CreateMaterial { owner, .. } | Command::ConcatenateParts { owner, .. } = &mut command {
+    if let Command::CreateMaterial { spec: MaterialSpec { owner, .. }, .. }
+    | Command::ConcatenateParts { spec: MaterialSpec { owner, .. }, .. } = &mut command
+    {
         *owner = Some(new_owner.clone());
     }
     command
@@ -120,7 +127,9 @@ pub(super) fn owned(new_owner: &Owner, mut command: Command) -> Command {
 
 /// Sets the command's space, key and precondition.
 pub(super) fn under(space: &str, key: &str, condition: Option<Condition>, mut command: Command) -> Command {
-    if let Command::CreateMaterial { terms, .. } | Command::ConcatenateParts { terms, .. } = &mut command {
+    if let Command::CreateMaterial { spec: MaterialSpec { terms, .. }, .. }
+    | Command::ConcatenateParts { spec: MaterialSpec { terms, .. }, .. } = &mut command
+    {
         let key = (!key.is_empty()).then(|| key.to_owned());
         *terms = StorageOptions { space: Some(space.to_owned()), key, condition, ..StorageOptions::default() };
     }
@@ -139,17 +148,19 @@ pub(super) fn create_output(run: &RunId, attempt: Generation, node: &NodeId) -> 
     Command::CreateMaterial {
         id: None,
         request: None,
-        name: "mask.png".to_owned(),
+        spec: MaterialSpec {
+            name: "mask.png".to_owned(),
+            media_type: "image/png".to_owned(),
+            blake3: None,
+            population: 1,
+            owner: None,
+            terms: StorageOptions::default(),
+            notify: None,
+        },
         size: 10,
         size_deferred: false,
-        media_type: "image/png".to_owned(),
-        blake3: None,
-        population: 1,
         origin: Some(Origin { run: run.clone(), attempt }),
         partial: false,
-        owner: None,
-        terms: StorageOptions::default(),
-        notify: None,
         node: node.clone(),
     }
 }

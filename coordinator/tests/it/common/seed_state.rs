@@ -1,6 +1,7 @@
 //! Builds the initial state for a coordinator.
 
 use super::{Server, alone};
+use microtome_coordinator::core::material_spec::MaterialSpec;
 use microtome_coordinator::{
     core::{
         apply::apply,
@@ -49,17 +50,19 @@ impl SeedState {
         let outcome = self.write(Command::CreateMaterial {
             id: None,
             request: None,
-            name: "slide".to_owned(),
+            spec: MaterialSpec {
+                name: "slide".to_owned(),
+                media_type: "image/tiff".to_owned(),
+                blake3: None,
+                population: 1,
+                owner: None,
+                terms: StorageOptions::default(),
+                notify: None,
+            },
             size: 1000,
             size_deferred: false,
-            media_type: "image/tiff".to_owned(),
-            blake3: None,
-            population: 1,
             origin: None,
             partial: false,
-            owner: None,
-            terms: StorageOptions::default(),
-            notify: None,
             node: node.clone(),
         });
         let Outcome::Material { material, generation, .. } = outcome else { panic!("{outcome:?}") };

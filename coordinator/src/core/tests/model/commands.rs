@@ -1,6 +1,7 @@
 //! Generates random commands, mostly for existing objects.
 
 use super::{Model, Step};
+use crate::core::material_spec::MaterialSpec;
 use crate::core::{
     command::{AccountCommand, Command, RetentionCommand, SpaceCommand},
     state_reader::TableReader,
@@ -69,17 +70,19 @@ impl Model {
             0..=3 => Command::CreateMaterial {
                 id: None,
                 request,
-                name: "x".to_owned(),
+                spec: MaterialSpec {
+                    name: "x".to_owned(),
+                    media_type: "a/b".to_owned(),
+                    blake3: (c % 5 == 0).then(|| "announced".to_owned()),
+                    population: u32::from(c % 4),
+                    owner: (c % 5 == 0).then(lab),
+                    terms: self.terms(b, c),
+                    notify: None,
+                },
                 size: u64::from(c % 3),
                 size_deferred: c % 7 == 0,
-                media_type: "a/b".to_owned(),
-                blake3: (c % 5 == 0).then(|| "announced".to_owned()),
-                population: u32::from(c % 4),
                 origin: (c % 6 == 0).then_some(Origin { run, attempt }),
                 partial: false,
-                owner: (c % 5 == 0).then(lab),
-                terms: self.terms(b, c),
-                notify: None,
                 node,
             },
             4 => Command::MoveUpload { material, generation, node: self.nodes[pick(c, self.nodes.len())].clone() },
@@ -148,32 +151,36 @@ impl Model {
             42..=43 => Command::CreateMaterial {
                 id: None,
                 request,
-                name: "part".to_owned(),
+                spec: MaterialSpec {
+                    name: "part".to_owned(),
+                    media_type: "a/b".to_owned(),
+                    blake3: None,
+                    population: 1,
+                    owner: (c % 4 == 0).then(lab),
+                    terms: StorageOptions::default(),
+                    notify: None,
+                },
                 size: u64::from(c % 3),
                 size_deferred: c % 7 == 0,
-                media_type: "a/b".to_owned(),
-                blake3: None,
-                population: 1,
                 origin: None,
                 partial: true,
-                owner: (c % 4 == 0).then(lab),
-                terms: StorageOptions::default(),
-                notify: None,
                 node,
             },
             // Mostly complete parts, sometimes with a material that is not a part.
             44..=45 => Command::ConcatenateParts {
                 id: None,
                 request,
-                name: "joined".to_owned(),
-                media_type: "a/b".to_owned(),
-                blake3: (c % 5 == 0).then(|| "announced".to_owned()),
-                population: u32::from(c % 4),
+                spec: MaterialSpec {
+                    name: "joined".to_owned(),
+                    media_type: "a/b".to_owned(),
+                    blake3: (c % 5 == 0).then(|| "announced".to_owned()),
+                    population: u32::from(c % 4),
+                    owner: (c % 8 == 0).then(lab),
+                    terms: self.terms(b, c),
+                    notify: None,
+                },
                 parts: self.parts(usize::from(1 + c % 3), (c % 8 == 0).then_some(material)),
                 upload_concat_header: format!("final;{}", c % 3),
-                owner: (c % 8 == 0).then(lab),
-                terms: self.terms(b, c),
-                notify: None,
                 node,
             },
             46 if c % 4 == 0 => Command::ReleaseParts { material, generation },
@@ -303,7 +310,7 @@ impl Model {
             _ => {
                 let node = self.nodes[usize::from(a) % self.nodes.len()].clone();
                 let mut command = create(u64::from(c % 3), u32::from(c % 3), &node);
-                if let Command::CreateMaterial { terms, .. } = &mut command {
+                if let Command::CreateMaterial { spec: MaterialSpec { terms, .. }, .. } = &mut command {
                     terms.case = Some(case);
                 }
                 return command;

@@ -7,6 +7,7 @@ mod recovery;
 pub(super) use pipelines::install_result;
 
 use super::{invariants, support::*};
+use crate::core::material_spec::MaterialSpec;
 use crate::core::{
     apply::apply,
     command::{AccountCommand, Command, Outcome, PipelineCommand, Proposal, RetentionCommand, SpaceCommand},
@@ -244,7 +245,8 @@ impl Model {
     /// A new material never exceeds the quota. Lowering a quota deletes nothing.
     fn check_quotas(&self, command: &Command) {
         let space = match command {
-            Command::CreateMaterial { terms, .. } | Command::ConcatenateParts { terms, .. } => terms.space.clone(),
+            Command::CreateMaterial { spec: MaterialSpec { terms, .. }, .. }
+            | Command::ConcatenateParts { spec: MaterialSpec { terms, .. }, .. } => terms.space.clone(),
             _ => None,
         };
         let Some(space) = space else { return };

@@ -37,33 +37,42 @@ pub(super) fn api_tag() -> ApiTag {
         name: "Spaces",
         text: "Shared storage areas that serve files by key, with their own members, quotas and expiry.",
         operations: vec![
-            Operation::get("/v1/spaces", "listSpaces", "Lists the spaces that the caller has access to, by name").handler(Permission::CheckedByHandler, spaces::list)
+            Operation::get("/v1/spaces", "listSpaces", "Lists the spaces that the caller has access to, by name")
+                .handler(Permission::CheckedByHandler, spaces::list)
                 .with(page())
                 .returns(200, "A page.")
-                .links([next("listSpaces")])
-                ,
-            Operation::get("/v1/spaces/{space}", "showSpace", "Shows a space").handler(Permission::CheckedByHandler, spaces::show)
+                .links([next("listSpaces")]),
+            Operation::get("/v1/spaces/{space}", "showSpace", "Shows a space")
+                .handler(Permission::CheckedByHandler, spaces::show)
                 .with([space()])
                 .returns(200, "The space.")
                 .errors(&[Code::NotFound]),
             put(),
-            Operation::patch("/v1/spaces/{space}", "updateSpace", "Changes a space").handler(Permission::CheckedByHandler, spaces::patch)
-                .text("Omitted fields are unchanged, and null removes a value. Managers can change the members, and \
-                       cluster administrators all settings.")
+            Operation::patch("/v1/spaces/{space}", "updateSpace", "Changes a space")
+                .handler(Permission::CheckedByHandler, spaces::patch)
+                .text(
+                    "Omitted fields are unchanged, and null removes a value. Managers can change the members, and \
+                       cluster administrators all settings.",
+                )
                 .with([space()])
                 .example(json!({ "members": { "user:u-2": null } }))
                 .returns(200, "The updated space.")
                 .errors(&[Code::NotFound]),
-            Operation::delete("/v1/spaces/{space}", "deleteSpace", "Deletes an empty space").handler(Permission::CheckedByHandler, spaces::delete)
+            Operation::delete("/v1/spaces/{space}", "deleteSpace", "Deletes an empty space")
+                .handler(Permission::CheckedByHandler, spaces::delete)
                 .with([space()])
                 .returns_empty(204, "The space was deleted.")
                 .errors(&[Code::NotFound, Code::Conflict]),
-            Operation::post("/v1/spaces/{space}/arrivals", "tellArrival", "Notifies people that files have arrived").handler(Permission::CheckedByHandler, spaces::notify_arrival)
-                .text("Sends one notification for all files under the prefix, with a link to the page that lists \
-                       them.")
+            Operation::post("/v1/spaces/{space}/arrivals", "tellArrival", "Notifies people that files have arrived")
+                .handler(Permission::CheckedByHandler, spaces::notify_arrival)
+                .text(
+                    "Sends one notification for all files under the prefix, with a link to the page that lists \
+                       them.",
+                )
                 .with([space()])
                 .example(json!({
-                    "prefix": "260101_M0123/", "files": 4211, "bytes": 25_000_000_000_u64, "notify": ["mailto:ada@lab.example"]
+                    "prefix": "260101_M0123/", "files": 4211, "bytes": 25_000_000_000_u64,
+                    "notify": ["mailto:ada@lab.example"]
                 }))
                 .returns_empty(202, "The notifications are queued.")
                 .errors(&[Code::NotFound]),
